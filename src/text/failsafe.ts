@@ -1,10 +1,13 @@
 /** The state of the failsafe as text. Pure. */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import type { FailsafeStatus } from "../core/model/failsafe-status.js";
+import { isLed } from "./service.js";
 import type { Paint } from "./terminal.js";
 
 /** Above this number, the groups that serve on the failsafe are counted instead of named. */
 const NAMED_MAX = 3;
+/** An agent's report older than this may be out of date. Unit: ms. */
+export const AGENT_OLD_MS = 2_000;
 
 /** "b-1 answers (direct)", or the state and its reason. */
 function formatFailsafe({ state, message }: FailsafeStatus): string {
@@ -15,8 +18,10 @@ function formatFailsafe({ state, message }: FailsafeStatus): string {
 }
 
 /** The group's line; none if agents do not fence it. */
-export function failsafeLines({ failsafe }: GroupReport, paint: Paint): string[] {
+export function failsafeLines({ failsafe }: GroupReport, status: StatusReport, paint: Paint): string[] {
   if (failsafe === undefined) return [];
+  if (failsafe.state === "available" && !isLed(status))
+    return [paint.yellow(`failsafe: no agent tells ${status.witness} that it is in use`)];
   const line = `failsafe: ${formatFailsafe(failsafe)}`;
   return [["available", "pending", "off"].includes(failsafe.state) ? line : paint.yellow(line)];
 }
@@ -31,7 +36,7 @@ export function formatInUse(failsafes: readonly (FailsafeStatus | undefined)[]):
 }
 
 /** The first line of `status` while primaries serve without a leader; null at other times. */
-export function leaderlessLine({ raft, groups }: StatusReport): string | null {
-  const inUse = raft.leader === null ? formatInUse(groups.map(({ failsafe }) => failsafe)) : null;
+export function leaderlessLine(status: StatusReport): string | null {
+  const inUse = isLed(status) ? null : formatInUse(status.groups.map(({ failsafe }) => failsafe));
   return inUse === null ? null : `NO LEADER; ${inUse}; no failover is possible`;
 }

@@ -6,13 +6,15 @@
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { PRIMARY_SILENT } from "../core/model/failsafe.js";
 import type { SiteVerdict } from "../core/model/observation.js";
-import { PRIMARY_UNKNOWN } from "../core/model/readiness.js";
+import { type Obstacle, PRIMARY_UNKNOWN } from "../core/model/readiness.js";
 import { hasProblem } from "../core/model/status-filter.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { formatInUse } from "./failsafe.js";
 import { listed, span } from "./format.js";
 import { formatHold } from "./hold.js";
+import { lastHeard } from "./leaderless.js";
 import { formatObstacle } from "./readiness.js";
+import { isElection, isLed } from "./service.js";
 import { clusterWarnings, UNRECOGNIZED_WARNING } from "./warnings.js";
 
 /** `critical`: a group does not serve, or would not fail over although it should. */
@@ -24,18 +26,12 @@ export interface Finding {
 /** A switch that runs longer than this is probably stuck. Unit: ms. */
 const SWITCH_LONG_MS = 300_000;
 
-/** A cluster without a leader for a shorter time is about to elect one. Unit: ms. */
-const ELECTION_MS = 10_000;
-
-/** All problems, worst first. */
+/** All problems, worst first, apart from `unservedLines`, which go before them. */
 export function findingsOf(status: StatusReport): Finding[] {
-  if (status.raft.leader === null) {
-    const { witness, leaderContactAgeMs } = status;
-    const heard = leaderContactAgeMs === null ? "never" : `${span(leaderContactAgeMs)} ago`;
+  if (!isLed(status)) {
     const inUse = formatInUse(status.groups.map(({ failsafe }) => failsafe));
-    const text = `there is no leader, so nothing fails over (${witness} last heard from a leader: ${heard})${inUse === null ? "" : `; ${inUse}`}`;
-    const isElection = leaderContactAgeMs !== null && leaderContactAgeMs < ELECTION_MS;
-    return [isElection ? warning(text) : critical(text)];
+    const text = `there is no leader, so nothing fails over (${lastHeard(status)})${inUse === null ? "" : `; ${inUse}`}`;
+    return [isElection(status) ? warning(text) : critical(text)];
   }
   const all = [
     ...status.groups.flatMap((report) =>
@@ -77,6 +73,9 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
     found.push(critical(`the ${plan.kind} to ${plan.to} failed: ${withoutMessage(plan.endReason)}`));
   if (!isMoving && primary !== null && routed !== null && routed.site !== primary)
     found.push(critical(`the names point to ${routed.site}, and ${primary} is primary`));
+  const { state, obstacles: stoppers = [], warnings: faults = [] } = report.readiness ?? {};
+  const misdirected = [...stoppers, ...faults].find(isMisdirected);
+  if (misdirected !== undefined) found.push(critical(formatObstacle(misdirected)));
 
   if (plan?.status === "running") {
     const forMs = nowMs - plan.startedAtMs;
@@ -93,7 +92,7 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
     found.push(warning(`${formatHold(group, nowMs)}: ${group.holdReason ?? "no reason was kept"}`));
   if (proposal !== null && proposal.rejected === null)
     found.push(warning(`a ${proposal.plan} to ${proposal.to} waits for approval`));
-  const { state, obstacles: [stopper] = [], warnings: [fault] = [] } = report.readiness ?? {};
+  const [stopper, fault] = [stoppers, faults].map((all) => all.find((one) => one !== misdirected));
   if (primary !== null && verdict !== "down" && verdict !== "up") {
     const level = state === "not_ready" && stopper?.code === PRIMARY_UNKNOWN ? critical : warning;
     found.push(level(`no majority knows whether ${primary}, which is primary, is up`));
@@ -110,9 +109,18 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   return found;
 }
 
+/** A name does not have the primary's records. `foreign_change` also covers records that only block the next switch. */
+export function isMisdirected({ code, message }: Obstacle): boolean {
+  return code === "names_differ" || (code === "foreign_change" && /^\S+ has .*, expected /.test(message));
+}
+
 /** Whether the group has a problem, or a state that this release does not recognise. */
 export function isTroubled(report: GroupReport): boolean {
-  return hasProblem(report) || hasUnrecognized(report);
+  return (
+    hasProblem(report) ||
+    (report.ownProbes ?? []).some(({ opinion }) => opinion !== "up") ||
+    hasUnrecognized(report)
+  );
 }
 
 /** "route failed after 1 attempt [foreign_change]", without the long sentence after the code. */

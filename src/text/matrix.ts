@@ -11,21 +11,19 @@ import { span } from "./format.js";
 import { type Cell, columns, indent } from "./table.js";
 import type { Paint } from "./terminal.js";
 
-/** The lines of the matrix. `nowMs` is cluster time, or null if there is no leader and everything is stale. */
+/** The lines of the matrix. `nowMs` is cluster time. */
 export function renderMatrix(
   report: GroupReport,
   witnesses: readonly WitnessRecord[],
-  nowMs: number | null,
+  nowMs: number,
   paint: Paint,
 ): string[] {
   const primary = report.group.ticket.status === "held" ? report.group.ticket.site : null;
   const rows: (Cell | string)[][] = [
-    ["target", nowMs === null ? "last known" : "verdict", ...witnesses.map((record) => record.witness)].map(
-      (text) => ({
-        text,
-        paint: paint.dim,
-      }),
-    ),
+    ["target", "verdict", ...witnesses.map((record) => record.witness)].map((text) => ({
+      text,
+      paint: paint.dim,
+    })),
   ];
   // Evidence lines go between the rows of the table, under the row that they explain.
   const below = new Map<number, string[]>();
@@ -41,7 +39,7 @@ export function renderMatrix(
             : ` (${target.weight === undefined ? "not required" : `weight ${target.weight}`})`;
       rows.push([
         `  ${shortTarget(target.target)}${optional}`,
-        verdictCell(target.verdict, nowMs, paint),
+        opinionCell(target.verdict, true, paint),
         ...witnesses.map((record) => witnessCell(record, target.target, paint)),
       ]);
       const evidence = evidenceBelow(witnesses, target.target, nowMs);
@@ -51,19 +49,13 @@ export function renderMatrix(
   return columns(rows).flatMap((line, at) => [line, ...(below.get(at) ?? [])]);
 }
 
-function siteCell(site: SiteVerdict, isPrimary: boolean, nowMs: number | null, paint: Paint): Cell {
-  const since = site.sinceMs === null || nowMs === null ? "" : ` for ${span(nowMs - site.sinceMs)}`;
+function siteCell(site: SiteVerdict, isPrimary: boolean, nowMs: number, paint: Paint): Cell {
+  const since = site.sinceMs === null ? "" : ` for ${span(nowMs - site.sinceMs)}`;
   const failed = site.targets.filter((target) => target.forPromotion === true && target.verdict !== "up");
   const unfit = failed.map(({ target }) => shortTarget(target)).join(", ");
   const role = isPrimary ? ", primary" : unfit === "" ? "" : `, not fit to take over (${unfit})`;
-  const cell = verdictCell(site.verdict, nowMs, paint);
+  const cell = opinionCell(site.verdict, true, paint);
   return { ...cell, text: `${cell.text}${since}${role}` };
-}
-
-/** Without a leader, verdicts are shown in the past tense. */
-function verdictCell(verdict: string, nowMs: number | null, paint: Paint): Cell {
-  const cell = opinionCell(verdict, true, paint);
-  return nowMs === null ? { text: `was ${cell.text}`, paint: paint.yellow } : cell;
 }
 
 function opinionCell(opinion: string, loud: boolean, paint: Paint): Cell {
@@ -90,7 +82,7 @@ function witnessCell(record: WitnessRecord, target: string, paint: Paint): Cell 
  * One line for each witness that reports the target down, or probes it inconclusively: what it saw, the kind of
  * failure, how often, and since when.
  */
-function evidenceBelow(witnesses: readonly WitnessRecord[], target: string, nowMs: number | null): string[] {
+function evidenceBelow(witnesses: readonly WitnessRecord[], target: string, nowMs: number): string[] {
   const rows: string[][] = [];
   for (const record of witnesses) {
     const observation = record.observations[target];
@@ -98,7 +90,7 @@ function evidenceBelow(witnesses: readonly WitnessRecord[], target: string, nowM
     if (observation.opinion === "up" || observation.evidence.kind === "start") continue;
     rows.push([
       record.witness,
-      `${evidenceText(observation.evidence)}${nowMs === null ? "" : `, for ${span(nowMs - observation.sinceMs)}`}`,
+      `${evidenceText(observation.evidence)}, for ${span(nowMs - observation.sinceMs)}`,
     ]);
   }
   return columns(rows);

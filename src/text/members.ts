@@ -3,6 +3,7 @@ import type { MemberProgress, MemberReport, MembersReport } from "../core/model/
 import type { Member } from "../core/model/members.js";
 import { isCaughtUp } from "../core/state-machine/judge-members.js";
 import { plural, span } from "./format.js";
+import { SEE_STATUS } from "./leaderless.js";
 import { type Cell, columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
 
@@ -20,6 +21,7 @@ export function renderMembers(report: MembersReport, paint: Paint): string {
     warnings.push(
       `only the leader knows how much of the log each witness has${clean.leader === null ? "" : `: ask ${clean.leader}`}`,
     );
+  if (clean.leader === null) warnings.push(`these are the last known members, running or not. ${SEE_STATUS}`);
   for (const warning of warnings) lines.push(paint.yellow(`! ${warning}`));
   if (clean.members.length === 0)
     lines.push("no configuration is replicated yet: the first leader will replicate it");
@@ -70,11 +72,11 @@ export function formatProgress(progress: MemberProgress | null, lastIndex: numbe
   const missing = Math.max(0, lastIndex - progress.match);
   if (missing === 0) return "complete";
   return missing > MISSING_FEW
-    ? `${percent(progress.match, lastIndex)}, ${missing} entries to go`
+    ? `catching up, ${percent(progress.match, lastIndex)}`
     : `${plural(missing, "entry", "entries")} to go`;
 }
 
-/** Fewer entries than this may simply be in flight, so a percentage would be meaningless. */
+/** Up to this many entries may simply be in flight. A larger count can mislead: a restore skips a million indices. */
 const MISSING_FEW = 1000;
 
 function megabytes(bytes: number): string {

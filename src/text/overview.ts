@@ -4,6 +4,7 @@
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { groupFindings, isTroubled, primaryOf } from "./findings.js";
+import { unservedOf } from "./service.js";
 
 /** Up to this number of groups, each is shown individually. */
 export const FEW_GROUPS = 10;
@@ -24,10 +25,10 @@ export interface Overview {
   readonly listed: readonly Alike[];
 }
 
-export function overviewOf({ groups, clusterTimeMs }: StatusReport): Overview {
-  const troubled = groups
+export function overviewOf(status: StatusReport): Overview {
+  const troubled = status.groups
     .filter(isTroubled)
-    .map((report) => ({ report, rank: rankOf(report, clusterTimeMs) }))
+    .map((report) => ({ report, rank: rankOf(report, status) }))
     .sort((one, other) => one.rank - other.rank);
   if (troubled.length <= FEW_GROUPS)
     return { shown: troubled.map(({ report }) => ({ example: report, others: [] })), listed: [] };
@@ -43,8 +44,9 @@ export function overviewOf({ groups, clusterTimeMs }: StatusReport): Overview {
 }
 
 /** The worst group has the lowest rank. */
-function rankOf(report: GroupReport, nowMs: number): number {
-  const findings = groupFindings(report, nowMs);
+function rankOf(report: GroupReport, status: StatusReport): number {
+  if (unservedOf(report, status) !== null) return -1;
+  const findings = groupFindings(report, status.clusterTimeMs);
   return findings.some(({ level }) => level === "critical") ? 0 : findings.length > 0 ? 1 : 2;
 }
 
@@ -58,6 +60,8 @@ function stateKey(report: GroupReport): string {
     group.mode,
     group.failedSites,
     standing.code,
+    report.clients?.state,
+    report.ownProbes?.map(({ opinion }) => opinion),
     report.readiness?.obstacles[0]?.code,
     report.readiness?.warnings[0]?.code,
     plan === null || plan.status === "done" ? null : [plan.status, plan.kind, plan.to],

@@ -26,15 +26,18 @@ export function formatObstacle({ code, message, witnesses }: Obstacle): string {
   return `${message}${witnesses.length === 0 ? "" : ` (found by ${witnesses.join(", ")})`} [${code}]`;
 }
 
-/** The answer, then each further obstacle, warning and caution in a line of its own. */
-export function renderReadiness(readiness: Readiness, paint: Paint): string[] {
+/** The answer, then each further obstacle, warning and caution in a line of its own. `said`: the line above. */
+export function renderReadiness(readiness: Readiness, paint: Paint, said?: string): string[] {
+  const obstacles = readiness.obstacles.map((one) =>
+    one.message === said ? { ...one, message: "see above" } : one,
+  );
   const colour =
     readiness.state === "not_ready" || hasUnrecognized(readiness.state)
       ? paint.yellow
       : (text: string): string => text;
   return [
-    colour(formatReadiness(readiness)),
-    ...readiness.obstacles.slice(1).map((one) => colour(`  also: ${formatObstacle(one)}`)),
+    colour(formatReadiness({ ...readiness, obstacles })),
+    ...obstacles.slice(1).map((one) => colour(`  also: ${formatObstacle(one)}`)),
     ...readiness.warnings.map((one) => paint.yellow(`  warning: ${formatObstacle(one)}`)),
     ...(readiness.cautions ?? []).map((one) => `  caution: ${formatObstacle(one)}`),
   ];

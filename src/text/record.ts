@@ -6,6 +6,7 @@ import type { WatchMessage } from "../protocol/admin/wire.js";
 import { instant } from "./format.js";
 import { columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
+import { reworded } from "./words.js";
 
 /** A table of records, oldest first; with `details` the evidence and output of each below it. */
 export function renderRecords(
@@ -20,11 +21,14 @@ export function renderRecords(
       record.group ?? "-",
       record.epoch === null ? "-" : `e${record.epoch}`,
       { text: record.kind, paint: kindPaint(record, options.paint) },
-      record.message,
+      reworded(record.message),
     ]),
   );
   if (!options.details) return lines;
-  return lines.flatMap((line, at) => [line, ...(clean[at]?.detail ?? []).map((text) => `    ${text}`)]);
+  return lines.flatMap((line, at) => [
+    line,
+    ...(clean[at]?.detail ?? []).map((text) => `    ${reworded(text)}`),
+  ]);
 }
 
 /** One line (and details) for a message of a watch; null for `started`, which has its own remark. */

@@ -10,15 +10,18 @@ import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { failsafeLines } from "./failsafe.js";
 import { groupFindings, isEmpty } from "./findings.js";
 import { plural, span } from "./format.js";
+import { lastLed, renderOwnProbes } from "./leaderless.js";
 import { renderMatrix } from "./matrix.js";
 import { type Alike, overviewOf } from "./overview.js";
 import { renderPlan } from "./plan.js";
 import { renderReadiness } from "./readiness.js";
+import { formatClients, isLed, unservedOf } from "./service.js";
 import { renderSummary, someNames } from "./summary.js";
 import { indent } from "./table.js";
-import { type Paint, printable } from "./terminal.js";
+import { type Paint, PLAIN, printable } from "./terminal.js";
 import { tlsLines } from "./tls.js";
 import { clusterWarnings, groupWarnings } from "./warnings.js";
+import { reworded } from "./words.js";
 
 /** Maximum number of lines for groups that have problems and are not shown in full. */
 const LISTED_MAX = 10;
@@ -32,7 +35,7 @@ export function renderStatus(report: StatusReport, paint: Paint): string {
   }
   if (isEmpty(status)) lines.push("", "no group is configured");
   else if (status.groups.length === 0) lines.push("", "no group matches");
-  return lines.join("\n").trimStart();
+  return reworded(lines.join("\n").trimStart());
 }
 
 /** The screen for many groups. `report` may have them in brief; `full` has those that `overviewOf` shows. */
@@ -54,14 +57,17 @@ export function renderOverview(report: StatusReport, full: StatusReport, paint: 
   const left = listed.slice(LISTED_MAX).reduce((sum, { others }) => sum + 1 + others.length, 0);
   if (left > 0) lines.push(paint.yellow(`  and ${plural(left, "more group")}`));
   lines.push("", paint.dim("To see more: pointsman status GROUP, --problems --all, or --all"));
-  return lines.join("\n");
+  return reworded(lines.join("\n"));
 }
 
-function alikeLine({ example, others }: Alike, { clusterTimeMs }: StatusReport): string {
+function alikeLine({ example, others }: Alike, status: StatusReport): string {
   const notUp = example.sites.flatMap(({ targets }) => targets.filter(({ verdict }) => verdict !== "up"));
   const words =
-    groupFindings(example, clusterTimeMs)[0]?.text ??
+    unservedOf(example, status)?.verdict ??
+    (isLed(status) ? null : "not known without a leader") ??
+    groupFindings(example, status.clusterTimeMs)[0]?.text ??
     groupWarnings(example)[0] ??
+    (notUp.length === 0 ? clientLines(example, PLAIN)[0] : null) ??
     `not up: ${someNames(notUp.map(({ target }) => target))}`;
   return `${someNames([example.group.id, ...others])}: ${words}`;
 }
@@ -78,10 +84,10 @@ function clusterLines(status: StatusReport, paint: Paint): string[] {
 
 function headline(status: StatusReport, paint: Paint): string {
   const { raft } = status;
-  const leader = raft.leader === null ? paint.red("NO LEADER") : `leader ${paint.bold(raft.leader)}`;
+  const leader = isLed(status) ? `leader ${paint.bold(raft.leader)}` : paint.red("NO LEADER");
   const role = raft.role === "leader" ? "the leader" : raft.role;
   const age =
-    raft.role === "leader" || status.leaderContactAgeMs === null
+    raft.role === "leader" || !isLed(status) || status.leaderContactAgeMs === null
       ? ""
       : `, heard from the leader ${span(status.leaderContactAgeMs)} ago`;
   const config = status.configVersion === null ? "none" : String(status.configVersion);
@@ -96,6 +102,7 @@ function headline(status: StatusReport, paint: Paint): string {
 }
 
 function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): string[] {
+  if (!isLed(status)) return renderLeaderlessGroup(report, status, paint);
   const { group } = report;
   const nowMs = status.clusterTimeMs;
   const fields = [
@@ -108,32 +115,45 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
       ? []
       : [`with ${report.together.filter((id) => id !== group.id).join(", ")}`]),
   ];
-  const lines = [fields.join("   ")];
+  const lines = [fields.join("   "), ...indent(clientLines(report, paint), 2)];
   const warnings = groupWarnings(report, nowMs);
   for (const warning of warnings) lines.push(paint.yellow(`  ! ${warning}`));
-  const failsafe = indent(failsafeLines(report, paint), 2);
-  const { standing } = report;
-  const isLed = status.raft.leader !== null;
-  const isWrong = standing.noteworthy || !isLed;
-  const reason = isLed ? `${standing.action}: ${formatPolicyStatus(report)}` : LEADERLESS;
-  const why = `${isWrong ? "! " : ""}${reason}`;
-  const code = isLed ? standing.code : "no_leader";
-  // Unlike what follows, this is current without a leader.
-  if (!isLed) lines.push(...failsafe);
-  lines.push(`  why   ${isWrong ? paint.yellow(why) : why} ${paint.dim(`[${code}]`)}`);
-  if (isLed && report.readiness !== undefined)
-    lines.push(...indent(renderReadiness(report.readiness, paint), 2));
-  if (isLed) lines.push(...failsafe);
+  const { standing, readiness } = report;
+  const why = `${standing.noteworthy ? "! " : ""}${standing.action}: ${formatPolicyStatus(report)}`;
+  lines.push(`  why   ${standing.noteworthy ? paint.yellow(why) : why} ${paint.dim(`[${standing.code}]`)}`);
+  if (readiness !== undefined) lines.push(...indent(renderReadiness(readiness, paint, standing.message), 2));
+  lines.push(...indent(failsafeLines(report, status, paint), 2));
   if (group.plan !== null) {
     const [first, ...rest] = renderPlan(group.plan, nowMs, paint, [...warnings, why].join("\n"));
     lines.push(`  plan  ${first}`, ...indent(rest, 8));
   }
-  lines.push(...indent(renderMatrix(report, status.witnesses, isLed ? nowMs : null, paint), 2));
+  lines.push(...indent(renderMatrix(report, status.witnesses, nowMs, paint), 2));
   return lines;
 }
 
-/** Replaces the reason why a group stays or moves, which is stale without a leader. */
-export const LEADERLESS = "nothing moves: there is no leader, and what follows was seen when there was one";
+function renderLeaderlessGroup(report: GroupReport, status: StatusReport, paint: Paint): string[] {
+  const { id, ticket, mode, plan } = report.group;
+  const past = [
+    ...(plan?.status === "running" ? [`a ${plan.kind} to ${plan.to} was under way`] : []),
+    ...groupWarnings(report),
+  ];
+  const lines = [
+    ...clientLines(report, paint),
+    ...failsafeLines(report, status, paint),
+    `why   ${paint.yellow("! nothing moves: there is no leader")} ${paint.dim("[no_leader]")}`,
+    ...past.map((text) => paint.yellow(`! ${lastLed(status)}: ${text}`)),
+    ...renderOwnProbes(report, status, paint),
+  ];
+  const state = [formatPrimary(report, paint), `epoch ${ticket.epoch}`, mode, formatFence(report, paint)];
+  return [`GROUP ${paint.bold(id)}   ${lastLed(status)}: ${state.join("   ")}`, ...indent(lines, 2)];
+}
+
+/** The result of the group's `client` check, if it has one. */
+export function clientLines(report: GroupReport, paint: Paint): string[] {
+  const text = formatClients(report);
+  if (text === null) return [];
+  return [`clients: ${report.clients?.state === "not_served" ? paint.red(text) : text}`];
+}
 
 /** Why the group stays or moves. */
 export function formatPolicyStatus(report: GroupReport): string {

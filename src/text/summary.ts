@@ -1,6 +1,6 @@
 /**
- * The state of the cluster in one to three lines: who is primary, whether it could fail over now, and what is wrong.
- * Pure.
+ * The state of the cluster in a few lines: what clients see or what has just happened, who is primary, whether it could
+ * fail over now, and what is wrong. Pure.
  */
 import { shortened } from "../core/base/shortened.js";
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
@@ -8,9 +8,13 @@ import { PROFILES } from "../schema/defaults.js";
 import { leaderlessLine } from "./failsafe.js";
 import { findingsOf, isTroubled, primaryOf, successorOf } from "./findings.js";
 import { plural, span } from "./format.js";
+import { lastLed, renderNextSteps } from "./leaderless.js";
+import { formatOutcomes, outcomeOf } from "./outcome.js";
 import { FEW_GROUPS } from "./overview.js";
 import { readinessInBrief } from "./readiness.js";
+import { isLed, unservedLines } from "./service.js";
 import { type Paint, printable } from "./terminal.js";
+import { reworded } from "./words.js";
 
 /** Typical values, for a witness of an older release, which reports neither readiness nor its timings. */
 const { stabilityMs: STABILITY_MS, holdDownMs: HOLD_DOWN_MS } = PROFILES.wan;
@@ -24,20 +28,24 @@ export function renderSummary(report: StatusReport, paint: Paint): string[] {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
   const leaderless = leaderlessLine(status);
-  const lines = leaderless === null ? [] : [paint.red(leaderless)];
-  const isLed = status.raft.leader !== null;
+  const lines = [...unservedLines(status), ...(leaderless === null ? [] : [leaderless])].map(paint.red);
+  const hasLeader = isLed(status);
+  const outcomes = status.groups.flatMap((one) => outcomeOf(one, status.clusterTimeMs) ?? []);
+  // Good news must not hide bad news.
+  if (hasLeader && outcomes.length > 0 && lines.length === 0 && worst?.level !== "critical")
+    lines.push(paint.bold(`${formatOutcomes(outcomes)}.`));
   const isMany = status.groups.length > FEW_GROUPS;
   const { matching = status.groups.length, configured = matching } = status.selection ?? {};
-  if (isMany || matching > status.groups.length) {
+  if (hasLeader && (isMany || matching > status.groups.length)) {
     const troubled = status.groups.filter(isTroubled).length;
     const left = configured === matching ? "" : ` (of ${configured} in all)`;
     const counts = `${matching - troubled} fine, ${troubled} not${left}`;
-    lines.push(`groups    ${isLed ? "" : "when there was a leader: "}${counts}`);
+    lines.push(`groups    ${counts}`);
   }
   if (status.groups.length > 0) {
     const primary = groupByText(status.groups, (one) => primaryOf(one) ?? "NONE");
-    lines.push(isLed ? `primary   ${primary}` : `primary   when there was a leader: ${primary}`);
-    if (isLed)
+    lines.push(hasLeader ? `primary   ${primary}` : `primary   last known, ${lastLed(status)}: ${primary}`);
+    if (hasLeader)
       lines.push(
         `failover  ${groupByText(status.groups, (one) => formatFailover(one, status.clusterTimeMs, isMany))}`,
       );
@@ -46,7 +54,7 @@ export function renderSummary(report: StatusReport, paint: Paint): string[] {
     const colour = worst.level === "critical" ? paint.red : paint.yellow;
     lines.push(colour(`${worst.level.padEnd(8)}  ${worst.text}${more(others.length)}`));
   }
-  return lines;
+  return hasLeader ? lines : [...lines, "", ...renderNextSteps(status, paint)];
 }
 
 /** What a monitoring plugin prints and how it exits. */
@@ -63,6 +71,12 @@ const CHECK_EXIT = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const;
 export function checkStatus(report: StatusReport): CheckResult {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
+  const [unserved] = unservedLines(status);
+  if (unserved !== undefined)
+    return checkResult(
+      "critical",
+      worst === undefined ? unserved : `${unserved}; ${worst.text}${more(others.length)}`,
+    );
   if (worst === undefined && status.groups.length === 0) return checkResult("ok", "no group matches");
   if (worst === undefined)
     return checkResult("ok", `primary ${groupByText(status.groups, (one) => primaryOf(one) ?? "")}`);
@@ -71,7 +85,7 @@ export function checkStatus(report: StatusReport): CheckResult {
 
 /** A result with its exit code. */
 export function checkResult(state: CheckResult["state"], message: string): CheckResult {
-  return { state, exit: CHECK_EXIT[state], message };
+  return { state, exit: CHECK_EXIT[state], message: reworded(message) };
 }
 
 function more(count: number): string {

@@ -6,7 +6,9 @@ import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { instant, listed, span } from "./format.js";
 import { formatHold } from "./hold.js";
+import { lastHeard } from "./leaderless.js";
 import { memberWarnings } from "./members.js";
+import { isLed } from "./service.js";
 import { tlsWarnings } from "./tls.js";
 
 /** If the last contact with the leader is older than this, the whole report may be stale. Unit: ms. */
@@ -22,14 +24,8 @@ export const UNRECOGNIZED_WARNING =
 export function clusterWarnings(status: StatusReport): string[] {
   const { raft, witness } = status;
   const warnings: string[] = [];
-  const heard =
-    status.leaderContactAgeMs === null
-      ? "has never heard from one"
-      : `last heard from one ${span(status.leaderContactAgeMs)} ago`;
-  if (raft.leader === null) {
-    warnings.push(
-      `${witness} knows no leader (${heard}): nothing can be decided, and what follows may be old. Check that most witnesses are running and can reach each other`,
-    );
+  if (!isLed(status)) {
+    warnings.push(`${lastHeard(status)}: only its own probes, and what agents tell it, are current`);
   } else if (status.leaderContactAgeMs !== null && status.leaderContactAgeMs > CONTACT_OLD_MS) {
     warnings.push(
       `${witness} last heard from the leader ${span(status.leaderContactAgeMs)} ago: this report may be old. Ask another witness (--address)`,
@@ -67,7 +63,7 @@ export function clusterWarnings(status: StatusReport): string[] {
     );
   }
   warnings.push(...memberWarnings(status.members, status.clusterTimeMs));
-  for (const record of status.witnesses) {
+  for (const record of isLed(status) ? status.witnesses : []) {
     const age = span(status.clusterTimeMs - record.sinceMs);
     if (record.stale) {
       warnings.push(

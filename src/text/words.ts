@@ -1,4 +1,6 @@
-/** Durations and lists in human-readable messages. */
+/** Durations, lists and stored texts in human-readable messages. The dashboard's page loads this file too. */
+
+const NAMED_MAX = 4;
 
 /** "450 ms", "1.4 s", "2 m 05 s", "3 h 20 m", "4 d 2 h". Negative spans count as 0. */
 export function span(ms: number): string {
@@ -20,7 +22,34 @@ export function listed(words: readonly string[]): string {
   return `${words.slice(0, -1).join(", ")} and ${words.at(-1)}`;
 }
 
+/** "a, b and c", or "a, b, c and 7 more". */
+export function named(names: readonly string[]): string {
+  if (names.length <= NAMED_MAX) return listed(names);
+  return listed([...names.slice(0, NAMED_MAX - 1), `${names.length - NAMED_MAX + 1} more`]);
+}
+
 /** "1 witness", "2 witnesses". */
 export function plural(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
+}
+
+/**
+ * Texts from the log in plain words; they are state, so they cannot be changed there. Evidence is written once, when an
+ * opinion changes, so a duration in it would pass for the length of the outage. Safe to apply to JSON.
+ */
+export function reworded(text: string): string {
+  return text
+    .replace(
+      /\b([Ii])nitial(?= of \S+ to | to \S| \(none\))/g,
+      (_, first) => `${first === "I" ? "F" : "f"}irst switch`,
+    )
+    .replace(/\bno answer for [\d.]+ \w+: (?=\d+ unanswered)/g, "no answer: ")
+    .replace(/\bhas not reported for \d+ ms/g, "is silent")
+    .replace(/\bhas let no traffic in for [\d.]+ \w+/g, "lets no traffic in")
+    .replace(/\bat most once in (\de\d+)/g, (_, odds) => `at most once in ${largeNumber(Number(odds))}`);
+}
+
+/** Never above a billion: the estimate is no better than that. */
+function largeNumber(count: number): string {
+  return count >= 1e9 ? "a billion" : count >= 1e6 ? `${count / 1e6} million` : `${count / 1e3},000`;
 }

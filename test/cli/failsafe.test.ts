@@ -1,58 +1,13 @@
 /** What an operator sees of the failsafe and can do about it: the real command, asking a simulated cluster. */
 import assert from "node:assert/strict";
-import { type TestContext, test } from "node:test";
-import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
-import { Hosts } from "../../sim/hosts/hosts.js";
+import { test } from "node:test";
 import { ANYWHERE } from "../../sim/world/network.js";
-import { World } from "../../sim/world.js";
-import type { AdminRequest, AdminResponse, GroupReport } from "../../src/core/model/admin.js";
 import { groupFacts } from "../../src/dashboard/server/group-facts.js";
-import { answerOf } from "../../src/dashboard/server/headline.js";
 import { groupFindings } from "../../src/text/findings.js";
-import { startAdminServer } from "../../src/witness/admin/server.js";
-import { SampleBackend, SILENT_LOG } from "../witness/admin/samples.js";
-import { run } from "./command.js";
-
-/** A cluster in which site a serves. Commands go to w-b, and virtual time passes with each request. */
-async function cluster(context: TestContext, shape: Partial<ClusterShape> = {}) {
-  const config = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
-  const world = new World({ seed: 3, config, loss: 0, delayMs: [1, 5] });
-  const hosts = new Hosts(world);
-  hosts.hasDirectPath = shape.relayedOnly !== true;
-  const [primary = assert.fail(), standby = assert.fail()] = hosts.all;
-  const answer = (request: AdminRequest): AdminResponse => {
-    const answers: AdminResponse[] = [];
-    world.request(world.process("w-b"), request, (one) => answers.push(one));
-    world.runUntil(() => answers.length > 0, 10_000);
-    world.run(500);
-    return answers[0] ?? assert.fail("no answer");
-  };
-  const backend = Object.assign(new SampleBackend(), { answer });
-  const server = await startAdminServer({
-    address: "127.0.0.1:0",
-    backend,
-    log: SILENT_LOG,
-    version: "0.1.0",
-  });
-  context.after(() => server.close(0));
-  const command = (line: string) => run([...line.split(" "), "-a", `127.0.0.1:${server.port}`]);
-  const report = (): GroupReport => {
-    const response = world.process("w-b").witness?.status();
-    return (response?.kind === "status" ? response.status.groups[0] : undefined) ?? assert.fail("no status");
-  };
-  assert.ok(world.runUntil(() => hosts.open("shop").join() === "a", 30_000));
-  world.run(8000);
-  /** Looks only now and then, because a status costs more than an event. */
-  const happens = (holds: () => boolean, withinMs: number): boolean => {
-    for (let ms = 0; ms < withinMs && !holds(); ms += 25) world.run(25);
-    return holds();
-  };
-  const printed = async (line: string): Promise<string> => (await command(line)).stdout;
-  return { world, hosts, primary, standby, command, printed, report, happens };
-}
+import { cluster } from "./simulated-cluster.js";
 
 test("status and agents say who promises, and status says so without a leader too", async (context) => {
-  const { world, standby, command, printed, report } = await cluster(context);
+  const { world, standby, command, printed, page } = await cluster(context);
   for (const verb of ["status", "agents"])
     assert.ok((await printed(verb)).includes(`failsafe: ${standby.agent} answers (direct)`), verb);
   assert.equal((await command("status --check")).exit, 0);
@@ -62,8 +17,7 @@ test("status and agents say who promises, and status says so without a leader to
   const inUse = `a serves shop on the promise of ${standby.agent}`;
   assert.equal((await printed("status")).split("\n")[0], `NO LEADER; ${inUse}; no failover is possible`);
   assert.match(await printed("status --check"), new RegExp(`CRITICAL: there is no leader.*${inUse}`));
-  const leaderless = { witness: "w-b", leader: null, needed: 2, warnings: [], witnesses: [] };
-  assert.ok(answerOf(leaderless, [groupFacts(report(), [], 0)]).headline.includes(inUse));
+  assert.ok(page().overview.answer.headline.includes(inUse));
 
   standby.stop();
   world.run(4000);

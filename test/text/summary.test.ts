@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { epoch, witnessId } from "../../src/core/base/ids.js";
 import type { GroupReport, StatusReport } from "../../src/core/model/admin.js";
+import type { Obstacle } from "../../src/core/model/readiness.js";
 import { checkStatus, renderSummary } from "../../src/text/summary.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { GROUP, LYON, NOW_MS, PARIS, PLAN, STATUS, WITNESSES } from "../witness/admin/samples.js";
@@ -20,7 +21,7 @@ function groupWith(
   const { paris = "up", lyon = "up" } = verdicts;
   return {
     ...GROUP,
-    group: { ...GROUP.group, lastSwitchAtMs: NOW_MS - 3_600_000, ...group },
+    group: { ...GROUP.group, plan: null, lastSwitchAtMs: NOW_MS - 3_600_000, ...group },
     sites: GROUP.sites.map((site) => ({
       ...site,
       sinceMs: NOW_MS - 600_000,
@@ -28,6 +29,13 @@ function groupWith(
     })),
     standing: { ...GROUP.standing, ...standing },
   };
+}
+
+const fault = (code: string, message: string): Obstacle => ({ code, message, witnesses: [] });
+
+function withFaults(obstacles: readonly Obstacle[], warnings: readonly Obstacle[]): GroupReport {
+  const readiness = { state: "not_ready", to: null, needsApproval: false, outage: null } as const;
+  return { ...groupWith({}, { paris: "down" }), readiness: { ...readiness, obstacles, warnings } };
 }
 
 function statusOf(...groups: readonly GroupReport[]): StatusReport {
@@ -70,6 +78,18 @@ describe("status --check", () => {
       groupWith({ routed: { site: PARIS, epoch: epoch(4) } }),
       2,
       /^shop: the names point to paris, and lyon is primary$/,
+    ],
+    [
+      "somebody has pointed a name at the other site",
+      withFaults([], [fault("dns_timeout", "ns2 is silent"), fault("names_differ", "www has A 10.1.0.10")]),
+      2,
+      /^shop: www has A 10.1.0.10 \[names_differ\]/,
+    ],
+    [
+      "somebody has pointed a name at an unknown address",
+      withFaults([fault("foreign_change", "www has A 10.9.9.9, expected A 10.2.0.10")], []),
+      2,
+      /^shop: www has A 10.9.9.9/,
     ],
     [
       "a switch does not end",

@@ -4,12 +4,16 @@
  */
 import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
-import { failsafeLines } from "../../text/failsafe.js";
+import { AGENT_OLD_MS, failsafeLines } from "../../text/failsafe.js";
 import { listed, span } from "../../text/format.js";
+import { lastLed } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
+import { isLed, unservedLines } from "../../text/service.js";
 import { formatPrimary } from "../../text/status.js";
+import { renderSummary } from "../../text/summary.js";
 import { type Cell, columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
+import { reworded } from "../../text/words.js";
 
 /** Every group that agents hold, with a line for each of them. */
 export function renderAgents(report: StatusReport, paint: Paint): string {
@@ -18,23 +22,26 @@ export function renderAgents(report: StatusReport, paint: Paint): string {
   const others = status.agents.filter((one) => one.groups.length === 0);
   if (groups.length === 0 && others.length === 0)
     return "no group has agents. To let them guard one, write `fence: agent` in the configuration (docs/agents.md)";
-  return [
+  const lines = [
+    ...(isLed(status) ? unservedLines(status).map(paint.red) : [...renderSummary(status, paint), ""]),
     ...groups.flatMap((group) => groupLines(group, status, paint)),
     ...others.map(
       ({ agent, ageMs }) =>
         `agent ${agent} only changes balancers; ${status.witness} heard it ${span(ageMs)} ago`,
     ),
-  ].join("\n");
+  ];
+  return reworded(lines.join("\n"));
 }
 
 function groupLines(report: GroupReport, status: StatusReport, paint: Paint): string[] {
   const { ticket, id } = report.group;
   const { lease } = ticket;
+  const hasLeader = isLed(status);
   const since = `for ${span(status.clusterTimeMs - ticket.grantedAtMs)}`;
   const head = [
     `GROUP ${paint.bold(id)}`,
-    formatPrimary(report, paint),
-    `epoch ${ticket.epoch}${ticket.status === "held" ? ` ${since}` : ""}`,
+    `${hasLeader ? "" : `${lastLed(status)}: `}${formatPrimary(report, paint)}`,
+    `epoch ${ticket.epoch}${hasLeader && ticket.status === "held" ? ` ${since}` : ""}`,
     ...(lease === undefined ? [] : [`lease ${span(lease.leaseMs)}`]),
     paint.dim(`answered by ${status.witness}`),
   ];
@@ -46,18 +53,21 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
     for (const target of site.targets.filter(({ target: key }) => isAgent(key))) {
       const agent = shortTarget(target.target).slice(PREFIX.length);
       const heard = status.agents.find((one) => one.agent === agent);
+      const isHeard = heard !== undefined && heard.ageMs < AGENT_OLD_MS;
       rows.push([
         agent,
         site.site,
         gateCell(heard, id, status.witness, paint),
-        heardByCell(target, status, paint),
+        hasLeader
+          ? heardByCell(target, status, paint)
+          : `${isHeard ? "" : "not by "}${status.witness}; others unknown`,
       ]);
-      for (const line of complaints(target, status)) below.push(`${agent}: ${line}`);
+      if (hasLeader) for (const line of complaints(target, status)) below.push(`${agent}: ${line}`);
     }
   }
   return [
     head.join("   "),
-    ...indent([...columns(rows), ...failsafeLines(report, paint)], 2),
+    ...indent([...columns(rows), ...failsafeLines(report, status, paint)], 2),
     ...indent(below.map(paint.yellow), 2),
   ];
 }
@@ -80,7 +90,7 @@ export function silentAgents({ sites }: GroupReport, { agents }: StatusReport): 
   return sites
     .flatMap(({ targets }) => targets.filter(({ target, verdict }) => isAgent(target) && verdict !== "up"))
     .map(({ target }) => shortTarget(target).slice(PREFIX.length))
-    .filter((name) => !agents.some(({ agent, ageMs }) => agent === name && ageMs < OLD_MS));
+    .filter((name) => !agents.some(({ agent, ageMs }) => agent === name && ageMs < AGENT_OLD_MS));
 }
 
 function isAgent(key: string): boolean {
@@ -91,13 +101,11 @@ function gateCell(heard: AgentHeard | undefined, group: string, witness: string,
   const gate = heard?.groups.find((one) => one.group === group);
   if (heard === undefined || gate === undefined)
     return { text: `${witness} does not hear it`, paint: paint.yellow };
-  const age = heard.ageMs < OLD_MS ? "" : `, ${span(heard.ageMs)} ago`;
-  if (gate.serving === null) return { text: `shut${age}` };
-  return { text: `open, epoch ${gate.serving}${age}`, paint: age === "" ? paint.green : paint.yellow };
+  const state = gate.serving === null ? "shut" : `open, epoch ${gate.serving}`;
+  if (heard.ageMs >= AGENT_OLD_MS)
+    return { text: `unknown (was ${state}, ${span(heard.ageMs)} ago)`, paint: paint.yellow };
+  return gate.serving === null ? { text: state } : { text: state, paint: paint.green };
 }
-
-/** An agent's report older than this may be out of date. Unit: ms. */
-const OLD_MS = 2_000;
 
 function heardByCell({ up, down, unknown }: TargetVerdict, status: StatusReport, paint: Paint): Cell {
   if (up.length === status.witnesses.length) return { text: "all witnesses" };

@@ -9,21 +9,25 @@ import type { Explanation, StatusReport } from "../../core/model/admin.js";
 import type { SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
 import type { WitnessRecord } from "../../core/model/state.js";
 import { listed, span } from "../../text/format.js";
+import { SEE_STATUS } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
 import { renderPlan } from "../../text/plan.js";
 import { renderReach } from "../../text/reach.js";
 import { renderOutage, renderReadiness } from "../../text/readiness.js";
 import { renderRecords } from "../../text/record.js";
+import { failedClientCheck, isLed } from "../../text/service.js";
 import {
+  clientLines,
   formatFence,
   formatPolicyStatus,
   formatPrimary,
-  LEADERLESS,
+  renderStatus,
   withoutHold,
 } from "../../text/status.js";
 import { indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { groupWarnings, refusedConfigWarning } from "../../text/warnings.js";
+import { reworded } from "../../text/words.js";
 
 /** The whole answer. `status`: of the same witness, or null. */
 export function renderExplanation(
@@ -36,28 +40,39 @@ export function renderExplanation(
   const { report } = explanation;
   const { group, standing } = report;
   const nowMs = status?.clusterTimeMs ?? null;
-  const isLed = status?.raft.leader !== null;
   const title = (text: string) => paint.bold(text);
+  const recent = renderRecords(explanation.recent.slice(-RECENT), { details: false, paint });
+  const records = [
+    "",
+    title(`Latest records (all, with evidence: pointsman history ${group.id} --details)`),
+    ...(recent.length === 0 ? ["  none"] : indent(recent, 2)),
+  ];
+  // Without a leader, the reasons are old and none of them will be acted on.
+  if (status !== null && !isLed(status))
+    return [renderStatus({ ...status, groups: [report] }, paint), ...records].join("\n");
+  const unserved = failedClientCheck(report);
   const warnings = groupWarnings(report, nowMs);
+  if (report.ownProbes !== undefined)
+    warnings.unshift(`this witness hears no leader, so what follows is old. ${SEE_STATUS}`);
   const { configRefusal } = explanation;
   if (configRefusal !== null) warnings.push(refusedConfigWarning(configRefusal));
 
   const lines = [
+    ...(unserved === null ? [] : [paint.red(`${group.id} is ${unserved.verdict}: ${unserved.evidence}`), ""]),
     `${title(`Group ${group.id}`)}   ${formatPrimary(report, paint)}   epoch ${group.ticket.epoch}   ${group.mode}   ${formatFence(report, paint)}   ${paint.dim(`as of log ${explanation.asOfIndex}`)}`,
+    ...clientLines(report, paint),
     ...warnings.map((warning) => paint.yellow(`! ${warning}`)),
     "",
-    title(isLed ? (HEADING[standing.action] ?? `Why: ${standing.action}`) : "Why nothing moves"),
-    isLed
-      ? `  ${formatPolicyStatus(report)} ${paint.dim(`[${standing.code}]`)}`
-      : `  ${LEADERLESS} ${paint.dim("[no_leader]")}`,
+    title(HEADING[standing.action] ?? `Why: ${standing.action}`),
+    `  ${formatPolicyStatus(report)} ${paint.dim(`[${standing.code}]`)}`,
   ];
   const { readiness } = report;
-  if (isLed && readiness !== undefined) {
+  if (readiness !== undefined) {
     const outage = readiness.outage === null ? [] : renderOutage(readiness.outage);
     lines.push(
       "",
       title("If the primary failed now"),
-      ...indent([...renderReadiness(readiness, paint), ...outage], 2),
+      ...indent([...renderReadiness(readiness, paint, standing.message), ...outage], 2),
     );
   }
   if (group.plan !== null && nowMs !== null) {
@@ -66,18 +81,20 @@ export function renderExplanation(
       ...indent(renderPlan(group.plan, nowMs, paint, [...warnings, standing.message].join("\n")), 2),
     );
   }
-  lines.push("", title(isLed ? "What the witnesses see" : "What the witnesses saw"));
+  lines.push("", title("What the witnesses see"));
   for (const site of report.sites) {
     lines.push(
-      `  ${formatSite(site, site.site === group.ticket.site && group.ticket.status === "held", isLed ? nowMs : null, isLed)}`,
+      `  ${formatSite(site, site.site === group.ticket.site && group.ticket.status === "held", nowMs)}`,
     );
     for (const target of site.targets) {
       lines.push(...indent(formatTarget(target, status?.witnesses ?? null, paint), 4));
     }
   }
-  const reach = isLed
-    ? renderReach(report.sites, status?.witnesses ?? [], status?.members.map(({ member }) => member) ?? [])
-    : [];
+  const reach = renderReach(
+    report.sites,
+    status?.witnesses ?? [],
+    status?.members.map(({ member }) => member) ?? [],
+  );
   if (reach.length > 0)
     lines.push(
       "",
@@ -86,16 +103,12 @@ export function renderExplanation(
     );
   lines.push("", title("What would have to change"));
   const missing = explanation.missing.map((line) => withoutHold(report, line));
-  if (!isLed) missing.unshift("a majority of the witnesses has to run, reach each other and elect a leader");
   lines.push(
     ...(missing.length === 0
       ? ["  nothing: the group is about to move"]
       : missing.map((line) => `  - ${line}`)),
   );
-  lines.push("", title(`Latest records (all, with evidence: pointsman history ${group.id} --details)`));
-  const recent = renderRecords(explanation.recent.slice(-RECENT), { details: false, paint });
-  lines.push(...(recent.length === 0 ? ["  none"] : indent(recent, 2)));
-  return lines.join("\n");
+  return reworded([...lines, ...records].join("\n"));
 }
 
 /** Number of recent records shown; `history` has the rest. */
@@ -107,9 +120,9 @@ const HEADING = {
   plan: "Why it waits for its plan",
 } as const;
 
-function formatSite(site: SiteVerdict, isPrimary: boolean, nowMs: number | null, isLed: boolean): string {
+function formatSite(site: SiteVerdict, isPrimary: boolean, nowMs: number | null): string {
   const since = site.sinceMs === null || nowMs === null ? "" : ` for ${span(nowMs - site.sinceMs)}`;
-  return `${site.site}${isPrimary ? " (primary)" : ""} ${isLed ? "is" : "was"} ${site.verdict}${since}`;
+  return `${site.site}${isPrimary ? " (primary)" : ""} is ${site.verdict}${since}`;
 }
 
 function formatTarget(

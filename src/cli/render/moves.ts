@@ -3,12 +3,13 @@ import type { Move, MoveStep } from "../../core/model/move.js";
 import { instant, span } from "../../text/format.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
+import { reworded } from "../../text/words.js";
 
 /** The lines of the moves, oldest first. */
 export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
   return printable(moves).flatMap((move, at) => {
     const { kind, from, to, epoch, by, reason, endReason, steps } = move;
-    const what = `${kind} ${from ?? "(none)"} → ${to}, epoch ${epoch}, by ${by}`;
+    const what = reworded(`${kind} ${from ?? "(none)"} → ${to}, epoch ${epoch}, by ${by}`);
     return [
       ...(at === 0 ? [] : [""]),
       `${paint.dim(instant(move.startedWallMs))}  ${what}: ${formatResult(move, paint)}`,

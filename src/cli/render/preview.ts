@@ -1,6 +1,7 @@
 /** The output of `pointsman plan`: a table of the steps, their total, and whether the switchover would start. */
 import type { PlanPreview, SharePreview } from "../../core/model/admin.js";
 import { span } from "../../text/format.js";
+import { SEE_STATUS } from "../../text/leaderless.js";
 import { renderReadiness } from "../../text/readiness.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
@@ -12,8 +13,18 @@ export function renderPreview(preview: PlanPreview, paint: Paint): string {
   const shown = printable(preview);
   const { group, to, refusal, obstacle, readiness, together } = shown;
   const command = `pointsman switchover ${group} --to ${to} --wait`;
+  const steps = together === undefined ? stepLines(shown, to) : togetherLines(together, to, paint);
+  const refused = `${paint.red("it would be refused now")}: ${refusal?.message} [${refusal?.code}]`;
+  // Readiness and health are as old as the last leader.
+  if (refusal?.code === "no_leader")
+    return [
+      paint.red("NO LEADER: this plan starts from the last known state"),
+      ...steps,
+      refused,
+      SEE_STATUS,
+    ].join("\n");
   return [
-    ...(together === undefined ? stepLines(shown, to) : togetherLines(together, to, paint)),
+    ...steps,
     ...(readiness === undefined
       ? []
       : ["if the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
@@ -27,7 +38,7 @@ export function renderPreview(preview: PlanPreview, paint: Paint): string {
         ]
       : []),
     refusal !== null
-      ? `${paint.red("it would be refused now")}: ${refusal.message} [${refusal.code}]`
+      ? refused
       : obstacle !== undefined
         ? `${paint.yellow("it would be refused, unless another witness can carry it out")}. To try: ${command}`
         : `${paint.green("it would start now")}. To do it: ${command}`,

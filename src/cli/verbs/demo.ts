@@ -12,6 +12,7 @@ import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";
 import { Narrator } from "../demo/narrator.js";
 import type { Observer } from "../demo/observer.js";
 import { CliError, EXIT } from "../exit-codes.js";
+import { demoRecord } from "../render/demo.js";
 
 const REVIVE_SERVICE_MS = 20_000;
 const REVIVE_WITNESS_MS = 10_000;
@@ -39,7 +40,7 @@ export function registerDemo(program: Command, cli: Cli): void {
         startedAtMs,
         () => cli.width,
       );
-      observer.onRecord((record) => narrator.onRecord(record));
+      observer.onRecord((record) => narrator.onRecord(demoRecord(record, observer.records)));
       observer.start();
       try {
         if (options.script === true) await script(lab, observer, narrator, cli);

@@ -4,8 +4,7 @@
 import type { Command } from "commander";
 import type { AdminConnection } from "../../client/connection.js";
 import type { Explanation, StatusReport } from "../../core/model/admin.js";
-import { type Cli, printable } from "../../text/terminal.js";
-import { clusterWarnings } from "../../text/warnings.js";
+import type { Cli } from "../../text/terminal.js";
 import { renderExplanation } from "../render/explain.js";
 import { ask, expectKind } from "../request/ask.js";
 import { type ClientOptions, groupArgument, withClientOptions } from "../request/options.js";
@@ -32,8 +31,6 @@ export function registerExplain(program: Command, cli: Cli): void {
     });
     const { explanation, status } = answer;
     if (options.json) return cli.json(explanation);
-    // Without a leader, everything that follows is stale and none of it will happen.
-    if (status?.raft.leader === null) cli.out(cli.paint.red(printable(clusterWarnings(status)[0] ?? "")));
     cli.out(renderExplanation(explanation, status, cli.paint));
   });
 }

@@ -16,6 +16,7 @@ import { ensureFiltered, matchesGlob } from "../../core/model/status-filter.js";
 import type { Deadline } from "../../io/net/deadline.js";
 import { isGlob, isRefusal } from "../../protocol/admin/requests.js";
 import { FEW_GROUPS, overviewOf } from "../../text/overview.js";
+import { isLed } from "../../text/service.js";
 import { renderOverview, renderStatus } from "../../text/status.js";
 import { type CheckResult, checkResult, checkStatus } from "../../text/summary.js";
 import { type Cli, printable } from "../../text/terminal.js";
@@ -66,7 +67,10 @@ export function registerStatus(program: Command, cli: Cli): void {
       const isScript = options.json && !problems && site === undefined && /^[^*?]+$/.test(group ?? "");
       const whole = isScript ? await statusOf({}) : null;
       if (whole !== null && isRefusal(whole)) return whole;
-      const status = await statusOf(filter);
+      let status = await statusOf(filter);
+      // Without a leader every group has a problem, whatever its old verdicts say.
+      if (problems && !isRefusal(status) && !isLed(status))
+        status = await statusOf({ ...chosen, ...brevity });
       if (isRefusal(status)) return status;
       const mistake = await checkFilter(filter, status, statusOf);
       if (mistake !== null) return mistake;
@@ -129,9 +133,10 @@ async function check(filter: StatusFilter, options: StatusOptions): Promise<Chec
       () => undefined,
       async (connection, deadline) => {
         const statusOf = asker(connection, deadline, options);
-        const status = await statusOf({ ...filter, briefAbove: 0 });
+        // A brief report has only the first of its warnings, which may not be the worst.
+        const status = await statusOf({ ...filter, briefAbove: FEW_GROUPS });
         if (isRefusal(status)) return status;
-        if (status.raft.leader !== null) return (await checkFilter(filter, status, statusOf)) ?? status;
+        if (isLed(status)) return (await checkFilter(filter, status, statusOf)) ?? status;
         leaderless ??= status;
         return cutOff(status.witness);
       },

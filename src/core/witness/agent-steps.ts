@@ -41,7 +41,7 @@ function servingOutcome(group: GroupConfig, plan: Plan, reportOf: ReportOf): Ste
   const agents = agentsAt(group, plan.to);
   const serving = agents.filter((agent) => reportOf(agent, group.id)?.serving === plan.epoch);
   if (serving.length < (needsOneAgent(group, plan.to) ? 1 : agents.length)) return null;
-  return done("ok", `${serving.join(", ")} of ${plan.to} let traffic in`);
+  return done("ok", `site ${plan.to} lets traffic in (agent ${serving.join(", agent ")})`);
 }
 
 export function done(code: string, message: string): StepOutcome {

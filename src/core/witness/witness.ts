@@ -203,8 +203,7 @@ export class Witness {
   }
 
   /**
-   * Time since this witness last heard from a leader of the current term; 0 on a leader; null before the first. Unit:
-   * ms.
+   * Time since this witness last led, or heard from a leader; 0 on a leader; null before the first. Unit: ms.
    */
   leaderContactAgeMs(monoMs: number): number | null {
     if (this.context.isLeader) return 0;
@@ -400,6 +399,8 @@ export class Witness {
     this.membership.onTick(stalled);
     this.rollCall.onTick(stalled);
     if (stalled) this.onStalled(gapMs);
+    // A leader hears itself, unless it was paused and may have been replaced.
+    if (context.isLeader && this.confirming === null) this.leaderHeardAtMonoMs = monoMs;
     this.bootstrap.onTick();
     this.requests.onTick();
     this.leadershipTransfer.onTick();

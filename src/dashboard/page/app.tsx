@@ -7,7 +7,7 @@ import { span } from "../../text/words.js";
 import type { Answer } from "../server/view.js";
 import { isSecure, logOut, OpenDialog, openDialog } from "./dialog.js";
 import { GroupPage, MovePage } from "./group.js";
-import { type Data, isWall, page, start, update } from "./live.js";
+import { type Data, isWall, page, shownGroup, start, update } from "./live.js";
 import { EventsPage, OverviewPage, ReadinessPage, WitnessesPage } from "./overview.js";
 import { clock, Headline, OtherWitnesses, zone } from "./parts.js";
 
@@ -38,12 +38,13 @@ function App(): VNode {
 }
 
 function View({ data }: { readonly data: Data }): VNode {
-  const [first = "", group, moves] = page.path;
+  const [first = "", , moves] = page.path;
+  const group = shownGroup();
   const { detail } = data;
   if (first === "readiness") return <ReadinessPage data={data} />;
   if (first === "witnesses") return <WitnessesPage data={data} />;
   if (first === "events") return <EventsPage data={data} />;
-  if (first !== "groups" || group === undefined) return <OverviewPage data={data} />;
+  if (group === undefined) return <OverviewPage data={data} />;
   if (detail === undefined) return <Headline answer={{ tone: "wait", headline: group, text: "Loading…" }} />;
   if (typeof detail === "string")
     return <Headline answer={{ tone: "unknown", headline: "Not found", text: detail }} />;

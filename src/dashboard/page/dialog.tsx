@@ -15,6 +15,16 @@ const PATIENCE_MS = 15_000;
 const RETRY_MS = 500;
 const PLAN_EVERY_MS = 2000;
 
+/** By minutes. */
+const HOLD_ENDS: Readonly<Record<number, string>> = {
+  0: "when somebody resumes the group",
+  10: "after 10 minutes",
+  30: "after 30 minutes",
+  60: "after 1 hour",
+  240: "after 4 hours",
+  1440: "after 24 hours",
+};
+
 /** Counts the dialogs that were opened, so that a late answer does not reach the next one. */
 let opened = 0;
 
@@ -33,6 +43,7 @@ export function openDialog(
       text: "",
       typed: "",
       primaryDown: false,
+      holdMinutes: 0,
       isBusy: false,
       problem: null,
     },
@@ -255,7 +266,7 @@ function questionOf(kind: Act["kind"], dialog: Dialog, group: GroupView): Questi
   const target = sites.find(({ site }) => site === to);
   const health = target === undefined ? [] : [`${target.site}: ${target.text}.`];
   const unproposed = proposal === null ? "Nothing is proposed any more." : null;
-  const proposed = proposal === null ? [] : [proposal.text, ...health, ...proposal.evidence];
+  const proposed = proposal === null ? [] : [proposal.text, ...proposal.evidence];
   switch (kind) {
     case "switchover":
       return switchoverQuestion(dialog, group, health);
@@ -286,7 +297,7 @@ function questionOf(kind: Act["kind"], dialog: Dialog, group: GroupView): Questi
         obstacle: actions.hold === null ? "It is on hold already." : null,
         reason: "required",
         button: `Put ${id} on hold`,
-        command: `hold ${id}`,
+        command: `hold ${id}${dialog.holdMinutes === 0 ? "" : ` --for ${dialog.holdMinutes}m`}`,
       };
     case "resume":
       return {
@@ -336,7 +347,8 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
   } = questionOf(kind, dialog, group);
   const isComplete =
     (reason !== "required" || text.trim() !== "") && (!despiteChecks || dialog.typed === group.id);
-  const why = page.oldMs === null ? obstacle : "The data are old, so nothing can be done from here.";
+  const isCurrent = page.oldMs === null && page.data?.cluster.leader !== null;
+  const why = isCurrent ? obstacle : "The data are old, so nothing can be done from here.";
   const request = {
     kind,
     group: group.id,
@@ -344,6 +356,7 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
     reason: text,
     despiteChecks,
     primaryDown: dialog.primaryDown,
+    ...(dialog.holdMinutes > 0 && { forMs: dialog.holdMinutes * 60_000 }),
     ...(dialog.to !== null && { to: dialog.to }),
   };
   const quoted =
@@ -361,9 +374,7 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
       isOff={why !== null || !isComplete}
       submit={() => act(request)}
     >
-      {facts.map((fact) => (
-        <p>{fact}</p>
-      ))}
+      {isCurrent && facts.map((fact) => <p>{fact}</p>)}
       {offersSkip && (
         <label class="choice">
           <input
@@ -379,6 +390,19 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
       {why !== null && !isBusy && <p class="obstacle">{why}</p>}
       {reason !== "none" && (
         <Field name="text" label={`Reason (${reason}, recorded in the history)`} value={text} />
+      )}
+      {kind === "hold" && (
+        <label>
+          The hold ends
+          <select
+            value={dialog.holdMinutes}
+            onChange={({ currentTarget }) => change({ holdMinutes: Number(currentTarget.value) })}
+          >
+            {Object.entries(HOLD_ENDS).map(([minutes, words]) => (
+              <option value={minutes}>{words}</option>
+            ))}
+          </select>
+        </label>
       )}
       {despiteChecks && <Field name="typed" label={`Type ${group.id} to confirm`} value={dialog.typed} />}
       <p class="code">

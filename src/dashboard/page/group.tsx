@@ -5,7 +5,19 @@ import { listed, span } from "../../text/words.js";
 import type { Bar, GroupView, MoveView, SiteView, Tone } from "../server/view.js";
 import { ActionButtons } from "./dialog.js";
 import { type Data, page, setFilter } from "./live.js";
-import { clock, Download, fullTime, groupLink, Headline, Icon, Panel, Points, Records } from "./parts.js";
+import { AttentionList, NextSteps, Witnesses } from "./overview.js";
+import {
+  clock,
+  Download,
+  fullTime,
+  groupLink,
+  Headline,
+  Icon,
+  Panel,
+  Points,
+  Records,
+  Then,
+} from "./parts.js";
 
 const RANGE_MS: Readonly<Record<string, number>> = { hour: 3_600_000, day: 86_400_000 };
 
@@ -22,16 +34,48 @@ const percent = (part: number): string => `${(100 * part).toFixed(2)}%`;
 
 export function GroupPage({ data, group }: { readonly data: Data; readonly group: GroupView }): VNode {
   const { id, answer, advice, output, move, why } = group;
-  const isLed = data.cluster.leader !== null;
+  const { cluster, overview, rows } = data;
+  // With one group there is no overview, so this page also speaks for the cluster.
+  const isOnly = rows.length === 1;
+  const crumb = !isOnly && (
+    <p class="crumb">
+      <a href="#/">Groups</a> / {id}
+    </p>
+  );
+  const clients = group.clients !== null && (
+    <Panel title="What clients see">
+      <Points points={[group.clients]} />
+    </Panel>
+  );
+  if (cluster.leader === null)
+    return (
+      <>
+        {crumb}
+        <Headline answer={answer} />
+        <NextSteps data={data} />
+        <Tracks group={group} />
+        <div class="two">
+          <Panel title="Before the leader was lost" end={<a href={`#/events?group=${id}`}>all events</a>}>
+            <Records records={group.records} isBrief />
+          </Panel>
+          <div class="col">
+            {clients}
+            <Witnesses cluster={cluster} />
+          </div>
+        </div>
+      </>
+    );
   return (
     <>
-      <p class="crumb">
-        <a href="#/">Groups</a> / {id}
-      </p>
-      <Headline answer={isLed ? answer : data.overview.answer}>
+      {crumb}
+      <Headline
+        answer={
+          isOnly && answer.tone === "fine" && overview.answer.tone !== "fine" ? overview.answer : answer
+        }
+      >
         <ActionButtons data={data} group={group} />
       </Headline>
-      {isLed && advice !== null && (
+      {advice !== null && (
         <Panel title="What to do">
           <div class="body">
             <p>{advice}</p>
@@ -39,14 +83,17 @@ export function GroupPage({ data, group }: { readonly data: Data; readonly group
           </div>
         </Panel>
       )}
-      <div class={isLed ? "stack" : "stack past"}>
+      {isOnly && <AttentionList lines={overview.attention.filter(({ link }) => link === "/witnesses")} />}
+      <div class="stack">
         <Tracks group={group} />
         <div class="two">
           <div class="col">
             {move === null ? (
-              <Panel title="Could it fail over now?" note="answered by the rules that decide a failover">
-                <Points points={group.readiness} />
-              </Panel>
+              page.oldMs === null && (
+                <Panel title="Could it fail over now?" note="answered by the rules that decide a failover">
+                  <Points points={group.readiness} />
+                </Panel>
+              )
             ) : (
               <Panel
                 title={move.isRunning ? "What is being done" : "What was done"}
@@ -65,12 +112,14 @@ export function GroupPage({ data, group }: { readonly data: Data; readonly group
             </Panel>
           </div>
           <div class="col">
+            {clients}
             <Panel title={why.title}>
               <Points points={why.points} />
             </Panel>
             <Panel title="What the witnesses see">
               <Sightings group={group} />
             </Panel>
+            {isOnly && <Witnesses cluster={cluster} />}
             <Panel title="Moves">
               <Points
                 points={[
@@ -117,6 +166,7 @@ export function MovePage({
   readonly move: MoveView;
 }): VNode {
   const { epoch, tone, text, outage, seen, evidence } = move;
+  const isStalled = move.isRunning && data.cluster.leader === null;
   const facts = [
     {
       tone: "move",
@@ -139,7 +189,7 @@ export function MovePage({
       <p class="crumb">
         <a href="#/">Groups</a> / <a href={groupLink(group.id)}>{group.id}</a> / move {epoch}
       </p>
-      <Headline answer={{ tone, headline: `${group.id}, ${text}`, text: outage }}>
+      <Headline answer={isStalled ? group.answer : { tone, headline: `${group.id}, ${text}`, text: outage }}>
         <div class="actions">
           <button type="button" class="button" onClick={() => print()}>
             Print
@@ -235,7 +285,10 @@ function Tracks({ group: { entry, sites } }: { readonly group: GroupView }): VNo
           <div key={site} class={`site ${verdict === "down" ? "down" : track}`}>
             <b>{site}</b>
             <span class={`at ${track === "off" ? verdict : track}`}>{badge}</span>
-            <span class="soft">{text}</span>
+            <span class="soft">
+              <Then />
+              {text}
+            </span>
           </div>
         ))}
       </div>

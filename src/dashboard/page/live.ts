@@ -34,6 +34,8 @@ export interface Dialog {
   readonly typed: string;
   /** The operator has chosen to skip the drain of a primary that is down. */
   readonly primaryDown: boolean;
+  /** How long a hold lasts; 0: until it is resumed. */
+  readonly holdMinutes: number;
   readonly isBusy: boolean;
   readonly problem: string | null;
 }
@@ -169,11 +171,16 @@ function address(): Pick<Page, "path" | "query"> {
   };
 }
 
+/** The group whose page is open. The front page of a cluster with one group is that group's. */
+export function shownGroup(): string | undefined {
+  const [first, group] = page.path;
+  if (first === undefined && page.data?.rows.length === 1) return page.data.rows[0]?.id;
+  return first === "groups" ? group : undefined;
+}
+
 function topic(): string {
-  const [first, group, , move] = page.path;
-  return first === "groups" && group !== undefined
-    ? `?${new URLSearchParams({ group, ...(move && { move }) })}`
-    : "";
+  const [group, move] = [shownGroup(), page.path[3]];
+  return group === undefined ? "" : `?${new URLSearchParams({ group, ...(move && { move }) })}`;
 }
 
 async function poll(): Promise<void> {
@@ -226,6 +233,7 @@ function show(frame: Frame): void {
     denied: null,
     oldMs: oldMs(),
   });
+  if (topic() !== link.topic) connect();
   void loadRecords();
 }
 

@@ -3,7 +3,17 @@ import { Fragment, h, type VNode } from "preact";
 import { plural, span } from "../../text/words.js";
 import type { Attention, ClusterView, GroupCondition, Row, Tone } from "../server/view.js";
 import { type Data, isWall, page, setFilter } from "./live.js";
-import { Download, groupLink, Headline, Icon, OtherWitnesses, Panel, Points, Records } from "./parts.js";
+import {
+  Download,
+  groupLink,
+  Headline,
+  Icon,
+  OtherWitnesses,
+  Panel,
+  Points,
+  Records,
+  Then,
+} from "./parts.js";
 
 /** Above this number of rows, groups without problems are collapsed. */
 const ROWS_MAX = 50;
@@ -24,10 +34,11 @@ const isUnready = ({ readiness }: Row): boolean => readiness !== null && readine
 /** `isRare`: its button is shown only while a group is in that state. */
 const FILTERS: readonly { readonly show: string; readonly label: string; readonly isRare?: true }[] = [
   { show: "", label: "All" },
+  { show: "unserved", label: "Not served", isRare: true },
   { show: "down", label: "Not being moved", isRare: true },
   { show: "approval", label: "Needs approval" },
   { show: "moving", label: "Moving" },
-  { show: "unready", label: "Could not fail over" },
+  { show: "unready", label: "Not ready" },
   { show: "warning", label: "Warnings", isRare: true },
   { show: "hold", label: "On hold" },
 ];
@@ -41,6 +52,7 @@ const TILES = {
 } as const;
 
 function passes(row: Row, show: string): boolean {
+  if (show === "unserved") return row.withoutService;
   if (show === "hold") return row.onHold;
   return show === "" || (show === "unready" ? isUnready(row) : row.state === show);
 }
@@ -56,30 +68,57 @@ export function OverviewPage({ data }: { readonly data: Data }): VNode {
   const rows = sorted(data.rows);
   return (
     <>
-      <Headline answer={overview.answer}>
-        {cluster.leader === null && (
-          <div class="actions others">
-            <OtherWitnesses witnesses={cluster.witnesses} self={cluster.witness} />
-          </div>
-        )}
-      </Headline>
-      {overview.attention.length > 0 && (
-        <section class="panel" aria-label="Needs attention">
-          <ul class="attention">{overview.attention.map(attentionLine)}</ul>
-        </section>
+      <Headline answer={overview.answer} />
+      <NextSteps data={data} />
+      <AttentionList lines={overview.attention} />
+      {cluster.leader === null ? (
+        <Panel title={`What ${cluster.witness} sees`} note="by its own probes">
+          <Points
+            points={overview.sites.map(({ site, tone, text }) => ({
+              tone,
+              text: `Site ${site} is ${text.replace("✕ ", "")}`,
+              notes: [],
+            }))}
+          />
+        </Panel>
+      ) : (
+        rows.length > 0 && <Places data={data} rows={rows} />
       )}
-      {cluster.leader === null && <Witnesses cluster={cluster} />}
-      <div class={cluster.leader === null ? "stack past" : "stack"}>
-        {rows.length > 0 && <Places data={data} rows={rows} />}
-        <GroupTable data={data} rows={rows} />
-      </div>
+      <GroupTable data={data} rows={rows} />
       <div class="two">
         <Panel title="Latest" end={<a href="#/events">all events</a>}>
           <Records records={overview.latest} isBrief />
         </Panel>
-        {cluster.leader !== null && <Witnesses cluster={cluster} />}
+        <Witnesses cluster={cluster} />
       </div>
     </>
+  );
+}
+
+/** What to do without a leader; nothing at other times. */
+export function NextSteps({ data: { overview, cluster } }: { readonly data: Data }): VNode | null {
+  if (overview.nextSteps === undefined) return null;
+  return (
+    <Panel title="What to do" end={<OtherWitnesses witnesses={cluster.witnesses} self={cluster.witness} />}>
+      <ol class="body">
+        {overview.nextSteps.map(({ text, commands }, at) => (
+          <li>
+            {at + 1}. {text}
+            {commands.length === 0 ? "." : ":"}
+            {commands.length > 0 && <pre class="code">{commands.join("\n")}</pre>}
+          </li>
+        ))}
+      </ol>
+    </Panel>
+  );
+}
+
+export function AttentionList({ lines }: { readonly lines: readonly Attention[] }): VNode | null {
+  if (lines.length === 0) return null;
+  return (
+    <section class="panel" aria-label="Needs attention">
+      <ul class="attention">{lines.map(attentionLine)}</ul>
+    </section>
   );
 }
 
@@ -135,7 +174,11 @@ function Places({ data, rows }: { readonly data: Data; readonly rows: readonly R
           return (
             <div key={site}>
               <h2>
-                {site} <span class={`at ${tone === "fine" ? "up" : tone}`}>{text}</span>
+                {site}{" "}
+                <span class={`at ${tone === "fine" ? "up" : tone}`}>
+                  <Then />
+                  {text}
+                </span>
                 <span class="count">{plural(here.length, "group")}</span>
               </h2>
               <div class="tiles" aria-hidden="true">
@@ -211,12 +254,18 @@ function GroupTable({ data, rows }: { readonly data: Data; readonly rows: readon
             <th>
               <span class="unseen">State</span>
             </th>
-            {["Group", "Primary", "Status", "Could it fail over now?", "Last move"].map((name) => (
+            {[
+              "Group",
+              data.cluster.leader === null || page.oldMs !== null ? "Last primary" : "Primary",
+              "Status",
+              "Could it fail over now?",
+              "Last move",
+            ].map((name) => (
               <th>{name}</th>
             ))}
           </tr>
         </thead>
-        <tbody>{shown.map((row) => groupRow(row, data.now.clusterMs))}</tbody>
+        <tbody>{shown.map((row) => groupRow(row, data))}</tbody>
       </table>
       {matching.length === 0 && <p class="more">No group matches.</p>}
       {shown.length < matching.length && (
@@ -231,12 +280,12 @@ function GroupTable({ data, rows }: { readonly data: Data; readonly rows: readon
   );
 }
 
-function groupRow(row: Row, nowMs: number): VNode {
+function groupRow(row: Row, { now, cluster }: Data): VNode {
   const { id, state, site, status, readiness, lastMoveAtMs } = row;
   const [tone, word] = STATES[state];
   const tile = tileOf(row);
   const [look, mark] =
-    site === null
+    site === null || cluster.leader === null
       ? ["unknown", ""]
       : tile === "move"
         ? ["move", "→ "]
@@ -254,12 +303,15 @@ function groupRow(row: Row, nowMs: number): VNode {
       <td>
         <span class={`at ${look}`}>{mark + (site ?? "none")}</span>
       </td>
-      <td>{status}</td>
+      <td>
+        <Then />
+        {status}
+      </td>
       <td class={isUnready(row) ? "" : "soft"}>
-        <span class="brief">{readiness?.text}</span>
+        <span class="brief">{page.oldMs === null ? readiness?.text : "unknown"}</span>
       </td>
       <td class="soft nowrap">
-        {state === "moving" ? "now" : lastMoveAtMs === null ? "never" : ago(nowMs - lastMoveAtMs)}
+        {state === "moving" ? "now" : lastMoveAtMs === null ? "never" : ago(now.clusterMs - lastMoveAtMs)}
       </td>
     </tr>
   );
@@ -275,7 +327,7 @@ function responding({ witnesses, needed }: ClusterView): string {
   return `${voters.filter(({ responds }) => responds).length} of ${voters.length} respond, ${needed} needed`;
 }
 
-function Witnesses({ cluster }: { readonly cluster: ClusterView }): VNode {
+export function Witnesses({ cluster }: { readonly cluster: ClusterView }): VNode {
   return (
     <Panel title="Witnesses" note={responding(cluster)}>
       <ul class="wits">
@@ -312,12 +364,12 @@ export function ReadinessPage({ data }: { readonly data: Data }): VNode {
       ),
       notes: readiness?.problems ?? [],
     }));
-  if (data.cluster.leader === null) return <Headline answer={data.overview.answer} />;
+  if (data.cluster.leader === null || page.oldMs !== null) return <OverviewPage data={data} />;
   return (
     <>
       <Headline answer={{ tone: unready.length === 0 ? "fine" : "care", headline, text }} />
       {unready.length > 0 && (
-        <Panel title="Could not fail over">
+        <Panel title="Not ready">
           <Points points={points(unready)} />
         </Panel>
       )}
@@ -362,7 +414,8 @@ function Table({
   );
 }
 
-export function WitnessesPage({ data: { cluster, overview } }: { readonly data: Data }): VNode {
+export function WitnessesPage({ data }: { readonly data: Data }): VNode {
+  const { cluster, overview } = data;
   const { witnesses, warnings, leader } = cluster;
   const isFine = warnings.length === 0 && witnesses.every(({ tone }) => tone === "fine");
   const answer = {
@@ -374,10 +427,13 @@ export function WitnessesPage({ data: { cluster, overview } }: { readonly data: 
   return (
     <>
       <Headline answer={leader === null ? overview.answer : answer}>
-        <div class="actions others">
-          <OtherWitnesses witnesses={witnesses} self={cluster.witness} />
-        </div>
+        {leader !== null && (
+          <div class="actions others">
+            <OtherWitnesses witnesses={witnesses} self={cluster.witness} />
+          </div>
+        )}
       </Headline>
+      <NextSteps data={data} />
       {warnings.length > 0 && (
         <Panel title="Warnings">
           <Points points={warnings.map((text) => ({ tone: "care", text, notes: [] }))} />
@@ -398,7 +454,7 @@ export function WitnessesPage({ data: { cluster, overview } }: { readonly data: 
             head={["Agent", "Site", "State", "Leases"]}
             rows={overview.agents.map(({ name, site, tone, text, leases }) => ({
               tone,
-              cells: [name, site, text, String(leases)],
+              cells: [name, site, text, leader === null ? "unknown" : String(leases)],
             }))}
           />
         </Panel>
@@ -410,7 +466,7 @@ export function WitnessesPage({ data: { cluster, overview } }: { readonly data: 
             ["Replace a witness whose disk is lost", `pointsman members replace ${lost}`],
             ["Let another witness lead", "pointsman transfer WITNESS"],
             ["Take a backup", "pointsman backup --help"],
-            ["Recover when the majority is permanently lost", "pointsman unsafe-recover --help"],
+            ["Take over when a site and the majority are lost", "pointsman takeover --help"],
           ].map(([what, command]) => (
             <li>
               {what}

@@ -1,5 +1,6 @@
 /** Shared components: icons, times, panels and lists. Each state has a colour, a shape and a label. */
 import { type ComponentChildren, Fragment, h, type VNode } from "preact";
+import { reworded } from "../../text/words.js";
 import type { Answer, Point, RecordView, Tone, WitnessView } from "../server/view.js";
 import { page } from "./live.js";
 
@@ -21,6 +22,8 @@ export function Icon({
   readonly tone: Tone;
   readonly label?: string;
 }): VNode {
+  // Even a grey tick reads as "fine now".
+  if (tone === "fine" && page.oldMs !== null) return <Icon tone="unknown" label={label && `was ${label}`} />;
   return (
     <svg class={`icon ${tone}`} viewBox="0 0 24 24" role="img" aria-label={label} aria-hidden={label === ""}>
       <path d={SHAPES[tone][1]} />
@@ -59,6 +62,12 @@ export function fullTime(wallMs: number): string {
   return `${date(wallMs)} ${formatted(wallMs, { timeStyle: "medium" })} ${zone(wallMs)}`;
 }
 
+/** Dates the text that follows, once the page has lost its witness. */
+export function Then(): VNode | null {
+  const { oldMs, data } = page;
+  return oldMs === null || data === null ? null : <span class="then">At {clock(data.now.wallMs)}: </span>;
+}
+
 /** The first line of every page. Stale data are marked as such before anything else. */
 export function Headline({
   answer,
@@ -67,7 +76,6 @@ export function Headline({
   readonly answer: Omit<Answer, "title">;
   readonly children?: ComponentChildren;
 }): VNode {
-  const { oldMs, data } = page;
   return (
     <section class="answer">
       <div class={`sign ${answer.tone}`}>
@@ -75,10 +83,13 @@ export function Headline({
       </div>
       <div>
         <h1 aria-live="polite">
-          {oldMs !== null && data !== null && <span class="then">At {clock(data.now.wallMs)}: </span>}
+          <Then />
           {answer.headline}
         </h1>
-        <p>{answer.text}</p>
+        <p>
+          <Then />
+          {answer.text}
+        </p>
       </div>
       {children}
     </section>
@@ -94,7 +105,10 @@ export function Panel(props: {
   return (
     <section class="panel">
       <div class="head">
-        <h2>{props.title}</h2>
+        <h2>
+          <Then />
+          {props.title}
+        </h2>
         {props.note && <span class="soft">{props.note}</span>}
         {props.end && <span class="end soft">{props.end}</span>}
       </div>
@@ -141,8 +155,8 @@ export function Records({
         <li key={`${index}.${seq}`}>
           <time>{time(wallMs)}</time>
           <div class={isBrief ? "brief" : ""}>
-            {message}
-            {detail.length > 0 && <pre class="code">{detail.join("\n")}</pre>}
+            {reworded(message)}
+            {detail.length > 0 && <pre class="code">{reworded(detail.join("\n"))}</pre>}
           </div>
         </li>
       ))}

@@ -5,6 +5,7 @@ import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
 import { span } from "../../text/format.js";
 import { formatProgress } from "../../text/members.js";
+import { isLed } from "../../text/service.js";
 import { clusterWarnings } from "../../text/warnings.js";
 import { whyNotReady } from "../../text/witness-health.js";
 import type { ClusterView, WitnessView } from "./view.js";
@@ -27,14 +28,15 @@ export interface ClusterInput {
 export function clusterView(input: ClusterInput): ClusterView {
   const { status, config, version } = input;
   const { witness, raft, leaderContactAgeMs } = status;
-  const isBehind = raft.leader !== null && (leaderContactAgeMs ?? 0) > BEHIND_MS;
+  const leader = isLed(status) ? raft.leader : null;
+  const isBehind = leader !== null && (leaderContactAgeMs ?? 0) > BEHIND_MS;
   const learners = status.members.filter(({ member }) => member.role !== "voter");
   return {
     name: status.cluster,
     witness,
     version,
     configVersion: status.configVersion,
-    leader: raft.leader,
+    leader,
     doubts: [
       ...(isBehind
         ? [`${witness} may be behind: it last heard from the leader ${span(leaderContactAgeMs ?? 0)} ago.`]
@@ -70,14 +72,13 @@ function witnessView(
       ? raft.disk.stalledMs
       : (raft.peers.find(({ witness }) => witness === id)?.slowMs ?? null);
   const abstains = status.witnesses.some(({ witness, abstaining }) => witness === id && abstaining);
-  const role =
-    id === raft.leader
+  const role = !isLed(status)
+    ? "responds"
+    : id === raft.leader
       ? `leader, term ${raft.term}`
-      : raft.leader === null
-        ? "responds"
-        : votes
-          ? "follower"
-          : "learner";
+      : votes
+        ? "follower"
+        : "learner";
   const trouble =
     slowMs !== null ? `, its disk has written nothing for ${span(slowMs)}` : abstains ? ", abstains" : "";
   return {

@@ -4,22 +4,27 @@
 
 import type { GroupReport } from "../../core/model/admin.js";
 import { PRIMARY_SILENT } from "../../core/model/failsafe.js";
-import type { FailsafeStatus, PromiseStatus } from "../../core/model/failsafe-status.js";
+import type { PromiseStatus } from "../../core/model/failsafe-status.js";
 import { currentStep, runningPlan } from "../../core/model/group.js";
 import { agentTarget } from "../../core/model/lease.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
-import { groupFindings, primaryOf } from "../../text/findings.js";
+import { groupFindings, isMisdirected, primaryOf } from "../../text/findings.js";
 import { listed, plural, span } from "../../text/format.js";
 import { formatHold } from "../../text/hold.js";
 import { shortTarget } from "../../text/matrix.js";
+import {
+  formatOutcomes,
+  JUST_MOVED_MS,
+  missingStandby,
+  type Outcome,
+  outcomeOf,
+} from "../../text/outcome.js";
 import { roughly } from "../../text/readiness.js";
+import { failedClientCheck, type Unserved } from "../../text/service.js";
 import { formatPolicyStatus } from "../../text/status.js";
 import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
 import { brief, lastLines, remedyOf, sentence, stopped } from "./words.js";
-
-/** How long a move counts as recent. Unit: ms. */
-const JUST_MOVED_MS = 600_000;
 
 /** From the first of these steps on, the old site no longer serves. */
 export const INTERRUPTING: ReadonlySet<StepName> = new Set<StepName>(["drain", "fence", "promote"]);
@@ -32,7 +37,9 @@ export interface GroupFacts extends Wording {
   /** The site that it is leaving or has just left, or else its own. */
   readonly origin: string | null;
   readonly agents: readonly AgentView[];
-  readonly failsafe?: FailsafeStatus | undefined;
+  readonly outcome: Outcome | null;
+  /** By its `client` check. */
+  readonly unserved: Unserved | null;
 }
 
 interface Wording {
@@ -61,26 +68,54 @@ const PLAIN = { advice: null, output: [], progress: null } as const;
 export function groupFacts(report: GroupReport, history: readonly AuditRecord[], nowMs: number): GroupFacts {
   const { id, plan, ticket } = report.group;
   const running = runningPlan(report.group);
-  const withoutService = isWithoutService(report);
+  const unserved = failedClientCheck(report);
+  const withoutService = report.clients?.state !== "served" && isWithoutService(report);
   const movedAtMs = plan !== null && plan.kind !== "initial" ? plan.endedAtMs : null;
   const justMoved = plan?.status === "done" && movedAtMs !== null && nowMs - movedAtMs < JUST_MOVED_MS;
-  const wording =
+  const inside =
     running === null
       ? atRest(report, withoutService, justMoved, nowMs)
       : moving(report, history, running, nowMs);
+  const wording = unserved === null ? inside : notServed(unserved, inside);
   const { state, status } = wording;
   const onHold = report.group.mode === "hold";
   const site = running?.to ?? ticket.site;
   const readiness = running === null ? readinessOf(report) : null;
   return {
     ...wording,
-    row: { id, state, site, withoutService, onHold, justMoved, status, readiness, lastMoveAtMs: movedAtMs },
-    cause: `${state} ${site} ${running === null ? report.standing.code : wording.advice === null}`,
+    row: {
+      id,
+      state,
+      site,
+      withoutService: withoutService || unserved !== null,
+      onHold,
+      justMoved,
+      status,
+      readiness,
+      lastMoveAtMs: movedAtMs,
+    },
+    cause: `${state} ${site} ${unserved === null} ${running === null ? report.standing.code : wording.advice === null}`,
     sites: report.sites.map(({ site, verdict, sinceMs }) => ({ site, verdict, sinceMs })),
     origin: (justMoved || plan?.status !== "done" ? plan?.from : null) ?? ticket.site,
     agents: agentsOf(report),
-    failsafe: report.failsafe,
+    outcome: outcomeOf(report, nowMs),
+    unserved,
   };
+}
+
+/** What clients see goes first. `inside`: what the sites' own checks say, and what is being done. */
+function notServed({ group, verdict, evidence }: Unserved, inside: Wording): Wording {
+  const [headline, detail] = [`${group} is ${verdict}`, stopped(`Evidence: ${evidence}`)];
+  if (["down", "approval", "moving"].includes(inside.state))
+    return {
+      ...inside,
+      status: `${verdict}; ${inside.status}`,
+      headline,
+      detail: `${inside.headline}. ${inside.detail} ${detail}`,
+    };
+  const advice =
+    "Check what lies between the clients and the primary: DNS, balancers, firewalls and certificates. The client check never causes a failover.";
+  return { ...PLAIN, state: "down", status: verdict, headline, detail, advice };
 }
 
 /** Clients are sent to a site that is down, or that was told to stop serving. */
@@ -184,6 +219,17 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       headline: `${id} has no primary yet`,
       detail: why,
     };
+  const { obstacles = [], warnings = [] } = report.readiness ?? {};
+  const misdirected = [...obstacles, ...warnings].find(isMisdirected);
+  if (misdirected !== undefined)
+    return {
+      ...PLAIN,
+      state: "down",
+      status: "a name does not point to the primary",
+      headline: `A name of ${id} does not point to its primary, ${ticket.site}`,
+      detail: stopped(misdirected.message),
+      advice: "Find out who changed the name, and make sure that only one site serves.",
+    };
   if (withoutService || worst?.level === "critical") {
     return {
       ...PLAIN,
@@ -206,13 +252,19 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       ? `${plan.from === null ? "restarted" : `moved from ${plan.from}`} in ${span((plan.endedAtMs ?? nowMs) - plan.startedAtMs)}`
       : "no change";
   const readiness = readinessOf(report);
+  const [outcome, standby] = [outcomeOf(report, nowMs), missingStandby(report)];
+  const headlineWith = (clause: string): string => {
+    if (outcome !== null) return formatOutcomes([outcome]) + (standby === null ? clause : "");
+    return standby === null ? served + clause : `${served}. ${standby}`;
+  };
+  const again = outcome === null ? "" : " again";
   const problems = sentence(readiness?.problems.join("; ") ?? "");
   if (readiness?.state === "not_ready")
     return {
       ...PLAIN,
       state: "warning",
       status,
-      headline: `${served}, but could not fail over`,
+      headline: headlineWith(`, but is not ready to fail over${again}`),
       detail: problems,
     };
   if (worst !== undefined && readiness?.state !== "pending")
@@ -220,7 +272,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       ...PLAIN,
       state: "warning",
       status: worst.text,
-      headline: `${served}, with a warning`,
+      headline: headlineWith(", with a warning"),
       detail: stopped(worst.text),
     };
   if (readiness?.state === "pending")
@@ -228,11 +280,11 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       ...PLAIN,
       state: "fine",
       status,
-      headline: `${served}, and could fail over soon`,
+      headline: headlineWith(`, and could fail over${again} soon`),
       detail: problems,
     };
   const detail = `Nothing is wrong. If ${ticket.site} failed now, ${report.readiness?.to ?? "another site"} would take over${expected(report)}.`;
-  return { ...PLAIN, state: "fine", status, headline: `${served}, and could fail over`, detail };
+  return { ...PLAIN, state: "fine", status, headline: headlineWith(`, and could fail over${again}`), detail };
 }
 
 function failedPlan(report: GroupReport, plan: Plan): Wording {

@@ -15,6 +15,7 @@ import { primaryOf } from "../../text/findings.js";
 import { listed, span } from "../../text/format.js";
 import { shortTarget } from "../../text/matrix.js";
 import { renderOutage } from "../../text/readiness.js";
+import { formatClients } from "../../text/service.js";
 import { formatPolicyStatus, withoutHold } from "../../text/status.js";
 import { groupFacts, INTERRUPTING } from "./group-facts.js";
 import { healthHistory } from "./health-history.js";
@@ -44,10 +45,19 @@ export interface GroupInput {
   readonly nowWallMs: number;
   /** The move that is asked for, or null. */
   readonly epoch: number | null;
+  /** Raft's current term. */
+  readonly term?: number;
 }
 
 /** Returns a string with the reason if there is no such view. */
-export function groupView({ state, explanation, nowMs, nowWallMs, epoch }: GroupInput): GroupView | string {
+export function groupView({
+  state,
+  explanation,
+  nowMs,
+  nowWallMs,
+  epoch,
+  term,
+}: GroupInput): GroupView | string {
   const { group: id, report } = explanation;
   const cluster = state.config;
   const config = cluster === null ? undefined : findGroup(cluster, id);
@@ -65,21 +75,22 @@ export function groupView({ state, explanation, nowMs, nowWallMs, epoch }: Group
   const records = state.history.filter(({ group, kind }) => group === id || kind === "witness");
   const past = { config, state: current, moves, records, health };
   const move = shown === undefined ? null : moveView(past, shown);
-  const lanes = lanesOf(past, state.history);
+  const lanes = lanesOf(past, state.history, term);
   const actions = actionsOf(state, config, current, report, nowMs);
-  const { row, headline, detail, advice, output } = groupFacts(report, state.history, nowMs);
+  const { row, headline, detail, advice, output, unserved } = groupFacts(report, state.history, nowMs);
   return {
     id,
     epoch: current.lastEpoch,
     answer: {
-      tone: TONE_OF_STATE[row.state],
+      tone: unserved ? "down" : TONE_OF_STATE[row.state],
       title: `${MARKS[row.state]} ${id}`,
       headline,
-      text: `${row.withoutService ? "Its clients are without service. " : ""}${detail}`,
+      text: `${row.withoutService && !unserved ? "Its clients are without service. " : ""}${detail}`,
     },
     advice,
     output,
     entry: entryOf(config, current),
+    clients: clientsPoint(report),
     sites: report.sites.map((site) => siteView(site, config, report, state, nowMs)),
     actions,
     why: whyOf(explanation, nowMs),
@@ -94,6 +105,16 @@ export function groupView({ state, explanation, nowMs, nowWallMs, epoch }: Group
       .slice(-RECORDS)
       .reverse()
       .map((record) => recordView({ ...record, detail: [] })),
+  };
+}
+
+function clientsPoint(report: GroupReport): Point | null {
+  const [text, state] = [formatClients(report), report.clients?.state];
+  if (text === null) return null;
+  return {
+    tone: state === "served" ? "fine" : state === "not_served" ? "down" : "unknown",
+    text: sentence(text),
+    notes: [],
   };
 }
 
@@ -305,7 +326,7 @@ function actionsOf(
     hold:
       mode === "hold"
         ? null
-        : `${plan === null ? "" : `The move to ${plan.to} goes on. `}From now on ${id} is not moved automatically, even if ${plan?.to ?? ticket.site ?? "its site"} fails, until somebody resumes it.`,
+        : `${plan === null ? "" : `The move to ${plan.to} goes on. `}From now on ${id} is not moved automatically, even if ${plan?.to ?? ticket.site ?? "its site"} fails, until the hold ends.`,
     resume:
       then === undefined
         ? null
@@ -326,7 +347,8 @@ function actionsOf(
       to: proposal.to,
       text: `A ${proposal.plan} to ${proposal.to} is proposed, because ${proposal.reason}.`,
       isPlanned: proposal.plan === "failback" || proposal.plan === "switchover",
-      evidence: proposal.evidence,
+      // The proposal's own evidence has the ages of the moment at which it was made.
+      evidence: report.standing.evidence,
       ifRejected: isDown
         ? `${id} stays at ${proposal.from}, which is down: its clients stay without service.`
         : `${id} stays where it is.`,

@@ -1,18 +1,20 @@
 /**
  * The first line of the dashboard: is anything wrong, and is anything being done about it? Pure.
  *
- * In order of priority: no leader; groups without service; approval needed; moves under way; groups that could not fail
- * over; nothing wrong. Only the page can know that its data are stale.
+ * In order of priority: groups without service; approval needed; moves under way; recent moves; groups that are not
+ * ready; nothing wrong. Without a leader, leaderless.ts answers instead.
  */
-import { formatInUse } from "../../text/failsafe.js";
-import { listed, plural } from "../../text/format.js";
+
+import { formatOutcomes } from "../../text/outcome.js";
+import { unservedHeadlines } from "../../text/service.js";
+import { listed, named, plural } from "../../text/words.js";
 import type { GroupFacts } from "./group-facts.js";
 import type { Answer, ClusterView, GroupCondition } from "./view.js";
-import { named } from "./words.js";
+import { stopped } from "./words.js";
 
-export type AnswerGroup = Pick<GroupFacts, "row" | "headline" | "sites" | "origin" | "failsafe">;
-export type AnswerCluster = Pick<ClusterView, "witness" | "leader" | "needed" | "warnings"> & {
-  readonly witnesses: readonly Pick<ClusterView["witnesses"][number], "id" | "votes" | "responds">[];
+export type AnswerGroup = Pick<GroupFacts, "row" | "headline" | "sites" | "origin" | "outcome" | "unserved">;
+export type AnswerCluster = Pick<ClusterView, "warnings"> & {
+  readonly witnesses: readonly Pick<ClusterView["witnesses"][number], "id" | "responds">[];
 };
 
 /** How one site is doing in all the groups that have targets there. */
@@ -44,7 +46,6 @@ export function answerOf(
   groups: readonly AnswerGroup[],
   sites = countSites(groups),
 ): Answer {
-  if (cluster.leader === null) return noLeader(cluster, groups);
   if (groups.length === 0)
     return { tone: "unknown", title: "? No groups", headline: "No group is configured yet.", text: "" };
   const inState = (state: GroupCondition) => groups.filter(({ row }) => row.state === state);
@@ -53,7 +54,7 @@ export function answerOf(
   const lost = sites.filter(({ groups, down }) => down === groups).map(({ site }) => site);
   const cause = causeOf(sites, lost);
   const active = [...stuck, ...waiting, ...moving];
-  if (active.length === 0) return allServed(cluster, groups, cause);
+  if (active.length === 0) return withOutcomes(allServed(cluster, groups, cause), groups);
 
   const isFromLost = ({ origin }: AnswerGroup): boolean => origin !== null && lost.includes(origin);
   const activeSet = new Set(active);
@@ -72,6 +73,11 @@ export function answerOf(
         ? `Of its ${all} groups, ${listed(counts)}`
         : listed(counts).replace(/^\d+/, (count) => plural(Number(count), "group"));
   const headline = `${cause}${doing}.`;
+  const [failed] = unservedHeadlines(groups.flatMap((one) => one.unserved ?? []));
+  if (failed !== undefined) {
+    const text = `${all === 1 ? cause : `${headline} `}${stopped(`Evidence: ${failed.evidence}`)}`;
+    return { tone: "down", title: `✕ ${failed.headline}`, headline: `${failed.headline}.`, text };
+  }
   const served = groups.length - unserved.length;
   if (unserved.length > 0) {
     const rest =
@@ -89,23 +95,6 @@ export function answerOf(
   return { tone: "move", title: `→ ${moving.length} moving`, headline, text };
 }
 
-function noLeader({ witness, witnesses, needed }: AnswerCluster, groups: readonly AnswerGroup[]): Answer {
-  const inUse = formatInUse(groups.map(({ failsafe }) => failsafe));
-  const voters = witnesses.filter(({ votes }) => votes);
-  const silent = voters.filter(({ responds }) => !responds).map(({ id }) => id);
-  const count = voters.length - silent.length;
-  const advice =
-    count >= needed
-      ? "They should elect a leader within seconds."
-      : `Start ${listed(silent)}, or repair the network. Perhaps only ${witness} is cut off: look at another witness.`;
-  return {
-    tone: "down",
-    title: "✕ No leader",
-    headline: `No leader: nothing can fail over${inUse === null ? "" : `; ${inUse}`}.`,
-    text: `${count} of ${plural(voters.length, "witness", "witnesses")} ${count === 1 ? "responds" : "respond"}, and ${needed} ${needed === 1 ? "is" : "are"} needed. ${advice} What follows was true when there was a leader.`,
-  };
-}
-
 /** A sentence with a space after it; empty when no site is down for any group. */
 function causeOf(sites: readonly SiteCount[], lost: readonly string[]): string {
   if (lost.length > 0)
@@ -113,6 +102,13 @@ function causeOf(sites: readonly SiteCount[], lost: readonly string[]): string {
   const [worst] = sites.toSorted((one, other) => other.down - one.down);
   if (worst === undefined || worst.down === 0) return "";
   return `${worst.down} of ${worst.groups} groups ${worst.down === 1 ? "has" : "have"} problems at ${worst.site}. `;
+}
+
+/** Recent moves take the headline, and the present state follows. */
+function withOutcomes(answer: Answer, groups: readonly AnswerGroup[]): Answer {
+  const outcomes = groups.flatMap(({ outcome }) => outcome ?? []);
+  if (outcomes.length === 0) return answer;
+  return { ...answer, headline: `${formatOutcomes(outcomes)}.`, text: answer.headline };
 }
 
 function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause: string): Answer {
@@ -125,14 +121,11 @@ function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause
   const unplaced = groups.filter(({ row }) => row.site === null).map(({ row }) => row.id);
   const unready = warned.filter(({ row }) => row.readiness?.state === "not_ready");
   const ready = groups.filter(({ row }) => row.readiness?.state === "ready").length;
-  const moved = groups.filter(({ row }) => row.justMoved).map(({ row }) => row.id);
   const silent = cluster.witnesses.filter(({ responds }) => !responds).map(({ id }) => id);
-  const text = [
+  const text =
     only === undefined
       ? `${ready} could fail over now.`
-      : `Could it fail over now? ${capital(only.row.readiness?.text ?? "not known")}.`,
-    ...(moved.length === 0 ? [] : [`${named(moved)} moved in the last few minutes.`]),
-  ].join(" ");
+      : `Could it fail over now? ${capital(only.row.readiness?.text ?? "not known")}.`;
   const care = (title: string, headline: string): Answer => ({
     tone: "care",
     title: `! ${title}`,
@@ -146,8 +139,8 @@ function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause
     );
   if (unready.length > 0)
     return care(
-      `${unready.length} could not fail over`,
-      `${served}, but ${only === undefined ? `${unready.length} ` : ""}could not fail over.`,
+      `Served, ${unready.length} not ready`,
+      `${served}, but ${only === undefined ? `${unready.length} ` : ""}${unready.length === 1 ? "is" : "are"} not ready to fail over.`,
     );
   if (silent.length > 0)
     return care(

@@ -6,8 +6,8 @@ import type { Lane } from "./view.js";
 
 type Change = Lane["changes"][number];
 
-/** `history`: the records of all groups, each of which names the leader at the time. */
-export function lanesOf(past: GroupPast, history: readonly AuditRecord[]): Lane[] {
+/** `history`: the records of all groups, each of which names the leader at the time. `term`: the current one. */
+export function lanesOf(past: GroupPast, history: readonly AuditRecord[], term?: number): Lane[] {
   const sites = [...past.health.verdicts].map(([site, changes]) => ({
     name: site,
     changes: changes.map(
@@ -18,17 +18,28 @@ export function lanesOf(past: GroupPast, history: readonly AuditRecord[]): Lane[
       }),
     ),
   }));
-  const leaders = history
-    .filter((record, at) => record.term !== history[at - 1]?.term)
-    .map(
-      ({ wallMs, leader, term }): Change => ({ atMs: wallMs, tone: "up", text: `${leader}, term ${term}` }),
-    );
   return [
     { name: "primary", changes: past.moves.flatMap((move) => primaryChanges(past, move)) },
     ...sites,
     { name: "steps", changes: past.moves.flatMap((move) => stepChanges(past, move)) },
-    { name: "leader", changes: leaders },
+    { name: "leader", changes: leaderChanges(history, term) },
   ];
+}
+
+/** An election leaves no record: it happened at some time between the records of two terms. */
+function leaderChanges(history: readonly AuditRecord[], currentTerm?: number): Change[] {
+  return history.flatMap(({ wallMs: atMs, leader, term }, at) => {
+    const changes: Change[] = [];
+    if (term !== history[at - 1]?.term)
+      changes.push({
+        atMs,
+        tone: "up",
+        text: `${leader}, term ${term}${at === 0 ? "" : ", elected earlier"}`,
+      });
+    if (term !== (history[at + 1]?.term ?? currentTerm ?? term))
+      changes.push({ atMs, tone: "none", text: "the leader changed at some time in this period" });
+    return changes;
+  });
 }
 
 const wallOf = (move: AnyMove, atMs: number): number => move.startedWallMs + atMs - move.startedAtMs;

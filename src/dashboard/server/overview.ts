@@ -1,7 +1,7 @@
 /** The overview page: the headline, what needs attention, and the sites. Pure. */
 
 import type { AuditRecord } from "../../core/model/state.js";
-import { listed, plural, span } from "../../text/format.js";
+import { listed, named, plural, span } from "../../text/words.js";
 import type { GroupFacts } from "./group-facts.js";
 import { answerOf, countSites, type SiteCount } from "./headline.js";
 import {
@@ -13,7 +13,7 @@ import {
   type Overview,
   type Tone,
 } from "./view.js";
-import { brief, named, recordView, stopped } from "./words.js";
+import { brief, recordView, stopped } from "./words.js";
 
 /** Above this number, groups with the same cause share a line; groups with warnings always do. */
 const ALIKE_MAX = 3;
@@ -49,18 +49,18 @@ export function overviewOf(
   const answer = answerOf(cluster, groups, sites);
   const lines = groupLines(groups);
   const isUrgent = ({ tone, label }: Attention): boolean => tone === "down" || label !== "Look";
-  // Without a leader, what was being done has stopped.
-  const attention =
-    cluster.leader === null
-      ? []
-      : [...lines.filter(isUrgent), ...clusterLines(cluster), ...lines.filter((line) => !isUrgent(line))];
+  const attention = [
+    ...lines.filter(isUrgent),
+    ...clusterLines(cluster),
+    ...lines.filter((line) => !isUrgent(line)),
+  ];
   const news = history.filter(
     ({ kind }) => kind !== "observation" && kind !== "note" && !kind.startsWith("step_"),
   );
   return {
     answer,
     attention,
-    sites: sites.map((count) => siteLine(count, nowMs)),
+    sites: sites.map((count) => siteLine(count, cluster.leader === null ? null : nowMs)),
     latest: news
       .slice(-LATEST)
       .reverse()
@@ -89,7 +89,7 @@ function groupLines(groups: readonly GroupFacts[]): Attention[] {
       const site = state === "moving" && progress === null ? null : row.site;
       return {
         ...groupLine(first),
-        text: `${alike.length} groups ${TOGETHER[state]}${site === null ? "" : ` ${state === "moving" ? "to" : "at"} ${site}`}: ${named(alike.map(({ row }) => row.id))}`,
+        text: `${alike.length} groups ${state === "down" && first.unserved ? "are NOT SERVED" : TOGETHER[state]}${site === null ? "" : ` ${state === "moving" ? "to" : "at"} ${site}`}: ${named(alike.map(({ row }) => row.id))}`,
         notes: [`For example: ${headline}. ${brief(detail)}`],
         progress: null,
         link: `/?show=${state}`,
@@ -136,11 +136,17 @@ function clusterLines({ witnesses, needed, warnings }: ClusterView): Attention[]
   ];
 }
 
+/** `nowMs`: null without a leader, because own probes do not say since when. */
 function siteLine(
   { site, groups, up, down, downSinceMs }: SiteCount,
-  nowMs: number,
+  nowMs: number | null,
 ): Overview["sites"][number] {
-  if (down === groups) return { site, tone: "down", text: `✕ down for ${span(nowMs - downSinceMs)}` };
+  if (down === groups)
+    return {
+      site,
+      tone: "down",
+      text: nowMs === null ? "✕ down" : `✕ down for ${span(nowMs - downSinceMs)}`,
+    };
   if (down > 0) return { site, tone: "down", text: `✕ down for ${down} of ${groups} groups` };
   if (up === groups) return { site, tone: "fine", text: "up" };
   return {

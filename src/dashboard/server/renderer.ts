@@ -5,8 +5,10 @@ import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
 import type { Present } from "../../core/witness/policy-input.js";
 import { explain, reportOf } from "../../core/witness/report.js";
+import { reworded } from "../../text/words.js";
 import { type ClusterInput, clusterView } from "./cluster-view.js";
 import { groupView } from "./group-view.js";
+import { leaderlessFacts, leaderlessGroup, leaderlessOverview } from "./leaderless.js";
 import { moveMarkdown } from "./move-markdown.js";
 import { overviewOf } from "./overview.js";
 import { Rows } from "./rows.js";
@@ -48,12 +50,16 @@ export class Renderer {
   }
 
   frame(): FrameBytes {
-    const { state, now } = this.#read();
+    const { state, present, now } = this.#read();
     const cluster = clusterView(this.#read().cluster);
-    const facts = this.#rows.all(now.clusterMs);
+    const isLed = cluster.leader !== null;
+    const groups = isLed ? [] : Object.keys(state.groups).flatMap((id) => reportOf(state, id, present) ?? []);
+    const status = { ...this.#read().cluster.status, groups };
+    const facts = isLed ? this.#rows.all(now.clusterMs) : groups.map((one) => leaderlessFacts(one, status));
+    const overview = overviewOf(cluster, facts, state.history, now.clusterMs);
     const parts = new Map([
       ...facts.map(({ row }) => rowPart(row)),
-      part("overview", overviewOf(cluster, facts, state.history, now.clusterMs)),
+      part("overview", isLed ? overview : leaderlessOverview(overview, cluster, status)),
       part("cluster", cluster),
       // It differs each time, and so it tells the page that the stream is alive.
       part("now", now),
@@ -69,21 +75,26 @@ export class Renderer {
 
   /** The view of a group as JSON, or a JSON string that says why there is none. */
   detail(topic: Topic): string {
-    return JSON.stringify(this.#view(topic));
+    return reworded(JSON.stringify(this.#view(topic)));
   }
 
   /** A move for the post-mortem, or why there is none. */
   move(topic: Topic): { readonly markdown: string } | { readonly refusal: string } {
     const view = this.#view(topic);
     if (typeof view === "string" || view.move === null) return { refusal: String(view) };
-    return { markdown: moveMarkdown(view.move, this.#read().cluster.status.cluster) };
+    return { markdown: reworded(moveMarkdown(view.move, this.#read().cluster.status.cluster)) };
   }
 
   #view({ group, epoch }: Topic): GroupView | string {
     const { state, present, now } = this.#read();
     const explanation = explain(state, group, present, null);
     if (explanation === null) return unknownGroupText(group, Object.keys(state.groups));
-    return groupView({ state, explanation, epoch, nowMs: now.clusterMs, nowWallMs: now.wallMs });
+    const { status } = this.#read().cluster;
+    const { term } = status.raft;
+    const view = groupView({ state, explanation, epoch, term, nowMs: now.clusterMs, nowWallMs: now.wallMs });
+    const cluster = clusterView(this.#read().cluster);
+    if (typeof view === "string" || cluster.leader !== null) return view;
+    return leaderlessGroup(view, explanation.report, cluster, status);
   }
 }
 
@@ -91,7 +102,7 @@ export class Renderer {
 type Part = readonly [name: string, text: string];
 
 function part(name: string, value: unknown): Part {
-  return [name, `${JSON.stringify(name)}:${JSON.stringify(value)}`];
+  return [name, `${JSON.stringify(name)}:${reworded(JSON.stringify(value))}`];
 }
 
 const rowPart = memoize((row: Row) => part(`row/${row.id}`, row));

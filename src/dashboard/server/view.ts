@@ -130,6 +130,8 @@ export interface Progress {
 export interface Overview {
   readonly answer: Answer;
   readonly attention: readonly Attention[];
+  /** What to do, in order; only without a leader. */
+  readonly nextSteps?: readonly { readonly text: string; readonly commands: readonly string[] }[];
   readonly sites: readonly { readonly site: string; readonly tone: Tone; readonly text: string }[];
   readonly latest: readonly RecordView[];
   readonly agents: readonly AgentView[];
@@ -159,6 +161,8 @@ export interface GroupView {
   readonly output: readonly string[];
   /** What clients ask for, and where it leads. */
   readonly entry: { readonly names: readonly string[]; readonly text: string };
+  /** The result of its `client` check; null: it has none. */
+  readonly clients: Point | null;
   readonly sites: readonly SiteView[];
   readonly actions: Actions;
   readonly why: { readonly title: string; readonly points: readonly Point[] };
@@ -277,6 +281,8 @@ export interface Act {
   readonly group: string;
   readonly ifEpoch: number;
   readonly to?: string;
+  /** How long a hold lasts; absent: until it is resumed. */
+  readonly forMs?: number;
   readonly reason: string;
   readonly despiteChecks: boolean;
   readonly primaryDown: boolean;

@@ -3,10 +3,8 @@
 import type { AuditRecord } from "../../core/model/state.js";
 import { STEPS } from "../../text/codes/steps.js";
 import { REMEDY } from "../../text/codes/table.js";
-import { listed } from "../../text/format.js";
 import type { RecordView } from "./view.js";
 
-const NAMED_MAX = 4;
 const DETAIL_LINES_MAX = 12;
 const LINE_MAX = 400;
 
@@ -23,12 +21,6 @@ export function stopped(text: string): string {
 /** Removes the parts in brackets; the group's page shows them in full. */
 export function brief(text: string): string {
   return text.replace(/ \([^()]*\)/g, "");
-}
-
-/** "a, b and c", or "a, b, c and 7 more". */
-export function named(names: readonly string[]): string {
-  if (names.length <= NAMED_MAX) return listed(names);
-  return listed([...names.slice(0, NAMED_MAX - 1), `${names.length - NAMED_MAX + 1} more`]);
 }
 
 /** What docs/errors.md advises for the code of a step; null: nothing that helps on this page. */

@@ -38,7 +38,8 @@ describe("status", () => {
   it("shows on one screen who is primary, why, how the switch went, and what each witness sees", () => {
     assert.equal(
       renderStatus(STATUS, PLAIN),
-      `primary   shop: lyon
+      `shop failed over to lyon in 1.4 s. No standby until paris returns.
+primary   shop: lyon
 failover  shop: impossible, paris is down
 warning   shop: no site could take over: paris is down (and 1 more)
 
@@ -192,6 +193,10 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
     assert.match(renderStatus(leaderless, PLAIN), /^primary .*\ncritical {2}there is no leader/);
   });
 
+  it("does not trust a leader that a witness without a vote only remembers", () => {
+    assert.match(renderStatus({ ...STATUS, leaderContactAgeMs: 60_000 }, PLAIN), /NO LEADER.*lyon +was up/s);
+  });
+
   it("survives a cluster without configuration, leader or groups", () => {
     const text = renderStatus(
       {
@@ -214,7 +219,7 @@ describe("warnings", () => {
     [
       "no leader",
       { ...STATUS, raft: { ...STATUS.raft, leader: null } },
-      /w1 knows no leader \(last heard from one 180 ms/,
+      /w1 last heard from a leader 180 ms ago: only its own probes/,
     ],
     ["an old answer", { ...STATUS, leaderContactAgeMs: 7_000 }, /w1 last heard from the leader 7\.0 s ago/],
     ["recovering", { ...STATUS, raft: { ...STATUS.raft, recovering: true } }, /w1 has lost part of its log/],
@@ -457,6 +462,13 @@ w1       1     voter               lyon  known         12 entries to go         
 w2       2     voter               lyon  known         leads                     10.1.0.2:7400, 10.9.0.2:7400
 w3       3     voter               lyon  known         REFUSED: other_disk       10.1.0.3:7400, 10.9.0.3:7400
 w3       4     learner for node 3  -     not seen yet  snapshot 25 % of 52.0 MB  10.1.0.4:7400, 10.9.0.4:7400`,
+    );
+  });
+
+  it("does not count the indices that a restore has skipped as entries", () => {
+    assert.doesNotMatch(
+      renderMembers({ ...MEMBERS_REPORT, lastIndex: logIndex(1_005_000) }, PLAIN),
+      /entries/,
     );
   });
 

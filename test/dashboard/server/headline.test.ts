@@ -5,12 +5,9 @@ import { siteId } from "../../../src/core/base/ids.js";
 import { type AnswerCluster, type AnswerGroup, answerOf } from "../../../src/dashboard/server/headline.js";
 import type { Row } from "../../../src/dashboard/server/view.js";
 
-const cluster = (leader: string | null, ...silent: string[]): AnswerCluster => ({
-  witness: "w1",
-  leader,
-  needed: 2,
+const cluster = (...silent: string[]): AnswerCluster => ({
   warnings: [],
-  witnesses: ["w1", "w2", "w3"].map((id) => ({ id, votes: true, responds: !silent.includes(id) })),
+  witnesses: ["w1", "w2", "w3"].map((id) => ({ id, responds: !silent.includes(id) })),
 });
 
 /** A group that was at fra. */
@@ -31,6 +28,10 @@ function group(id: string, row: Partial<Row> = {}, fra: "up" | "down" = "up"): A
     },
     headline: `${id} is ${row.state}`,
     origin: "fra",
+    outcome: row.justMoved
+      ? { group: id, what: "failed over to dub", tookMs: 1400, standby: "No standby until fra returns" }
+      : null,
+    unserved: null,
     sites: [
       { site: siteId("fra"), verdict: fra, sinceMs: 0 },
       { site: siteId("dub"), verdict: "up", sinceMs: 0 },
@@ -41,7 +42,7 @@ function group(id: string, row: Partial<Row> = {}, fra: "up" | "down" = "up"): A
 const unready = { state: "warning", readiness: { state: "not_ready", text: "no", problems: [] } } as const;
 const moved = (id: string) => group(id, { ...unready, site: "dub", justMoved: true }, "down");
 const lost = (id: string, state: Row["state"]) => group(id, { state, withoutService: true }, "down");
-const LED = cluster("w1");
+const LED = cluster();
 
 const CASES: readonly (readonly [
   AnswerCluster,
@@ -50,14 +51,6 @@ const CASES: readonly (readonly [
   headline: string,
   text?: RegExp,
 ])[] = [
-  [
-    cluster(null, "w2", "w3"),
-    [lost("a", "down")],
-    "down",
-    "No leader: nothing can fail over.",
-    /^1 of 3 witnesses responds, and 2 are needed. Start w2 and w3/,
-  ],
-  [cluster(null, "w2"), [group("a")], "down", "No leader: nothing can fail over.", /should elect a leader/],
   [
     LED,
     [moved("a"), moved("b"), lost("c", "moving"), lost("d", "approval")],
@@ -90,10 +83,10 @@ const CASES: readonly (readonly [
     LED,
     [moved("a"), moved("b")],
     "care",
-    "Site fra is down. All 2 groups are served, but 2 could not fail over.",
-    /a and b moved/,
+    "a and b failed over to dub within 1.4 s. No standby until fra returns.",
+    /^Site fra is down. All 2 groups are served, but 2 are not ready to fail over.$/,
   ],
-  [cluster("w1", "w3"), [group("a")], "care", "a is served from fra, but w3 does not respond."],
+  [cluster("w3"), [group("a")], "care", "a is served from fra, but w3 does not respond."],
   [
     { ...LED, warnings: ["a file differs"] },
     [group("a"), group("b")],

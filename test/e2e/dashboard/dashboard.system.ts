@@ -236,7 +236,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await assertAccessible();
     await assertFitsPhone();
     scene.hooks.release("promote");
-    await headline("shop is served from b");
+    await headline(/^shop failed over to b in .*\. No standby until a returns$/);
   });
 
   test("gives a move its own address, with the times of `pointsman history`, on two pages and as Markdown", async () => {
@@ -296,7 +296,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await button("Approve…").click();
     await sees("pointsman approve billing --to b");
     await button("Approve: move billing to b").click();
-    await headline("billing is served from b");
+    await headline("billing failed over to b");
     assert.equal((await cluster.group(SEEN, "billing")).plan?.by, "token operator");
 
     await open("/groups/mail");
@@ -305,7 +305,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await button("Resume…").click();
     await sees(/^This would begin at once: failover to b/);
     await button("Resume mail").click();
-    await headline("mail is served from b");
+    await headline(/mail (failed over to|is served from) b/);
     await open("/groups/mail/moves/2");
     await sees(/^Clients were without service for .* in move 3\.$/);
     await cluster.startService("a/api");
@@ -319,8 +319,10 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await open("/groups/mail");
     await button("Hold…").click();
     await page.getByLabel(/^Reason/).fill(MARKUP);
+    await page.getByLabel("The hold ends").selectOption("after 4 hours");
+    await sees("pointsman hold mail --for 240m");
     await button("Put mail on hold").click();
-    await headline("and is on hold");
+    await headline("and is on hold (ends in 3 h");
     await sees(`token operator: ${MARKUP}`);
     await open("/events?group=mail&find=img");
     await sees(`no space left ${MARKUP}`);
@@ -344,7 +346,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
         { everyMs: 0 },
       );
     await open("/groups/shop");
-    await headline(/shop is served from b, and could fail over$/);
+    await headline(/shop .* b.*, and could fail over( again)?$/);
     await tabTo("Move to a…");
     await page.keyboard.press("Enter");
     await sees("All checks pass");
@@ -355,7 +357,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await sees("pointsman switchover shop --to a --reason 'back'");
     await tabTo("Move shop to a");
     await page.keyboard.press("Enter");
-    await headline("shop is served from a");
+    await headline("shop moved to a");
     assert.equal((await cluster.settled(SEEN, "a")).plan?.reason, "back (asked for by token operator)");
   });
 
@@ -406,7 +408,8 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await page.locator(".old").first().waitFor();
     await sees(/^No data from w-c for \d+ s\./);
     await page.evaluate("globalThis.clocksRun = true");
-    await headline(/^At \d\d:\d\d:\d\d: shop is served/);
+    await headline(/^At \d\d:\d\d:\d\d: shop rolled back to a/);
+    assert.equal(await page.locator(".icon.fine").or(page.getByText("Yes, to b")).count(), 0);
     assert.equal(await button("Move to b").isDisabled(), true);
     assert.equal(
       await page.evaluate(`getComputedStyle(document.querySelector("main")).filter`),
@@ -502,7 +505,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     });
     await button("Move shop to b").dblclick();
     await closed();
-    await headline("shop is served from b");
+    await headline("shop moved to b");
     assert.deepEqual([sessions.size, accepted, await lastEpoch()], [1, 2, epoch + 1]);
   });
 
@@ -517,7 +520,10 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await Promise.all([cluster.kill("w-a"), cluster.kill("w-b")]);
     await logIn(tokens.viewer, "Log in…");
     await headline("No leader: nothing can fail over.");
-    await sees("1 of 3 witnesses responds, and 2 are needed. Start w-a and w-b");
+    await sees("1 of 3 witnesses responds, and 2 are needed.");
+    await sees(`pointsman status --address ${cluster.place("w-a").admin}`);
+    await assertAccessible();
+    await assertFitsPhone();
     await page.getByRole("link", { name: "Open w-b" }).waitFor();
   });
 });

@@ -37,7 +37,7 @@ test("the dialog warns that the drain may fail, and skips it on request", {
   await dialog.getByText("pointsman switchover billing --to b --primary-down").waitFor();
   assert.equal(await drain.count(), 0);
   await move.click();
-  await page.locator("h1", { hasText: "billing is served from b" }).waitFor();
+  await page.locator("h1", { hasText: "billing moved to b" }).waitFor();
   const { plan } = await cluster.group("w-c", "billing");
   assert.deepEqual([plan?.kind, plan?.epoch], ["switchover", 2]);
 });

@@ -1,0 +1,53 @@
+/** The result of a recent move, with which headlines begin. Pure. */
+import type { GroupReport } from "../core/model/admin.js";
+import type { Plan } from "../core/model/state.js";
+import { named, span } from "./words.js";
+
+/** How long a move counts as recent. Unit: ms. */
+export const JUST_MOVED_MS = 600_000;
+
+export interface Outcome {
+  readonly group: string;
+  /** "failed over to b". */
+  readonly what: string;
+  readonly tookMs: number;
+  /** As `missingStandby` returns it. */
+  readonly standby: string | null;
+}
+
+const VERBS: Partial<Record<Plan["kind"], string>> = {
+  failover: "failed over to",
+  switchover: "moved to",
+  failback: "failed back to",
+  rollback: "rolled back to",
+};
+
+/** Null unless the group has just moved, and its new site is up. `nowMs`: cluster time. */
+export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
+  const { id, plan } = report.group;
+  if (plan?.status !== "done" || plan.endedAtMs === null || nowMs - plan.endedAtMs >= JUST_MOVED_MS)
+    return null;
+  const verb = VERBS[plan.kind];
+  const isUp = report.sites.some(({ site, verdict }) => site === plan.to && verdict === "up");
+  if (verb === undefined || !isUp || plan.from === plan.to) return null;
+  const tookMs = plan.endedAtMs - plan.startedAtMs;
+  return { group: id, what: `${verb} ${plan.to}`, tookMs, standby: missingStandby(report) };
+}
+
+/** "No standby until a returns", if all other sites are down; else null. */
+export function missingStandby({ group, sites }: GroupReport): string | null {
+  const others = sites.filter(({ site }) => site !== group.ticket.site);
+  if (others.length === 0 || others.some(({ verdict }) => verdict !== "down")) return null;
+  return `No standby until ${others.map(({ site }) => site).join(" or ")} returns`;
+}
+
+/** "shop failed over to b in 1.4 s. No standby until a returns", without the last full stop. */
+export function formatOutcomes(outcomes: readonly Outcome[]): string {
+  const moves = [...new Set(outcomes.map(({ what }) => what))].map((what) => {
+    const alike = outcomes.filter((one) => one.what === what);
+    const took = span(Math.max(...alike.map(({ tookMs }) => tookMs)));
+    return `${named(alike.map(({ group }) => group))} ${what} ${alike.length === 1 ? "in" : "within"} ${took}`;
+  });
+  const [standby = null, ...differing] = new Set(outcomes.map((one) => one.standby));
+  return moves.join("; ") + (standby === null || differing.length > 0 ? "" : `. ${standby}`);
+}

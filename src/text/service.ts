@@ -1,0 +1,85 @@
+/** Whether a group's clients are served, in words that claim no more than the answering witness knows. Pure. */
+import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { named, span } from "./words.js";
+
+/** A cluster without a leader for a shorter time is about to elect one. Unit: ms. */
+const ELECTION_MS = 10_000;
+
+/** The most certain first. Only a `client` check says NOT SERVED. */
+const VERDICTS = ["NOT SERVED", "probably not served", "possibly not served"] as const;
+
+export interface Unserved {
+  readonly group: string;
+  readonly verdict: (typeof VERDICTS)[number];
+  readonly evidence: string;
+}
+
+/** Whether the replicated state is current. A witness that cannot stand for election remembers a silent leader. */
+export function isLed({ raft, leaderContactAgeMs }: StatusReport): boolean {
+  return raft.leader !== null && (leaderContactAgeMs ?? 0) < ELECTION_MS;
+}
+
+/** Whether a missing leader was heard so recently that this may be an ordinary election. */
+export function isElection({ leaderContactAgeMs }: StatusReport): boolean {
+  return leaderContactAgeMs !== null && leaderContactAgeMs < ELECTION_MS;
+}
+
+/** Null unless the group's `client` check fails. */
+export function failedClientCheck({ group, clients }: GroupReport): Unserved | null {
+  return clients?.state === "not_served"
+    ? { group: group.id, verdict: "NOT SERVED", evidence: clients.message }
+    : null;
+}
+
+/** Null if nothing current speaks against the group being served. With a leader, its verdicts report the rest. */
+export function unservedOf(report: GroupReport, status: StatusReport): Unserved | null {
+  const { group, clients, ownProbes, failsafe } = report;
+  const failed = failedClientCheck(report);
+  if (failed !== null || clients?.state === "served" || isLed(status) || isElection(status)) return failed;
+  const doubt = (verdict: Unserved["verdict"], evidence: string): Unserved => ({
+    group: group.id,
+    verdict,
+    evidence,
+  });
+  const probe = ownProbes?.find(({ site }) => site === group.ticket.site);
+  if (probe?.opinion === "down")
+    return doubt(
+      "probably not served",
+      `${status.witness} sees its last primary, ${probe.site}, down (${probe.text.replace(/, a healthy target .*/, "")})`,
+    );
+  if (group.ticket.status === "revoked")
+    return doubt("possibly not served", "the leader was lost while no site was primary");
+  if (failsafe === undefined || failsafe.state === "in_use" || failsafe.state === "available") return null;
+  return doubt(
+    "possibly not served",
+    "its agents need a leader to let traffic in, because the failsafe is not in use",
+  );
+}
+
+/** "shop and mail are NOT SERVED" with its evidence, for each degree of certainty. */
+export function unservedHeadlines(
+  all: readonly Unserved[],
+): { readonly headline: string; readonly evidence: string }[] {
+  return VERDICTS.flatMap((verdict) => {
+    const alike = all.filter((one) => one.verdict === verdict);
+    const [first, second] = alike;
+    if (first === undefined) return [];
+    const headline = `${named(alike.map(({ group }) => group))} ${second ? "are" : "is"} ${verdict}`;
+    return { headline, evidence: second ? `for ${first.group}, ${first.evidence}` : first.evidence };
+  });
+}
+
+/** The lines with which a command's output begins if groups are not served. */
+export function unservedLines(status: StatusReport): string[] {
+  const all = status.groups.flatMap((report) => unservedOf(report, status) ?? []);
+  return unservedHeadlines(all).map(({ headline, evidence }) => `${headline}: ${evidence}`);
+}
+
+/** "served (http https://www.example.com/)"; null without a `client` check. */
+export function formatClients({ clients }: GroupReport): string | null {
+  if (clients === undefined) return null;
+  const { state, forMs, check, message } = clients;
+  if (state === "served") return `served (${check})`;
+  if (state !== "not_served") return `${state}: ${message}`;
+  return `NOT SERVED${forMs === null ? "" : ` for at least ${span(forMs)}`} (${check})`;
+}

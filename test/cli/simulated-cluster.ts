@@ -1,0 +1,69 @@
+/** The real command and the dashboard's renderer, asking a simulated cluster. */
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
+import { Hosts } from "../../sim/hosts/hosts.js";
+import { World } from "../../sim/world.js";
+import type { AdminRequest, AdminResponse, GroupReport } from "../../src/core/model/admin.js";
+import { NO_GROUPS } from "../../src/core/model/status-filter.js";
+import { Renderer } from "../../src/dashboard/server/renderer.js";
+import type { Frame, GroupView } from "../../src/dashboard/server/view.js";
+import { startAdminServer } from "../../src/witness/admin/server.js";
+import { SampleBackend, SILENT_LOG } from "../witness/admin/samples.js";
+import { run } from "./command.js";
+
+/** A cluster in which site a serves. Commands go to w-b, and virtual time passes with each request. */
+export async function cluster(context: TestContext, shape: Partial<ClusterShape> = {}) {
+  const config = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
+  const world = new World({ seed: 3, config, loss: 0, delayMs: [1, 5] });
+  const hosts = new Hosts(world);
+  hosts.hasDirectPath = shape.relayedOnly !== true;
+  const [primary = assert.fail(), standby = assert.fail()] = hosts.all;
+  const answer = (request: AdminRequest): AdminResponse => {
+    const answers: AdminResponse[] = [];
+    world.request(world.process("w-b"), request, (one) => answers.push(one));
+    world.runUntil(() => answers.length > 0, 10_000);
+    world.run(500);
+    return answers[0] ?? assert.fail("no answer");
+  };
+  const backend = Object.assign(new SampleBackend(), { answer });
+  const server = await startAdminServer({
+    address: "127.0.0.1:0",
+    backend,
+    log: SILENT_LOG,
+    version: "0.1.0",
+  });
+  context.after(() => server.close(0));
+  const command = (line: string) => run([...line.split(" "), "-a", `127.0.0.1:${server.port}`]);
+  const report = (): GroupReport => {
+    const response = world.process("w-b").witness?.status();
+    return (response?.kind === "status" ? response.status.groups[0] : undefined) ?? assert.fail("no status");
+  };
+  if (shape.approve === true) {
+    world.run(8000);
+    await command("approve shop");
+  }
+  assert.ok(world.runUntil(() => hosts.open("shop").join() === "a", 30_000));
+  world.run(8000);
+  /** Looks only now and then, because a status costs more than an event. */
+  const happens = (holds: () => boolean, withinMs: number): boolean => {
+    for (let ms = 0; ms < withinMs && !holds(); ms += 25) world.run(25);
+    return holds();
+  };
+  const printed = async (line: string): Promise<string> => (await command(line)).stdout;
+  const renderer = new Renderer(() => {
+    const witness = world.process("w-b").witness ?? assert.fail("w-b does not run");
+    const response = witness.status(NO_GROUPS);
+    const status = response.kind === "status" ? response.status : assert.fail("no status");
+    const peers = world.processes.map(({ id, witness }) => ({ peer: id, lastHeardAgeMs: witness && 0 }));
+    const now = { wallMs: Date.now(), clusterMs: status.clusterTimeMs, recordIndex: 0, release: "" };
+    const { state } = witness;
+    return { state, present: witness.present(), cluster: { status, config, peers, version: "" }, now };
+  });
+  /** What the dashboard of w-b sends to the page of shop. */
+  const page = (): Required<Frame> & { readonly detail: GroupView } =>
+    JSON.parse(
+      `{${Buffer.from(renderer.frame().whole)},"detail":${renderer.detail({ group: "shop", epoch: null })}}`,
+    );
+  return { world, hosts, primary, standby, command, printed, report, happens, page };
+}
