@@ -38,6 +38,7 @@ export class ClientChecks {
       onInput: (process, input) => this.#onInput(process, input),
       onState: (process) => this.#onState(process),
       onStart: ({ id, config }) => {
+        this.#said.delete(id);
         for (const group of config.groups) this.#failingSince.delete(`${id} ${clientKey(group.id)}`);
       },
       onEffect: (process, effect) => {
@@ -124,7 +125,7 @@ export class ClientChecks {
       );
       // A leader's message may have come in the same step.
       const ageMs = witness?.leaderContactAgeMs(clock.uptimeMs(this.#world.agenda.nowMs)) ?? Infinity;
-      const isAlone = !leads(process) && (ageMs >= LASTING_MS || ageMs <= process.config.timings.tickMs);
+      const isAlone = ageMs >= LASTING_MS || ageMs <= process.config.timings.tickMs;
       check(isAlone, TRUE, () => `${id} speaks for ${group} itself, although it has a leader`);
     }
   }

@@ -7,6 +7,7 @@
  * - A tick starts no more probes than the rate limit allows.
  */
 import { memoize } from "../../src/core/base/memoize.js";
+import { isClientKey } from "../../src/core/model/clients.js";
 import { allTargets, type ClusterConfig, groupOfTarget } from "../../src/core/model/config.js";
 import { watchedOf } from "../../src/core/model/lease.js";
 import { logVersionOf } from "../../src/core/model/log-version.js";
@@ -98,7 +99,9 @@ function recordsOf({ witnesses, config }: State, group: PolicyInput["group"]): r
 
 function watchViews(world: World): void {
   const { smallView = SMALL_VIEW, config } = world.options;
-  const sizesOf = memoize(({ groups }: ClusterConfig) => groups.map((group) => watchedOf(group).length));
+  const sizesOf = memoize(({ groups }: ClusterConfig) =>
+    groups.map((group) => watchedOf(group).length + Number(group.client !== undefined)),
+  );
   /** The largest group of any version so far. */
   let groupSize = Math.max(...sizesOf(config));
   /** By witness: the views sent in this tick, each with the observations that it repeated. */
@@ -133,7 +136,7 @@ function watchViews(world: World): void {
       if (ofTick.size > SENDS_PER_TICK_MAX)
         throw new Violation(NAME, `${process.id} sends its view ${ofTick.size} times in one tick`);
       if (message.kind === "view_part") return checkPart(process, message.part, repeated);
-      const count = message.view.observations.length;
+      const count = message.view.observations.filter(({ target }) => !isClientKey(target)).length;
       if (count > smallView && logVersionOf(process.seen ?? {}) >= 3)
         throw new Violation(NAME, `${process.id} sends ${count} observations in one message`);
     },
@@ -156,6 +159,8 @@ function watchProbes(world: World): void {
     onEffect: (process, effect) => {
       isNewStep = true;
       if (effect.kind !== "probe" || isFirstRelease(process.release)) return;
+      // Client checks have an allowance of their own.
+      if (isClientKey(effect.target)) return;
       const left = (allowed.get(process) ?? 0) - 1;
       allowed.set(process, left);
       if (left < 0) throw new Violation(NAME, `${process.id} starts more than ${most} probes in one tick`);

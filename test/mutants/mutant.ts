@@ -26,6 +26,7 @@ export interface Mutant {
   readonly edits: readonly Edit[];
   /** It can show only in simulated runs that have this key or fault, so other seeds are skipped. */
   readonly needs?:
+    | "client"
     | "together"
     | "takeover"
     | "window"

@@ -9,6 +9,7 @@ import { siteId } from "../../src/core/base/ids.js";
 import type { GroupReport } from "../../src/core/model/admin.js";
 import type { GroupConfig } from "../../src/core/model/config.js";
 import type { Alarm } from "../../src/core/model/notify.js";
+import type { TakeoverReport } from "../../src/core/model/takeover.js";
 import { PROFILES } from "../../src/schema/defaults.js";
 
 const KEY = "shop/client";
@@ -182,4 +183,26 @@ test("the last witness reports all its groups in one message, with its own probe
     ownProbes.map(({ site, opinion }) => `${site} ${opinion}`),
     ["a down", "b up"],
   );
+});
+
+test("a takeover ends both alarms of the survivor", () => {
+  const { world, alarms, at, loseSiteAndTieBreaker } = scene({ agents: 0 });
+  loseSiteAndTieBreaker();
+  world.run(40_000);
+  let confirmed: TakeoverReport["confirmation"] | undefined;
+  for (let second = 0; second < 60; second++) {
+    const request = {
+      kind: "takeover",
+      to: siteId("b"),
+      by: "ann",
+      ...(confirmed && { confirmed }),
+    } as const;
+    world.request(world.process("w-b"), request, (answer) => {
+      if (answer.kind === "takeover" && answer.report.stage === "ready")
+        confirmed = answer.report.confirmation;
+    });
+    world.run(1000);
+  }
+  assert.equal(at("w-b").clients?.state, "served");
+  assert.equal(alarms.map(({ event }) => event).join(), "not_served,no_leader,leader_back,served");
 });

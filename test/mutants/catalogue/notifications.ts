@@ -154,6 +154,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "one witness is enough to call a group not served",
     from: "own",
     breaks: "S7 NotServedIsTrue",
+    needs: "client",
     edits: [witness("client-status", "witnesses.length < majority(state.config)", "witnesses.length < 1")],
   },
   {
@@ -161,6 +162,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "a witness raises its own alarm about clients although it has a leader",
     from: "own",
     breaks: "S7 NotServedIsTrue",
+    needs: "client",
     edits: [witness("client-status", "this.silentMs < ALONE_MS", "false")],
   },
   {
@@ -168,6 +170,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "without a leader, nobody says that clients are not served",
     from: "own",
     breaks: "S7 NotServedIsTold",
+    needs: "client",
     edits: [witness("client-alarm", "this.statuses.unservedHere()", "[]")],
   },
   {
@@ -175,6 +178,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "a witness never ends its own alarm about clients",
     from: "own",
     breaks: "S7 NotServedIsTold",
+    needs: "client",
     edits: [witness("client-alarm", "[...open.keys()].filter(isOver)", "[]")],
   },
   {
@@ -182,6 +186,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "the TTL after a move excuses failures for ever",
     from: "own",
     breaks: "S7 NotServedIsTold",
+    needs: "client",
     edits: [witness("client-probes", "ageMs(movedAtMs) < cachedMs", "true")],
   },
 ];
