@@ -2,12 +2,13 @@
  * Creates a data directory from a backup, for one witness of a new cluster. Offline; run it for every witness of the
  * configuration, with the same backup.
  */
-import { mkdir, readdir } from "node:fs/promises";
+import { mkdir, readdir, realpath } from "node:fs/promises";
 import type { Backup } from "../../client/backup-file.js";
 import { nodeId, term, witnessId } from "../../core/base/ids.js";
 import { indexAfterRestore } from "../../core/state-machine/restore.js";
 import { instant } from "../../text/format.js";
 import { loadNewConfig, makeDirectory, requireNewer } from "./new-directory.js";
+import { giveToOwnerOf, withSudoHint } from "./owner.js";
 import { recoveryError } from "./recovery-codes.js";
 
 export interface RestoreOptions {
@@ -43,15 +44,15 @@ export async function restore({ state, header }: Backup, options: RestoreOptions
     skippedEpochs: options.leaveOutEpochs,
     what: `restored from the backup of ${header.cluster} at log index ${header.index}, of ${instant(header.wallMs)}`,
   });
+  await giveToOwnerOf(options.data, await realpath(options.data));
 }
 
 async function requireEmpty(directory: string): Promise<void> {
-  const names = await readdir(directory).catch(async (error: NodeJS.ErrnoException) => {
-    if (error.code !== "ENOENT")
-      throw recoveryError("restore_directory", `cannot use ${directory}: ${error.message}`);
-    await mkdir(directory, { recursive: true });
-    return [];
-  });
+  const names = await mkdir(directory, { recursive: true })
+    .then(() => readdir(directory))
+    .catch((error: Error) => {
+      throw recoveryError("restore_directory", `cannot use ${directory}: ${withSudoHint(error)}`);
+    });
   if (names.length > 0) {
     throw recoveryError(
       "restore_not_empty",

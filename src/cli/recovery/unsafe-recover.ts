@@ -8,7 +8,7 @@
  * The order ensures that a crash loses nothing: take the lock; read a copy, never the directory itself; complete the
  * new directory beside it; rename the old one; give the new one the old name.
  */
-import { cp, lstat, rename, rm } from "node:fs/promises";
+import { chmod, cp, lstat, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { nodeId, type Term, term, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
@@ -19,6 +19,7 @@ import type { StartupState } from "../../format/startup-state.js";
 import { plural } from "../../text/format.js";
 import { pathExists } from "../path-exists.js";
 import { loadNewConfig, makeDirectory, requireNewer, storageErrors } from "./new-directory.js";
+import { giveToOwnerOf, withSudoHint } from "./owner.js";
 import { recoveryError } from "./recovery-codes.js";
 
 export interface RecoverOptions {
@@ -70,7 +71,11 @@ export async function recover(
   const fresh = `${data}.recovering`;
   await requireData(data, kept);
   const { lockDirectory } = await import("../../witness/storage/log-store.js");
-  const lock = await storageErrors(() => lockDirectory(join(data, "lock")));
+  const lockPath = join(data, "lock");
+  // Even a failed attempt writes files there. A failure to hand them over must not hide why it failed.
+  const lock = await storageErrors(() => lockDirectory(lockPath)).finally(() =>
+    giveToOwnerOf(data, lockPath).catch(() => undefined),
+  );
   try {
     const saved = await readCopy(data, options);
     const survivor = inspectSaved(saved, options);
@@ -99,6 +104,8 @@ export async function recover(
         `recovered from ${options.witness} alone at log index ${state.appliedIndex}, its majority lost` +
         (dropped === 0 ? "" : ` and ${plural(dropped, "entry", "entries")} dropped`),
     });
+    await chmod(fresh, (await stat(data)).mode);
+    await giveToOwnerOf(data, fresh);
     await exchange(data, fresh, kept);
     return { summary, data, kept, index: state.appliedIndex, node };
   } finally {
@@ -126,6 +133,9 @@ function requireSurvivorAlone(
 }
 
 async function requireData(data: string, kept: string): Promise<void> {
+  await stat(join(data, "identity.json")).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === "EACCES") throw recoveryError("recover_directory", withSudoHint(error));
+  });
   const keptIsThere = await pathExists(kept);
   if (!(await pathExists(join(data, "identity.json")))) {
     const hint = keptIsThere
@@ -150,7 +160,7 @@ async function readCopy(data: string, { cluster, witness }: RecoverOptions): Pro
     // A witness that was killed leaves its admin socket behind, and a socket cannot be copied.
     const filter = async (from: string): Promise<boolean> => from !== lock && !(await lstat(from)).isSocket();
     await cp(data, copy, { recursive: true, filter }).catch((error: Error) => {
-      throw recoveryError("recover_directory", `cannot copy ${data} to ${copy}: ${error.message}`);
+      throw recoveryError("recover_directory", `cannot copy ${data} to ${copy}: ${withSudoHint(error)}`);
     });
     return await storageErrors(async () => {
       const { storage, restored } = await openStorage({ directory: copy, identity: { cluster, witness } });

@@ -20,7 +20,10 @@ export function registerRestore(program: Command, cli: Cli): void {
       "configuration of the new cluster, with a new `cluster` name and a higher `version` than in the backup",
     )
     .requiredOption("--witness <id>", "which witness of the configuration the directory is for")
-    .requiredOption("--data <directory>", "the new directory; it must be empty or absent")
+    .requiredOption(
+      "--data <directory>",
+      "the new directory; it must be empty or absent. The files get its owner",
+    )
     .option(LEAVE_OUT_EPOCHS.flags, LEAVE_OUT_EPOCHS.text, LEAVE_OUT_EPOCHS.parse, LEAVE_OUT_EPOCHS.standard)
     .option("--json", "print machine-readable JSON", false)
     .action(async (options: RestoreOptions & { readonly from: string; readonly json: boolean }) => {

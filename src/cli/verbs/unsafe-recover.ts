@@ -13,7 +13,7 @@ export function registerUnsafeRecover(program: Command, cli: Cli): void {
   program
     .command("unsafe-recover")
     .description(
-      "last resort when a majority is permanently lost: turn one survivor into a single-witness cluster (offline, loses data)",
+      "last resort if `takeover` is not possible: turn one survivor into a single-witness cluster (offline, loses data)",
     )
     .requiredOption(
       "--data <directory>",
@@ -41,7 +41,7 @@ export function registerUnsafeRecover(program: Command, cli: Cli): void {
           `${printable(data)}: ${options.witness} is a cluster of its own now. The old directory is ${printable(kept)}`,
         );
       cli.note(
-        "Next: remove the data directories of all other witnesses, start this one, and add the others again (docs/recovery.md).",
+        "Next: move the data directories of all other witnesses aside, start this one, and add the others again (docs/recovery.md).",
       );
     });
 }
