@@ -2,7 +2,7 @@
 import type { MemberProgress, MemberReport, MembersReport } from "../core/model/admin.js";
 import type { Member } from "../core/model/members.js";
 import { isCaughtUp } from "../core/state-machine/judge-members.js";
-import { plural, span } from "./format.js";
+import { listed, plural, span } from "./format.js";
 import { SEE_STATUS } from "./leaderless.js";
 import { type Cell, columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
@@ -89,7 +89,7 @@ function percent(part: number, whole: number): string {
 
 /** What is wrong with the members, or still running; each line names the next step. */
 export function memberWarnings(members: readonly MemberReport[], nowMs: number): string[] {
-  const ofEach = members.flatMap(({ member, progress }) => {
+  const ofEach = members.flatMap(({ member, progress, rejoins }) => {
     const who = `${member.witness} (node ${member.node})`;
     const warnings: string[] = [];
     if (progress?.refused === "older_release") {
@@ -110,7 +110,7 @@ export function memberWarnings(members: readonly MemberReport[], nowMs: number):
       warnings.push(
         `${who} has lost part of its log, and does not vote until it has it back. Check its disk. If this takes long, change the leader: pointsman transfer WITNESS`,
       );
-    if (member.role === "voter") return warnings;
+    if (member.role === "voter" || rejoins === true) return warnings;
     if (member.role !== "learner") return [...warnings, `${who} has the role ${member.role}`];
     const age = span(nowMs - member.sinceMs);
     warnings.push(
@@ -120,7 +120,19 @@ export function memberWarnings(members: readonly MemberReport[], nowMs: number):
     );
     return warnings;
   });
-  return [...upgradeWarnings(members), ...ofEach];
+  return [...takeoverWarnings(members), ...upgradeWarnings(members), ...ofEach];
+}
+
+function takeoverWarnings(members: readonly MemberReport[]): string[] {
+  const awaited = members.flatMap(({ member, rejoins }) => (rejoins === true ? member.witness : []));
+  if (awaited.length === 0) return [];
+  const voters = members.flatMap(({ member }) => (member.role === "voter" ? member.witness : []));
+  const vote = voters.length === 1 ? "votes, so do not restart it" : "vote";
+  const rejoin =
+    awaited.length === 1 ? "has yet to rejoin" : "rejoin automatically, shortly after two witnesses are back";
+  return [
+    `since the takeover, only ${listed(voters)} ${vote}. ${listed(awaited)} ${rejoin} (docs/recovery.md#after-a-takeover)`,
+  ];
 }
 
 /** Warns about members that still need the log format of an older release. */

@@ -40,7 +40,11 @@ export async function applyVersion(version: number, options: ApplyOptions, cli: 
   const reason =
     `back to version ${version}${options.reason === undefined ? "" : `: ${options.reason}`}`.slice(0, 500);
   await withClient(options, cli.note, async (client) => {
-    const { document } = await fetchConfigText(client, version);
+    // After a takeover, a new configuration must leave out the witnesses that have not rejoined.
+    const awaited = (await client.members()).members.flatMap((one) =>
+      one.rejoins ? one.member.witness : [],
+    );
+    const { document } = await fetchConfigText(client, version, undefined, awaited);
     await apply(client, document, `version ${version}`, { ...options, reason }, cli);
   });
 }

@@ -25,6 +25,7 @@ export async function fetchConfigText(
   client: AdminClient,
   version: number | null,
   warn?: (text: string) => void,
+  withoutWitnesses: readonly string[] = [],
 ): Promise<{ readonly document: string; readonly report: ConfigReport }> {
   const report = await client.getConfig({ version, withDocument: true });
   const wanted = version ?? report.version;
@@ -34,7 +35,7 @@ export async function fetchConfigText(
   let written = witnesses;
   try {
     [witnesses, written] = [
-      settingsOf(report).witnesses,
+      settingsOf(report).witnesses.filter(({ id }) => !withoutWitnesses.includes(id)),
       configOf(report.document, `version ${wanted}`).witnesses,
     ];
   } catch (error) {

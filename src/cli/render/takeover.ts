@@ -17,16 +17,16 @@ export function beforeTakeover(report: TakeoverReport, nowMs: number, { paint }:
   const situation = hasTakenOver
     ? [`${witness} has taken over already. These groups are left:`]
     : [
-        `${witness} cannot form a majority. Silent: ${listed(silent) || "none"}. Answering: ${listed(answering) || "none"}.`,
+        `${witness} cannot form a majority.${silent.length === 0 ? "" : ` No answer from ${listed(silent)}.`}${answering.length === 0 ? "" : ` It reaches ${listed(answering)}.`}`,
         `${witness} would become the only voting witness, and then:`,
       ];
   const risks = [
-    ...(off === "" ? [] : [`SPLIT BRAIN, unless these are powered off: ${off}.`]),
+    ...(off === "" ? [] : [`SPLIT BRAIN, unless ${off}.`]),
     `A dead site and a cut link look the same from here. Machines that run without reaching ${witness} can serve beside the new primary.`,
     "Writes that had not reached the new primary are lost.",
     ...(hasTakenOver || known === ""
       ? []
-      : [`The history at ${witness} ends at ${known}. Whatever the others decided later is discarded.`]),
+      : [`Decisions that had not reached ${witness} are discarded. Its last record is from ${known}.`]),
   ];
   return [
     ...situation,
@@ -40,7 +40,7 @@ export function beforeTakeover(report: TakeoverReport, nowMs: number, { paint }:
 
 export function takeoverQuestion(report: TakeoverReport): string {
   const off = whatMustBeOff(report);
-  return off === "" ? "Take over? [y/N] " : `Powered off until this command ends: ${off}. Is that so? [y/N] `;
+  return off === "" ? "Take over? [y/N] " : `Take over? Say yes only if ${off}, and will stay off. [y/N] `;
 }
 
 export function afterTakeover({ witness, groups }: TakeoverReport, { paint }: Screen): string[] {
@@ -49,15 +49,18 @@ export function afterTakeover({ witness, groups }: TakeoverReport, { paint }: Sc
     ...groupLines(groups),
     "",
     `Do not restart ${witness} now: it is the only voting witness.`,
-    `Start the lost machines only once they can reach ${witness}. They then rejoin by themselves (docs/recovery.md#after-a-takeover).`,
+    `Start the lost machines only once they can reach ${witness}. They then rejoin by themselves.`,
+    "Keep a former primary's service stopped until you have rebuilt it as a standby (docs/recovery.md#after-a-takeover).",
   ];
 }
 
+/** Such as "site a is powered off"; empty if nothing has to be. */
 function whatMustBeOff({ confirmation: { sites, agents } }: TakeoverReport): string {
-  return listed([
+  const all = [
     ...sites.map((site) => `site ${site}`),
     ...agents.map((agent) => `the host of agent ${agent}`),
-  ]);
+  ];
+  return all.length === 0 ? "" : `${listed(all)} ${all.length === 1 ? "is" : "are"} powered off`;
 }
 
 function groupLines(groups: TakeoverReport["groups"]): string[] {

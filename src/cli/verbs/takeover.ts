@@ -65,7 +65,11 @@ async function takeOver(given: TakeoverOptions, cli: Cli): Promise<void> {
   };
   const first = await ask<AdminResponse>(given, cli.note, (witness, { leftMs }) =>
     witness.request(request, leftMs),
-  );
+  ).catch((error: unknown) => {
+    if (error instanceof CliError && error.message.includes("does not know this request"))
+      cli.note("Release 0.2.0 cannot take over: upgrade and restart that witness, and repeat the command.");
+    throw error;
+  });
   // Only one witness may take over.
   const options = { ...given, address: [first.address] };
   const { witness, stage } = printable(expectKind(first.answer, "takeover").report);
@@ -73,6 +77,7 @@ async function takeOver(given: TakeoverOptions, cli: Cli): Promise<void> {
   const before = await repeatUntil("ready", request, options, cli);
   for (const line of beforeTakeover(before, Date.now(), cli)) (json ? cli.note : cli.out)(line);
   await vouch(before, options);
+  cli.note(`${witness} is taking over…`);
   const confirmedRequest = { ...request, confirmed: before.confirmation };
   const after = await repeatUntil("ended", confirmedRequest, options, cli).catch((error: unknown) => {
     if (!(error instanceof CliError) || error.exit !== EXIT.unreachable) throw error;

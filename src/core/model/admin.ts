@@ -328,6 +328,8 @@ export interface MemberReport {
   readonly member: Member;
   /** Null from a follower, and for a member that the leader knows nothing about. */
   readonly progress: MemberProgress | null;
+  /** True: it lost its vote in a takeover, and gets it back automatically. */
+  readonly rejoins?: boolean;
 }
 
 /** What a leader knows of a member's log. */

@@ -41,7 +41,7 @@ export function isTakeoverPlan(group: GroupState, kind: PlanKind): boolean {
 }
 
 /** The learners that voted before the last takeover, and get their votes back when they return. */
-export function formerVoters({ members, takeover }: State): readonly Member[] {
+export function formerVoters({ members, takeover }: Pick<State, "members" | "takeover">): readonly Member[] {
   return members.filter(
     ({ role, node }) => role === "learner" && takeover?.voters.some((one) => one.node === node) === true,
   );

@@ -232,6 +232,8 @@ export function configMembersRefusal(state: Membership, config: ClusterConfig): 
 }
 
 function notVoterRefusal(state: Membership, id: WitnessConfig["id"]): string {
+  if (formerVoters(state).some(({ witness }) => witness === id))
+    return `the document lists witness ${id}, which has not voted since the takeover: wait until it does, or leave it out until then`;
   return memberOf(state, id) === null
     ? `the document lists witness ${id}, which is no member: first \`pointsman members add ${id}\` and \`promote\`, ` +
         "or take it out of the document"

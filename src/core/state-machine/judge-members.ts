@@ -9,6 +9,7 @@
 import type { LogIndex, NodeId, WitnessId } from "../base/ids.js";
 import {
   type MemberProgress,
+  type MemberReport,
   type MembersReport,
   type MemberWrite,
   type Refusal,
@@ -85,6 +86,16 @@ export function returnedVoter(state: State, view: LeaderView): Member | null {
   return isDue ? (back[0] ?? null) : null;
 }
 
+/** `view`: null at a follower. */
+export function memberReports(state: State, view: LeaderView | null): readonly MemberReport[] {
+  const former = formerVoters(state);
+  return state.members.map((member) => ({
+    member,
+    progress: view?.progress.get(member.node) ?? null,
+    ...(former.includes(member) && { rejoins: true }),
+  }));
+}
+
 /** The command for a write, or the refusal. */
 export function judgeMemberWrite(
   state: State,
@@ -132,7 +143,7 @@ export function membersReport(
     lastIndex: asked.lastIndex,
     clusterTimeMs: asked.nowMs,
     changeRunning: view?.changeRunning ?? false,
-    members: state.members.map((member) => ({ member, progress: view?.progress.get(member.node) ?? null })),
+    members: memberReports(state, view),
   };
 }
 

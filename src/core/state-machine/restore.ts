@@ -64,6 +64,8 @@ export interface RestoreOptions {
   readonly skippedEpochs: number;
   /** What happened, as text to follow "on hold:". */
   readonly what: string;
+  /** How the hold ends, if not by `resume`. */
+  readonly remedy?: string;
 }
 
 /**
@@ -159,7 +161,7 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
 function groupAfter(
   state: State,
   { takeover: _, ...group }: GroupState,
-  { what, skippedEpochs, wallMs, config, index }: RestoreOptions,
+  { what, remedy, skippedEpochs, wallMs, config, index }: RestoreOptions,
 ): { readonly group: GroupState; readonly told: readonly AuditEvent[] } {
   const lastEpoch = epoch(group.lastEpoch + skippedEpochs);
   const before =
@@ -168,7 +170,7 @@ function groupAfter(
   const isLease = isHeld && isLeased(group.ticket);
   const ticket: Ticket = isHeld ? { ...group.ticket, unconfirmed: true } : group.ticket;
   const until = isLease ? " (agents let nothing in until then)" : "";
-  const holdReason = `${what}; compare the ticket with what serves, then resume${until}${before}`;
+  const holdReason = `${what}; ${remedy ?? "compare the ticket with what serves, then resume"}${until}${before}`;
   const plan = closedPlan(group, what, state.clusterTimeMs);
   const told = (kind: AuditEvent["kind"], at: Epoch | null, message: string): AuditEvent => ({
     kind,

@@ -66,6 +66,7 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
     wallMs,
     skippedEpochs: skipped * SKIPPED_EPOCHS,
     what: `${self} has taken over without a majority, by ${by}`,
+    remedy: "`pointsman takeover` has yet to give the group a primary: repeat it if it has stopped",
   });
   const groups = Object.entries(restored.groups).map(([id, group]): [string, GroupState] => {
     const before = lookup(state.groups, id);
@@ -115,6 +116,11 @@ function votersToRestore(state: State, config: ClusterConfig): readonly WitnessC
   const awaited = formerVoters(state).map(({ node }) => node);
   const former = state.takeover?.voters.filter(({ node }) => awaited.includes(node)) ?? [];
   return inFormerOrder(state, [...config.witnesses, ...former.map(({ witness }) => witness)]);
+}
+
+/** The configuration as people know it, which lists the witnesses that a takeover is still waiting for. */
+export function withAwaitedVoters(state: State, config: ClusterConfig): ClusterConfig {
+  return formerVoters(state).length === 0 ? config : { ...config, witnesses: votersToRestore(state, config) };
 }
 
 function inFormerOrder({ takeover }: State, witnesses: readonly WitnessConfig[]): readonly WitnessConfig[] {

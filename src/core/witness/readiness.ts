@@ -25,6 +25,7 @@ import {
 } from "../model/readiness.js";
 import type { State } from "../model/state.js";
 import { isOutOfReach, lacksMeans } from "../model/step.js";
+import { formerVoters } from "../model/takeover.js";
 import { TRIES_OF_ONE } from "../model/turns.js";
 import { attemptLimit } from "../plan/plan.js";
 import { ifPrimaryFailed, type PolicyInput, standing, whenHoldEnds } from "../policy/policy.js";
@@ -76,7 +77,7 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
         message: `it moves together with ${partner.group.id}: ${one.message}`,
       })),
     ),
-    ...withoutSite(input, primary, unseen, left),
+    ...withoutSite(state, input, primary, unseen, left),
     ...withoutDisks(state, input, primary, left),
     ...monitors.obstacles.map((one) => ({ ...one, passes: false })),
     // Without a site to take over, silent standbys are reported already.
@@ -133,6 +134,7 @@ function changeOfStandby(to: SiteId | null, next: SiteId): Found {
 
 /** What would stop the failover if the witnesses at the primary's site failed with it. `left`: the survivors. */
 function withoutSite(
+  state: State,
   { config, group }: PolicyInput,
   primary: SiteId,
   unseen: TargetVerdict | undefined,
@@ -142,6 +144,14 @@ function withoutSite(
   const ifSiteFailed = `if all of site ${primary} failed`;
   if (left.length < needed) {
     const silent = config.witnesses.filter(({ id, site }) => site !== primary && !left.includes(id));
+    const awaited = formerVoters(state).map(({ witness }) => witness);
+    if (awaited.length > 0)
+      return [
+        lasting(
+          "no_majority",
+          `${ifSiteFailed}, no majority would be left: the cluster is waiting for ${awaited.join(", ")} to rejoin`,
+        ),
+      ];
     const remedy =
       left.length + silent.length >= needed
         ? `bring back ${silent.map(({ id }) => id).join(", ")}`

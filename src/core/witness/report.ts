@@ -12,7 +12,7 @@ import type { State } from "../model/state.js";
 import { type Candidate, filteredStatus, NO_GROUPS } from "../model/status-filter.js";
 import { setOf } from "../model/together.js";
 import { explainMissing, type HeardView, type PolicyInput, standing } from "../policy/policy.js";
-import type { LeaderView } from "../state-machine/judge-members.js";
+import { type LeaderView, memberReports } from "../state-machine/judge-members.js";
 import { failsafeStatusOf } from "./failsafe-status.js";
 import { receiverReports } from "./notifier.js";
 import type { PeerPace } from "./peer-pace.js";
@@ -153,10 +153,7 @@ export function statusReport(input: {
       state.config !== null && configSourceOf(state) === "files" && state.configHash !== own.hash,
     configRefusal: own.refusal,
     witnesses: Object.values(state.witnesses).map(({ preflights: _, ...record }) => record),
-    members: state.members.map((member) => ({
-      member,
-      progress: input.view?.progress.get(member.node) ?? null,
-    })),
+    members: memberReports(state, input.view),
     agents: input.agents,
     ...(state.config?.notify === undefined ? {} : { receivers: receiverReports(state) }),
     ...(state.maintenance === undefined ? {} : { maintenance: state.maintenance }),

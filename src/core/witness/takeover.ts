@@ -21,13 +21,7 @@ import type {
   TakeoverReport,
   TakeoverRequest,
 } from "../model/takeover.js";
-import {
-  describeTakeover,
-  isUpForAll,
-  judgeTakeover,
-  type PolicyInput,
-  whyPanelsRun,
-} from "../policy/policy.js";
+import { describeTakeover, isUpForAll, judgeTakeover, type PolicyInput } from "../policy/policy.js";
 import { takenOver } from "../state-machine/takeover.js";
 import type { Generations } from "./generations.js";
 import type { Panels } from "./panels.js";
@@ -144,7 +138,11 @@ export class TakeoverHandler {
       return { stage: "done", message: `site ${state.ticket.site ?? "none"} is primary${hold}` };
     }
     const plan = runningPlan(state);
-    if (plan !== null) return { stage: "running", message: `${currentStep(plan)?.step ?? "finishing"}` };
+    if (plan !== null)
+      return {
+        stage: "running",
+        message: `switching to ${plan.to} (${currentStep(plan)?.step ?? "finishing"})`,
+      };
     if (confirmed === undefined) return preview(input, request);
     if (state.plan !== null && state.plan.index > confirmed.index && state.plan.epoch === state.lastEpoch)
       return {
@@ -163,7 +161,9 @@ export class TakeoverHandler {
       const agents = needed.agents.filter((agent) => former.some(({ off }) => !off?.includes(agent)));
       if (agents.length > 0 && !this.context.isProposed("hosts_off"))
         this.context.propose("hosts_off", { kind: "hosts_off", agents, by });
-      return { stage: "running", message: whyPanelsRun(waiting, move.to) ?? "waiting" };
+      const message =
+        "waiting for the agents to confirm that they do not serve. If this lasts, see `pointsman agents`";
+      return { stage: "running", message };
     }
     if (!members.some(({ group }) => this.context.isProposed(`group ${group.id}`)))
       this.context.propose(`group ${state.id}`, decideCommand(input, move, by));

@@ -16,6 +16,7 @@ import {
   message,
   millis,
   nullable,
+  optional,
   string,
 } from "../protobuf/codec.js";
 import { openEnum } from "./open-sets.js";
@@ -57,6 +58,7 @@ const progress = message<MemberProgress>({
 export const memberReport: MessageCodec<MemberReport> = message<MemberReport>({
   member,
   progress: nullable(progress),
+  rejoins: optional(flag),
 });
 
 /** MembersReport. */

@@ -19,6 +19,7 @@ import { NO_GROUPS } from "../../core/model/status-filter.js";
 import { newConfigRefusal } from "../../core/state-machine/apply-config.js";
 import { adoptRefusal, changeRefusal } from "../../core/state-machine/config-versions.js";
 import { recall } from "../../core/state-machine/sessions.js";
+import { withAwaitedVoters } from "../../core/state-machine/takeover.js";
 import { responseOf } from "../../core/witness/pending-requests.js";
 import { FRAME_BYTES_MAX, TRIALS_MAX } from "../../io/limits/peers.js";
 import { oneLine } from "../../io/log/printable.js";
@@ -102,7 +103,7 @@ export class ConfigChanges implements ConfigBackend {
         .filter((group) => siteToUpdate(group) !== null)
         .map(({ id, outdated }) => ({ group: id, problem: outdated?.problem?.message ?? null })),
       document: withDocument ? this.#documentOf(state, version ?? config.version) : null,
-      settings: withDocument ? JSON.stringify(config) : null,
+      settings: withDocument ? JSON.stringify(withAwaitedVoters(state, config)) : null,
     };
   }
 
@@ -212,11 +213,13 @@ export class ConfigChanges implements ConfigBackend {
   }
 
   /** The text as it was applied, or this witness's own file if that matches the version in force. */
-  #documentOf({ config, configVersions }: Configured, version: number): string | null {
+  #documentOf(state: Configured, version: number): string | null {
+    const { config, configVersions } = state;
     const kept = unpackText(configVersions?.find((one) => one.version === version)?.text ?? null);
     const { own } = this.#options;
     if (kept !== null || own === null || version !== config.version) return kept;
-    return differencesOf(own.config, config).length === 0 ? own.text : null;
+    const inForce = [config, withAwaitedVoters(state, config)];
+    return inForce.some((one) => differencesOf(own.config, one).length === 0) ? own.text : null;
   }
 
   async #evaluate(

@@ -20,8 +20,8 @@ const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit, scenar
     READY,
     witness(
       "readiness",
-      "withoutSite(input, primary, unseen, left)",
-      "withoutSite(input, primary, undefined, left)",
+      "withoutSite(state, input, primary, unseen, left)",
+      "withoutSite(state, input, primary, undefined, left)",
     ),
   ],
   ["a hold is no obstacle", READY, witness("readiness", 'current.mode === "hold"', "false")],
