@@ -2,10 +2,19 @@
  * A cluster as an operator sets it up: `pointsman init` writes the files for a virtual address, they are copied to
  * three hosts, and the supplied units run there. Site a becomes primary.
  *
- * Admin ports listen on the witnesses' network, which tests cut, so each is also reached over the management link.
+ * Admin ports and dashboards are also reached over the management link, because tests cut the witnesses' network.
  */
 import assert from "node:assert/strict";
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parse, stringify } from "yaml";
@@ -33,10 +42,14 @@ export type Place = keyof typeof PLACE;
 export const PLACES: readonly Place[] = ["a", "b", "c"];
 
 const ADMIN_PORT = 7401;
+export const DASHBOARD_PORT = 7403;
+/** The witnesses' user, if they are `unprivileged`. */
+export const NOBODY = 65534;
 
 /** The witnesses' file, as far as tests change it. */
 export interface Written {
   timings?: object;
+  notify?: object;
   readonly witnesses: Record<string, object>;
   readonly groups: Record<string, object>;
 }
@@ -47,7 +60,9 @@ export interface DeploymentOptions {
   /** How long a packet takes from one host to another. Default: no delay. Unit: ms. */
   readonly delayMs?: number;
   /** Changes the witnesses' file before it is copied. Default: it stays as `init` wrote it. */
-  readonly edit?: ((document: Written) => void) | undefined;
+  readonly edit?: ((document: Written, network: TicketsNetwork) => void | Promise<void>) | undefined;
+  /** True: witnesses run as an ordinary user, as their unit says. Default: as root, so hooks can use a test's files. */
+  readonly unprivileged?: boolean;
   /** A folder on the disk that the tie-breaker uses. */
   readonly diskOfC?: string | undefined;
 }
@@ -173,7 +188,7 @@ export class Deployment extends Watched {
 
   /** The ends of the logs, for when something went wrong. */
   tails(lines = 20): string {
-    const parts = [...this.units].map(([name, { log }]) => {
+    const parts = this.logs.map(([name, log]) => {
       if (!existsSync(log)) return `--- ${name} has no log`;
       return `--- ${name}\n${readFileSync(log, "utf8").trimEnd().split("\n").slice(-lines).join("\n")}`;
     });
@@ -189,10 +204,18 @@ export class Deployment extends Watched {
     this.removeFiles();
   }
 
+  private get logs(): readonly (readonly [name: string, file: string])[] {
+    const typedAt = [...this.hosts].filter(([, { transcript }]) => existsSync(transcript));
+    return [
+      ...[...this.units].map(([name, { log }]) => [name, log] as const),
+      ...typedAt.map(([place, { transcript }]) => [`terminal-${place}`, transcript] as const),
+    ];
+  }
+
   /** POINTSMAN_E2E_KEEP names a directory that gets the logs first. */
   private readonly removeFiles = (): void => {
     const keep = process.env["POINTSMAN_E2E_KEEP"];
-    for (const [name, { log }] of this.units)
+    for (const [name, log] of this.logs)
       if (keep !== undefined && existsSync(log))
         cpSync(log, join(keep, basename(this.directory), `${name}.log`));
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
@@ -219,9 +242,10 @@ export class Deployment extends Watched {
     return `${this.network.lab.managementAddress(PLACE[place])}:${ADMIN_PORT}`;
   }
 
-  private async setUp({ root, delayMs, edit, diskOfC }: DeploymentOptions): Promise<void> {
+  private async setUp({ root, delayMs, edit, diskOfC, unprivileged }: DeploymentOptions): Promise<void> {
     const { directory } = this;
     const { lab } = this.network;
+    this.network.joinTieBreaker();
     if (delayMs !== undefined) await lab.delay(delayMs);
     const address = (place: Place): string => lab.address(PLACE[place]);
     const flags = {
@@ -240,7 +264,7 @@ export class Deployment extends Watched {
     if (edit !== undefined) {
       const file = join(directory, "pointsman.yaml");
       const document = parse(readFileSync(file, "utf8")) as Written;
-      edit(document);
+      await edit(document, this.network);
       writeFileSync(file, stringify(document));
     }
 
@@ -253,11 +277,16 @@ export class Deployment extends Watched {
         cpSync(join(directory, from), host.outside(`/etc/pointsman/${to}`), { recursive: true });
       const add = (name: string, file: () => string): void =>
         void this.units.set(name, new Unit(host, name, file));
-      const rule = `iifname mgmt tcp dport ${ADMIN_PORT} dnat to ${address(place)}`;
+      const rule = `iifname mgmt tcp dport { ${ADMIN_PORT}, ${DASHBOARD_PORT} } dnat to ${address(place)}`;
       const input = `table ip admin { chain in { type nat hook prerouting priority -100; ${rule}; }; }`;
       lab.run(PLACE[place], "nft", ["-f", "-"], { input });
       copy("pointsman.yaml", "pointsman.yaml");
       copy(`pointsman-tls/w-${place}`, "tls");
+      if (unprivileged === true) {
+        host.witnessUid = NOBODY;
+        for (const folder of [directory, host.outside("/etc/pointsman/tls")]) chmodSync(folder, 0o755);
+        chownSync(host.outside("/etc/pointsman/tls/witness.key"), NOBODY, 0);
+      }
       add(`w-${place}`, () => host.unitFile("pointsman@.service").replaceAll("%i", `w-${place}`));
       if (place === "c") continue;
       copy(`agent-${place}.yaml`, "agent.yaml");

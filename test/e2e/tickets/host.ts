@@ -6,8 +6,9 @@
  */
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { stripVTControlCharacters } from "node:util";
 import type { NetLab } from "../../support/netns.js";
 
 /** The overlay only adds the mount point to /etc. */
@@ -24,6 +25,8 @@ export class Host {
   readonly directory: string;
   /** The built checkout or package that is installed now. */
   root = "";
+  /** Stands for the user and the group `pointsman`. */
+  witnessUid = 0;
   private readonly state: string;
   private readonly keeper: ChildProcess;
 
@@ -89,6 +92,27 @@ export class Host {
   spawn(words: readonly string[], options: SpawnOptions): ChildProcess {
     const PATH = `${join(this.directory, "bin")}:${process.env["PATH"]}`;
     return spawn("nsenter", this.entering(words), { ...options, env: { PATH, ...options.env } });
+  }
+
+  /** What was typed at this host, and what it printed. */
+  get transcript(): string {
+    return join(this.directory, "terminal.log");
+  }
+
+  /** Runs a command line as root at a terminal, and answers "y" if it asks. */
+  async type(line: string): Promise<{ readonly exit: number | null; readonly output: string }> {
+    const child = this.spawn(["script", "-qec", `stty cols 200 rows 50; ${line}`, "/dev/null"], {
+      env: { HOME: this.directory, NO_COLOR: "1" },
+    });
+    let printed = "";
+    child.stdout?.setEncoding("utf8").on("data", (text: string) => {
+      printed += text;
+      if (text.includes("[y/N]")) child.stdin?.write("y\n");
+    });
+    const [exit] = (await once(child, "close")) as [number | null];
+    const output = stripVTControlCharacters(printed).replaceAll("\r", "");
+    appendFileSync(this.transcript, `# ${line}\n${output}(exit ${exit} at ${new Date().toISOString()})\n`);
+    return { exit, output };
   }
 
   private entering(words: readonly string[]): string[] {

@@ -79,6 +79,27 @@ export class TicketsNetwork {
     ip(["-n", this.middle, "link", "set", `h${HOST[host]}`, isIn ? "up" : "down"]);
   }
 
+  /** Cuts the segment behind a host's switch, so that its own link stays up, or joins it again. */
+  bridge(host: HostName, isJoined: boolean): void {
+    ip([
+      "-n",
+      this.middle,
+      "link",
+      "set",
+      `h${HOST[host]}`,
+      ...(isJoined ? ["master", "br0"] : ["nomaster"]),
+    ]);
+  }
+
+  /** Puts the tie-breaker on the segment, so that its client check reaches the address that moves. */
+  joinTieBreaker(): void {
+    const inside = this.lab.namespace(3);
+    ip(["-n", this.middle, "link", "add", "h3", "type", "veth", "peer", "name", "lan0", "netns", inside]);
+    ip(["-n", this.middle, "link", "set", "h3", "master", "br0", "up"]);
+    ip(["-n", inside, "addr", "add", "10.60.0.3/24", "dev", "lan0"]);
+    ip(["-n", inside, "link", "set", "lan0", "up"]);
+  }
+
   destroy(): void {
     if (this.destroyed) return;
     this.destroyed = true;

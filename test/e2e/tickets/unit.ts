@@ -1,12 +1,12 @@
 /**
  * Runs a unit file as systemd would, without systemd. Commands, signals, delays, priority, environment and folders come
- * from the file, which is read anew for each action. Users and sandboxing are left out, and a process that ends by
- * itself is not restarted, so that it cannot go unnoticed.
+ * from the file, which is read anew for each action. Sandboxing is left out, and a process that ends by itself is
+ * not restarted, so that it cannot go unnoticed.
  */
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
+import { chownSync, closeSync, mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../support/until.js";
@@ -97,9 +97,15 @@ export class Unit {
   private run(line: string): ChildProcess {
     const pairs = wordsOf(this.setting("Environment") ?? "").map((word) => word.split(/=(.*)/, 2));
     const state = this.setting("StateDirectory");
-    if (state !== undefined) mkdirSync(this.host.outside(`/var/lib/${state}`), { recursive: true });
+    const uid = this.setting("User") === undefined ? 0 : this.host.witnessUid;
+    if (state !== undefined) {
+      const folder = this.host.outside(`/var/lib/${state}`);
+      mkdirSync(folder, { recursive: true, mode: this.setting("StateDirectoryMode") ?? "0755" });
+      chownSync(folder, uid, uid);
+    }
+    const user = uid === 0 ? [] : ["setpriv", `--reuid=${uid}`, `--regid=${uid}`, "--clear-groups"];
     const nice = this.setting("Nice");
-    const words = [...(nice === undefined ? [] : ["nice", "-n", nice]), ...wordsOf(line)];
+    const words = [...(nice === undefined ? [] : ["nice", "-n", nice]), ...user, ...wordsOf(line)];
     const output = openSync(this.log, "a");
     const env = Object.fromEntries(pairs) as Record<string, string>;
     const child = this.host.spawn(words, { stdio: ["ignore", output, output], env, detached: true });
