@@ -61,7 +61,7 @@ function adminAddress({ admin, peers: [peer = "HOST"] }: Member): string {
   return admin.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, () => peer.replace(/:\d+$/, ""));
 }
 
-/** Null unless a group is not served, and a site shows no sign of life in any group. */
+/** Null unless a group is not served, and a site other than this witness's is down and serves no group. */
 function takeoverStep(status: StatusReport): NextStep | null {
   const home = status.members.find(({ member }) => member.witness === status.witness)?.member.site;
   const alive = new Set([home]);

@@ -44,7 +44,7 @@ export function reworded(text: string): string {
       (_, first) => `${first === "I" ? "F" : "f"}irst switch`,
     )
     .replace(/\bno answer for [\d.]+ \w+: (?=\d+ unanswered)/g, "no answer: ")
-    .replace(/\bhas not reported for \d+ ms/g, "is silent")
+    .replace(/\bhas not reported for \d+ ms|\bis not heard of(?=;)/g, "is silent")
     .replace(/\bhas let no traffic in for [\d.]+ \w+/g, "lets no traffic in")
     .replace(/\bat most once in (\de\d+)/g, (_, odds) => `at most once in ${largeNumber(Number(odds))}`);
 }

@@ -9,7 +9,7 @@ test("a failover that worked does not read as a failure", async (context) => {
   const { world, primary, printed, page } = await cluster(context);
   primary.powerOff();
   world.run(10_000);
-  const outcome = /^shop failed over to b in [\d.]+ m?s\. No standby until a returns\.?(\n|$)/;
+  const outcome = /^shop failed over to b in [\d.]+ m?s\. No standby until a returns\.(\n|$)/;
   for (const text of [
     await printed("status"),
     page().overview.answer.headline,
@@ -52,7 +52,7 @@ test("the history does not draw an earlier election at the time of the failure",
       .detail.lanes.find(({ name }) => name === "leader")
       ?.changes.slice(-2) ?? [];
   assert.match(next?.text ?? "", /elected earlier/);
-  assert.equal(unknown?.tone, "none");
+  assert.equal(unknown?.text, "an election, at an unknown time");
   assert.ok((next?.atMs ?? 0) - unknown.atMs >= 10_000);
 });
 

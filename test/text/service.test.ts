@@ -81,7 +81,7 @@ test("a client check without a clear result raises no alarm", () => {
   );
 });
 
-test("a takeover is advised only away from a site that shows no sign of life", () => {
+test("a takeover is advised only away from a site that is down and serves nothing", () => {
   const advised = (status: StatusReport) => /takeover --to (\w+)/.exec(renderStatus(status, PLAIN))?.[1];
   const failsafe = (state: "in_use" | "unavailable") => ({ failsafe: { state, promises: [], message: "" } });
   assert.equal(advised(leaderless(probed("down", "up"))), "paris");

@@ -84,7 +84,7 @@ export function groupView({
     answer: {
       tone: unserved ? "down" : TONE_OF_STATE[row.state],
       title: `${MARKS[row.state]} ${id}`,
-      headline,
+      headline: headline.includes(". ") ? `${headline}.` : headline,
       text: `${row.withoutService && !unserved ? "Its clients are without service. " : ""}${detail}`,
     },
     advice,
@@ -159,7 +159,7 @@ function siteView(
         : hasFailed
           ? ["down", "✕ failed to take over"]
           : primaryOf(report) === site
-            ? ["held", "primary"]
+            ? [report.clients?.state === "not_served" ? "down" : "held", "primary"]
             : [isReached ? "held" : "off", verdict === "up" ? "standby" : "unknown"];
   const failing = targets
     .filter((target) => target.verdict === "down")

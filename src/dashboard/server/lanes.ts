@@ -37,7 +37,7 @@ function leaderChanges(history: readonly AuditRecord[], currentTerm?: number): C
         text: `${leader}, term ${term}${at === 0 ? "" : ", elected earlier"}`,
       });
     if (term !== (history[at + 1]?.term ?? currentTerm ?? term))
-      changes.push({ atMs, tone: "none", text: "the leader changed at some time in this period" });
+      changes.push({ atMs, tone: "up", text: "an election, at an unknown time" });
     return changes;
   });
 }

@@ -100,7 +100,7 @@ export function leaderlessGroup(
     answer: leaderlessAnswer(cluster, { ...status, groups: [report] }),
     entry: {
       ...view.entry,
-      text: `pointed at ${routed?.site ?? ticket.site ?? "no site"} ${lastLed(status)}`,
+      text: `${lastLed(status)}, it led to ${routed?.site ?? ticket.site ?? "no site"}`,
     },
     sites: view.sites.map(siteNow),
     why: { ...view.why, points: [] },
