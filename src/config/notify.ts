@@ -42,7 +42,7 @@ const receiverSchema = z
     ),
     gather: describe(
       duration({ minMs: 100, maxMs: 600_000 }).optional(),
-      "How long to wait for more events, so that they go in one message.",
+      "How long to wait for more events, so that they go in one message. A critical event waits one second at most.",
       durationDefault(DEFAULTS.notify.gatherMs),
     ),
     flapWindow: describe(

@@ -1,9 +1,11 @@
 /** A whole cluster whose receiver is slow. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Notifications } from "../../sim/checks/notifications.js";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { RECEIVERS } from "../../sim/world/receivers.js";
 import { leads, World } from "../../sim/world.js";
+import type { Outbox } from "../../src/core/model/notify.js";
 import { linesOf, type Message, messageOf } from "../../src/kinds/notifiers/message.js";
 
 test("a failover is sent, with a link, while the attempt at a routine message still hangs", () => {
@@ -40,4 +42,24 @@ test("a failover is sent, with a link, while the attempt at a routine message st
     [page.title, linesOf(page).at(-1)],
     ["prod: shop FAILED OVER from a to b", "http://b.example:7404/#/groups/shop"],
   );
+});
+
+test("a lost witness's incident survives being overtaken by a failover, and ends with its return", () => {
+  const config = documentOf({ ...SMALL_CLUSTER, agents: 0, notify: true });
+  const notify = RECEIVERS.filter(({ id }) => id === "pager").map((one) => ({ ...one, timeoutMs: 10_000 }));
+  const world = new World({ seed: 3, config: { ...config, notify }, loss: 0, delayMs: [1, 2] });
+  const checker = new Notifications(world, 0);
+  world.run(20_000);
+  const leader = world.processes.find(leads) ?? assert.fail("no leader");
+  const other = world.processes.find((one) => one !== leader) ?? assert.fail("no follower");
+  const outbox = (): Outbox | undefined => leader.witness?.state.notifications?.outboxes[0];
+  const lifts = world.processes.map(({ id }) => world.network.impose(other.id, id, { cut: true }));
+  assert.ok(world.runUntil(() => outbox()?.open?.length === 1, 30_000));
+  world.outside.set("shop/a/web", "refused");
+  assert.ok(world.runUntil(() => outbox()?.overtaken !== undefined, 10_000));
+  world.run(30_000);
+  for (const lift of lifts) lift();
+  world.run(5000);
+  checker.finish(() => leader.witness?.state.history ?? []);
+  assert.deepEqual(outbox()?.open, []);
 });
