@@ -57,7 +57,8 @@ test("a lost witness's incident survives being overtaken by a failover, and ends
   assert.ok(world.runUntil(() => outbox()?.open?.length === 1, 30_000));
   world.outside.set("shop/a/web", "refused");
   assert.ok(world.runUntil(() => outbox()?.overtaken !== undefined, 10_000));
-  world.run(30_000);
+  assert.ok(world.runUntil(() => outbox()?.message === null, 120_000));
+  world.run(10_000);
   for (const lift of lifts) lift();
   world.run(5000);
   checker.finish(() => leader.witness?.state.history ?? []);
