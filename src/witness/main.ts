@@ -4,6 +4,7 @@
  * Startup order: the configuration, the disk, the network, and only then the witness, so that failures are reported
  * before anything is promised. Shutdown order: the witness hands over, the servers close, and the disk closes last.
  */
+
 import { randomInt } from "node:crypto";
 import type { AgentConfig } from "../config/agent-file.js";
 import { commandsOfCluster } from "../config/commands.js";
@@ -42,6 +43,7 @@ import { logEvent } from "./event-log.js";
 import { announceFailures } from "./failure-announcer.js";
 import { Tallies } from "./metrics/server.js";
 import { Notifications } from "./notifications.js";
+import { logProxies } from "./proxy-notice.js";
 import { reconcileRoutes } from "./route-reconciler.js";
 import { Runtime } from "./runtime.js";
 import { type Served, startServers } from "./servers.js";
@@ -267,6 +269,7 @@ async function run(
   const { storage, restored } = await openStorage({ directory: dataDir, identity });
   closers.push(() => storage.close());
   logRepairs(restored, log);
+  logProxies(log);
   const settings = await settingsAtStart(loaded, restored, log);
   if (settings === null) return EXIT_CONFIG;
   const { config, hash, self, applied, files } = settings;

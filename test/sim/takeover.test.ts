@@ -308,3 +308,24 @@ scenario("a timed hold outlasts the election of a witness whose old log ran on f
   scene.world.run(5 * LEASE_MS);
   assert.equal(scene.group()?.mode, "hold");
 });
+
+scenario(
+  "receivers hear of the failover and of the witnesses' return, but not of the takeover's own hold",
+  (seed) => {
+    const scene = new Scene(seed, { notify: true }).begin();
+    lose(scene);
+    const told = new Set<string>();
+    scene.world.watch({
+      onState: ({ witness }) => {
+        for (const { notices } of witness?.state.notifications?.outboxes ?? [])
+          for (const { event, subject } of notices) told.add(`${event} ${subject}`);
+      },
+    });
+    assert.match(command(scene, "w-b", "b"), /^done/);
+    start(scene, "w-a", "w-c");
+    scene.world.run(REJOIN_MS);
+    for (const event of ["switch_done shop", "witness_back w-a", "witness_back w-c"])
+      assert.ok(told.has(event), event);
+    assert.ok(!told.has("switch_blocked shop"));
+  },
+);

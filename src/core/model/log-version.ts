@@ -28,7 +28,9 @@ import type { State } from "./state.js";
  *   8  witnesses pass beats on, and a switchover by policy counts as automatic (model/group.ts)
  *   9  a step that keeps failing is noted, which notifies people (witness/conductor.ts)
  *  10  a first ticket waits until no panel of an earlier cluster is in use (state-machine/apply-failsafe.ts)
- *  11  a primary that stays unknown is a critical event (state-machine/notices.ts)
+ *  11  a primary that stays unknown is a critical event, such events go first, and pagers' incidents are kept
+ *      (state-machine/notices.ts); a witness that is replaced in place keeps its servers' addresses
+ *      (state-machine/apply-members.ts); takeovers (state-machine/takeover.ts)
  */
 const BEHAVIOUR_VERSION = 11;
 

@@ -4,6 +4,7 @@
  *
  * Invariant: one message never both opens and resolves an incident, so its requests may arrive in any order.
  */
+
 import { PRIMARY_SILENT } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
 import {
@@ -21,6 +22,7 @@ import {
 import { PRIMARY_UNKNOWN } from "../model/readiness.js";
 import type { GroupState, State } from "../model/state.js";
 import { STEP_RETRIED } from "../model/step.js";
+import { formerVoters } from "../model/takeover.js";
 import { calmAtMs } from "./flapping.js";
 
 /** The codes of notes on a group that should move but does not. */
@@ -81,7 +83,8 @@ function lasts(
 ): boolean {
   const { event, subject } = incident;
   const isTrueOf = (id: string): boolean => {
-    if (event === "witness_lost") return lookup(state.witnesses, id)?.stale === true;
+    if (event === "witness_lost")
+      return lookup(state.witnesses, id)?.stale ?? formerVoters(state).some(({ witness }) => witness === id);
     const group = lookup(state.groups, id);
     return group !== undefined && CONDITIONS[event]?.(group) === true && wantsGroup(receiver, id);
   };

@@ -4,6 +4,7 @@
  *
  * Invariant: an outbox is bounded, and counts every event that it was given, in a notice or as omitted.
  */
+
 import type { Command } from "../model/command.js";
 import { lookup } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
@@ -30,6 +31,7 @@ import {
 } from "../model/notify.js";
 import { PRIMARY_UNKNOWN, PRIMARY_UNKNOWN_VERSION } from "../model/readiness.js";
 import type { State } from "../model/state.js";
+import { formerVoters } from "../model/takeover.js";
 import type { AuditEvent, Stamp } from "./change.js";
 import { countChange } from "./flapping.js";
 import { BLOCKED, endedIncidents } from "./incidents.js";
@@ -62,7 +64,9 @@ export function withNotices(
   const state = before.config === after.config ? after : withoutRemovedReceivers(after);
   if (state.config?.notify === undefined) return state;
   const occurrences = events.flatMap((event) =>
-    event.kind === "witness" ? ofWitness(before, command, event) : ofGroup(state, command, event),
+    event.kind === "witness" || event.kind === "member"
+      ? ofWitness(before, command, event)
+      : ofGroup(state, command, event),
   );
   return withResolvesDue(withOccurrences(state, stamp, occurrences), stamp);
 }
@@ -111,6 +115,10 @@ function withoutRemovedReceivers(state: State): State {
 }
 
 function ofWitness(before: State, command: Command, { message: text }: AuditEvent): Occurrence[] {
+  if (command.kind === "member_promote")
+    return formerVoters(before)
+      .filter(({ node }) => node === command.node)
+      .map(({ witness }) => ({ event: "witness_back", subject: witness, group: null, text, switch: null }));
   if (command.kind !== "stale" && command.kind !== "observe") return [];
   const told = { subject: command.witness, group: null, text, switch: null };
   if (command.kind === "stale") return [{ event: "witness_lost", ...told }];

@@ -7,6 +7,7 @@
  * one, for an alarm that this process has tried to send there. An end that cannot be delivered never holds up a new
  * alarm.
  */
+
 import { shortened } from "../base/shortened.js";
 import type { AgentReport } from "../model/agent.js";
 import { type ClusterConfig, findGroup } from "../model/config.js";
@@ -18,6 +19,7 @@ import {
   retryPauseMs,
   wantsAlarm,
 } from "../model/notify.js";
+import { dashboardUrl } from "./notifier.js";
 import type { WitnessContext } from "./witness-context.js";
 
 /** Longer than elections and restarts take. Unit: ms. */
@@ -139,6 +141,6 @@ export class LeaderAlarm {
     const unresolved = outage === null || isRepeat ? before : [...before, outage].slice(-UNRESOLVED_MAX);
     const attempt = isRepeat ? last.attempts + 1 : 1;
     this.told.set(receiver.id, { unresolved, alarm, attempts: attempt, state: "sending", retryAtMonoMs: 0 });
-    context.emit({ kind: "alarm", cluster, receiver, alarm, attempt });
+    context.emit({ kind: "alarm", cluster, receiver, alarm, attempt, dashboard: dashboardUrl(context) });
   }
 }

@@ -6,7 +6,6 @@ import type { ConfigMessage } from "../../core/model/config-change.js";
 import { installGuard } from "../../io/allow/guard.js";
 import { loadRouteDrivers } from "../../kinds/routes/drivers.js";
 import type { Closer } from "../../runtime/stop.js";
-import { logProxies } from "../proxy-notice.js";
 import type { Runtime } from "../runtime.js";
 import { tuneEngineForChange, tuneEngineForProbes } from "../v8-settings.js";
 import type { Drivers } from "../world.js";
@@ -41,7 +40,6 @@ export function acceptConfigChanges(
   const { transport, log } = drivers;
   // Never uninstalled, because steps may still be running during shutdown.
   installGuard(rules);
-  logProxies(log);
   const timer = setInterval(() => void rules.refresh(), READ_EVERY_MS).unref();
   closers.push(() => clearInterval(timer));
   const send = (to: WitnessId, message: ConfigMessage): void => transport.send(to, message, { urgent: true });

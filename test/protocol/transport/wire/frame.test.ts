@@ -193,6 +193,15 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
     kind: fc.constant("view_request"),
     request: fc.record({ witness: name.map(witnessId), incarnation: count, afterSeq: count }),
   }),
+  fc.record({ kind: fc.constant("roll_call") }),
+  fc.record({
+    kind: fc.constant("roll_call_answer"),
+    leader: fc.option(name.map(witnessId)),
+    canVote: fc.boolean(),
+    lastTerm: count.map(term),
+    lastIndex: count.map(logIndex),
+  }),
+  fc.record({ kind: fc.constant("superseded"), node: count.map(nodeId) }),
   fc.record({ kind: fc.constant("probe_again"), targets: fc.array(name, { maxLength: 3 }) }),
   fc.record({
     kind: fc.constant("beats"),
@@ -462,6 +471,12 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
       else assert.ok(isCount(command.index) && isCount(command.attempt));
       return;
     }
+    case "roll_call":
+      return;
+    case "roll_call_answer":
+      return assert.ok(isCount(body.message.lastTerm) && isCount(body.message.lastIndex));
+    case "superseded":
+      return assert.ok(isCount(body.message.node));
     case "probe_again":
       return assert.ok(body.message.targets.every((target) => typeof target === "string" && target !== ""));
     case "beats":
