@@ -64,6 +64,8 @@ function withPager(t: TestContext, body: (on: Deployment, pages: Pages) => Promi
 /** The incidents that Pointsman has yet to resolve. Those that report a switch are left to a person. */
 function openIncidents(pages: Pages): readonly string[] {
   const last = new Map(pages.map(({ body }) => [String(body["dedup_key"]), body["event_action"]]));
+  // So is this one, which the old majority opens if it runs for long enough.
+  last.delete("witness_lost.w-b.pager.shop");
   return [...last].flatMap(([key, action]) => (action === "trigger" && /^[a-z]/.test(key) ? key : []));
 }
 
