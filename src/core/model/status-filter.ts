@@ -124,7 +124,8 @@ function briefReport(report: GroupReport): GroupReport {
       readiness: {
         ...readiness,
         obstacles: readiness.obstacles.slice(0, 1),
-        warnings: readiness.warnings.slice(0, 1),
+        // A wrong name is critical for `status --check`.
+        warnings: readiness.warnings.filter(({ code }, at) => at === 0 || code === "names_differ"),
       },
     }),
   };
