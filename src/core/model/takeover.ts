@@ -56,6 +56,7 @@ export type TakeoverMessage =
 export interface RollCallAnswer {
   readonly kind: "roll_call_answer";
   readonly leader: WitnessId | null;
+  readonly node: NodeId;
   readonly canVote: boolean;
   /** The end of its log. */
   readonly lastTerm: Term;

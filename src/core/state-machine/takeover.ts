@@ -15,11 +15,12 @@ const SKIPPED_TERMS = 1000;
 const GENERATIONS_MAX = 1000;
 
 export interface TakeoverOptions {
-  /** The surviving witness, which must be a member, with its node id, disk and term. */
+  /** The surviving witness, which must be a member, with its disk and term. */
   readonly self: WitnessId;
-  readonly node: NodeId;
   readonly disk: string;
   readonly term: Term;
+  /** Among the witnesses that it reaches, itself included. */
+  readonly highestNode: NodeId;
   /** How far the epochs that agents have seen are ahead of the state's. */
   readonly epochsAhead: number;
   /** The groups that show signs of a switch that the state lacks. */
@@ -104,7 +105,7 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
  */
 function generationsToSkip(state: State, names: readonly WitnessId[], options: TakeoverOptions): number {
   const last = state.takeover?.generation ?? 0;
-  const byNode = Math.round((options.node - state.nextNode) / SKIPPED_NODE_IDS);
+  const byNode = Math.round((options.highestNode - state.nextNode) / SKIPPED_NODE_IDS);
   const byEpoch = Math.min(GENERATIONS_MAX, Math.round(options.epochsAhead / SKIPPED_EPOCHS));
   let known = Math.max(0, byNode, byEpoch);
   while (names[(last + known) % names.length] !== options.self) known++;

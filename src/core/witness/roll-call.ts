@@ -5,7 +5,7 @@
  * this witness was calling and listening.
  */
 
-import type { WitnessId } from "../base/ids.js";
+import { type NodeId, nodeId, type WitnessId } from "../base/ids.js";
 import type { AgentReport } from "../model/agent.js";
 import { grantorWaitMs, leaseTerms } from "../model/lease.js";
 import { votersOf } from "../model/members.js";
@@ -108,6 +108,12 @@ export class RollCall {
     return this.others.filter((witness) => disks.has(witness));
   }
 
+  /** The highest node id in use. A takeover that was interrupted may have left one that no log knows. */
+  get highestNode(): NodeId {
+    const nodes = [...this.recent(this.answers).values()].map(({ node }) => node);
+    return nodeId(Math.max(this.context.raft.adopted.node, ...nodes));
+  }
+
   /** By agent: the last report of those that are not silent. */
   get reports(): ReadonlyMap<string, AgentReport> {
     return this.recent(this.agents);
@@ -151,6 +157,7 @@ export class RollCall {
     return {
       kind: "roll_call_answer",
       leader: role.leader,
+      node: raft.adopted.node,
       canVote: !recovering && raft.voters.includes(raft.adopted.node),
       lastTerm: raft.node.termAt(lastIndex),
       lastIndex,

@@ -90,7 +90,7 @@ export class TakeoverHandler {
     const { rollCall, detector, preflights } = this.parts;
     const { reports } = rollCall;
     const { epochsAhead, outdated } = signsOfLaterSwitches(known, reports, preflights);
-    const own = { self, node: raft.adopted.node, disk: raft.disk, term: raft.status().term };
+    const own = { self, highestNode: rollCall.highestNode, disk: raft.disk, term: raft.status().term };
     const firstState = (staysAt: ReadonlyMap<string, SiteId>, hostsOff: readonly string[]): State =>
       takenOver(known, config, { ...own, epochsAhead, outdated, staysAt, hostsOff, by: request.by, wallMs });
     const witnesses = { [self]: ownRecord(this.context, detector) };

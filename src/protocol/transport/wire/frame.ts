@@ -137,6 +137,7 @@ const peerMessage = union<PeerMessage>(
     roll_call: message<object>({}),
     roll_call_answer: message<Of<"roll_call_answer">>({
       leader: nullable(witness),
+      node: counted(nodeId),
       canVote: flag,
       lastTerm: termCount,
       lastIndex: indexCount,

@@ -197,6 +197,7 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({
     kind: fc.constant("roll_call_answer"),
     leader: fc.option(name.map(witnessId)),
+    node: count.map(nodeId),
     canVote: fc.boolean(),
     lastTerm: count.map(term),
     lastIndex: count.map(logIndex),
