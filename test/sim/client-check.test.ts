@@ -8,7 +8,7 @@ import { leads, World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
 import type { GroupReport } from "../../src/core/model/admin.js";
 import type { GroupConfig } from "../../src/core/model/config.js";
-import type { Alarm } from "../../src/core/model/notify.js";
+import { type Alarm, isPager } from "../../src/core/model/notify.js";
 import type { TakeoverReport } from "../../src/core/model/takeover.js";
 import { PROFILES } from "../../src/schema/defaults.js";
 
@@ -183,6 +183,55 @@ test("the last witness reports all its groups in one message, with its own probe
     ownProbes.map(({ site, opinion }) => `${site} ${opinion}`),
     ["a down", "b up"],
   );
+});
+
+test("a witness that is cut off does not resolve an incident that the majority holds open", () => {
+  const { world, cut } = scene({ agents: 0 });
+  let resolves = 0;
+  world.watch({
+    onEffect: (_, effect) => {
+      if (effect.kind === "alarm" && isPager(effect.receiver)) resolves += effect.alarm.resolves?.length ?? 0;
+    },
+  });
+  world.outside.set(KEY, "wrong");
+  world.run(20_000);
+  const lifts = cut("w-b", "w-a", "w-c");
+  world.run(15_000);
+  for (const id of ["w-a", "w-c"]) world.outside.set(KEY, "silent", id);
+  world.outside.set(KEY, "up");
+  world.run(10_000);
+  assert.equal(resolves, 0);
+  for (const id of ["w-a", "w-c"]) world.outside.set(KEY, "up", id);
+  for (const lift of lifts) lift();
+  world.run(25_000);
+  assert.equal(resolves, 1);
+});
+
+test("a restart without a leader does not start the TTL of an old move again", () => {
+  const { world, told } = scene({ agents: 0 });
+  world.run(30_000);
+  for (const process of world.processes) world.crash(process);
+  world.outside.set(KEY, "wrong");
+  world.start(world.process("w-b"));
+  world.run(18_000);
+  assert.match(told.join(), /^shop is NOT SERVED, as seen from w-b/);
+});
+
+test("a survivor that is restarted raises the same incidents again, and ends them", () => {
+  const { world, alarms } = scene({ agents: 0 });
+  world.outside.set(KEY, "wrong");
+  for (const id of ["w-a", "w-c"]) world.crash(world.process(id));
+  world.run(35_000);
+  world.crash(world.process("w-b"));
+  world.start(world.process("w-b"));
+  world.run(35_000);
+  world.outside.set(KEY, "up");
+  world.start(world.process("w-a"));
+  world.run(15_000);
+  const ofLeader = alarms.filter(({ groups }) => groups === undefined);
+  assert.equal(ofLeader.map(({ event }) => event).join(), "no_leader,no_leader,leader_back");
+  assert.equal(new Set(ofLeader.map(({ index }) => index)).size, 1);
+  assert.equal(alarms.findLast(({ groups }) => groups !== undefined)?.event, "served");
 });
 
 test("a takeover ends both alarms of the survivor", () => {

@@ -6,6 +6,7 @@ import {
   type Alarm,
   type AlarmResult,
   CRITICAL_PACE,
+  isPager,
   type ReceiverConfig,
   retryPauseMs,
   wantsClientEvents,
@@ -76,7 +77,11 @@ export class ClientAlarm {
     const { open, last } = told;
     if (last?.retryAtMonoMs === null) return;
     const raised = unserved.filter((id) => open.get(id) !== true && wants(receiver, id));
-    const isOver = (id: string): boolean => (this.statuses.of(id)?.state ?? "served") === "served";
+    // The log would not open an incident again that it believes to be open.
+    const logged = context.state.notifications?.outboxes.find((one) => one.receiver === receiver.id)?.open;
+    const isOver = (id: string): boolean =>
+      (this.statuses.of(id)?.state ?? "served") === "served" &&
+      !(isPager(receiver) && logged?.some(({ event, subject }) => event === "not_served" && subject === id));
     const event = raised.length > 0 ? "not_served" : "served";
     const ids = (raised.length > 0 ? raised : [...open.keys()].filter(isOver)).slice(0, GROUPS_MAX);
     if (ids.length === 0) return;

@@ -42,6 +42,7 @@ export class ClientProbes {
   private turns: readonly Probed[] = [];
   private turn = 0;
   private probes = 0;
+  private hasHadLeader = false;
 
   constructor(context: WitnessContext, detector: ClientProbes["detector"]) {
     this.context = context;
@@ -57,6 +58,7 @@ export class ClientProbes {
 
   onTick(stalled: boolean, busy = 0): void {
     const { context, all } = this;
+    this.hasHadLeader ||= context.role.leader !== null;
     for (const { group, watch } of stalled ? all.values() : []) {
       watch.forget("this witness was paused", context.monoMs);
       this.detector.touch(group.id);
@@ -110,10 +112,13 @@ export class ClientProbes {
     sentMs: number,
     failingMs: number,
   ): ExpectedFailure | null {
-    const { state, moment } = this.context;
+    const { state, moment, wallMs } = this.context;
     const { plan, ticket } = lookup(state.groups, group.id) ?? {};
     if (plan == null || state.config === null) return watch.hasPassed ? null : "start";
-    const ageMs = (atMs: number): number => moment.nowMs - (moment.monoMs - sentMs) - atMs;
+    // After a restart, cluster time resumes at the last entry, which may be a move of weeks ago.
+    const byWallMs = plan.startedAtMs + wallMs - (plan.startedWallMs ?? wallMs);
+    const nowMs = this.hasHadLeader ? moment.nowMs : Math.max(moment.nowMs, byWallMs);
+    const ageMs = (atMs: number): number => nowMs - (moment.monoMs - sentMs) - atMs;
     const isMoving = plan.kind !== "failover" && (plan.status === "running" || plan.status === "rolled_back");
     // A rollback shares the allowance of the move that it undoes.
     const spentMs = plan.kind === "rollback" ? failingMs : Math.min(failingMs, ageMs(plan.startedAtMs));
