@@ -1,5 +1,5 @@
 /** Family N: notifications. */
-import { type Mutant, stateMachine, witness } from "../mutant.js";
+import { health, type Mutant, stateMachine, witness } from "../mutant.js";
 
 const TOLD = "S7 PeopleAreTold";
 const ONCE = "S7 ToldOnce";
@@ -188,5 +188,20 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     breaks: "S7 NotServedIsTold",
     needs: "client",
     edits: [witness("client-probes", "ageMs(movedAtMs) < cachedMs", "true")],
+  },
+  {
+    id: "N45",
+    what: "a failing client check counts against the primary",
+    from: "own",
+    breaks: "S7 ClientCheckDecidesNothing",
+    needs: "client",
+    edits: [
+      health(
+        "verdict",
+        "const isServing = current?.ticket.site === site;",
+        `const isServing = current?.ticket.site === site;
+        if (isServing && current.notServed) return { site, verdict: "down", sinceMs: current.notServed.sinceMs, targets };`,
+      ),
+    ],
   },
 ];
