@@ -42,7 +42,7 @@ export function nextSteps(status: StatusReport): NextStep[] {
   const caution = isOnFailsafe ? ". Do not stop an agent meanwhile" : "";
   return [
     {
-      text: `Ask the other witnesses, in case only ${status.witness} is cut off`,
+      text: `Ask the other witnesses, in case only ${status.witness} is cut off (without a login, use sudo on their machines)`,
       commands: others.map((member) => `pointsman status --address ${adminAddress(member)}`),
     },
     {

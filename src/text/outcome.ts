@@ -1,6 +1,8 @@
 /** The result of a recent move, with which headlines begin. Pure. */
+
 import type { GroupReport } from "../core/model/admin.js";
 import type { Plan } from "../core/model/state.js";
+import { TAKEOVER_REASON } from "../core/model/takeover.js";
 import { named, span } from "./words.js";
 
 /** How long a move counts as recent. Unit: ms. */
@@ -10,7 +12,8 @@ export interface Outcome {
   readonly group: string;
   /** "failed over to b". */
   readonly what: string;
-  readonly tookMs: number;
+  /** Null after a takeover, whose plan is only the last moment of a long outage. */
+  readonly tookMs: number | null;
   /** As `missingStandby` returns it. */
   readonly standby: string | null;
 }
@@ -30,6 +33,13 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
   const verb = VERBS[plan.kind];
   const isUp = report.sites.some(({ site, verdict }) => site === plan.to && verdict === "up");
   if (verb === undefined || !isUp || plan.from === plan.to) return null;
+  if (plan.kind === "failover" && plan.reason.startsWith(TAKEOVER_REASON))
+    return {
+      group: id,
+      what: `came back at ${plan.to} by a takeover`,
+      tookMs: null,
+      standby: missingStandby(report),
+    };
   const tookMs = plan.endedAtMs - plan.startedAtMs;
   return { group: id, what: `${verb} ${plan.to}`, tookMs, standby: missingStandby(report) };
 }
@@ -45,8 +55,10 @@ export function missingStandby({ group, sites }: GroupReport): string | null {
 export function formatOutcomes(outcomes: readonly Outcome[]): string {
   const moves = [...new Set(outcomes.map(({ what }) => what))].map((what) => {
     const alike = outcomes.filter((one) => one.what === what);
-    const took = span(Math.max(...alike.map(({ tookMs }) => tookMs)));
-    return `${named(alike.map(({ group }) => group))} ${what} ${alike.length === 1 ? "in" : "within"} ${took}`;
+    const times = alike.flatMap(({ tookMs }) => tookMs ?? []);
+    const took =
+      times.length === 0 ? "" : ` ${alike.length === 1 ? "in" : "within"} ${span(Math.max(...times))}`;
+    return `${named(alike.map(({ group }) => group))} ${what}${took}`;
   });
   const [standby = null, ...differing] = new Set(outcomes.map((one) => one.standby));
   return moves.join("; ") + (standby === null || differing.length > 0 ? "" : `. ${standby}`);

@@ -136,7 +136,7 @@ test("one command brings the service back, and the lost witnesses rejoin", OPTIO
     });
     await act(t, "w-b takes over", async () => {
       await takeOver(t, on);
-      await page.getByText("shop failed over to b").first().waitFor();
+      await page.getByText("shop came back at b").first().waitFor();
       assert.equal(await sudo(on, `pointsman config diff ${CONFIG}`), "no differences\n");
       await page.close();
     });

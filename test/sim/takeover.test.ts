@@ -219,6 +219,10 @@ scenario("an old leader that reaches only the second survivor steps down", (seed
   crash(scene, ...lost);
   start(scene, ...lost);
   assert.equal(scene.world.runUntil(hasOldLeader, 5 * LEASE_MS), false);
+  assert.match(
+    JSON.stringify(scene.world.process("w-a").witness?.status()),
+    /has left its cluster in a takeover/,
+  );
 });
 
 scenario("a learner takes over in turn, and all three vote in the end", (seed) => {

@@ -22,7 +22,7 @@ export function beforeTakeover(report: TakeoverReport, nowMs: number, { paint }:
       ];
   const risks = [
     ...(off === "" ? [] : [`SPLIT BRAIN, unless ${off}.`]),
-    `A dead site and a cut link look the same from here. Machines that run without reaching ${witness} can serve beside the new primary.`,
+    `A dead site and a cut link look the same from here. Keep the lost machines off until they can reach ${witness}, or they can serve beside the new primary.`,
     "Writes that had not reached the new primary are lost.",
     ...(hasTakenOver || known === ""
       ? []
@@ -40,7 +40,7 @@ export function beforeTakeover(report: TakeoverReport, nowMs: number, { paint }:
 
 export function takeoverQuestion(report: TakeoverReport): string {
   const off = whatMustBeOff(report);
-  return off === "" ? "Take over? [y/N] " : `Take over? Say yes only if ${off}, and will stay off. [y/N] `;
+  return off === "" ? "Take over? [y/N] " : `Take over? Say yes only if ${off}. [y/N] `;
 }
 
 export function afterTakeover({ witness, groups }: TakeoverReport, { paint }: Screen): string[] {
@@ -55,12 +55,14 @@ export function afterTakeover({ witness, groups }: TakeoverReport, { paint }: Sc
 }
 
 /** Such as "site a is powered off"; empty if nothing has to be. */
-function whatMustBeOff({ confirmation: { sites, agents } }: TakeoverReport): string {
+function whatMustBeOff({ silent, confirmation: { sites, agents } }: TakeoverReport): string {
   const all = [
     ...sites.map((site) => `site ${site}`),
     ...agents.map((agent) => `the host of agent ${agent}`),
   ];
-  return all.length === 0 ? "" : `${listed(all)} ${all.length === 1 ? "is" : "are"} powered off`;
+  const are = (names: readonly string[], state: string): string[] =>
+    names.length === 0 ? [] : [`${listed(names)} ${names.length === 1 ? "is" : "are"} ${state}`];
+  return [...are(all, "powered off"), ...are(silent, "not running")].join(", and ");
 }
 
 function groupLines(groups: TakeoverReport["groups"]): string[] {

@@ -41,7 +41,7 @@ export function registerTakeover(program: Command, cli: Cli, user: string): void
     )
     .option(
       "--primary-off",
-      "do not ask. You vouch that the silent sites are powered off (not cut off, paused or hibernating) and stay off until the command ends",
+      "do not ask. You vouch that the silent sites and witnesses are powered off (not cut off, paused or hibernating) and stay off until they can reach this witness",
     )
     .option(
       "--despite-checks",

@@ -13,6 +13,9 @@ import type { GroupState, PlanKind, State } from "./state.js";
 /** The log version that brought takeovers. */
 export const TAKEOVER_VERSION = 11;
 
+/** Begins the reason of each of its plans. */
+export const TAKEOVER_REASON = "takeover without a majority of the witnesses";
+
 /** What the state keeps of the last takeover. */
 export interface Takeover {
   /** No two witnesses choose the same one. */
@@ -74,7 +77,7 @@ export interface TakeoverRequest {
   readonly by: string;
 }
 
-/** What must be powered off, and stay off until the takeover has ended. */
+/** What must be powered off, and stay off until it can reach the surviving witness. */
 export interface TakeoverConfirmation {
   /** Sites that may be serving, and that have no agents to stop them. */
   readonly sites: readonly SiteId[];

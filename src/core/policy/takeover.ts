@@ -3,7 +3,7 @@
 import type { SiteId } from "../base/ids.js";
 import { runningPlan, takenFrom } from "../model/group.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
-import type { TakeoverRequest } from "../model/takeover.js";
+import { TAKEOVER_REASON, type TakeoverRequest } from "../model/takeover.js";
 import type { Move } from "./approval.js";
 import { type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";
 import { allEvidence } from "./decisions.js";
@@ -38,7 +38,7 @@ export function judgeTakeover(input: PolicyInput, request: TakeoverRequest): Mov
       plan: one.state.ticket.site === null ? "initial" : "failover",
       from: takenFrom(one.state.ticket, to),
       to,
-      reason: `takeover without a majority of the witnesses${unfit === null ? "" : `, although site ${to} ${unfit}`}`,
+      reason: `${TAKEOVER_REASON}${unfit === null ? "" : `, although site ${to} ${unfit}`}`,
       evidence: allEvidence(one),
     };
   };

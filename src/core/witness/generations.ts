@@ -5,9 +5,11 @@
  * under the old one, so it has no part in any further lease of the old generation. The new leader's first message has
  * the same effect (`Replica.renames`), and its snapshot then replaces the log.
  */
+
 import type { NodeId, WitnessId } from "../base/ids.js";
 import { lookup } from "../model/group.js";
 import type { State } from "../model/state.js";
+import { SKIPPED_NODE_IDS } from "../state-machine/restore.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import type { WitnessContext } from "./witness-context.js";
 
@@ -21,6 +23,13 @@ export class Generations {
     this.context = context;
     this.bootstrap = bootstrap;
     this.settle = settle;
+  }
+
+  /** Not null between generations: this witness has its new node id, but not the new state. */
+  get whyNotVoting(): string | null {
+    const { raft, state, self } = this.context;
+    if (state.config === null || raft.adopted.node < state.nextNode + SKIPPED_NODE_IDS) return null;
+    return `${self} has left its cluster in a takeover, and waits for the witness that took over: repair the link to it. If none has completed a takeover, repeat it, or replace ${self} with an empty data directory`;
   }
 
   /** Makes this witness the only voter of that state. Call `settle` before computing it. */

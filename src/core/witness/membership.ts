@@ -10,7 +10,6 @@ import type { State } from "../model/state.js";
 import { formerVoters, TAKEOVER_VERSION } from "../model/takeover.js";
 import type { Message } from "../raft/types.js";
 import { type LeaderView, promotionDue, returnedVoter } from "../state-machine/judge-members.js";
-import { SKIPPED_NODE_IDS } from "../state-machine/restore.js";
 import type { StateSnapshot } from "./contract.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import { type PeerPace, PeerPaces } from "./peer-pace.js";
@@ -85,14 +84,6 @@ export class Membership {
     if (admission.kind === "supersede" && logVersion >= TAKEOVER_VERSION)
       this.context.send(from, { kind: "superseded", node: admission.node });
     if (admission.kind !== "take") return false;
-    if (leads && own.node >= state.nextNode + SKIPPED_NODE_IDS && message.to < own.node) {
-      const remedy = "If the takeover never completed, replace this witness, with an empty data directory";
-      this.warn(
-        "superseded",
-        `${from} leads the cluster that this witness has left in a takeover. ${remedy}`,
-      );
-      return false;
-    }
     const snapshot = message.snapshot as StateSnapshot | null;
     // The transport of an older release refuses such a state; a witness that emulates one has no transport.
     if (snapshot !== null && logVersionOf(snapshot.data) > release.logVersion) return false;
@@ -112,18 +103,13 @@ export class Membership {
     this.refusal = null;
   }
 
-  /** A peer refuses this witness's messages. */
+  /** A peer refuses this witness's messages. Warns once per distinct message, and again while it persists. */
   onRefused(from: WitnessId, code: RefusalCode, message: string): void {
-    this.warn(code, message, `${from} refuses messages from this witness: `);
-  }
-
-  /** Warns once per distinct message, and again while it persists. */
-  private warn(code: string, message: string, prefix = ""): void {
     const last = this.refusal;
     const { monoMs } = this.context;
     if (last?.message === message && monoMs - last.warnedAtMonoMs < REFUSED_REPEAT_MS) return;
     this.refusal = { message, warnedAtMonoMs: monoMs };
-    this.context.warn(code, `${prefix}${message}`);
+    this.context.warn(code, `${from} refuses messages from this witness: ${message}`);
   }
 
   /** `hasStalled`: this witness itself was paused, so its peers are not to blame for the silence. */

@@ -495,7 +495,7 @@ export class Witness {
       self,
       own: { config, hash, refusal: this.conductor.configRefusal() },
       replica: context.raft,
-      whyNotVoting: this.bootstrap.whyNotVoting,
+      whyNotVoting: this.bootstrap.whyNotVoting ?? this.generations.whyNotVoting,
       leaderContactAgeMs: this.leaderContactAgeMs(context.monoMs),
       paceOf: (node) => membership.paceOf(node),
       view: context.isLeader ? membership.view() : null,
