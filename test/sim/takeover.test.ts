@@ -333,3 +333,12 @@ scenario(
     assert.ok(!told.has("switch_blocked shop"));
   },
 );
+
+scenario("witnesses rejoin over links that lose and reorder packets", (seed) => {
+  const scene = withoutAgents(seed);
+  lose(scene);
+  assert.match(command(scene, "w-b", "b"), /^done/);
+  for (const id of ["w-a", "w-c"]) scene.world.network.impose(id, "w-b", { loss: 0.6, lateMs: 100 });
+  start(scene, "w-a", "w-c");
+  scene.until("all vote", () => voters(scene) === "w-a,w-b,w-c", 2 * REJOIN_MS);
+});

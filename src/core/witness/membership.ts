@@ -50,8 +50,8 @@ export class Membership {
   private readonly disks = new Map<NodeId, string>();
   /** Why a peer refuses this witness's own messages, as last reported. */
   private refusal: { readonly message: string; readonly warnedAtMonoMs: number } | null = null;
-  /** Since when a witness that has returned after a takeover could be promoted; null: none can. */
-  private backSinceMonoMs: number | null = null;
+  /** The period in which a witness that has returned after a takeover could have been promoted. */
+  private readonly back = { sinceMonoMs: 0, lastMonoMs: Number.NEGATIVE_INFINITY };
   /** The peers last given to the transport, serialised. */
   private publishedPeers = "";
   /** What the peers and the preferred leaders were last computed from. */
@@ -165,14 +165,17 @@ export class Membership {
 
   /** A takeover is still moving groups, which it does only while this witness is the only voter. */
   deferVoters(): void {
-    this.backSinceMonoMs = null;
+    this.back.sinceMonoMs = this.context.monoMs;
   }
 
   private restoreVoter(): void {
-    const { state, raft, self, monoMs } = this.context;
+    const { state, raft, self, monoMs, timings } = this.context;
     const member = returnedVoter(state, this.view());
-    this.backSinceMonoMs = member === null ? null : (this.backSinceMonoMs ?? monoMs);
-    if (member === null || monoMs - (this.backSinceMonoMs ?? monoMs) < BACK_FOR_MS) return;
+    if (member === null) return;
+    // On a lossy link a member falls behind for a moment all the time.
+    if (monoMs - this.back.lastMonoMs > timings.viewTimeoutMs) this.back.sinceMonoMs = monoMs;
+    this.back.lastMonoMs = monoMs;
+    if (monoMs - this.back.sinceMonoMs < BACK_FOR_MS) return;
     if (!raft.changeRunning && !this.context.isProposed("members"))
       this.context.propose("members", { kind: "member_promote", node: member.node, by: self });
   }
