@@ -185,6 +185,9 @@ notify:
   teams: { teams: { secretEnv: TEAMS } }
   discord: { discord: { secretEnv: DISCORD } }
   googlechat: { googlechat: { secretEnv: CHAT } }
+  dingtalk: { dingtalk: { secretEnv: DINGTALK, sign: { secretEnv: DINGTALK_KEY } } }
+  feishu: { feishu: { secretEnv: FEISHU } }
+  wecom: { wecom: { secretEnv: WECOM } }
   telegram: { telegram: { secretEnv: TELEGRAM, chat: -1001 } }
   pagerduty: { pagerduty: { secretEnv: PAGERDUTY } }
   opsgenie: { opsgenie: { secretEnv: OPSGENIE, url: "https://api.eu.example.test/v2/alerts" } }

@@ -210,6 +210,7 @@ export function pointAt<T extends object>(server: Server, sample: T, secret?: Ne
     command: () => command,
     rehearse: () => command,
     secret: (value) => value && { kind: "env", name: VARIABLE },
+    sign: () => ({ kind: "env", name: VARIABLE }),
     // Its length shifts the password within the base64 text of a login.
     user: () => "pointsman",
     caFile: () => null,
