@@ -51,7 +51,8 @@ function playRound(scene: Scene, { faults, fails }: ReadinessRound): void {
     const isAsking = scene.clients.asked.some(
       ({ wish, answeredAtMs }) => wish.patient && answeredAtMs === null,
     );
-    return !isAsking && askStatus(world)?.state === "ready";
+    // The leader may have stepped down while it was asked.
+    return !isAsking && askStatus(world)?.state === "ready" && world.processes.some(leads);
   });
   const { ticket, lastEpoch, lastSwitchAtMs, plan } = groupOf(world) ?? {};
   const { holdDownMs = 0 } = findGroup(world.options.config, GROUP) ?? {};
