@@ -103,12 +103,9 @@ async function expectSeenInPage(dashboard: string, service: number): Promise<voi
     page.setDefaultTimeout(90_000);
     const headline = (text: string) => page.locator("h1").filter({ hasText: text }).waitFor();
     await page.goto(dashboard);
-    await headline("Nothing is wrong");
+    await headline("shop is served from a");
     process.kill(service, "SIGKILL");
-    await page
-      .getByText(/failover of \w+ from a to b/i)
-      .first()
-      .waitFor();
+    await headline("shop failed over to b");
   } finally {
     await browser.close();
   }
