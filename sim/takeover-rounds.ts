@@ -200,8 +200,7 @@ export class TakeoverRounds {
       const isSurvivor = this.#survivors.some(
         (one) => one.id === near && stateOf(one).takeover !== undefined,
       );
-      // A follower of the old leader sends nothing to other followers.
-      if (near !== founder.id && !(isSurvivor && witness !== undefined && leads(witness))) continue;
+      if (near !== founder.id && !(isSurvivor && witness !== undefined)) continue;
       world.run(Math.max(CONTACT_MS, leaseTerms(config.timings).leaseMs));
       const agents = hosts.all.filter(({ site }) => `site ${site}` === far);
       for (const name of [far, ...agents.map(({ agent }) => agent)]) check.told.add(name);

@@ -53,7 +53,7 @@ export function formerVoters({ members, takeover }: Pick<State, "members" | "tak
 export type TakeoverMessage =
   | { readonly kind: "roll_call" }
   | RollCallAnswer
-  /** The receiver has acted as a member of a superseded generation, and is this node now. */
+  /** The receiver's generation is superseded, and it is this node in the new one. */
   | { readonly kind: "superseded"; readonly node: NodeId };
 
 export interface RollCallAnswer {

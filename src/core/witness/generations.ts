@@ -9,6 +9,7 @@
 import type { NodeId, WitnessId } from "../base/ids.js";
 import { lookup } from "../model/group.js";
 import type { State } from "../model/state.js";
+import { formerVoters } from "../model/takeover.js";
 import { SKIPPED_NODE_IDS } from "../state-machine/restore.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import type { WitnessContext } from "./witness-context.js";
@@ -16,6 +17,7 @@ import type { WitnessContext } from "./witness-context.js";
 export class Generations {
   private readonly context: WitnessContext;
   private readonly bootstrap: Pick<BootstrapDriver, "adopt">;
+  private toldAtMonoMs = Number.NEGATIVE_INFINITY;
   /** Drains Raft, and acts on a change of role. */
   readonly settle: () => void;
 
@@ -36,6 +38,15 @@ export class Generations {
   found(state: State): void {
     this.bootstrap.adopt(this.context.raft.found(state));
     this.settle();
+  }
+
+  /** Tells the witnesses that the leader has not reached since the takeover, in case only this one can reach them. */
+  onTick(): void {
+    const { state, self, isLeader, monoMs, timings } = this.context;
+    if (state.takeover === undefined || isLeader || monoMs - this.toldAtMonoMs < timings.heartbeatMs) return;
+    this.toldAtMonoMs = monoMs;
+    for (const { witness, node, disk } of formerVoters(state))
+      if (disk === null && witness !== self) this.context.send(witness, { kind: "superseded", node });
   }
 
   /** A witness of a newer generation says that this one is `node` there. */

@@ -7,7 +7,7 @@ import type { NodeId, WitnessId } from "../base/ids.js";
 import { logVersionOf } from "../model/log-version.js";
 import { diskHolder } from "../model/members.js";
 import type { State } from "../model/state.js";
-import { formerVoters, TAKEOVER_VERSION } from "../model/takeover.js";
+import { formerVoters } from "../model/takeover.js";
 import type { Message } from "../raft/types.js";
 import { type LeaderView, promotionDue, returnedVoter } from "../state-machine/judge-members.js";
 import type { StateSnapshot } from "./contract.js";
@@ -81,8 +81,6 @@ export class Membership {
     };
     const admission = raft.roster.admit(state, sender, raft.voters);
     if (admission.kind === "refuse") this.refuse(from, node, admission.code, admission.message);
-    if (admission.kind === "supersede" && logVersion >= TAKEOVER_VERSION)
-      this.context.send(from, { kind: "superseded", node: admission.node });
     if (admission.kind !== "take") return false;
     const snapshot = message.snapshot as StateSnapshot | null;
     // The transport of an older release refuses such a state; a witness that emulates one has no transport.

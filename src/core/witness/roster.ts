@@ -19,8 +19,6 @@ import type { PeerAddress } from "./contract.js";
 export type Admission =
   | { readonly kind: "take" }
   | { readonly kind: "drop" }
-  /** It comes from before a takeover, which gave its witness this node id. */
-  | { readonly kind: "supersede"; readonly node: NodeId }
   | { readonly kind: "refuse"; readonly code: "other_disk" | "no_member"; readonly message: string };
 
 export class Roster {
@@ -86,8 +84,8 @@ export class Roster {
     const { witness, disk, node, addsUs, own, leads } = from;
     if (state.members.length === 0) return this.#admitEarly(witness, node, addsUs);
     const newest = memberOf(state, witness);
-    if (newest !== null && node < (state.takeover?.firstNode ?? 0))
-      return { kind: "supersede", node: newest.node };
+    // A refusal would advise removing its data. It is told of the takeover instead (generations.ts).
+    if (newest !== null && node < (state.takeover?.firstNode ?? 0)) return { kind: "drop" };
     const claimed = memberByNode(state, node) ?? (voters.includes(node) ? this.#former.get(node) : undefined);
     if (claimed === undefined || claimed === null) {
       if (node < state.nextNode) return this.#noMember(state, witness, node, disk);

@@ -398,6 +398,7 @@ export class Witness {
     this.storageWatch.onTick();
     this.membership.onTick(stalled);
     this.rollCall.onTick(stalled);
+    this.generations.onTick();
     if (stalled) this.onStalled(gapMs);
     // A leader hears itself, unless it was paused and may have been replaced.
     if (context.isLeader && this.confirming === null) this.leaderHeardAtMonoMs = monoMs;
