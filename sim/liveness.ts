@@ -437,7 +437,7 @@ function isSettled(world: World, core: readonly Process[], id: string): boolean 
 
 /** Nothing is guaranteed for a leader outside the core without the key or a healthy link: its report may be lost. */
 function areRecordsCurrent(world: World, core: readonly Process[], id: string): boolean {
-  const leader = world.processes.find(leads);
+  const leader = world.processes.find((process) => leads(process) && !process.paused);
   const state = leader?.witness?.state;
   const group = state?.config?.groups.find((one) => one.id === id);
   const site = world.outside.name(id)?.site;
