@@ -25,10 +25,8 @@ export async function checkAgentBalancers(
       if (answer === null) return null;
       const { code } = answer;
       if (code === "ok") {
-        // A standby's agent keeps its gate shut, so no connection is expected.
         for (const finding of parseFindings(answer.message))
-          if (finding.code !== "balancer_not_ready" || group.fence.kind !== "agent")
-            faults.push(faultOf(finding, agent, site, context));
+          faults.push(faultOf(finding, agent, site, context));
         continue;
       }
       const isSiteSpecific = code === "balancer_not_configured";
