@@ -48,8 +48,8 @@ export class NftShell {
   #current: Request | null = null;
   #timer: NodeJS.Timeout | null = null;
   #output = "";
-  /** Offset of the last, still incomplete line of that output. */
-  #lineAt = 0;
+  /** Its last, still incomplete line. Searching the output itself would copy all of it for each chunk. */
+  #tail = "";
 
   /** Returns everything that `nft` wrote, errors included. Rejects only with NftLost. */
   ask(line: string): Promise<string> {
@@ -70,7 +70,7 @@ export class NftShell {
     if (request === undefined) return;
     this.#current = request;
     this.#output = this.#output.endsWith(PROMPT) ? PROMPT : "";
-    this.#lineAt = 0;
+    this.#tail = this.#output;
     if (this.#lines >= this.#linesMax) this.#retire();
     this.#lines++;
     const child = this.#child ?? this.#start();
@@ -117,14 +117,15 @@ export class NftShell {
       return;
     }
     if (this.#output.length > NFT_ANSWER_MAX) return this.#lose("the output of nft is too long");
+    this.#tail += text;
     if (!text.includes("\n")) return;
-    const marker = MARKER.exec(this.#output.slice(this.#lineAt));
+    const marker = MARKER.exec(this.#tail);
     if (marker === null) {
-      this.#lineAt = this.#output.lastIndexOf("\n") + 1;
+      this.#tail = text.slice(text.lastIndexOf("\n") + 1);
       return;
     }
     this.#settle();
-    request.resolve(this.#output.slice(0, this.#lineAt + marker.index).replace(REPEATED, ""));
+    request.resolve(this.#output.slice(0, marker.index - this.#tail.length).replace(REPEATED, ""));
     this.#next();
   }
 
