@@ -10,9 +10,11 @@ import { secretsOfChannel } from "../core/model/notify.js";
 import { secretOf } from "../core/model/route.js";
 import { normalHostName } from "../io/net/host-port.js";
 import { resolveSecret, SecretError, type SecretErrorCode } from "../io/secrets/secret.js";
+import { checkSpecOf } from "../kinds/checks/specs.js";
 import type { SecretForm } from "../kinds/spec.js";
 import type { Path } from "../schema/problem.js";
 import { canUserRead, SERVICE_USER } from "./service-user.js";
+import { probesOfGroup } from "./single-probes.js";
 
 export interface SecretFinding {
   readonly code: SecretErrorCode | "secret_file_open";
@@ -34,6 +36,9 @@ export async function checkSecretFiles(
     ...config.groups.flatMap(({ id, route }) =>
       route.map((one, at) => ({ secret: secretOf(one), at: ["groups", id, "route", at] })),
     ),
+    ...config.groups
+      .flatMap((group) => probesOfGroup(group, ["groups", group.id]))
+      .map(({ probe, path }) => ({ secret: checkSpecOf(probe).secret?.(probe), at: [...path, probe.kind] })),
     ...(config.notify ?? []).flatMap(({ id, channel }) =>
       secretsOfChannel(channel).map((secret) => ({ secret, at: ["notify", id] })),
     ),

@@ -25,11 +25,11 @@ export const secretRef = union<SecretRef>({ file: { path: text }, env: { name: t
 /** How a secret is written: a TSIG key as base64; an API's token or key, a URL and a password as they are. */
 export type SecretForm = "base64" | "text" | "url" | "password";
 
-/** A secret that a route or a notifier needs. */
+/** A secret that a check, a route or a notifier needs. */
 export interface NeededSecret {
   readonly ref: SecretRef;
   readonly form: SecretForm;
-  /** The keys that lead to `secretFile`, from the route or receiver on. */
+  /** The keys that lead to `secretFile`, from the check, route or receiver on. */
   readonly path: readonly string[];
   /** The TSIG key that the file should hold. */
   readonly key?: { readonly name: string; readonly algorithm: string };

@@ -76,6 +76,7 @@ groups:
                 url: "https://192.0.2.9",
                 headers: { X-Org: a },
                 tls: { verify: true },
+                secretFile: /etc/prometheus.token,
                 query: rate,
                 above: 2,
                 below: 1,
@@ -87,6 +88,8 @@ groups:
                 url: "https://192.0.2.9",
                 headers: { X-Org: a },
                 tls: { verify: true },
+                user: pointsman,
+                secretEnv: ALERTMANAGER_PASSWORD,
                 alert: Down,
                 labels: { site: a },
               }

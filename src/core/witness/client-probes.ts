@@ -68,7 +68,8 @@ export class ClientProbes {
       const one = this.turns[this.turn];
       if (one === undefined || this.awaitsNames(one) || !one.watch.start(this.probes, context.monoMs))
         continue;
-      const { probe: spec, timeoutMs } = one.watch.check;
+      // The allow lists know a secret by its object in the current configuration.
+      const { probe: spec, timeoutMs } = one.group.client ?? one.watch.check;
       context.emit({ kind: "probe", target: clientKey(one.group.id), probe: this.probes++, spec, timeoutMs });
       this.detector.touch(one.group.id);
       allowed--;

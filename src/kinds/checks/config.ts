@@ -1,11 +1,13 @@
 /** How a kind of check is read from the configuration, and the parts that several kinds share. */
+
 import { z } from "zod";
 import { type HostPort, readHostPort } from "../../io/net/host-port.js";
 import { isSecretName } from "../../io/secrets/detect.js";
 import type { Warn } from "../../schema/advice-codes.js";
-import { report, shortOr } from "../../schema/combine.js";
+import { exactlyOne, report, shortOr } from "../../schema/combine.js";
 import { describe } from "../../schema/describe.js";
 import type { Path } from "../../schema/problem.js";
+import { buildOptionalSecret, SECRET_PLACES, secretPlaces } from "../../schema/secret-place.js";
 import { dnsName, filePath, flag, httpUrl, Refused, text } from "../../schema/values.js";
 import type { Monitor, ProbeTls } from "./spec.js";
 
@@ -27,7 +29,7 @@ export const headersSchema = z
     for (const [name, value] of Object.entries(headers)) {
       if (isSecretName(name)) {
         const remedy =
-          "The configuration is replicated and shown, so it must not hold secrets: allow the witnesses' addresses to access the health path, or use an exec probe that reads its own secret.";
+          "The configuration is replicated and shown, so it must not hold secrets: allow the witnesses' addresses to access the health path, or use an exec probe that reads its own secret. Prometheus and Alertmanager checks log in with secretFile.";
         report(
           context,
           value,
@@ -72,7 +74,30 @@ export const monitorShape = {
     "Header names and values. Headers that carry credentials are refused.",
   ),
   tls: describe(trustSchema.optional(), "How to check the server's certificate."),
+  user: describe(
+    text("the name to log in with").optional(),
+    "The user name for basic authentication; the secret is its password.",
+    { defaultText: "a secret is sent as a bearer token" },
+  ),
+  ...secretPlaces,
 };
+
+type WrittenMonitor = z.output<z.ZodObject<typeof monitorShape>>;
+
+export function checkLogin(section: WrittenMonitor, context: z.RefinementCtx): void {
+  const { user } = section;
+  if (user !== undefined || buildOptionalSecret(section) !== null)
+    exactlyOne(SECRET_PLACES)(section, context);
+  if (!user?.includes(":")) return;
+  const remedy = "Write the name alone, and keep the password in a secretFile.";
+  report(context, user, new Refused("contains a colon", remedy, { hide: true }), ["user"]);
+}
+
+export function adviseMonitor({ url, login }: Monitor, path: Path, warn: Warn): void {
+  if (login === undefined || !url.startsWith("http:")) return;
+  const remedy = "Use https, or make sure that the network is private.";
+  warn("key_clear_text", [...path, "url"], "the secret is sent over http", remedy);
+}
 
 export function addressOf(written: string): HostPort {
   const address = readHostPort(written);
@@ -84,6 +109,9 @@ export function buildTls(tls: z.output<typeof tlsSchema> | undefined): ProbeTls 
   return { verify, caFile, serverName };
 }
 
-export function buildMonitor(section: z.output<z.ZodObject<typeof monitorShape>>): Monitor {
-  return { url: section.url, headers: Object.entries(section.headers ?? {}), tls: buildTls(section.tls) };
+export function buildMonitor(section: WrittenMonitor): Monitor {
+  const { url, headers = {}, tls, user = null } = section;
+  const secret = buildOptionalSecret(section);
+  const login = secret === null ? {} : { login: { user, secret } };
+  return { url, headers: Object.entries(headers), tls: buildTls(tls), ...login };
 }

@@ -6,13 +6,15 @@
  */
 
 import type { ProbeResult } from "../../core/model/observation.js";
+import { protectSecret } from "../../io/log/redact.js";
 import { Deadline } from "../../io/net/deadline.js";
+import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import type { ProbeOptions } from "./attempt.js";
 import { decode } from "./http/decode.js";
 import { HttpProber } from "./http/driver.js";
 import { type Answer, quote } from "./http/response.js";
 import type { HttpProbe } from "./http/spec.js";
-import type { Monitor } from "./spec.js";
+import { type Monitor, secretOfMonitor } from "./spec.js";
 
 /** Gets a path below the server's root. */
 export type Get = (path: string, parameters: URLSearchParams) => Promise<Answer | ProbeResult>;
@@ -25,11 +27,14 @@ export function getFrom(
   const http = new HttpProber(lookup);
   const deadline = Deadline.in(timeoutMs);
   return async (path, parameters) => {
+    const headers = await headersOf(spec);
+    if ("kind" in headers) return headers;
+    if (signal.aborted) return noOpinion("this witness is stopping");
     const request: HttpProbe = {
       kind: "http",
       url: `${spec.url.replace(/\/+$/, "")}${path}?${parameters}`,
       method: "GET",
-      headers: spec.headers,
+      headers,
       // The body of an error says what is wrong with the query.
       expectStatus: [[200, 599]],
       expectBody: null,
@@ -42,8 +47,37 @@ export function getFrom(
       got = { ...answer, ...decoded, cut: answer.cut || decoded?.cut === true };
       return noOpinion("");
     });
-    return got ?? noOpinion(`${spec.kind} gave no answer: ${text}`);
+    if (got === undefined) return noOpinion(`${spec.kind} gave no answer: ${text}`);
+    return got.status === 401 || got.status === 403 ? refusedLogin(spec, got) : got;
   };
+}
+
+/** The secret is read each time, so it can be replaced without a restart. */
+async function headersOf(spec: Monitor): Promise<Monitor["headers"] | ProbeResult> {
+  const needed = secretOfMonitor(spec);
+  if (needed === null) return spec.headers;
+  try {
+    const { bytes } = await resolveSecret(needed.ref, process.env, needed.form, "start");
+    const user = spec.login?.user ?? null;
+    if (user === null) return [...spec.headers, ["authorization", `Bearer ${bytes}`]];
+    const encoded = Buffer.from(`${user}:${bytes}`).toString("base64");
+    for (const form of [`${user}:${bytes}`, encoded]) protectSecret(form);
+    return [...spec.headers, ["authorization", `Basic ${encoded}`]];
+  } catch (error) {
+    if (!(error instanceof SecretError)) throw error;
+    return { kind: "failed", text: `cannot log in: ${error.message}` };
+  }
+}
+
+function refusedLogin({ login }: Monitor, { status, where, bytes }: Answer): ProbeResult {
+  if (login === undefined)
+    return noOpinion(
+      `${where} asks for a login (HTTP ${status}): set \`secretFile\`, and \`user\` if it holds a password. It said ${quote(bytes.toString())}`,
+    );
+  const { user, secret } = login;
+  const what = user === null ? "the token" : `the password of ${user}`;
+  const place = secret.kind === "file" ? secret.path : `$${secret.name}`;
+  return noOpinion(`${where} refused ${what} (HTTP ${status}): check ${place}, and the account's rights`);
 }
 
 export function invalidResponse(product: string, { status, where, bytes }: Answer): ProbeResult {

@@ -1,6 +1,6 @@
 /** What the core needs to know about a kind of check. */
-import { flag, list, orNull, pair, shape, text } from "../../core/model/shape.js";
-import type { Spec } from "../spec.js";
+import { flag, list, optional, orNull, pair, shape, since, text } from "../../core/model/shape.js";
+import { type NeededSecret, type SecretRef, type Spec, secretRef } from "../spec.js";
 
 export interface CheckSpec<C> extends Spec<C> {
   /** A short description, such as `tcp 10.1.0.10:80`. */
@@ -9,6 +9,8 @@ export interface CheckSpec<C> extends Spec<C> {
   host?(check: C): string;
   /** The host of the monitoring server that it asks instead of the target. */
   monitor?(check: C): string;
+  /** The secret that it logs in with. */
+  secret?(check: C): NeededSecret | null;
   /** The operator's command that it runs. */
   command?(check: C): readonly string[];
   /** Whether runs may overlap to confirm silence sooner. Not for programs, or where silence is not the target's. */
@@ -34,9 +36,27 @@ export interface Monitor {
   readonly url: string;
   readonly headers: readonly (readonly [string, string])[];
   readonly tls: ProbeTls;
+  readonly login?: Login;
 }
 
-export const monitorFields = { url: text, headers: list(pair(text)), tls: probeTls };
+/** With a user the secret is a password; without one, a bearer token. */
+interface Login {
+  readonly user: string | null;
+  readonly secret: SecretRef;
+}
+
+export const monitorFields = {
+  url: text,
+  headers: list(pair(text)),
+  tls: probeTls,
+  login: since(11, optional(shape<Login>({ user: orNull(text), secret: secretRef }))),
+};
+
+export function secretOfMonitor({ login }: Monitor): NeededSecret | null {
+  return login === undefined
+    ? null
+    : { ref: login.secret, form: login.user === null ? "text" : "password", path: [] };
+}
 
 /** In lower case, and without brackets. */
 export function hostOfUrl({ url }: { readonly url: string }): string {

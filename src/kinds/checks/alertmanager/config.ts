@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { describe } from "../../../schema/describe.js";
 import { leaf, Refused, TEXT, text } from "../../../schema/values.js";
-import { buildMonitor, type CheckConfig, monitorShape } from "../config.js";
+import { adviseMonitor, buildMonitor, type CheckConfig, checkLogin, monitorShape } from "../config.js";
 import type { AlertmanagerProbe } from "./spec.js";
 
 const labelName = leaf(
@@ -15,22 +15,25 @@ const labelName = leaf(
 );
 
 const schema = describe(
-  z.strictObject({
-    ...monitorShape,
-    alert: describe(
-      text("the name of an alert"),
-      "The alert's name. A misspelt name never fires, so the check always passes.",
-    ),
-    labels: describe(
-      z.record(labelName as z.ZodType<string, string>, text("the label's value")).optional(),
-      "Only alerts with all these labels count.",
-    ),
-  }),
+  z
+    .strictObject({
+      ...monitorShape,
+      alert: describe(
+        text("the name of an alert"),
+        "The alert's name. A misspelt name never fires, so the check always passes.",
+      ),
+      labels: describe(
+        z.record(labelName as z.ZodType<string, string>, text("the label's value")).optional(),
+        "Only alerts with all these labels count.",
+      ),
+    })
+    .superRefine(checkLogin),
   "Down while an [alert](configuration.md#an-alert-in-alertmanager) fires.",
 );
 
 export const alertmanager: CheckConfig<AlertmanagerProbe, typeof schema> = {
   schema,
+  advise: adviseMonitor,
   build(written) {
     const { alert, labels = {} } = written;
     return { kind: "alertmanager", ...buildMonitor(written), alert, labels: Object.entries(labels) };

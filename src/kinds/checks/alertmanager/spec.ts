@@ -1,6 +1,6 @@
 /** How an `alertmanager` check is stored. */
 import { list, pair, text } from "../../../core/model/shape.js";
-import { type CheckSpec, hostOfUrl, type Monitor, monitorFields } from "../spec.js";
+import { type CheckSpec, hostOfUrl, type Monitor, monitorFields, secretOfMonitor } from "../spec.js";
 
 /** Fails while an alert of that name, with all of these labels, fires and is not silenced. */
 export interface AlertmanagerProbe extends Monitor {
@@ -14,6 +14,7 @@ export const alertmanager: CheckSpec<AlertmanagerProbe> = {
   fields: { ...monitorFields, alert: text, labels: list(pair(text)) },
   describe: ({ url }) => `alertmanager ${url}`,
   monitor: hostOfUrl,
+  secret: secretOfMonitor,
   mayOverlap: false,
   startsProcess: false,
 };

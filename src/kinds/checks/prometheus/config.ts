@@ -3,7 +3,7 @@ import { z } from "zod";
 import { report } from "../../../schema/combine.js";
 import { describe } from "../../../schema/describe.js";
 import { duration, leaf, Refused, TEXT, text } from "../../../schema/values.js";
-import { buildMonitor, type CheckConfig, monitorShape } from "../config.js";
+import { adviseMonitor, buildMonitor, type CheckConfig, checkLogin, monitorShape } from "../config.js";
 import type { PrometheusProbe } from "./spec.js";
 
 const threshold = leaf(
@@ -30,6 +30,7 @@ const schema = describe(
         "The check fails only if a number has been beyond the limit for this long. The failover time that `config check` prints does not include this wait.",
       ),
     })
+    .superRefine(checkLogin)
     .superRefine((section, context) => {
       const { above, below } = section;
       const remedy = "Write the limit separately from the query: { query: error_rate, above: 0.05 }.";
@@ -53,6 +54,7 @@ const schema = describe(
 
 export const prometheus: CheckConfig<PrometheusProbe, typeof schema> = {
   schema,
+  advise: adviseMonitor,
   build(written) {
     const { query, above = null, below = null, for: forMs = 0 } = written;
     return { kind: "prometheus", ...buildMonitor(written), query, above, below, forMs };

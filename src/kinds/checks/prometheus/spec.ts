@@ -1,6 +1,6 @@
 /** How a `prometheus` check is stored. */
 import { amount, finite, orNull, text } from "../../../core/model/shape.js";
-import { type CheckSpec, hostOfUrl, type Monitor, monitorFields } from "../spec.js";
+import { type CheckSpec, hostOfUrl, type Monitor, monitorFields, secretOfMonitor } from "../spec.js";
 
 /** Fails while a value of the query is above `above` or below `below`; null: no such limit. */
 export interface PrometheusProbe extends Monitor {
@@ -17,6 +17,7 @@ export const prometheus: CheckSpec<PrometheusProbe> = {
   fields: { ...monitorFields, query: text, above: orNull(finite), below: orNull(finite), forMs: amount },
   describe: ({ url }) => `prometheus ${url}`,
   monitor: hostOfUrl,
+  secret: secretOfMonitor,
   mayOverlap: false,
   startsProcess: false,
 };
