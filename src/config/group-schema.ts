@@ -13,6 +13,8 @@ import {
   leaf,
   Refused,
   recordName,
+  Suspicious,
+  scalarText,
   siteName,
   TEXT,
   text,
@@ -30,7 +32,8 @@ import {
   stepSchema,
 } from "./step-schema.js";
 import { clientSchema, targetSchema } from "./target-schema.js";
-import { readWindow } from "./window.js";
+import { readWindow, resolveZone } from "./window.js";
+import { zonesMeantBy } from "./zone-abbreviations.js";
 
 const recordValues = oneOrMore(text("a value"));
 
@@ -49,9 +52,16 @@ const window = leaf(
   "a window such as Sat 02:00-05:00 Europe/Paris",
   (value) => {
     const read = typeof value === "string" ? readWindow(value) : "is not a window";
+    const zone = scalarText(value).trim().split(/\s/).at(-1) ?? "";
+    const readAs = resolveZone(zone);
+    const meant = zonesMeantBy(zone, readAs).join(" or ");
     const remedy =
       "Write days, hours and a time zone: Sat 02:00-05:00 Europe/Paris, or Mon-Fri 22:00-06:00 UTC.";
-    return typeof read === "string" ? new Refused(read, remedy) : read.text;
+    if (meant === "") return typeof read === "string" ? new Refused(read, remedy) : read.text;
+    const inFull = `Instead of ${zone}, write the zone's full name, such as ${meant}.`;
+    if (typeof read === "string") return new Refused(read, read.endsWith("time zone") ? inFull : remedy);
+    const reading = readAs?.includes("/") ? `, which is read as ${readAs}` : "";
+    return new Suspicious(read.text, `has a time zone abbreviation${reading}`, inFull);
   },
   TEXT,
 );

@@ -56,6 +56,11 @@ function readMinute(time: string): number | null {
   return minute < 60 && hour * 60 + minute <= DAY_MINUTES ? hour * 60 + minute : null;
 }
 
+/** The zone that Node.js takes a name for, if it knows the name. */
+export function resolveZone(name: string): string | undefined {
+  return clockOf(name)?.resolvedOptions().timeZone;
+}
+
 /** Null: this release of Node.js does not know the zone. */
 function clockOf(timeZone: string): Intl.DateTimeFormat | null {
   try {

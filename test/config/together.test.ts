@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stringify } from "yaml";
 import { parseAgentConfig } from "../../src/config/agent-file.js";
+import { parseConfig } from "../../src/config/config.js";
 import { failoverBound } from "../../src/config/failover-bound.js";
 import { isOpen, openWindows, readWindow } from "../../src/config/window.js";
 import { setOf } from "../../src/core/model/together.js";
@@ -94,6 +95,26 @@ test("windows as people write them", () => {
     const window = readWindow(written);
     assert.equal(typeof window === "string" ? window : window.text, meant);
   }
+});
+
+test("a time zone's abbreviation is refused with the zones that it may mean, but still starts a witness", () => {
+  const within = (zone: string): string =>
+    documentWith({ web: { failback: { automatic: "1h", within: `Sat 02:00-05:00 ${zone}` } } });
+  for (const [zone, says] of Object.entries({
+    BST: /Europe\/London or Asia\/Dhaka/,
+    ist: /Europe\/Dublin.*Asia\/Kolkata/,
+    EST: /America\/New_York/,
+    CEST: /Europe\/Berlin/,
+    GMT: /UTC or Europe\/London/,
+    CTT: /Asia\/Shanghai/,
+  }))
+    assert.match(refuse(within(zone))[0]?.remedy ?? "", says);
+  for (const zone of ["UTC", "utc", "Etc/UTC", "America/Port-au-Prince", "Singapore"]) accept(within(zone));
+  assert.equal(parseConfig(within("CEST"), "f", "start").kind, "refused");
+  const started = parseConfig(within("BST"), "f", "start");
+  assert.ok(started.kind === "accepted");
+  assert.ok(started.warnings.some(({ message }) => message.includes("read as Asia/Dhaka")));
+  assert.deepEqual(openWindows(started.config, Date.parse("2026-07-03T20:00:00Z")), ["Sat 02:00-05:00 BST"]);
 });
 
 test("a window is open by the clocks of its zone, in summer and winter, and past midnight", () => {
