@@ -130,6 +130,7 @@ const COPIED: readonly (readonly [RegExp, string])[] = [
   [/^```/, "``` belongs to a chat or a README; delete the lines with ```"],
   [/\p{Cc}\[[\d;]*m/u, "the line has terminal colour codes, such as \\u001b[31m; copy it without colours"],
   [/^\d+( at |$)/, "the line begins with its number; copy the text without the numbers"],
+  [/\{[{%]|\$[({]| `[^`]+`/, "the line has a template variable that was not filled in; write the value"],
   [/^>/, "the line begins with >, as in a quoted email; delete it"],
   [
     /["“”]|[,;]$/,

@@ -27,6 +27,7 @@ import {
 } from "yaml";
 import { ALIASES_MAX, CONFIG_BYTES_MAX, EXPANDED_LENGTH_MAX, NESTING_MAX } from "../io/limits/files.js";
 import { withoutSecrets } from "../io/secrets/detect.js";
+import { blamePlaceholder, isInPlaceholder } from "../schema/placeholder.js";
 import { characterName, plainText } from "../schema/plain-text.js";
 import {
   type ConfigProblem,
@@ -132,8 +133,11 @@ function readYaml(text: string, file: string): Reading {
     const errors = [...document.errors, ...others, ...document.warnings].filter(
       (error) => !isUnindentedComment(text, error),
     );
-    const first = errors.reduce((a, b) => (a === undefined || b.pos[0] < a.pos[0] ? b : a), errors[0]);
-    if (first !== undefined) return { problems: [refusal(syntaxFault(text, first))] };
+    const [first] = errors.sort((a, b) => a.pos[0] - b.pos[0]);
+    if (first !== undefined) {
+      const next = errors.find(({ pos }) => pos[0] > first.pos[0]) ?? first;
+      return { problems: [refusal(syntaxFault(text, first, next.pos[0]))] };
+    }
     const copied = isMap(document.contents) ? null : copyingFault(text);
     if (copied !== null) return { problems: [refusal(copied)] };
     const { repeated, faults } = refusedParts(document, text, targets, doubts);
@@ -158,7 +162,7 @@ function readYaml(text: string, file: string): Reading {
     );
   }
   const pairs: PairsOf = new Map();
-  return documentOf(file, value, doubts, lines, (steps) =>
+  return documentOf(file, text, value, doubts, lines, (steps) =>
     offsetOf(document.contents, steps, targets, pairs),
   );
 }
@@ -170,6 +174,7 @@ function isUnindentedComment(text: string, { code, pos: [at] }: Pick<YAMLError, 
 
 function documentOf(
   file: string,
+  text: string,
   value: unknown,
   doubts: readonly Finding[],
   lines: LineCounter,
@@ -183,9 +188,10 @@ function documentOf(
     value,
     doubts,
     locate(finding) {
-      const { steps, shown } = writtenPlace(value, finding.path);
+      const { steps, shown, value: written } = writtenPlace(value, finding.path);
       const { line, col } = at(steps, finding.offset);
-      const { code, message, remedy } = finding;
+      const isInside = steps.length > 0 && isInPlaceholder(text, findOffset(steps) ?? 0);
+      const { code, message, remedy } = blamePlaceholder(finding, written, isInside);
       // A key that was pasted into the wrong place may appear as a key of a mapping, too.
       const path = formatPath(shown.map((part) => (typeof part === "string" ? withoutSecrets(part) : part)));
       const found = finding.value === null ? null : withoutSecrets(finding.value);

@@ -6,6 +6,7 @@
  * error taken literally. No message repeats the text, which may be a secret.
  */
 import { CST, Lexer, type YAMLError } from "yaml";
+import { isInPlaceholder } from "../schema/placeholder.js";
 import { TYPOGRAPHIC_QUOTES, UNFILLED_TEMPLATE } from "../schema/problem.js";
 
 /** What is wrong with a text, and where. */
@@ -18,8 +19,12 @@ export interface SyntaxFault {
 
 type Explanation = readonly [message: string, remedy: string];
 
-/** The one cause of a text's errors; `error` is the first of them. */
-export function syntaxFault(text: string, error: Pick<YAMLError, "code" | "message" | "pos">): SyntaxFault {
+/** The one cause of a text's errors; `error` is the first of them, and `next` is where the second begins. */
+export function syntaxFault(
+  text: string,
+  error: Pick<YAMLError, "code" | "message" | "pos">,
+  next: number,
+): SyntaxFault {
   const [at] = error.pos;
   const fault = (offset: number, [message, remedy]: Explanation): SyntaxFault => ({
     offset,
@@ -28,6 +33,12 @@ export function syntaxFault(text: string, error: Pick<YAMLError, "code" | "messa
   });
   const copied = copyingFault(text);
   if (copied !== null) return copied;
+  // Braces over several lines are reported as a whole, before the mistake between them.
+  const unfilled = [
+    at,
+    ...(error.code === "MULTILINE_IMPLICIT_KEY" && /[[{]/.test(text.charAt(at)) ? [next] : []),
+  ].find((one) => isInPlaceholder(text, one));
+  if (unfilled !== undefined) return fault(unfilled, UNFILLED_TEMPLATE);
   const top = /^(?![ \t]*(?:#|\r?$)|---|%).+/m.exec(text);
   if (top !== null && top.index <= at) {
     const explanation = explainTopLine(top[0], error.code);

@@ -19,9 +19,8 @@ import {
   type Path,
   type ProblemCode,
   showValue,
-  UNFILLED_TEMPLATE,
 } from "./problem.js";
-import { acceptingSuspicious, type Refused, TEMPLATE_VARIABLE } from "./values.js";
+import { acceptingSuspicious, type Refused } from "./values.js";
 import { writtenPlace } from "./written-path.js";
 
 /** The section's value, or null; what is wrong with it goes to `findings`. `path` is the section's location. */
@@ -170,7 +169,6 @@ function causeOf(value: unknown, isAlone: boolean): Pick<Finding, "message" | "r
   if (odd !== null) return { message: `has ${odd}`, remedy: "Retype the value." };
   if (/[\u2010-\u2015\u2212]/.test(value))
     return { message: "has a typographic dash", remedy: "Type a hyphen (-)." };
-  if (TEMPLATE_VARIABLE.test(value)) return { message: UNFILLED_TEMPLATE[0], remedy: UNFILLED_TEMPLATE[1] };
   if (isAlone && /^[^,]+,[^,]/.test(value))
     return { message: "is several values in one", remedy: "Put them in brackets, as a list: [a, b]." };
   return null;

@@ -84,10 +84,10 @@ export interface ConfigProblem {
 export const TOO_LONG_REMEDY =
   "If this is the right file, make it shorter (write short mappings on one line as { key: value }, and what all targets share in `probes`), or split the groups between clusters.";
 
-/** Message and remedy for `{{ host }}` or `$HOST` in a file. */
+/** Message and remedy for `{{ host }}`, `{% if %}`, `$HOST` or `$(hostname)` in a file. */
 export const UNFILLED_TEMPLATE = [
   "has a template variable that was not filled in",
-  "Pointsman does not expand variables: write the value, or render the file with helm template, Ansible or envsubst first.",
+  "Pointsman does not expand variables or other placeholders: write the value, or render the file with helm template, Ansible, envsubst or a shell first.",
 ] as const;
 
 /** Message and remedy for typographic quotes, which YAML treats as part of the value. */

@@ -355,9 +355,6 @@ function withoutLeadingZeros(host: string): string | null {
   return address !== host && isIPv4(address) ? address : null;
 }
 
-/** `$HOST`, `${HOST}`, `{{ host }}`, `<HOST>`. */
-export const TEMPLATE_VARIABLE = /\$\{?[A-Z_][A-Z\d_]+|\$\{\w+\}|\{\{[^{}]{1,200}\}\}|<[A-Za-z][\w -]{1,40}>/;
-
 /** A `host` or `host:port` in the canonical form that it has as part of a URL, to compare it with others. */
 export function plainHost(written: string): string {
   return URL.canParse(`http://${written}`) ? new URL(`http://${written}`).host : written;
@@ -392,7 +389,7 @@ export const httpUrl = leaf(
 function suspiciousUrl(written: string, { hostname }: URL): Suspicious<string> | null {
   const host = /^\s*\w+:[/\\]*([^/\\:?#\s]*)/.exec(written)?.[1] ?? "";
   // A path may have a `$` of its own.
-  if (/[${}]/.test(hostname) || /\$\{\w+\}|\{\{[^{}]{1,200}\}\}/.test(written))
+  if (/[${}`]/.test(hostname) || /\$\{\w+\}|\{\{[^{}]{1,200}\}\}/.test(written))
     return new Suspicious(written, ...UNFILLED_TEMPLATE);
   if (!isIPv4(hostname) || host.replace(/\.$/, "") === hostname) return null;
   const address = withoutLeadingZeros(host);

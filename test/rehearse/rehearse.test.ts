@@ -37,6 +37,7 @@ test("what cannot be played is refused with a code and the reason", async () => 
     [{ config, scenarioText: MOVES, runs: 5 }, "usage", /no option runs/],
     [{ config, scenario: join(folder, "none.txt") }, "unreadable", /none.txt/],
     [{ config, scenarioText: "\nexplode a" }, "invalid_scenario", /line 2/],
+    [{ config, scenarioText: "isolate $(cat site)" }, "invalid_scenario", /not filled in/],
   ] as const)
     await assert.rejects(rehearse(options as never), (error) => {
       assert.ok(error instanceof RehearsalError);
