@@ -28,7 +28,10 @@ export async function readUpTo(path: string, bytesMax: number): Promise<Buffer |
 }
 
 /** The text of a configuration file, or why there is none to read; `-` is standard input. Never rejects. */
-export async function readConfigText(path: string): Promise<string | ConfigProblem> {
+export async function readConfigText(
+  path: string,
+  { anyEncoding = false } = {},
+): Promise<string | ConfigProblem> {
   let bytes: Buffer;
   try {
     if (STREAM.test(path)) {
@@ -61,7 +64,9 @@ export async function readConfigText(path: string): Promise<string | ConfigProbl
     ];
     return refusedFile(path, message, remedy);
   }
-  if (!isUtf8(bytes)) return refusedFile(path, "is not UTF-8", "Save it as UTF-8.");
+  // NUL bytes mean UTF-16, in which not even ASCII can be read.
+  if (!isUtf8(bytes) && (!anyEncoding || bytes.includes(0)))
+    return refusedFile(path, "is not UTF-8", "Save it as UTF-8.");
   return bytes.toString("utf8");
 }
 

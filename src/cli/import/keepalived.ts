@@ -5,8 +5,11 @@
  */
 import { isIP, isIPv6 } from "node:net";
 import { formatHostPort } from "../../io/net/host-port.js";
+import { plainHost } from "../../schema/values.js";
 import { toYaml } from "../setup/first-files.js";
-import { argumentOf, itemsOf, type Statement, statementsOf } from "./keepalived-conf.js";
+import { leaveOut, type Statement, settingOf, statementsOf, take, takeItems } from "./keepalived-conf.js";
+import { adviceOn, notesOn } from "./keepalived-notes.js";
+import { targetOf } from "./keepalived-pool.js";
 
 export interface ImportOptions {
   readonly cluster: string;
@@ -28,7 +31,6 @@ interface Instance {
   readonly name: string;
   readonly group: string;
   readonly addresses: readonly { readonly address: string; readonly interface: string }[];
-  readonly block: readonly Statement[];
 }
 
 const EXAMPLES = {
@@ -41,14 +43,8 @@ export function importKeepalived(
   conf: readonly Statement[],
   { cluster, sites, ...options }: ImportOptions,
 ): Imported | null {
-  const notes = conf
-    .flatMap((statement) => [statement, ...statement.block])
-    .filter(({ words }) => /^(include\w?$|@|~)/.test(words[0] ?? ""))
-    .map(
-      ({ words, line }) =>
-        `Line ${line} was not read (${words.slice(0, 2).join(" ")}): includes and conditions are not followed.`,
-    );
-  const instances = instancesOf(conf, notes);
+  const notes: string[] = [];
+  const instances = instancesOf(conf);
   if (instances.length === 0) return null;
   const hosts = options.witnesses ?? EXAMPLES.witnesses;
   const third = ["c", "third", "tie"].find((name) => !sites.includes(name));
@@ -109,116 +105,102 @@ export function importKeepalived(
     `The checks of site ${sites[1]} have an example address (${EXAMPLES.hosts[1]}), and its agents have the interfaces of site ${sites[0]}: correct both.`,
     "Each group is in mode `approve`, so nothing moves until a person agrees. Remove that line when a drill has worked.",
   );
-  return { configuration, agents, additions: instances.map(additionOf).join("\n"), notes };
+  return {
+    configuration,
+    agents,
+    additions: instances.map(additionOf).join("\n"),
+    notes: [...notesOn(conf), ...notes],
+  };
 }
 
-function instancesOf(conf: readonly Statement[], notes: string[]): Instance[] {
+function instancesOf(conf: readonly Statement[]): Instance[] {
   const instances: Instance[] = [];
-  for (const { words, block, line } of statementsOf(conf, "vrrp_instance")) {
-    const name = words[1] ?? "";
-    const device = argumentOf(block, "interface");
-    const addresses = itemsOf(block, "virtual_ipaddress", "virtual_ipaddress_excluded").flatMap((item) => {
-      const [written = "", ...rest] = item.words;
-      const [host = "", prefix = isIPv6(host) ? "128" : "32"] = written.split("/");
-      const on = rest.includes("dev") ? rest[rest.indexOf("dev") + 1] : device;
-      if (isIP(host) !== 0 && on !== undefined) return [{ address: `${host}/${prefix}`, interface: on }];
-      notes.push(`Line ${item.line} was not read: it is not an address with an interface.`);
-      return [];
-    });
+  for (const instance of statementsOf(conf, "vrrp_instance")) {
+    const name = take(instance) ?? "";
+    const device = settingOf([instance], "interface");
+    const seen = new Set<string>();
+    const addresses = takeItems(instance.block, "virtual_ipaddress", "virtual_ipaddress_excluded").flatMap(
+      (item) => {
+        const [host = "", prefix = isIPv6(host) ? "128" : "32"] = (item.words[0] ?? "").split("/");
+        const dev = item.words.indexOf("dev");
+        const on = dev > 0 ? item.words[dev + 1] : take(device);
+        if (isIP(host) === 0 || on === undefined)
+          return leaveOut(
+            item,
+            adviceOn(item) ?? "Write an IP address with its interface (`dev`), and import again.",
+          );
+        if (seen.has(host))
+          return leaveOut(
+            item,
+            "The group already has this address: check its interface in the agents' files.",
+          );
+        seen.add(host);
+        take(item, 1);
+        if (dev > 0) item.taken.add(dev).add(dev + 1);
+        return [{ address: `${host}/${prefix}`, interface: on }];
+      },
+    );
     if (addresses.length === 0) {
-      notes.push(`Instance ${name} (line ${line}) has no address, and is left out.`);
+      instance.note =
+        "has no usable address, so it gets no group. Add one by hand if it should move between sites.";
       continue;
     }
-    if (statementsOf(block, "use_vmac", "use_ipvlan").length > 0)
-      notes.push(
-        `Instance ${name} has its addresses on an interface that Keepalived creates: keep the parent interface in the agents' files.`,
-      );
     const plain = name
       .toLowerCase()
       .replaceAll(/[^a-z0-9]+/g, "-")
-      .replace(/^-|-$/g, "")
       .slice(0, 40)
+      .replace(/^-|-$/g, "")
       .replace(/^(?![a-z])/, "vrrp");
-    const group = instances.some((one) => one.group === plain) ? `${plain}-${instances.length + 1}` : plain;
-    instances.push({ name, group, addresses, block });
+    let group = plain;
+    for (let n = instances.length + 1; instances.some((one) => one.group === group); n++)
+      group = `${plain}-${n}`;
+    instances.push({ name, group, addresses });
   }
   return instances;
 }
 
 /** The groups of the same `vrrp_sync_group`, named only by its first one. */
 function partnersOf(
-  { name }: Instance,
+  instance: Instance,
   instances: readonly Instance[],
   conf: readonly Statement[],
 ): string[] {
-  return statementsOf(conf, "vrrp_sync_group").flatMap(({ block }) => {
-    const names = itemsOf(block, "group").flatMap(({ words }) => words);
-    const [first, ...others] = instances.filter((one) => names.includes(one.name));
-    return first?.name === name ? others.map(({ group }) => group) : [];
+  return statementsOf(conf, "vrrp_sync_group").flatMap((sync) => {
+    const items = takeItems(sync.block, "group").filter(({ words }) => !/^[@~]/.test(words[0] ?? ""));
+    for (const { words, taken } of items)
+      if (words.includes(instance.name)) taken.add(words.indexOf(instance.name));
+    const [first, ...others] = instances.filter(({ name }) =>
+      items.some(({ words }) => words.includes(name)),
+    );
+    if (first !== instance) return [];
+    take(sync);
+    return others.map(({ group }) => group);
   });
 }
 
-/** The checks of the real servers behind the instance's addresses; null: there are none. */
+/** One target for each virtual server at the instance's addresses; null: there is none. */
 function checksOf(
   { name, group, addresses }: Instance,
   conf: readonly Statement[],
   notes: string[],
 ): object | null {
-  const own = statementsOf(conf, "virtual_server").filter(({ words }) =>
-    addresses.some(({ address }) => address.split("/")[0] === words[1]),
+  const canonical = (host = ""): string => (isIPv6(host) ? plainHost(`[${host}]`) : host);
+  const own = new Set(addresses.map(({ address }) => canonical(address.split("/")[0])));
+  const lists = statementsOf(conf, "virtual_server_group");
+  const targets = statementsOf(conf, "virtual_server").flatMap((virtual) => {
+    const [, host, portOrGroup] = virtual.words;
+    const list = lists.find(({ words }) => host === "group" && words[1] === portOrGroup);
+    const items = list?.block.filter(({ words }) => own.has(canonical(words[0]))) ?? [];
+    if (items.length === 0 && !own.has(canonical(host))) return [];
+    take(virtual, 3);
+    for (const statement of [list, ...items]) take(statement);
+    return targetOf(virtual, list === undefined ? portOrGroup : items[0]?.words[1]);
+  });
+  if (targets.length > 0) return Object.fromEntries(targets.map((target, at) => [`pool-${at + 1}`, target]));
+  notes.push(
+    `Instance ${name} has no check that witnesses could run, so group ${group} checks an example address (${EXAMPLES.hosts[0]}).`,
   );
-  const checks = own
-    .filter(({ block }) => (argumentOf(block, "protocol") ?? "TCP").toUpperCase() === "TCP")
-    .flatMap(({ block }) =>
-      statementsOf(block, "real_server").flatMap((server) => checkOf(server, block, notes)),
-    );
-  if (checks.length === 0) {
-    notes.push(
-      `Instance ${name} has no check that witnesses could run, so group ${group} checks an example address (${EXAMPLES.hosts[0]}).`,
-    );
-    return null;
-  }
-  if (checks.length > 1)
-    notes.push(
-      `Group ${group} fails over when its first server does, and only watches the others: it is better to check an address that any server of the site answers.`,
-    );
-  return Object.fromEntries(
-    checks.map((check, at) => [`server-${at + 1}`, at === 0 ? check : { ...check, required: false }]),
-  );
-}
-
-/** `virtual`: the block of the virtual server around it. */
-function checkOf(
-  { words: [, server = "", serverPort], block }: Statement,
-  virtual: readonly Statement[],
-  notes: string[],
-): object[] {
-  const [check] = statementsOf(block, "HTTP_GET", "SSL_GET", "TCP_CHECK");
-  const [url] = statementsOf(check?.block ?? [], "url");
-  const details = [...(url?.block ?? []), ...(check?.block ?? [])];
-  const others = block.filter((one) => one !== check && /_(CHECK|GET)$/.test(one.words[0] ?? ""));
-  for (const { words, line } of [
-    ...others,
-    ...statementsOf(details, "digest", "regex", "url").filter((one) => one !== url),
-  ])
-    notes.push(
-      `Line ${line} (${words[0]}) is not imported, so the check of ${server} is less strict than Keepalived's.`,
-    );
-  const host = argumentOf(details, "connect_ip") ?? server;
-  const port = Number(argumentOf(details, "connect_port") ?? serverPort);
-  if (isIP(host) === 0 || !(port > 0)) return [];
-  const address = formatHostPort({ host, port });
-  const scheme = check?.words[0] === "HTTP_GET" ? "http" : check?.words[0] === "SSL_GET" ? "https" : null;
-  if (scheme === null) return [{ tcp: address }];
-  const name = argumentOf([...details, ...block, ...virtual], "virtualhost");
-  const http = {
-    url: `${scheme}://${address}${argumentOf(details, "path") ?? "/"}`,
-    headers: name === undefined ? undefined : { Host: name },
-    expectStatus: statementsOf(details, "status_code")[0]?.words.slice(1),
-    // Keepalived checks no certificate.
-    tls: scheme === "https" ? { verify: false } : undefined,
-  };
-  return [{ http }];
+  return null;
 }
 
 function leaseFile(group: string): string {

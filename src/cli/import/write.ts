@@ -8,7 +8,8 @@ import { printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { refuseToReplace, save } from "../setup/tls-folder.js";
 import { type ImportOptions, importKeepalived } from "./keepalived.js";
-import { readKeepalivedConf } from "./keepalived-conf.js";
+import { readKeepalivedConf, statementsOf, takeItems } from "./keepalived-conf.js";
+import { notesOn } from "./keepalived-notes.js";
 
 /** Overwrites nothing, and writes nothing that the checks would refuse. Throws `CliError`. */
 export async function writeImported(
@@ -18,16 +19,22 @@ export async function writeImported(
 ): Promise<{ readonly files: readonly string[]; readonly notes: readonly string[] }> {
   const refusal = (message: string): CliError =>
     new CliError(EXIT.config, "import_failed", printable(`${message}; nothing was written`));
-  const text = await readConfigText(file);
+  // Keepalived reads bytes, so comments come in any encoding.
+  const text = await readConfigText(file, { anyEncoding: true });
   if (typeof text !== "string") throw refusal(formatProblem(text));
   const conf = readKeepalivedConf(text);
   if (!Array.isArray(conf))
     throw refusal(`${file}:${conf.line}: ${conf.problem}. \`keepalived -t\` checks the file`);
   const imported = importKeepalived(conf, options);
-  if (imported === null)
-    throw refusal(
-      `${file} has no vrrp_instance with an interface and a virtual_ipaddress. If it includes other files, give them as one: cat FILES | pointsman import -`,
+  if (imported === null) {
+    const items = statementsOf(conf, "vrrp_instance").flatMap(({ block }) =>
+      takeItems(block, "virtual_ipaddress"),
     );
+    const [why = ""] = notesOn(items.slice(0, 1));
+    throw refusal(
+      `${file} has no vrrp_instance with an interface and a virtual_ipaddress. ${why && `${why} `}If it includes other files, give them as one: cat FILES | pointsman import -`,
+    );
+  }
   const configFile = join(out, "pointsman.yaml");
   const additions = join(out, "keepalived-additions.conf");
   const agents = imported.agents.map(({ name, text }) => [join(out, `agent-${name}.yaml`), text] as const);
