@@ -27,7 +27,6 @@ import {
 } from "yaml";
 import { ALIASES_MAX, CONFIG_BYTES_MAX, EXPANDED_LENGTH_MAX, NESTING_MAX } from "../io/limits/files.js";
 import { withoutSecrets } from "../io/secrets/detect.js";
-import { blamePlaceholder, isInPlaceholder } from "../schema/placeholder.js";
 import { characterName, plainText } from "../schema/plain-text.js";
 import {
   type ConfigProblem,
@@ -39,6 +38,7 @@ import {
   TYPOGRAPHIC_QUOTES,
   UNFILLED_TEMPLATE,
 } from "../schema/problem.js";
+import { blameTemplate, isInTemplate } from "../schema/template.js";
 import { writtenPlace } from "../schema/written-path.js";
 import {
   copyingFault,
@@ -190,8 +190,8 @@ function documentOf(
     locate(finding) {
       const { steps, shown, value: written } = writtenPlace(value, finding.path);
       const { line, col } = at(steps, finding.offset);
-      const isInside = steps.length > 0 && isInPlaceholder(text, findOffset(steps) ?? 0);
-      const { code, message, remedy } = blamePlaceholder(finding, written, isInside);
+      const isInside = steps.length > 0 && isInTemplate(text, findOffset(steps) ?? 0);
+      const { code, message, remedy } = blameTemplate(finding, written, isInside);
       // A key that was pasted into the wrong place may appear as a key of a mapping, too.
       const path = formatPath(shown.map((part) => (typeof part === "string" ? withoutSecrets(part) : part)));
       const found = finding.value === null ? null : withoutSecrets(finding.value);

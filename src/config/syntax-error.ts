@@ -6,8 +6,8 @@
  * error taken literally. No message repeats the text, which may be a secret.
  */
 import { CST, Lexer, type YAMLError } from "yaml";
-import { isInPlaceholder } from "../schema/placeholder.js";
 import { TYPOGRAPHIC_QUOTES, UNFILLED_TEMPLATE } from "../schema/problem.js";
+import { isInTemplate } from "../schema/template.js";
 
 /** What is wrong with a text, and where. */
 export interface SyntaxFault {
@@ -37,7 +37,7 @@ export function syntaxFault(
   const unfilled = [
     at,
     ...(error.code === "MULTILINE_IMPLICIT_KEY" && /[[{]/.test(text.charAt(at)) ? [next] : []),
-  ].find((one) => isInPlaceholder(text, one));
+  ].find((one) => isInTemplate(text, one));
   if (unfilled !== undefined) return fault(unfilled, UNFILLED_TEMPLATE);
   const top = /^(?![ \t]*(?:#|\r?$)|---|%).+/m.exec(text);
   if (top !== null && top.index <= at) {

@@ -31,7 +31,7 @@ for (const [kind, text, parse] of [
   ["a balancer's file", read("test/golden/every-balancer.yaml"), parseAgentConfig],
   ["a local file", "allow:\n  programs: [/bin/a]\n  secrets:\n    - secretEnv: KEY\n", parseLocalConfig],
 ] as const)
-  test(`a placeholder for any key or value of ${kind} is valid, or is named`, () => {
+  test(`template syntax for any key or value of ${kind} is valid, or is named`, () => {
     assert.equal(parse(text, "f").kind, "accepted");
     const missed: string[] = [];
     const stride = Math.ceil(text.length / scaled(10_000));
@@ -49,7 +49,7 @@ for (const [kind, text, parse] of [
     assert.deepEqual(missed, []);
   });
 
-test("a placeholder is named as a line of its own, and as a part of a value", () => {
+test("template syntax is named as a line of its own, and as a part of a value", () => {
   for (const form of ["{% include 'x' %}", "$(hostname)", "`hostname`"])
     for (const text of [
       `${form}\n${GOOD}`,

@@ -1,7 +1,7 @@
 /** Names everything in keepalived.conf that the importer did not take, so that nothing is dropped silently. */
 
-import { TEMPLATE_VARIABLE } from "../../schema/placeholder.js";
 import { UNFILLED_TEMPLATE } from "../../schema/problem.js";
+import { TEMPLATE_VARIABLE } from "../../schema/template.js";
 import type { Statement } from "./keepalived-conf.js";
 
 /** What to do instead, by keyword; the first match applies. */

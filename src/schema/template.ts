@@ -1,4 +1,4 @@
-/** Names a placeholder that was not filled in as the cause of an error. It never makes a valid value invalid. */
+/** Names an unfilled template as the cause of an error. It never makes a valid value invalid. */
 import { isObject } from "../core/model/shape.js";
 import { type Finding, type ProblemCode, UNFILLED_TEMPLATE } from "./problem.js";
 
@@ -6,25 +6,25 @@ import { type Finding, type ProblemCode, UNFILLED_TEMPLATE } from "./problem.js"
 export const TEMPLATE_VARIABLE =
   /\$\{?[A-Z_][A-Z\d_]+|\$\{\w+\}|\{\{[^{}]{1,200}\}\}|<[A-Za-z][\w -]{1,40}>|\{%|\$\(|`[\w/. ]/;
 
-const WORD_WITH_PLACEHOLDER =
+const WORD_WITH_TEMPLATE =
   /(?<![^\s,[])[^\s,[]*?(\{\{.*?\}\}|\{%.*?(%\}|$)|\$\((\([^()\n]*\)|[^()\n])*\)|`[^`\n]+`)/gm;
-/** How far a placeholder is looked for on either side. Unit: characters. */
+/** How far template syntax is looked for on either side. Unit: characters. */
 const REACH = 200;
 
-/** Whether the offset lies in a word with a placeholder, which YAML may have split at a comma, colon or quote. */
-export function isInPlaceholder(text: string, offset: number): boolean {
+/** Whether the offset lies in a word with template syntax, which YAML may have split at a comma, colon or quote. */
+export function isInTemplate(text: string, offset: number): boolean {
   const at = Math.min(offset, REACH);
-  const words = text.slice(offset - at, offset + REACH).matchAll(WORD_WITH_PLACEHOLDER);
+  const words = text.slice(offset - at, offset + REACH).matchAll(WORD_WITH_TEMPLATE);
   return [...words].some(({ index, 0: word }) => at >= index && at < index + word.length);
 }
 
 const CAUSED: readonly ProblemCode[] = ["invalid", "empty", "unknown_key", "unknown_reference"];
 
 /**
- * The finding, reworded if a placeholder caused it. `value`: what is written at its path. `isInside`: its key or list
- * item begins within a placeholder.
+ * The finding, reworded if template syntax caused it. `value`: what is written at its path. `isInside`: its key or list
+ * item begins within template syntax.
  */
-export function blamePlaceholder(finding: Finding, value: unknown, isInside: boolean): Finding {
+export function blameTemplate(finding: Finding, value: unknown, isInside: boolean): Finding {
   const isKey = finding.code === "unknown_key" || finding.message.startsWith("the key ");
   // Other doubts about an accepted value have a cause of their own.
   if (finding.wasAccepted && !finding.message.includes("program")) return finding;
