@@ -1,7 +1,10 @@
 /** Watches the certificates, keys and tokens that a witness knows of, for its log and for the receivers of `notify`. */
+
 import { createHash } from "node:crypto";
 import type { TlsReport, Token } from "../core/model/access.js";
 import type { CredentialWarning } from "../core/model/notify.js";
+import { SERVICE_CERTIFICATE } from "../core/model/readiness.js";
+import type { State } from "../core/model/state.js";
 import type { Log } from "../io/log/log.js";
 import { DAY_MS } from "../io/tls/verify.js";
 import {
@@ -35,7 +38,7 @@ export function watchCredentials(
       logged.add(key);
     }
     if (config?.notify === undefined) return;
-    const warnings = [...machineWarnings(witness, report()), ...tokens];
+    const warnings = [...machineWarnings(witness, report()), ...tokens, ...serviceWarnings(runtime.state())];
     if (warnings.length > 0) runtime.post({ kind: "credentials", warnings });
   };
   const timer = setInterval(check, CHECK_MS).unref();
@@ -70,6 +73,21 @@ export function machineWarnings(witness: string, { certificates, warnings }: Tls
       staged(one.name, one.expiresWallMs, CERTIFICATE_STAGES, expiryWarning([one])),
     ),
   ];
+}
+
+/** The unsent warnings about services' certificates; one for each, however many checks and witnesses see it. */
+export function serviceWarnings({ witnesses, notifications }: State): CredentialWarning[] {
+  const faults = Object.values(witnesses)
+    .flatMap(({ stale, preflights = {} }) => (stale ? [] : Object.values(preflights)))
+    .flatMap((report) => report.faults.filter(({ code }) => code === SERVICE_CERTIFICATE));
+  const warnings = new Map<string, CredentialWarning>();
+  for (const { message: text } of faults) {
+    const [subject = ""] = text.split(": ");
+    const key = `service ${createHash("sha256").update(text.slice(subject.length)).digest("hex").slice(0, 16)}`;
+    warnings.set(key, { key, subject, text });
+  }
+  for (const key of notifications?.warned ?? []) warnings.delete(key);
+  return [...warnings.values()];
 }
 
 export function tokenWarnings(tokens: readonly Token[]): CredentialWarning[] {

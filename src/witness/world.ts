@@ -66,11 +66,11 @@ export class WitnessWorld implements World {
   }
 
   async probe(
-    { target, spec, timeoutMs, keepOpenMs }: Of<"probe">,
+    { target, spec, timeoutMs, keepOpenMs, wasDown }: Of<"probe">,
     onClosed: () => void,
   ): ReturnType<World["probe"]> {
     const keepOpen = keepOpenMs === undefined ? undefined : { forMs: keepOpenMs, onClosed };
-    const result = await this.#drivers.prober.run(spec, timeoutMs, target, keepOpen);
+    const result = await this.#drivers.prober.run(spec, timeoutMs, target, keepOpen, wasDown);
     this.#drivers.tallies.onProbed(target, result);
     return result;
   }

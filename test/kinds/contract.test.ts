@@ -71,7 +71,7 @@ const checks = allTargets(config)
 eachKind("check", CHECK_SPECS, checks, (check) => {
   const spec = checkSpecOf(check);
   assertStored(check, check.kind, spec);
-  assertDeclared(check, spec.command?.(check));
+  assertDeclared(check, spec.command?.(check), spec.secret?.(check));
   assert.doesNotMatch(spec.describe(check), /^$|undefined|\[object/);
   if (spec.command !== undefined) assert.deepEqual([spec.startsProcess, spec.mayOverlap], [true, false]);
   if (check.kind in VERIFY_SPECS) {

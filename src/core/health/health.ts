@@ -63,6 +63,8 @@ export const judgeTarget = verdict.judgeTarget;
 export const judgeSite = verdict.judgeSite;
 /** The verdicts on all sites of a group, in priority order (verdict.ts). */
 export const judgeGroup = verdict.judgeGroup;
+/** Whether a target was last seen down (verdict.ts). */
+export const wasLastDown = verdict.wasLastDown;
 
 /**
  * How many consecutive silences mark a target down on a path without history, ignoring `fall`. A recently clean path

@@ -42,6 +42,7 @@ export function judgeTarget(
   const voters: Record<Opinion, WitnessId[]> = { up: [], down: [], unknown: [] };
   const since: Record<Opinion, number[]> = { up: [], down: [], unknown: [] };
   const reasons: { witness: WitnessId; text: string }[] = [];
+  const answers: string[] = [];
   for (const { id } of config.witnesses) {
     const record = witnesses[id];
     const observation = record?.observations[target];
@@ -51,9 +52,12 @@ export function judgeTarget(
     // An opinion counts from when it was formed or its witness became trusted again, whichever is later.
     if (heard) since[opinion].push(Math.max(observation.sinceMs, record.sinceMs));
     if (heard && opinion === "down") reasons.push({ witness: id, text: observation.evidence.text });
+    if (heard && opinion === "down" && observation.evidence.kind === "definite")
+      answers.push(observation.evidence.text);
   }
   const quorum = majority(config);
   const verdict = voters.up.length >= quorum ? "up" : voters.down.length >= quorum ? "down" : "unknown";
+  const [answer] = verdict === "down" && 2 * answers.length >= reasons.length ? answers : [];
   return {
     target,
     required,
@@ -63,7 +67,16 @@ export function judgeTarget(
     ...voters,
     sinceMs: verdict === "unknown" ? null : quorumSince(since[verdict], quorum),
     reasons,
+    ...(answer === undefined ? {} : { answer }),
   };
+}
+
+/** Whether any witness's last opinion of the target, other than unknown, is down. */
+export function wasLastDown({ witnesses }: Pick<State, "witnesses">, target: TargetKey): boolean {
+  return Object.values(witnesses).some(({ observations }) => {
+    const last = observations[target];
+    return last?.opinion === "down" || last?.wasDown === true;
+  });
 }
 
 /**

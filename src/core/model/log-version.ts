@@ -46,6 +46,8 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = Array.from(
 export const DOWN_SITE_VERSION = 9;
 /** The log version that brought the note `step_retried`. */
 export const RETRY_NOTE_VERSION = 9;
+/** The log version that brought `wasDown`. */
+export const WAS_DOWN_VERSION = 11;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

@@ -30,8 +30,10 @@ export interface Evidence {
   readonly loss: number | null;
 }
 
-/** How one probe ended. */
-export type ProbeResult =
+/** How one probe ended. `expiring`: a warning about a certificate that it was shown. */
+export type ProbeResult = ProbeEnd & { readonly expiring?: string };
+
+type ProbeEnd =
   /** `blind`: why this check, although it passes, could not report the target's failure; with the remedy. */
   | { readonly kind: "ok"; readonly rttMs: number; readonly text: string; readonly blind?: string }
   /** The target or its host said no: refused, wrong status, exit code. */
@@ -143,6 +145,8 @@ export interface TargetVerdict {
   readonly sinceMs: number | null;
   /** What the witnesses that say down give as evidence. */
   readonly reasons: readonly { readonly witness: WitnessId; readonly text: string }[];
+  /** What the target answered, if it is down and at least half of those witnesses had a definite answer. */
+  readonly answer?: string;
 }
 
 /** The quorum's conclusion on one site of one group. */

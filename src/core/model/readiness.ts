@@ -36,6 +36,9 @@ export function isDiskFault({ code }: Fault): boolean {
   return code === DISK_FAULT;
 }
 
+/** The code of the warning about a service's certificate. Its message is `TARGET: WARNING`. */
+export const SERVICE_CERTIFICATE = "service_certificate";
+
 /** A check gives this witness no verdict, or would give none if its target failed. */
 export function noVerdictFault(target: TargetKey, site: SiteId, why: string): Fault {
   // Other witnesses find the target at the start of the message.
@@ -202,6 +205,7 @@ export const READINESS_CODES = {
   no_majority: "without the primary's site, too few witnesses would be left to decide",
   primary_unseen: "too few witnesses would see the primary down if its service or its whole site failed",
   no_verdict: "a warning: a check tells a witness neither up nor down, or would not if its target failed",
+  service_certificate: "a warning: a certificate that a check was shown is about to expire",
   disk_fault:
     "a witness's disk is full, stalled or read-only, so that witness does not count towards the majority for a failover",
   standby_unseen: "without the primary's site, too few witnesses would see the standby up",

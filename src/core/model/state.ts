@@ -91,6 +91,8 @@ export interface RecordedObservation {
   /** Log index of that commit. */
   readonly index: LogIndex;
   readonly evidence: Evidence;
+  /** The opinion is unknown, and the one before it was down. */
+  readonly wasDown?: true;
 }
 
 /** The right to be primary. `revoked`: taken away, not yet granted again: no site is primary. */

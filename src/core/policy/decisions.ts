@@ -5,7 +5,7 @@ import type { PlanKind } from "../model/state.js";
 import type { Wanted } from "./approval.js";
 import { type PolicyInput, verdictOn } from "./candidates.js";
 import { NOTEWORTHY, type PolicyCode } from "./codes.js";
-import { names, siteEvidence } from "./evidence-text.js";
+import { definiteAnswers, names, siteEvidence } from "./evidence-text.js";
 
 export function stay(input: PolicyInput, code: PolicyCode, message: string): Wanted {
   return {
@@ -46,9 +46,11 @@ export function allDown(input: PolicyInput): Wanted {
     const down = targets.filter(({ required, verdict }) => required && verdict === "down");
     return `${site} lacks ${names(down.map(({ target }) => target.split("/").at(-1) ?? target))}`;
   });
-  const why = isReached
-    ? `no site of ${group.id} has all that it needs, so nothing is moved: ${lacks.join("; ")}. Restore what one of them lacks`
-    : `a majority of the witnesses sees every site of ${group.id} down; their own network is the more likely cause, so nothing is moved`;
+  const answers = definiteAnswers(verdicts);
+  const why =
+    isReached || answers !== ""
+      ? `no site of ${group.id} has all that it needs, so nothing is moved: ${lacks.join("; ")}. Restore what one of them lacks${answers}`
+      : `a majority of the witnesses sees every site of ${group.id} down; their own network is the more likely cause, so nothing is moved`;
   return stay(input, "all_down", why);
 }
 

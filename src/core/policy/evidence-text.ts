@@ -88,3 +88,12 @@ function formatSplitOpinions({ up, down, unknown }: TargetVerdict): string {
     .filter((side) => side !== "")
     .join(", ");
 }
+
+/** A sentence to append, which quotes one failing check of each site; empty if all of them are merely silent. */
+export function definiteAnswers(verdicts: readonly SiteVerdict[]): string {
+  const answers = verdicts.flatMap(({ site, targets }) => {
+    const answer = targets.find((one) => one.required && one.answer !== undefined)?.answer;
+    return answer === undefined ? [] : [`at ${site}: ${answer}`];
+  });
+  return answers.length === 0 ? "" : `. The checks found ${answers.join("; ")}`;
+}

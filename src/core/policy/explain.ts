@@ -5,7 +5,7 @@ import { failoverHoldDownLeftMs } from "./after-planned-move.js";
 import { missingApproval } from "./approval.js";
 import { firstCandidate, isAllDown, type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";
 import { decide, wantedOf } from "./decide.js";
-import { duration, names } from "./evidence-text.js";
+import { definiteAnswers, duration, names } from "./evidence-text.js";
 import { budgetLeftMs, describeBudget, whyUngated } from "./limits.js";
 import { describePlan } from "./plan-status.js";
 import { failbackObstacles } from "./planned-moves.js";
@@ -68,7 +68,7 @@ export function explainMissing(input: PolicyInput): readonly string[] {
     );
   if (isAllDown(input))
     lines.push(
-      "a majority has to see some site up: all look down, and the witnesses' own network is the more likely cause",
+      `a majority has to see some site up: all look down${definiteAnswers(input.verdicts) || ", and the witnesses' own network is the more likely cause"}`,
     );
   if (primary !== null && verdict?.verdict === "up" && group.failback.kind === "automatic") {
     for (const line of failbackObstacles(input, primary)) lines.push(`for a failback: ${line}`);

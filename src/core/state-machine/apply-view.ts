@@ -10,6 +10,7 @@ import type { Command } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { allWatched } from "../model/lease.js";
+import { logVersionOf, WAS_DOWN_VERSION } from "../model/log-version.js";
 import type { Observation } from "../model/observation.js";
 import { isSamePreflight, type Preflight } from "../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
@@ -30,7 +31,9 @@ export function observe(state: State, stamp: Stamp, command: Extract<Command, { 
     const now = seen.get(key);
     const record = now === undefined ? old : recorded(old, now, stamp);
     if (record === undefined) continue;
-    observations[key] = record;
+    const wasDown =
+      record.opinion === "unknown" && old?.opinion === "down" && logVersionOf(state) >= WAS_DOWN_VERSION;
+    observations[key] = wasDown ? { ...record, wasDown } : record;
     if (record.opinion === (old?.opinion ?? "unknown")) continue;
     observed.push({
       kind: "observation",

@@ -224,6 +224,8 @@ export type Effect =
       readonly timeoutMs: number;
       /** How long to keep the connection open, if the target allows it. An earlier close produces `probe_closed`. */
       readonly keepOpenMs?: number;
+      /** The log has the target as last seen down. */
+      readonly wasDown?: boolean;
     }
   /** Find out where the group's names point, and change nothing. Answered by `looked`, within seconds. */
   | { readonly kind: "look"; readonly group: GroupConfig }

@@ -4,11 +4,20 @@
  * Every witness checks, because any of them may become leader. A result counts only for the state for which it was
  * made: during a switch the names differ from what was last written.
  */
+
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import type { Detector } from "../health/health.js";
-import { type ClusterConfig, findGroup, type GroupConfig, targetKey } from "../model/config.js";
+import { clientKey } from "../model/clients.js";
+import {
+  type ClusterConfig,
+  findGroup,
+  type GroupConfig,
+  type TargetKey,
+  targetKey,
+} from "../model/config.js";
 import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
 import { agentsAt } from "../model/lease.js";
+import type { ProbeResult } from "../model/observation.js";
 import {
   cutFaultText,
   DISK_FAULT,
@@ -16,6 +25,7 @@ import {
   noVerdictFault,
   type Preflight,
   type PreflightResult,
+  SERVICE_CERTIFICATE,
   worstFaults,
 } from "../model/readiness.js";
 import type { GroupState } from "../model/state.js";
@@ -51,6 +61,7 @@ export class PreflightSchedule {
   private schedules = new Map<string, Schedule>();
   private turn = 0;
   private diskFaults: readonly Fault[] = [];
+  private readonly expiring = new Map<TargetKey, { readonly text: string; readonly seenMs: number }>();
 
   constructor(context: PreflightSchedule["context"], detector: PreflightSchedule["detector"]) {
     this.context = context;
@@ -119,6 +130,15 @@ export class PreflightSchedule {
     this.detector.touch(result.group);
   }
 
+  /** A certificate's warning stays for a while: servers of a pool may differ, and each change is a log write. */
+  onProbed(target: TargetKey, { expiring: text }: ProbeResult): void {
+    const { monoMs, preflightMs } = this.context;
+    const known = this.expiring.get(target);
+    if (known !== undefined && known.text !== text && monoMs - known.seenMs < preflightMs) return;
+    if (text === undefined) this.expiring.delete(target);
+    else this.expiring.set(target, { text, seenMs: monoMs });
+  }
+
   /** This witness's disk has a new fault, or (null) none any more. It concerns every group. */
   onDiskFault(text: string | null): void {
     const fault = { step: "precheck", site: null, stops: "this_witness", code: DISK_FAULT } as const;
@@ -133,7 +153,13 @@ export class PreflightSchedule {
     if (schedule === undefined) return [];
     const { group, found } = schedule;
     const own = found?.faults ?? [];
-    const faults = [...this.diskFaults, ...own, ...this.atHosts(group), ...this.ofChecks(group)];
+    const faults = [
+      ...this.diskFaults,
+      ...own,
+      ...this.atHosts(group),
+      ...this.ofChecks(group),
+      ...this.ofCertificates(group),
+    ];
     if (found === null && faults.length === 0) return [];
     const since = found !== null && own.length > 0 ? found.epoch : epoch(0);
     return [{ group: id, checked: found !== null, epoch: since, faults }];
@@ -150,6 +176,23 @@ export class PreflightSchedule {
       }
       return worstFaults(faults);
     });
+  }
+
+  private ofCertificates({ id, sites, client }: GroupConfig): readonly Fault[] {
+    if (this.expiring.size === 0) return [];
+    const faultOf = (key: TargetKey, site: SiteId | null): Fault[] => {
+      const text = this.expiring.get(key)?.text;
+      if (text === undefined) return [];
+      return [
+        { step: "precheck", site, stops: "nobody", code: SERVICE_CERTIFICATE, message: `${key}: ${text}` },
+      ];
+    };
+    const bySite = sites.map(({ site, targets }) =>
+      targets.flatMap((one) =>
+        one.probe.kind === "heartbeat" ? [] : faultOf(targetKey(id, site, one.id), site),
+      ),
+    );
+    return [...bySite, client === undefined ? [] : faultOf(clientKey(id), null)].flatMap(worstFaults);
   }
 
   private atHosts(group: GroupConfig): readonly Fault[] {

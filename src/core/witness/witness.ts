@@ -11,7 +11,7 @@
 import { assert, assertNever } from "../base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type WitnessId } from "../base/ids.js";
 import { decodeUtf8 } from "../base/utf8.js";
-import { Detector } from "../health/health.js";
+import { Detector, wasLastDown } from "../health/health.js";
 import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import { isClientKey } from "../model/clients.js";
@@ -278,6 +278,7 @@ export class Witness {
         return;
       }
       case "probed":
+        this.preflights.onProbed(input.target, input.result);
         if (isClientKey(input.target))
           return this.clientProbes.onProbed(input.target, input.probe, input.result);
         this.detector.onProbed(input.target, input.probe, input.result, context.monoMs);
@@ -387,7 +388,12 @@ export class Witness {
     context.openWindows = openWindows;
     this.conductDue = true;
     const { probes, stalled } = this.detector.tick(monoMs, busy);
-    for (const probe of probes) context.emit({ kind: "probe", ...probe });
+    for (const probe of probes)
+      context.emit({
+        kind: "probe",
+        ...probe,
+        ...(wasLastDown(this.state, probe.target) && { wasDown: true }),
+      });
     this.firstRefusals.send();
     this.clientProbes.onTick(stalled, busy);
     this.beatRelay.onTick();

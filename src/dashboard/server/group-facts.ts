@@ -319,7 +319,8 @@ function adviceWhenStuck(report: GroupReport): string {
     return "Wait a moment: the witnesses are still checking the other site.";
   if (report.failsafe?.state === "waiting") return sentence(report.failsafe.message);
   if (standing.code === PRIMARY_SILENT) return powerOffAdvice(group.id, others[0]?.site ?? "SITE");
-  if (sites.every(({ verdict }) => verdict === "down"))
+  const isAnswered = sites.some(({ targets }) => targets.some(({ answer }) => answer !== undefined));
+  if (!isAnswered && sites.every(({ verdict }) => verdict === "down"))
     return "Check the witnesses' own network first, then repair one of the sites.";
   if (others.length === 0)
     return `Repair ${listed(sites.filter(({ verdict }) => verdict !== "up").map(({ site }) => site)) || "the primary"}: no other site is up.`;

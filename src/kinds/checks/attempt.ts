@@ -8,6 +8,7 @@
  */
 import type { EventEmitter } from "node:events";
 import type { LookupFunction } from "node:net";
+import type { TLSSocket } from "node:tls";
 import { memoize } from "../../core/base/memoize.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../../io/log/printable.js";
@@ -17,6 +18,8 @@ export interface ProbeOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
   readonly lookup: LookupFunction;
+  /** Called after each TLS handshake. `where`: host and port. */
+  readonly onTls?: (socket: TLSSocket, where: string) => void;
 }
 
 /** What an attempt may call; all calls after the first ending are ignored. */

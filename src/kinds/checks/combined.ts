@@ -25,7 +25,8 @@ export class CombinedProber {
     const result = combine(spec, results);
     if (result.kind === "ambiguous") this.#kept.set(spec, results);
     else this.#kept.delete(spec);
-    return result;
+    const expiring = fresh.find((one) => one.expiring !== undefined)?.expiring;
+    return expiring === undefined ? result : { ...result, expiring };
   }
 }
 

@@ -1,6 +1,7 @@
 /** How a non-HTTP probe reaches its target: a connection, optionally with TLS, or just an address. */
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
 import { isIP, type LookupFunction, type Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import { dial } from "../../io/net/dial.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { httpConnection } from "../../io/net/http-connection.js";
@@ -21,7 +22,7 @@ interface Endpoint extends HostPort {
 export function connect(
   self: Attempt,
   { host, port, tls, alpn }: Endpoint,
-  { timeoutMs, lookup }: ProbeOptions,
+  { timeoutMs, lookup, onTls }: ProbeOptions,
   then: (socket: Socket) => void,
 ): void {
   const where = formatHostPort({ host, port });
@@ -53,7 +54,10 @@ export function connect(
   self.onEnd(() => connection.stop());
   const onOpen = self.guard((socket: Socket) => {
     self.on(socket, "error", fail);
-    self.on(socket, "secureConnect", () => then(socket));
+    self.on(socket, "secureConnect", () => {
+      onTls?.(socket as TLSSocket, where);
+      then(socket);
+    });
     self.onEnd(() => socket.destroy());
   });
   connection.open().then(onOpen, fail);

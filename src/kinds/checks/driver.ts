@@ -11,6 +11,8 @@ export interface CheckContext extends ProbeOptions {
   readonly kept: KeptConnections;
   /** Undefined: no connection is kept open. */
   readonly keepOpen: KeepOpen | undefined;
+  /** The log has the target as last seen down, perhaps before this witness started. */
+  readonly wasDown?: boolean;
 }
 
 export interface CheckDriver<C> {

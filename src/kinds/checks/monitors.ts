@@ -22,9 +22,9 @@ export type Get = (path: string, parameters: URLSearchParams) => Promise<Answer 
 /** All requests share the one timeout. */
 export function getFrom(
   spec: Monitor & { readonly kind: string },
-  { timeoutMs, signal, lookup }: ProbeOptions,
+  { timeoutMs, signal, lookup, onTls }: ProbeOptions,
 ): Get {
-  const http = new HttpProber(lookup);
+  const http = new HttpProber(lookup, onTls);
   const deadline = Deadline.in(timeoutMs);
   return async (path, parameters) => {
     const headers = await headersOf(spec);

@@ -21,7 +21,9 @@ import { CachedLookup, TARGET_NAMES } from "../../io/net/cached-lookup.js";
 import { type KeepOpen, KeptConnections } from "../../io/net/kept-connections.js";
 import { ClientNames } from "./client-names.js";
 import { CombinedProber } from "./combined.js";
+import type { CheckContext } from "./driver.js";
 import { checkDriverOf } from "./drivers.js";
+import { expiryOf } from "./expiry.js";
 import { withNames } from "./names.js";
 import { checkSpecOf } from "./specs.js";
 
@@ -35,9 +37,15 @@ export interface ProberOptions {
 export interface Prober {
   /**
    * Runs one probe; never rejects. `target` goes to exec probes as POINTSMAN_TARGET. `keepOpen` concerns only HTTP,
-   * where a server says whether it allows an idle connection.
+   * where a server says whether it allows an idle connection. For `wasDown`, see `CheckContext`.
    */
-  run(spec: ProbeSpec, timeoutMs: number, target?: TargetKey, keepOpen?: KeepOpen): Promise<ProbeResult>;
+  run(
+    spec: ProbeSpec,
+    timeoutMs: number,
+    target?: TargetKey,
+    keepOpen?: KeepOpen,
+    wasDown?: boolean,
+  ): Promise<ProbeResult>;
   /** Ends all probes under way as `failed`; later ones fail at once. */
   close(): void;
 }
@@ -55,32 +63,48 @@ export function createProber(options: ProberOptions = {}): Prober {
   const combined = new CombinedProber();
   const kept = new KeptConnections();
 
-  const dispatch = (
+  const dispatch = async (
     spec: Exclude<ProbeSpec, CombinedProbe>,
     timeoutMs: number,
     target: TargetKey,
-    keepOpen?: KeepOpen,
+    keepOpen: KeepOpen | undefined,
+    wasDown: boolean,
   ): Promise<ProbeResult> => {
-    if (spec.kind === "heartbeat")
-      return Promise.resolve({ kind: "failed", text: "a heartbeat cannot be probed" });
+    if (spec.kind === "heartbeat") return { kind: "failed", text: "a heartbeat cannot be probed" };
     const { env = {} } = options;
     const { signal } = closing;
+    let expiring: string | undefined;
+    const onTls: CheckContext["onTls"] = (socket, where) => {
+      expiring ??= expiryOf(socket, where);
+    };
     const probe = (lookup: LookupFunction): Promise<ProbeResult> =>
-      checkDriverOf(spec).run(spec, { timeoutMs, signal, lookup, target, env, kept, keepOpen });
+      checkDriverOf(spec).run(spec, {
+        timeoutMs,
+        signal,
+        lookup,
+        target,
+        env,
+        kept,
+        keepOpen,
+        onTls,
+        wasDown,
+      });
     // Clients do not depend on the name of a monitoring server.
     const isAsClient = isClientKey(target) && checkSpecOf(spec).monitor === undefined;
-    return isAsClient ? clientNames.run(probe) : withNames(names, probe);
+    const result = await (isAsClient ? clientNames.run(probe) : withNames(names, probe));
+    return expiring === undefined ? result : { ...result, expiring };
   };
 
   const prober: Prober = {
-    async run(spec, timeoutMs, target = "", keepOpen) {
+    async run(spec, timeoutMs, target = "", keepOpen, wasDown = false) {
       if (closing.signal.aborted) return { kind: "failed", text: "this witness is stopping" };
       // Each part has its own test for lateness: one that is slow to evaluate must not void another's silence.
-      if (spec.kind === "combined") return combined.run(spec, (part) => prober.run(part, timeoutMs, target));
+      if (spec.kind === "combined")
+        return combined.run(spec, (part) => prober.run(part, timeoutMs, target, undefined, wasDown));
       const startedAt = performance.now();
       let result: ProbeResult;
       try {
-        result = await dispatch(spec, timeoutMs, target, keepOpen);
+        result = await dispatch(spec, timeoutMs, target, keepOpen, wasDown);
       } catch (error) {
         const cause = oneLine(error instanceof Error ? error.message : String(error));
         result = { kind: "failed", text: `cannot probe ${target} (${spec.kind}): ${cause}` };

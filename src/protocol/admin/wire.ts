@@ -81,7 +81,7 @@ const evidence = message<Evidence>({
   loss: nullable(real()),
 });
 
-const recordedObservation = message<RecordedObservation>({
+const recordedObservation = message<Omit<RecordedObservation, "wasDown">>({
   opinion,
   sinceMs: millis,
   sinceWallMs: millis,
@@ -230,6 +230,7 @@ const targetVerdict = message<TargetVerdict>({
   unknown: list(witness),
   sinceMs: nullable(millis),
   reasons: list(message<TargetVerdict["reasons"][number]>({ witness, text: string })),
+  answer: optional(string),
 });
 
 const siteVerdict = message<Omit<SiteVerdict, "plannedFault">>({

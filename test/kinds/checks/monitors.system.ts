@@ -1,4 +1,5 @@
 /** Logins at the real Prometheus and Alertmanager, and Alertmanager's restart. */
+import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -53,3 +54,27 @@ for (const kind of ["prometheus", "alertmanager"] as const)
     await expectEnd(ask(secret), "failed", /refused the token \(HTTP 401\)/);
     await expectEnd(ask(`${secret}.gone`), "failed", /cannot log in: secret file .* cannot be read/);
   });
+
+test("alertmanager: a restart ends no alert, and casts no doubt on a site that had none", {
+  skip: skipWithout(MONITORS.alertmanager.program),
+}, async (t) => {
+  const { daemon, address, start, ask } = await monitor(t, "alertmanager");
+  const send = async (more = {}): Promise<void> => {
+    const body = JSON.stringify([{ labels: { alertname: "DiskFailing", site: "b" }, ...more }]);
+    const headers = { "content-type": "application/json" };
+    assert.ok((await fetch(`http://${address}/api/v2/alerts`, { method: "POST", headers, body })).ok);
+  };
+  const [a, b] = [ask("labels: { site: a }"), ask("labels: { site: b }")];
+  start();
+  await awaitEnd(a, "ok", /is not firing/);
+  await send();
+  await expectEnd(b, "definite", /is firing/);
+  await daemon.kill();
+  start();
+  await awaitEnd(a, "ok", /is not firing/);
+  await expectEnd(b, "failed", /has just started/);
+  await send();
+  await expectEnd(b, "definite", /is firing/);
+  await send({ endsAt: new Date() });
+  await awaitEnd(b, "ok", /is not firing/);
+});

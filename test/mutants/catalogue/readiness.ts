@@ -4,7 +4,13 @@ import { agent, type Edit, health, type Mutant, model, policy, stateMachine, wit
 const READY = "S4 ReadyIsTrue";
 const HOLDS = "S7 ObstaclesHold";
 
-const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit, scenario?: string])[] = [
+const BUGS: readonly (readonly [
+  what: string,
+  breaks: string,
+  edit: Edit,
+  scenario?: string,
+  file?: string,
+])[] = [
   [
     "the witness at the primary's site is counted on, although it would go with the site",
     READY,
@@ -147,13 +153,29 @@ const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit, scenar
     stateMachine("notices", "return mayBeDown ?", "return false ?"),
     "stays unknown",
   ],
+  [
+    "a restart of the witnesses makes them forget an alert",
+    READY,
+    health("verdict", " || last?.wasDown === true", ""),
+    "outlasts",
+    "sim/probe-answers",
+  ],
+  [
+    "a renewed certificate is still reported",
+    HOLDS,
+    witness("preflights", "this.expiring.delete(target);", ";"),
+    "steady warning",
+    "sim/probe-answers",
+  ],
 ];
 
-export const READINESS: readonly Mutant[] = BUGS.map(([what, breaks, edit, name], at) => ({
-  id: `Y${at + 1}`,
-  what,
-  from: "own",
-  breaks,
-  edits: [edit],
-  ...(name === undefined ? {} : { scenario: { file: "sim/unknown", name } }),
-}));
+export const READINESS: readonly Mutant[] = BUGS.map(
+  ([what, breaks, edit, name, file = "sim/unknown"], at) => ({
+    id: `Y${at + 1}`,
+    what,
+    from: "own",
+    breaks,
+    edits: [edit],
+    ...(name === undefined ? {} : { scenario: { file, name } }),
+  }),
+);

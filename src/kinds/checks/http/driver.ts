@@ -12,13 +12,14 @@ import * as plain from "node:http";
 import * as https from "node:https";
 import { isIP, type LookupFunction, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { TLSSocket } from "node:tls";
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { INTERIM_ANSWERS_MAX } from "../../../io/limits/http.js";
 import { BODY_MAX, BODY_PIECES_MAX } from "../../../io/limits/probes.js";
 import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
 import { formatHostPort, hostPortOf } from "../../../io/net/host-port.js";
 import { httpConnection } from "../../../io/net/http-connection.js";
-import { type Attempt, attempt } from "../attempt.js";
+import { type Attempt, attempt, type ProbeOptions } from "../attempt.js";
 import { classify } from "../classify.js";
 import type { CheckDriver } from "../driver.js";
 import { codingOf } from "./decode.js";
@@ -35,13 +36,19 @@ const KEEP_ALIVE: readonly [string, string[]] = ["connection", ["keep-alive"]];
 
 type Evaluator = (answer: Answer) => Promise<ProbeResult>;
 type Keep = (socket: Socket) => void;
-type ProbeRequest = HttpProbe & { readonly evaluate: Evaluator | undefined; readonly keep: Keep | undefined };
+type ProbeRequest = HttpProbe & {
+  readonly evaluate: Evaluator | undefined;
+  readonly keep: Keep | undefined;
+  readonly onTls: ProbeOptions["onTls"];
+};
 
 export class HttpProber {
   readonly #lookup: LookupFunction;
+  readonly #onTls: ProbeOptions["onTls"];
 
-  constructor(lookup: LookupFunction) {
+  constructor(lookup: LookupFunction, onTls?: ProbeOptions["onTls"]) {
     this.#lookup = lookup;
+    this.#onTls = onTls;
   }
 
   /**
@@ -74,7 +81,7 @@ export class HttpProber {
       self.onEnd(() => connection.stop());
       const { request } = url.protocol === "https:" ? https : plain;
       const options = { ...connection.options, ...requestOptions(spec, url, keep !== undefined) };
-      exchange(self, { ...spec, evaluate, keep }, request(options), where, progress);
+      exchange(self, { ...spec, evaluate, keep, onTls: this.#onTls }, request(options), where, progress);
     });
   }
 }
@@ -131,6 +138,7 @@ function exchange(
     progress.stage = `connected to ${where}, but no ${spec.url.startsWith("https") ? "TLS or HTTP " : ""}answer`;
     self.on(socket, "secureConnect", () => {
       progress.stage = `TLS connection to ${where}, but no HTTP answer`;
+      spec.onTls?.(socket as TLSSocket, where);
     });
   });
   let interim = 0;
@@ -181,7 +189,15 @@ function onResponse(
   const evaluate = (cut: boolean): void => {
     // The end of a body may still be reported after it was cut.
     if (self.ended) return;
-    const answer = { status, bytes: received.bytes, coding, cut, rttMs: self.elapsedMs(), where };
+    const answer = {
+      status,
+      bytes: received.bytes,
+      coding,
+      cut,
+      rttMs: self.elapsedMs(),
+      where,
+      date: response.headers.date,
+    };
     self.end(spec.evaluate?.(answer) ?? evaluateResponse(spec, answer));
   };
   if (spec.expectBody === null && spec.evaluate === undefined && !hasLength(response)) {
@@ -208,14 +224,14 @@ function hasLength({ headers }: plain.IncomingMessage): boolean {
 }
 
 export const http: CheckDriver<HttpProbe> = {
-  run(check, { timeoutMs, signal, lookup, target, kept, keepOpen }) {
+  run(check, { timeoutMs, signal, lookup, onTls, target, kept, keepOpen }) {
     // First, so that a server which serves one connection at a time can take the next.
     kept.close(target);
     const keep =
       keepOpen === undefined || !kept.hasRoom
         ? undefined
         : (socket: Socket) => kept.keep(target, socket, keepOpen);
-    return new HttpProber(lookup).run(check, timeoutMs, signal, undefined, keep);
+    return new HttpProber(lookup, onTls).run(check, timeoutMs, signal, undefined, keep);
   },
   atAddress(check, addressOf) {
     const url = new URL(check.url);

@@ -48,6 +48,8 @@ export function wrongStatus(spec: HttpProbe, status: number, where: string, rttM
 export interface Answer extends Omit<Response, "body"> {
   readonly bytes: Buffer;
   readonly coding: string;
+  /** The header with the server's time. */
+  readonly date?: string | undefined;
 }
 
 /** The verdict on an answer whose status was expected. */
