@@ -5,13 +5,14 @@
 # `version` is for docker-compose 1.x; Compose v2 ignores it, and says so.
 version: "3.8"
 
+# Only `certificates` builds the image: parallel builds of one tag can fail with "already exists".
 x-image: &image
-  build: .
-  image: ${POINTSMAN_IMAGE:-pointsman:local}
+  image: &tag ${POINTSMAN_IMAGE:-pointsman:local}
+  pull_policy: never
+  depends_on: { certificates: { condition: service_completed_successfully } }
 
 x-witness: &witness
   <<: *image
-  depends_on: { certificates: { condition: service_completed_successfully } }
   restart: unless-stopped
   # A leader hands over before it stops; it needs far less than this.
   stop_grace_period: 20s
@@ -32,7 +33,8 @@ x-service: &service
 services:
   # Makes the certificates once. Each witness gets a volume with its own key, and never sees that of the authority.
   certificates:
-    <<: *image
+    build: .
+    image: *tag
     # New volumes belong to root.
     user: root
     entrypoint: [sh, -ec]

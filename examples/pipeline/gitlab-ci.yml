@@ -1,15 +1,21 @@
-# Tries the configuration for each merge request, and applies it on the default branch.
+# Checks the configuration for each merge request, and applies it on the default branch.
 #
 # The runner needs the `pointsman` command and a way to the witnesses' admin ports.
 # POINTSMAN_IDENTITY is a CI/CD variable of the type "File", with the output of `pointsman tls issue admin pipeline`.
 # The trial runs the document's programs on the witnesses, so give that variable only to protected branches.
+# An ordinary merge request then runs only `check`; `apply` still tries the configuration before it changes anything.
 variables:
   POINTSMAN_ADDRESS: 10.1.0.5:7401,10.2.0.5:7401,10.3.0.5:7401
 
 check:
   stage: test
+  # Without rules, a job is left out of merge request pipelines.
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
   script:
     - pointsman config check pointsman.yaml
+    - test -n "$POINTSMAN_IDENTITY" || echo "Not tried on the witnesses, because this pipeline does not get POINTSMAN_IDENTITY."
 
 try:
   stage: test
