@@ -25,9 +25,10 @@ export function junitReport(results: readonly (RehearsalResult | Unplayed)[]): s
   const suites = results.map((result) => ({ result, cases: casesOf(result) }));
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
+    // The schema of Jenkins's xUnit plugin does not allow `skipped` here.
     `<testsuites name="pointsman sim" ${counts(suites.flatMap(({ cases }) => cases))}>`,
     ...suites.flatMap(({ result, cases }) => [
-      `  <testsuite name="${attribute(result.name)}" ${counts(cases)}>`,
+      `  <testsuite name="${attribute(result.name)}" ${counts(cases)} skipped="${count(cases, "skipped")}">`,
       ...cases.map((one) => `    ${caseXml(one, result.name)}`),
       ...("error" in result ? [] : [`    <system-out>${escaped(result.text())}</system-out>`]),
       "  </testsuite>",
@@ -60,9 +61,12 @@ function casesOf(result: RehearsalResult | Unplayed): Case[] {
   });
 }
 
+function count(cases: readonly Case[], tag: string): number {
+  return cases.filter(({ outcome }) => outcome?.tag === tag).length;
+}
+
 function counts(cases: readonly Case[]): string {
-  const count = (tag: string): number => cases.filter(({ outcome }) => outcome?.tag === tag).length;
-  return `tests="${cases.length}" failures="${count("failure")}" errors="${count("error")}" skipped="${count("skipped")}"`;
+  return `tests="${cases.length}" failures="${count(cases, "failure")}" errors="${count(cases, "error")}"`;
 }
 
 function caseXml({ name, outcome }: Case, suite: string): string {

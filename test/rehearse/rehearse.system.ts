@@ -36,8 +36,19 @@ test("the command reports each expectation of each scenario, and ends with 5 if 
   assert.equal(ended.exit, 5, ended.stderr);
   const xml = readFileSync(join(folder, "report/junit.xml"), "utf8");
   const counts =
-    "concat(count(//testcase), count(//failure), count(//skipped), ' ', /*/@tests, /*/@failures, /*/@skipped)";
+    "concat(count(//testcase), count(//failure), count(//skipped), ' ', /*/@tests, /*/@failures, sum(/*/*/@skipped))";
   assert.equal(xpath(xml, counts), "311 311");
+  // The schema of Jenkins's xUnit plugin (junit-10.xsd) refuses other attributes.
+  for (const [elements, allowed] of Object.entries({
+    "/testsuites": "name time tests failures errors",
+    "//testsuite": "name time tests failures errors skipped",
+    "//testcase": "name time classname",
+    "//testcase/*": "type message",
+  }))
+    assert.equal(
+      xpath(xml, `name(${elements}/@*[not(contains(' ${allowed} ', concat(' ', name(), ' ')))])`),
+      "",
+    );
   assert.equal(xpath(xml, "string(//failure/../@name)"), "line 2: expect stays 15s");
   assert.equal(xpath(xml, "string(//failure/../@classname)"), scenarios[1]);
   assert.match(xpath(xml, "string(//failure/@message)"), /in 2 of 2 runs; seed 1, 2/);
