@@ -1,5 +1,5 @@
 /**
- * Carries out the witnesses' orders for the balancers of this host, one at a time.
+ * Carries out the witnesses' orders for the balancers of this host; those of one group never overlap.
  *
  * The epoch of the last order is on disk beside what it changed, so an order from the past is refused here, also after
  * a restart. Within one epoch the drain comes before the switch.
@@ -29,7 +29,8 @@ type OnChanged = (order: BalancerOrder, message: string) => void;
 export class Balancers {
   readonly #onChanged: OnChanged;
   readonly #opened: readonly { readonly config: BalancerConfig; readonly balancer: Balancer }[];
-  #queue: Promise<unknown> = Promise.resolve();
+  /** By group; null: the one queue of all balancers that do not batch their changes. */
+  readonly #queues = new Map<string | null, Promise<unknown>>();
   /** Queued and running orders, as text: a duplicate that arrives meanwhile gets the same answer. */
   readonly #pending = new Map<string, Promise<BalancerAnswer>>();
 
@@ -73,8 +74,9 @@ export class Balancers {
     const { config, balancer } = opened;
     // A check changes nothing, and must not keep a switch waiting.
     if (order.action === "check") return check(balancer, servers, order);
-    const changed = this.#queue.then(() => change(balancer, config, order));
-    this.#queue = changed.catch(() => {});
+    const queue = balancer.batchesChanges ? order.group : null;
+    const changed = Promise.resolve(this.#queues.get(queue)).then(() => change(balancer, config, order));
+    this.#queues.set(queue, Promise.allSettled([changed]));
     const result = await changed;
     if (result.changed) this.#onChanged(order, result.message);
     if (order.action !== "verify" || result.code !== "ok") return result;
@@ -148,8 +150,11 @@ async function change(
   const changed = !isInForce || setting?.epoch !== epoch || setting.site !== site;
   if (changed) await balancer.set({ group, epoch, site });
   if (site !== null) return { ...answer("ok", `${config.kind} sends to ${site}`), changed };
-  const sessions = await balancer.sessions(config.servers.filter((server) => server.site !== order.site));
-  return { code: "ok", message: `${config.kind} takes no new sessions`, changed, sessions };
+  const { count, warning } = await balancer.sessions(
+    config.servers.filter((server) => server.site !== order.site),
+  );
+  const message = `${config.kind} takes no new sessions${warning === undefined ? "" : `; but ${warning}`}`;
+  return { code: "ok", message, changed, sessions: count };
 }
 
 function conflictOf(

@@ -25,6 +25,8 @@ export interface CommandOptions {
   readonly configured?: readonly string[] | null;
   /** The whole environment of the command; `baseEnvironment()` is a start. */
   readonly env: Readonly<Record<string, string>>;
+  /** Runs it as this user and group, which needs CAP_SETUID and CAP_SETGID. */
+  readonly user?: { readonly uid: number; readonly gid: number } | undefined;
   /** Written to its standard input as one line of JSON; left out: the input is empty. */
   readonly stdinJson?: unknown;
   /** Written to its standard input as it is, when there is no `stdinJson`. */
@@ -110,7 +112,7 @@ class Run {
   }
 
   start(): void {
-    const { command, env, signal, timeoutMs, graceMs = 0 } = this.#options;
+    const { command, env, user, signal, timeoutMs, graceMs = 0 } = this.#options;
     const [program, ...args] = command;
     if (signal?.aborted) {
       this.#aborted = true;
@@ -129,7 +131,12 @@ class Run {
     }
     let child: ChildProcess;
     try {
-      child = spawn(program, args, { env: { ...env }, stdio: ["pipe", "pipe", "pipe"], detached: true });
+      child = spawn(program, args, {
+        ...user,
+        env: { ...env },
+        stdio: ["pipe", "pipe", "pipe"],
+        detached: true,
+      });
     } catch (error) {
       this.#finish(describeSpawnError(error));
       return;

@@ -2,7 +2,12 @@
 
 import { isIP } from "node:net";
 import type { z } from "zod";
-import { formatHostPort, readHostPort } from "../../io/net/host-port.js";
+import {
+  formatHostPort,
+  type HostPortOptions,
+  normalHostName,
+  splitHostPort,
+} from "../../io/net/host-port.js";
 import { named, oneOrMore, report } from "../../schema/combine.js";
 import { repeated } from "../../schema/problem.js";
 import { leaf, Refused, siteName, TEXT } from "../../schema/values.js";
@@ -17,20 +22,20 @@ export interface BalancerKindConfig<B, Schema extends z.ZodType = z.ZodType> {
 }
 
 /** An IP address with its port. A name could resolve to the other site, and would make each reload depend on DNS. */
-export function readAddress(text: string): Pick<Server, "host" | "port"> | null {
-  const address = readHostPort(text);
-  return typeof address === "string" || isIP(address.host) === 0 || address.host.includes("%")
-    ? null
-    : address;
+export function readAddress(text: string, ports: HostPortOptions): Pick<Server, "host" | "port"> | null {
+  const address = splitHostPort(text, ports);
+  if (typeof address === "string") return null;
+  const host = normalHostName(address.host);
+  return isIP(host) === 0 || host.includes("%") ? null : { host, port: address.port };
 }
 
 /** By site: addresses, each with parameters that match `parameter`. */
-export function serversSchema(parameter: RegExp, example: string) {
+export function serversSchema(parameter: RegExp, example: string, ports: HostPortOptions = {}) {
   const server = leaf(
     "a server such as 10.1.0.11:443",
     (value) => {
       const [first = "", ...parameters] = typeof value === "string" ? value.trim().split(/\s+/) : [];
-      const address = readAddress(first);
+      const address = readAddress(first, ports);
       if (address === null) return new Refused("is not an IP address with a port", "Write 10.1.0.11:443.");
       return parameters.every((word) => parameter.test(word))
         ? { ...address, parameters }

@@ -62,6 +62,7 @@ export interface Server {
   readonly site: string;
   /** An IP address, without brackets. */
   readonly host: string;
+  /** 0: IPVS keeps the port that the client asked for. */
   readonly port: number;
   /** As in nginx: `weight=2`, `backup`. IPVS knows only the weight. */
   readonly parameters: readonly string[];
@@ -80,12 +81,20 @@ export interface Setting {
   readonly site: string | null;
 }
 
+export interface Sessions {
+  readonly count: number;
+  /** Why the count may be too high. */
+  readonly warning?: string;
+}
+
 /** One kind of balancer. Every method rejects with `BalancerError`. */
 export interface Balancer {
   /** Whether its servers can be tried with a TCP connection. */
   readonly isTcp: boolean;
   /** Whether it tries the next server when one refuses a client. */
   readonly skipsDeadServers: boolean;
+  /** Whether it combines the changes of several groups, which then need not wait for each other. */
+  readonly batchesChanges: boolean;
   /** Makes what the balancer needs before the first order. */
   prepare(): Promise<void>;
   /** `setting` null: it never took an order. `isInForce` false: the setting was lost, or never took effect. */
@@ -99,5 +108,6 @@ export interface Balancer {
   inspect(site: string | null): Promise<BalancerFinding[]>;
   /** Resolves when it is in force. */
   set(setting: Setting): Promise<void>;
-  sessions(servers: readonly Server[]): Promise<number>;
+  /** What is still open at these servers while a drain is in force. */
+  sessions(servers: readonly Server[]): Promise<Sessions>;
 }

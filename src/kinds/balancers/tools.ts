@@ -2,11 +2,11 @@
 import { chmod, readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { ipv6Hex } from "../../core/base/ipv6.js";
-import { baseEnvironment, runCommand } from "../../io/exec/run-command.js";
+import { baseEnvironment, type CommandOptions, runCommand } from "../../io/exec/run-command.js";
 import { replaceFile } from "../../io/files.js";
 import { BALANCER_OUTPUT_BYTES_MAX, BALANCER_TOOL_MS_MAX } from "../../io/limits/host.js";
 import { oneLine } from "../../io/log/printable.js";
-import { formatHostPort, readHostPort } from "../../io/net/host-port.js";
+import { formatHostPort, splitHostPort } from "../../io/net/host-port.js";
 import { tryReplaceFile, unwritableText } from "../../io/try-replace.js";
 import { BalancerError, type Server, type Setting } from "./contract.js";
 
@@ -50,14 +50,17 @@ export function tryWrite(file: string): Promise<void> {
 }
 
 /** What the program printed; null: too much. Rejects unless it ends with 0. */
-export async function runBalancerTool(command: readonly string[], stdinText = ""): Promise<string | null> {
+export async function runBalancerTool(
+  command: readonly string[],
+  options: Partial<Pick<CommandOptions, "stdinText" | "timeoutMs" | "user">> = {},
+): Promise<string | null> {
   const { exitCode, output, outputCut, spawnError, timedOut } = await runCommand({
     command,
     configured: null,
     env: baseEnvironment({ LC_ALL: "C" }),
-    stdinText,
     timeoutMs: BALANCER_TOOL_MS_MAX,
     outputLimit: BALANCER_OUTPUT_BYTES_MAX,
+    ...options,
   });
   if (exitCode === 0) return outputCut ? null : output;
   if (spawnError !== null)
@@ -77,8 +80,8 @@ export function isAt(server: Server, address: string): boolean {
 
 /** One spelling for `host:port`. A firewall mark stays as it is. */
 export function plainAddress(text: string): string {
-  const address = readHostPort(text);
-  return typeof address === "string" || !isIPv6(address.host)
+  const address = splitHostPort(text.toLowerCase(), { lowestPort: 0 });
+  return typeof address === "string" || !isIPv6(address.host) || text.includes("%")
     ? text
     : `${ipv6Hex(address.host)}:${address.port}`;
 }

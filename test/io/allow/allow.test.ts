@@ -137,7 +137,7 @@ test("programs are started, and secrets read, only where the guard stands", () =
   ]);
   assert.deepEqual(having(/configured: (?:null|.*\? null)/), [
     "agent/host/tools.ts",
-    // It runs only `nginx` and `ipvsadm`, with what the agent's own file names.
+    // It runs only `nginx` and `ipvsadm`, with what the agent's own file names, and lists nginx's sockets.
     "kinds/balancers/tools.ts",
     // It runs only `ping`, with an address.
     "kinds/checks/icmp/driver.ts",

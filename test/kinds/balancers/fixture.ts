@@ -1,12 +1,11 @@
 /** A witness's preflight check and steps, connected to the balancers of an agent (worker.ts) without a cluster. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { epoch, siteId } from "../../../src/core/base/ids.js";
 import { stopsFailover } from "../../../src/core/model/readiness.js";
-import type { AskBalancer } from "../../../src/kinds/balancers/contract.js";
+import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../../../src/kinds/balancers/contract.js";
 import type { BalancerConfig } from "../../../src/kinds/balancers/drivers.js";
 import { switchByAgents, verifyByAgents } from "../../../src/kinds/routes/balancer/steps.js";
 import { text } from "../../../src/protocol/transport/wire/text.js";
@@ -31,10 +30,23 @@ export interface Switcher {
   move(to: "a" | "b"): Promise<string>;
 }
 
+export function startAgent(
+  t: TestContext,
+  balancers: readonly BalancerConfig[],
+  { user = 0, under = [] }: AgentOptions,
+): (sent: BalancerOrder) => Promise<BalancerAnswer> {
+  const words = [...under, process.execPath, WORKER, JSON.stringify(balancers), String(user)];
+  const agent = spawn("env", words, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
+  t.after(() => agent.kill("SIGKILL"));
+  const waiting: ((answer: BalancerAnswer) => void)[] = [];
+  agent.on("message", ([id, answer]: [number, BalancerAnswer]) => waiting[id]?.(answer));
+  return (sent) => new Promise((resolve) => agent.send([waiting.push(resolve) - 1, sent]));
+}
+
 export function startSwitcher(
   t: TestContext,
   balancer: BalancerConfig,
-  { user = 0, under = [], group = "" }: AgentOptions = {},
+  { group = "", ...options }: AgentOptions = {},
 ): Switcher {
   const config = configure(
     `    route: [{ balancer: { agents: lb } }]\n    verify: { timeout: 1s }\n    ${group}`,
@@ -45,12 +57,9 @@ export function startSwitcher(
   const subject = { ...subjectOf(config), primary: siteId("a"), epoch: epoch(1) };
   const [route] = subject.group.route;
   assert.ok(route?.kind === "balancer");
-  const words = [...under, process.execPath, WORKER, JSON.stringify(balancer), String(user)];
-  const agent = spawn("env", words, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
-  t.after(() => agent.kill("SIGKILL"));
+  const ask = startAgent(t, [balancer], options);
   const askBalancer: AskBalancer = async (_agent, sent) => {
-    agent.send(sent);
-    const [answer] = await once(agent, "message");
+    const answer = await ask(sent);
     return { answer: { ...answer, message: text.decode(text.encode(answer.message)) }, isSent: true };
   };
   return {

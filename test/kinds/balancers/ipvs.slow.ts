@@ -7,7 +7,9 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
+import { ipvs } from "../../../src/kinds/balancers/ipvs/config.js";
 import type { IpvsConfig } from "../../../src/kinds/balancers/ipvs/driver.js";
+import { scratchDirectory } from "../../support/daemon.js";
 import { prepareDirector, VIRTUAL_SERVICE } from "../../support/director.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { skipWithout } from "../../support/programs.js";
@@ -83,6 +85,23 @@ test("IPVS", { skip: skipWithoutNetns() || skipWithout("ipvsadm", "qemu-system-x
   const client = async (): Promise<string> =>
     JSON.parse(segment.run(1, "curl", ["-s", "--noproxy", "*", "127.0.0.1"])).service;
   await until("the director runs", () => ipvsadm("-S -n").includes(B), { timeoutMs: 180_000, everyMs: 500 });
+
+  for (const [service, a, b] of [
+    ["-f 7", "10.77.0.11", "10.77.0.12:0"],
+    ["-f 7 -6", "[2001:db8:0::11]", "[2001:db8::12]:0"],
+  ] as const)
+    await t.test(`servers without a port: ${service}`, async (t) => {
+      ipvsadm("-C; ip addr add 2001:db8::1/64 dev eth0; true");
+      ipvsadm("-R", `-A ${service} -s wrr\n-a ${service} -r ${a}:0 -g -w 1\n-a ${service} -r ${b} -g -w 0`);
+      const settings = ipvs.build(
+        ipvs.schema.parse({ fwmark: 7, servers: { a, b } }),
+        "shop",
+        scratchDirectory(t),
+      );
+      const switcher = startSwitcher(t, settings, { under: ["ip", "netns", "exec", segment.namespace(1)] });
+      assert.deepEqual([await switcher.preflight(), await switcher.move("b")], ["", "done"]);
+      for (const rule of [/11\]?:0 -g -w 0/, /12\]?:0 -g -w 1/]) assert.match(ipvsadm("-S -n"), rule);
+    });
 
   for (const [
     name,

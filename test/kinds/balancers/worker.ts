@@ -2,9 +2,11 @@
 import { Balancers } from "../../../src/agent/balancers.js";
 import type { BalancerOrder } from "../../../src/kinds/balancers/contract.js";
 
-const balancers = new Balancers([JSON.parse(process.argv[2] ?? "")]);
+const balancers = new Balancers(JSON.parse(process.argv[2] ?? ""));
 const user = Number(process.argv[3]);
 // Only now, because that user may be unable to read the checkout.
 process.setgid?.(user);
 process.setuid?.(user);
-process.on("message", async (order: BalancerOrder) => process.send?.(await balancers.carryOut(order)));
+process.on("message", async ([id, order]: [number, BalancerOrder]) =>
+  process.send?.([id, await balancers.carryOut(order)]),
+);

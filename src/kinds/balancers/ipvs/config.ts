@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { z } from "zod";
 import { formatHostPort } from "../../../io/net/host-port.js";
-import { always, exactlyOne } from "../../../schema/combine.js";
+import { always, exactlyOne, report } from "../../../schema/combine.js";
 import { describe } from "../../../schema/describe.js";
 import { integer, leaf, Refused, TEXT } from "../../../schema/values.js";
 import { type BalancerKindConfig, buildServers, readAddress, serversSchema } from "../config.js";
@@ -12,7 +12,7 @@ import type { IpvsConfig } from "./driver.js";
 const service = leaf(
   "an address such as 10.0.0.50:443",
   (value) => {
-    const address = typeof value === "string" ? readAddress(value) : null;
+    const address = typeof value === "string" ? readAddress(value, { lowestPort: 0 }) : null;
     return address === null
       ? new Refused("is not an IP address with a port", "Write it as `ipvsadm -Ln` shows it: 10.0.0.50:443.")
       : formatHostPort(address);
@@ -30,11 +30,21 @@ const schema = describe(
       udp: describe(service.optional(), "The virtual service, if it uses UDP."),
       fwmark: describe(integer(1, 2 ** 32 - 1).optional(), "The virtual service's firewall mark."),
       servers: describe(
-        serversSchema(/^weight=[1-9]\d{0,3}$/, "weight=2"),
-        "For each site, its servers: IP address and port, then optionally `weight=N`.",
+        serversSchema(/^weight=[1-9]\d{0,3}$/, "weight=2", { defaultPort: 0, lowestPort: 0 }),
+        "For each site, its servers: IP address and port, then optionally `weight=N`. With `fwmark` or a virtual service on port 0, the port may be 0 or left out.",
       ),
     })
-    .superRefine(exactlyOne(["tcp", "udp", "fwmark"]), always),
+    .superRefine(exactlyOne(["tcp", "udp", "fwmark"]), always)
+    .superRefine(({ tcp, udp, servers }, context) => {
+      if ((tcp ?? udp ?? ":0").endsWith(":0")) return;
+      for (const { site, host } of buildServers(servers).filter(({ port }) => port === 0)) {
+        const remedy = "Write it as `ipvsadm -Ln` shows it: 10.1.0.11:443.";
+        report(context, host, new Refused(`has ${host} without a port`, remedy, { hide: true }), [
+          "servers",
+          site,
+        ]);
+      }
+    }),
   "Switches [IPVS](balancers.md#ipvs) by changing weights.",
 );
 

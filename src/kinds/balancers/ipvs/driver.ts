@@ -10,6 +10,7 @@ import {
   BalancerError,
   type BalancerFinding,
   type Server,
+  type Sessions,
   type Setting,
 } from "../contract.js";
 import { ineffective } from "../findings.js";
@@ -52,11 +53,12 @@ export interface IpvsConfig extends BalancerBase {
 export class Ipvs implements Balancer {
   readonly isTcp: boolean;
   readonly skipsDeadServers = false;
+  readonly batchesChanges = false;
   readonly #config: IpvsConfig;
 
   constructor(config: IpvsConfig) {
     this.#config = config;
-    this.isTcp = config.service[0] !== "-u";
+    this.isTcp = config.service[0] !== "-u" && config.servers.every(({ port }) => port > 0);
   }
 
   async prepare(): Promise<void> {}
@@ -105,16 +107,16 @@ export class Ipvs implements Balancer {
     const opened = rules
       .filter(({ server }) => server.site === setting.site)
       .map((rule) => edit(rule, weightOf(rule.server)));
-    await runBalancerTool(["ipvsadm", "-R"], [...closed, ...opened].join(""));
+    await runBalancerTool(["ipvsadm", "-R"], { stdinText: [...closed, ...opened].join("") });
     if (!(await this.read()).isInForce)
       throw new BalancerError(
         "the weights differ from those just set: does another program, such as Keepalived, set them too?",
       );
   }
 
-  async sessions(servers: readonly Server[]): Promise<number> {
+  async sessions(servers: readonly Server[]): Promise<Sessions> {
     const own = (await this.#list()).filter(([address = ""]) => servers.some((one) => isAt(one, address)));
-    return own.reduce((sum, [, , , active]) => sum + Number(active), 0);
+    return { count: own.reduce((sum, [, , , active]) => sum + Number(active), 0) };
   }
 
   /** The columns of `ipvsadm -L` for each real server, beginning with its address. */

@@ -12,6 +12,14 @@ export interface Generation {
   readonly startMs: number;
 }
 
+export interface Worker {
+  readonly pid: number;
+  readonly user: { readonly uid: number; readonly gid: number };
+  /** It only finishes its connections. */
+  readonly isOld: boolean;
+}
+
+const WORKER_TITLE = "nginx: worker process";
 /** The unit of times in /proc/PID/stat. Unit: ms. */
 const TICK_MS = 10;
 
@@ -97,13 +105,28 @@ async function titleOf(pid: number): Promise<string> {
   return line.replaceAll("\0", " ").trim();
 }
 
-/** The workers that accept connections; one that only finishes its old ones has another title. */
+/** The workers that accept connections. */
 export async function workersOf(master: number): Promise<number[]> {
-  const workers: number[] = [];
+  return (await allWorkersOf(master)).flatMap(({ pid, isOld }) => (isOld ? [] : [pid]));
+}
+
+/** The workers from before the last reload, or from before a binary upgrade. */
+export async function oldWorkersOf(pidFile: string): Promise<Worker[]> {
+  const master = await masterOf(pidFile);
+  const former = Number(await readText(`${pidFile}.oldbin`));
+  const old = (await allWorkersOf(master)).filter(({ isOld }) => isOld);
+  return former > 0 && former !== master ? [...old, ...(await allWorkersOf(former))] : old;
+}
+
+async function allWorkersOf(master: number): Promise<Worker[]> {
+  const workers: Worker[] = [];
   for (const pid of await candidatesOf(master)) {
-    if ((await titleOf(pid)) !== "nginx: worker process") continue;
+    const title = await titleOf(pid);
+    if (!title.startsWith(WORKER_TITLE)) continue;
     const status = await readFile(`/proc/${pid}/status`, "utf8").catch(() => "");
-    if (status.includes(`\nPPid:\t${master}\n`)) workers.push(pid);
+    const field = (name: string): number => Number(new RegExp(`\n${name}:\t(\\d+)`).exec(status)?.[1]);
+    if (field("PPid") === master)
+      workers.push({ pid, user: { uid: field("Uid"), gid: field("Gid") }, isOld: title !== WORKER_TITLE });
   }
   return workers;
 }
