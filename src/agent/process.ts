@@ -9,8 +9,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig, AgentConfigResult } from "../config/agent-file.js";
 import { storageError } from "../format/storage-error.js";
 import { createLog, type Log, type LogFormat, type LogLevel } from "../io/log/log.js";
+import { receivedSignals } from "../io/signals.js";
 import { codeOf, EXIT_CONFIG, EXIT_UNAVAILABLE, logFailure, messageOf } from "../runtime/failure.js";
-import { onHandoverSignal, onStopSignal } from "../runtime/stop.js";
+import { onStopSignal } from "../runtime/stop.js";
 import { formatProblem } from "../schema/problem.js";
 import { findHolder, released } from "./agent-name.js";
 import { type RunningAgent, startAgent } from "./main.js";
@@ -100,7 +101,7 @@ class Signals {
   readonly #log: Log;
   readonly #early: ("stop" | "handOver")[] = [];
   #agent: RunningAgent | null = null;
-  #removers: readonly (() => void)[] = [];
+  #remove: (() => void) | undefined;
 
   constructor(log: Log) {
     this.#log = log;
@@ -111,11 +112,15 @@ class Signals {
       if (this.#agent === null) this.#early.push(verb);
       else this.#agent[verb]();
     };
-    this.#removers = [
-      // After a second signal the kernel ends what is still open.
-      onStopSignal(this.#log, pass("stop"), () => process.exit(EXIT_UNAVAILABLE)),
-      onHandoverSignal(pass("handOver")),
-    ];
+    // After a second signal the kernel ends what is still open.
+    this.#remove = onStopSignal(
+      this.#log,
+      pass("stop"),
+      () => process.exit(EXIT_UNAVAILABLE),
+      pass("handOver"),
+    );
+    // A restart may have been asked for while the program was loading.
+    if (receivedSignals.has("SIGUSR2")) pass("handOver")();
   }
 
   passTo(agent: RunningAgent): void {
@@ -124,6 +129,6 @@ class Signals {
   }
 
   close(): void {
-    for (const remove of this.#removers) remove();
+    this.#remove?.();
   }
 }

@@ -1,8 +1,14 @@
 #!/usr/bin/env node
 /** The `pointsman` program: runs its command line (command-line.ts) on the real terminal, then ends the process. */
 
-import { terminal } from "../text/terminal.js";
-import { run } from "./command-line.js";
+import { ignoreStraySignals } from "../io/signals.js";
+
+// Before the rest of the program loads, which takes a while.
+await ignoreStraySignals();
+const [{ terminal }, { run }] = await Promise.all([
+  import("../text/terminal.js"),
+  import("./command-line.js"),
+]);
 
 /** Maximum wait for the process to exit on its own. Unit: ms. */
 const EXIT_WAIT_MS = 250;

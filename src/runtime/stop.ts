@@ -4,6 +4,7 @@
 
 import { withDeadline } from "../io/deadline.js";
 import type { Log } from "../io/log/log.js";
+import { IGNORED_SIGNALS } from "../io/signals.js";
 
 /** Ends something that was opened. */
 export type Closer = () => Promise<void> | void;
@@ -11,34 +12,38 @@ export type Closer = () => Promise<void> | void;
 /** Anything that does not close within this time is left for process exit to clean up. */
 const CLOSE_MS = 5000;
 
-/** SIGHUP: the terminal was closed. */
-const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 
 /**
- * The first signal, or the end of the parent that started us over IPC, calls `stop`; each later one calls `stopAtOnce`.
- * Returns the function that removes the handlers.
+ * The first signal to stop, or the end of the parent that started us over IPC, calls `stop`; each later one calls
+ * `stopAtOnce`. SIGUSR2 calls an agent's `handOver`. Returns the function that removes the handlers.
  */
-export function onStopSignal(log: Log, stop: () => void, stopAtOnce: () => void): () => void {
+export function onStopSignal(
+  log: Log,
+  stop: () => void,
+  stopAtOnce: () => void,
+  handOver?: () => void,
+): () => void {
   let wasAsked = false;
-  const onSignal = (why: string): void => {
+  const onStop = (why: string): void => {
     if (wasAsked) return stopAtOnce();
     wasAsked = true;
     log.info({}, `stopping: ${why}`);
     stop();
   };
-  const onDisconnect = (): void => onSignal("the parent process is gone");
-  for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
+  const onSignal = (signal: NodeJS.Signals): void => {
+    if (signal === "SIGUSR2" && handOver !== undefined) handOver();
+    else if (IGNORED_SIGNALS.includes(signal))
+      log.info({}, `${signal} is ignored: it neither reopens the log nor reloads the configuration`);
+    else onStop(signal);
+  };
+  const onDisconnect = (): void => onStop("the parent process is gone");
+  for (const signal of SIGNALS) process.on(signal, onSignal);
   if (process.connected) process.on("disconnect", onDisconnect);
   return () => {
-    for (const signal of STOP_SIGNALS) process.off(signal, onSignal);
+    for (const signal of SIGNALS) process.off(signal, onSignal);
     process.off("disconnect", onDisconnect);
   };
-}
-
-/** SIGUSR2 asks an agent to hand over to a successor. Returns the function that removes the handler. */
-export function onHandoverSignal(handOver: () => void): () => void {
-  process.on("SIGUSR2", handOver);
-  return () => process.off("SIGUSR2", handOver);
 }
 
 /** Closes everything in reverse order of opening. Never rejects. */

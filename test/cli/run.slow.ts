@@ -1,10 +1,12 @@
 /** `pointsman run` as a real process: switches between real services, and SIGHUP. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { createServer, type Server } from "node:net";
 import { it } from "node:test";
 import { freePort } from "../support/ports.js";
 import { until } from "../support/until.js";
+import { MAIN } from "./command.js";
 import { askerOf, document, startWitness } from "./run-fixture.js";
 
 /** A service that lets everybody in and says nothing. */
@@ -69,11 +71,14 @@ it("moves to no site that fails its check for promotion, until it passes or a pe
   assert.equal(await run.exit, 0, run.output());
 });
 
-it("ends in good order when its terminal goes away, as on SIGTERM", async () => {
+it("ends in good order when its terminal goes away, as on SIGTERM", async (t) => {
   const { file, data } = await document("hangup");
-  const run = startWitness(file, data);
-  await until("it listens", () => run.output().includes("witness started"));
-  run.child.kill("SIGHUP");
-  assert.equal(await run.exit, 0, run.output());
-  assert.match(run.output(), /stopping: SIGHUP/);
+  const line = `exec "${process.execPath}" "${MAIN}" run --config ${file} --witness w1 --data ${data} > ${file}.log`;
+  const terminal = spawn("script", ["-qc", line, "/dev/null"]);
+  t.after(() => terminal.kill());
+  const logs = (words: RegExp) =>
+    until(`${words} is logged`, async () => words.test(await readFile(`${file}.log`, "utf8")));
+  await logs(/witness started/);
+  terminal.kill("SIGKILL");
+  await logs(/stopping: SIGHUP.*"stopped"/s);
 });

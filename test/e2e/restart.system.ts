@@ -108,6 +108,12 @@ test("an agent that is replaced keeps its gate open", { skip: skipTickets() }, a
     };
 
     await play("by a reload", reloads);
+    await play("the successor ignores the signals of log rotation", async () => {
+      for (const signal of ["SIGUSR1", "SIGHUP"]) {
+        process.kill(primary.pid, signal);
+        await until(`${signal} is logged`, () => primary.log.includes(`${signal} is ignored`));
+      }
+    });
     await play("a reload with a bad file fails, and changes nothing", async () => {
       const [{ pid }, good] = [primary, readFileSync(primary.file, "utf8")];
       appendFileSync(primary.file, "wachtdog: /dev/null\n");

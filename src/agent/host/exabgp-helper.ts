@@ -20,6 +20,7 @@ import {
   EXABGP_ROUTE_MS_MAX,
   EXABGP_ROUTES_BYTES_MAX,
 } from "../../io/limits/host.js";
+import { IGNORED_SIGNALS, ignoreStraySignals } from "../../io/signals.js";
 import {
   type ExabgpOrder,
   formatSavedRoute,
@@ -34,6 +35,8 @@ interface Announced {
   readonly untilMs: number;
   readonly timer: NodeJS.Timeout;
 }
+
+await ignoreStraySignals();
 
 const announced = new Map<string, Announced>();
 
@@ -58,7 +61,8 @@ process.on("uncaughtException", (error) => {
   warn(`internal error, all routes are withdrawn: ${error.stack ?? error.message}`);
   withdrawAndExit(1);
 });
-for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => withdrawAndExit(0));
+for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
+  if (!IGNORED_SIGNALS.includes(signal)) process.on(signal, () => withdrawAndExit(0));
 // ExaBGP answers each line on our input, and closes it when it ends.
 process.stdin.resume();
 process.stdin.on("end", () => withdrawAndExit(0));

@@ -4,6 +4,9 @@
  * otherwise.
  */
 import { createServer } from "node:http";
+import { ignoreStraySignals } from "../../io/signals.js";
+
+await ignoreStraySignals();
 
 const [port, name, host = "127.0.0.1"] = process.argv.slice(2);
 if (port === undefined || name === undefined) {

@@ -120,6 +120,17 @@ for (const [what, line] of unreadable) {
   });
 }
 
+test("the signals of log rotation cost no route, and open no debugger", async (t) => {
+  const helper = new Helper(t);
+  const agent = await helper.agent(t);
+  agent.write(order(MINE));
+  await helper.hasOnly(MINE);
+  for (const signal of ["SIGUSR1", "SIGUSR2", "SIGHUP"] as const) helper.process.kill(signal);
+  (await helper.agent(t)).write(order(OTHERS));
+  await helper.hasOnly(MINE, OTHERS);
+  assert.equal(helper.errors, "");
+});
+
 test("the route of an agent that disconnects, even in the midst of a line, stays until its lease ends", async (t) => {
   const helper = new Helper(t, undefined, ["--import", FAKE_CLOCK]);
   const agent = await helper.agent(t);
