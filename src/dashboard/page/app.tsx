@@ -2,12 +2,13 @@
  * The dashboard page's entry point, and the frame around each view. It renders what one witness sends
  * (dashboard/server/view.ts); components are plain functions of the single state in live.ts.
  */
+
 import { Fragment, h, render, type VNode } from "preact";
 import { span } from "../../text/words.js";
 import type { Answer } from "../server/view.js";
 import { isSecure, logOut, OpenDialog, openDialog } from "./dialog.js";
 import { GroupPage, MovePage } from "./group.js";
-import { type Data, isWall, page, shownGroup, start, update } from "./live.js";
+import { type Data, isWall, page, shownGroup, start, stored, update } from "./live.js";
 import { EventsPage, OverviewPage, ReadinessPage, WitnessesPage } from "./overview.js";
 import { clock, Headline, OtherWitnesses, zone } from "./parts.js";
 
@@ -63,12 +64,12 @@ function NoData(): VNode {
         }}
       />
     );
-  const text = isSecure ? `The witness says: ${page.denied}.` : "This cluster requires TLS.";
+  const text = `The witness says: ${page.denied}.`;
   return (
     <Headline answer={{ tone: "unknown", headline: "Log in to see the cluster", text }}>
       <div class="actions">
         {isSecure ? (
-          <button type="button" class="button main" onClick={() => openDialog("login")}>
+          <button type="button" class="button main login" onClick={() => openDialog("login")}>
             Log in…
           </button>
         ) : (
@@ -174,15 +175,9 @@ function Footer({ data: { cluster, viewer, now } }: { readonly data: Data }): VN
 
 /** Applies a setting, and stores it if the browser allows. Without a value, applies the stored one. */
 function choose(setting: "time" | "theme", wanted?: string): void {
-  let value = wanted ?? null;
-  try {
-    if (wanted === undefined) value = localStorage.getItem(`pointsman-${setting}`);
-    else localStorage.setItem(`pointsman-${setting}`, wanted);
-  } catch {
-    // Then it lasts until the page is loaded again.
-  }
+  const value = stored(setting, wanted);
   if (setting === "time") update({ isLocalTime: value === "local" });
-  else if (value !== null) root.dataset["theme"] = value;
+  else if (value !== "") root.dataset["theme"] = value;
 }
 
 /** The tab shows the state of the whole cluster, whichever page is open. */

@@ -7,8 +7,8 @@
 import { type ComponentChildren, h, type VNode } from "preact";
 import type { PlanPreview } from "../../core/model/admin.js";
 import { span } from "../../text/words.js";
-import type { Act, GroupView } from "../server/view.js";
-import { ask, connect, type Data, type Dialog, isRefused, isWall, page, update } from "./live.js";
+import type { Act, GroupView, Viewer } from "../server/view.js";
+import { ask, connect, type Data, type Dialog, isRefused, isWall, page, stored, update } from "./live.js";
 
 /** How long a request is retried. Unit: ms. */
 const PATIENCE_MS = 15_000;
@@ -126,14 +126,16 @@ function asShownNow(): Partial<Dialog> {
 
 async function logIn(token: string): Promise<void> {
   change({ isBusy: true, problem: null });
-  const answer = await ask<object>("session", { method: "POST", body: { token: token.trim() } });
+  const answer = await ask<Viewer>("session", { method: "POST", body: { token: token.trim() } });
   if (answer === null || isRefused(answer))
     return change({ isBusy: false, problem: answer?.message ?? "The witness does not answer." });
+  if (isWall) stored("wall", answer.role === "viewer" ? token.trim() : "");
   close();
   connect();
 }
 
 export async function logOut(): Promise<void> {
+  stored("wall", "");
   await ask("session", { method: "DELETE", body: {} });
   connect();
 }

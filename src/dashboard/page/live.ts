@@ -82,15 +82,38 @@ export function setFilter(name: string, value: string): void {
   location.replace(`#/${page.path.map(encodeURIComponent).join("/")}${query.size === 0 ? "" : `?${query}`}`);
 }
 
+/** Stands in where the browser forbids storage. */
+const memory = new Map<string, string>();
+
+/** Stores any `value` for this host and port alone, and returns what is stored; empty: nothing. */
+export function stored(name: string, value?: string): string {
+  if (value !== undefined) memory.set(name, value);
+  try {
+    if (value !== undefined) localStorage.setItem(`pointsman-${name}`, value);
+    return localStorage.getItem(`pointsman-${name}`) ?? memory.get(name) ?? "";
+  } catch {
+    return memory.get(name) ?? "";
+  }
+}
+
+/** The session's cookie works only together with this key (server/sessions.ts). */
+function pageKey(): string {
+  return stored("key") || stored("key", crypto.getRandomValues(new Uint32Array(4)).join("-"));
+}
+
+/** For requests that cannot carry the key in a header. */
+export function withKey(path: string): string {
+  return `${path}${path.includes("?") ? "&" : "?"}key=${pageKey()}`;
+}
+
 /** The response or refusal; null if none arrived, in which case a change may or may not have been made. */
 export async function ask<T>(
   path: string,
   change?: { readonly method: string; readonly body: object },
 ): Promise<T | Refused | null> {
-  const options = change && {
-    method: change.method,
-    body: JSON.stringify(change.body),
-    headers: { "content-type": "application/json" },
+  const options = {
+    ...(change && { method: change.method, body: JSON.stringify(change.body) }),
+    headers: { "content-type": "application/json", "pointsman-key": pageKey() },
   };
   try {
     const response = await fetch(`api/${path}`, { ...options, signal: AbortSignal.timeout(REQUEST_MS) });
@@ -193,6 +216,12 @@ async function poll(): Promise<void> {
   if (isRefused(answer)) {
     if (!["no_identity", "tls_required", "not_allowed"].includes(answer.code)) return;
     link.stream?.close();
+    // Nobody stands at a wall display to log in again. The next poll uses the new session.
+    const token = isWall ? stored("wall") : "";
+    if (token !== "") {
+      const login = await ask<object>("session", { method: "POST", body: { token } });
+      if (login === null || !isRefused(login) || login.isPassing) return;
+    }
     return update({ denied: answer.message, data: null, oldMs: null });
   }
   // The witness's clock may have been set, or another witness may answer under the same name.
@@ -203,7 +232,7 @@ async function poll(): Promise<void> {
 
 function listen(): void {
   link.stream?.close();
-  const stream = new EventSource(`api/events${link.topic}`);
+  const stream = new EventSource(withKey(`api/events${link.topic}`));
   Object.assign(link, { stream, streamHeardMs: performance.now() });
   let known: Frame | null = null;
   const onEvent = ({ type, data }: MessageEvent<string>): void => {

@@ -1,8 +1,9 @@
 /** Shared components: icons, times, panels and lists. Each state has a colour, a shape and a label. */
+
 import { type ComponentChildren, Fragment, h, type VNode } from "preact";
 import { reworded } from "../../text/words.js";
 import type { Answer, Point, RecordView, Tone, WitnessView } from "../server/view.js";
-import { page } from "./live.js";
+import { page, withKey } from "./live.js";
 
 const SHAPES: Readonly<Record<Tone, readonly [word: string, path: string]>> = {
   fine: ["fine", "M5 12.5l4.6 4.6L19 7.4"],
@@ -190,9 +191,9 @@ export function Download(props: {
   readonly label: string;
 }): VNode {
   const save = async (): Promise<void> => {
-    const response = await fetch(props.path).catch(() => null);
+    const response = await fetch(withKey(props.path)).catch(() => null);
     // The browser then shows what is wrong.
-    if (response?.ok !== true) return location.assign(props.path);
+    if (response?.ok !== true) return location.assign(withKey(props.path));
     const href = URL.createObjectURL(await response.blob());
     Object.assign(document.createElement("a"), { href, download: props.name }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60_000);

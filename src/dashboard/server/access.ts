@@ -3,35 +3,31 @@
  *
  * Reading needs the same as `pointsman status`: the viewer role if TLS is required. Acting always needs a login, unlike
  * the admin API of a cluster without TLS, because any web page can make a browser send a request.
- *
- * The cookie holds the token itself, so there is no session table. It works on every witness, after a restart and
- * without a leader, and revoking the token ends the login.
  */
-import type { IncomingMessage } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { assert } from "../../core/base/assert.js";
 import type { Role } from "../../core/model/access.js";
 import { type Refusal, refuse } from "../../core/model/admin.js";
+import { DASHBOARD_SESSION_MS } from "../../io/limits/dashboard.js";
 import type { Proof } from "../../io/tls/certificate-policy.js";
 import { hashToken } from "../../io/tls/logins.js";
+import { refusalOfHost } from "./hosts.js";
 import type { AskWitness, Settings } from "./messages.js";
+import { Sessions } from "./sessions.js";
 import type { Viewer } from "./view.js";
 
 const COOKIE = "__Secure-pointsman";
 const TOKEN = /^pm_[\w-]{1,200}$/;
-/** How long the cookie of an operator lasts; a viewer's lasts as long as its token. Unit: s. */
-const OPERATOR_SECONDS = 12 * 3600;
 /** No path, so the browser scopes the cookie to `api` under whatever path a proxy serves the page. */
 const ATTRIBUTES = "Secure; HttpOnly; SameSite=Strict";
 
 const LOOPBACK_ADDRESS = /^(::1|(::ffff:)?127\.\d+\.\d+\.\d+)$/;
 const LOOPBACK_HOST = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])(:\d+)?$/;
 
-/** The value of `set-cookie` that logs out. */
-export const LOGGED_OUT = `${COOKIE}=; Max-Age=0; ${ATTRIBUTES}`;
-
 export class Access {
   readonly #settings: Settings;
   readonly #ask: AskWitness;
+  readonly #sessions = new Sessions();
   readonly #proofOf: (request: IncomingMessage) => Proof | null;
 
   constructor(settings: Settings, ask: AskWitness, proofOf: (request: IncomingMessage) => Proof | null) {
@@ -44,7 +40,7 @@ export class Access {
   async viewerOf(
     request: IncomingMessage,
     needed: Role,
-    token = tokenOf(request),
+    token = this.#tokenOf(request),
   ): Promise<Viewer | Refusal> {
     const { localName, hasTls: canLogIn } = this.#settings;
     if (localName !== null && token === null && isLocal(request))
@@ -57,19 +53,30 @@ export class Access {
       { port: "dashboard", address, proof, authorization },
       needed,
     );
-    if (caller.kind === "refused") return caller;
+    if (caller.kind === "refused")
+      return caller.code === "no_identity" && authorization === "" && cookieOf(request) !== ""
+        ? refuse("no_identity", "the session has ended, or this witness was restarted: log in again")
+        : caller;
     assert(caller.role !== "heartbeat", "a token for beats was let in");
     if (!caller.name.startsWith("unproven "))
       return { name: caller.name, role: caller.role, canLogIn, canLogOut: token !== null };
-    if (needed === "viewer") return { name: null, role: "viewer", canLogIn, canLogOut: false };
+    if (needed === "viewer")
+      return (
+        (await refusalOfHost(request, this.#ask)) ?? {
+          name: null,
+          role: "viewer",
+          canLogIn,
+          canLogOut: false,
+        }
+      );
     const remedy = canLogIn
       ? "log in as an operator"
       : "switch TLS on and log in, or use the `pointsman` command";
     return refuse("no_identity", `the dashboard is read-only without a login: ${remedy}`);
   }
 
-  /** The value of `set-cookie` for a valid token. */
-  async logIn(request: IncomingMessage, token: unknown): Promise<string | Refusal> {
+  /** Opens a session for a valid token, and sets its cookie. */
+  async logIn(request: IncomingMessage, response: ServerResponse, token: unknown): Promise<Viewer | Refusal> {
     if (typeof token !== "string" || !TOKEN.test(token))
       return refuse(
         "invalid",
@@ -78,10 +85,26 @@ export class Access {
     const viewer = await this.viewerOf(request, "viewer", token);
     if ("kind" in viewer) return viewer;
     const expiresWallMs = await this.#ask("tokenExpiry", hashToken(token));
-    const lifeSeconds = Math.floor((expiresWallMs - Date.now()) / 1000);
-    const seconds = viewer.role === "viewer" ? lifeSeconds : Math.min(lifeSeconds, OPERATOR_SECONDS);
-    return `${COOKIE}=${token}; Max-Age=${seconds}; ${ATTRIBUTES}`;
+    const lifeMs = Math.min(expiresWallMs - Date.now(), DASHBOARD_SESSION_MS);
+    this.#sessions.close(cookieOf(request), keyOf(request));
+    setCookie(response, cookieName(request), this.#sessions.open(token, keyOf(request)), lifeMs);
+    return viewer;
   }
+
+  logOut(request: IncomingMessage, response: ServerResponse): void {
+    this.#sessions.close(cookieOf(request), keyOf(request));
+    setCookie(response, cookieName(request), "", 0);
+  }
+
+  #tokenOf(request: IncomingMessage): string | null {
+    if (this.#proofOf(request)?.kind === "plain") return null;
+    return this.#sessions.tokenOf(cookieOf(request), keyOf(request));
+  }
+}
+
+/** Release 0.2.0 left the token itself in a cookie, for as long as the token lasts. */
+export function dropTokenCookie(request: IncomingMessage, response: ServerResponse): void {
+  if (cookieOf(request, COOKIE) !== "") setCookie(response, COOKIE, "", 0);
 }
 
 /** Why a request that changes something may have been sent by another web page; null: it comes from ours. */
@@ -99,12 +122,25 @@ export function refusalOfOrigin({ headers }: IncomingMessage): Refusal | null {
     : refuse("not_allowed", "the request does not come from the dashboard's own page; nothing was done");
 }
 
-function tokenOf({ headers: { cookie = "" } }: IncomingMessage): string | null {
-  const value = cookie
-    .split(/; */)
-    .find((pair) => pair.startsWith(`${COOKIE}=`))
-    ?.slice(COOKIE.length + 1);
-  return value !== undefined && TOKEN.test(value) ? value : null;
+/** With the port, or witnesses that are reached at one host would overwrite each other's cookies. */
+function cookieName({ headers: { host = "" } }: IncomingMessage): string {
+  return `${COOKIE}-${/:(\d{1,5})$/.exec(host)?.[1] ?? 443}`;
+}
+
+function cookieOf(request: IncomingMessage, name = cookieName(request)): string {
+  const pair = request.headers.cookie?.split(/; */).find((one) => one.startsWith(`${name}=`));
+  return pair?.slice(name.length + 1) ?? "";
+}
+
+function setCookie(response: ServerResponse, name: string, value: string, lifeMs: number): void {
+  response.appendHeader(
+    "set-cookie",
+    `${name}=${value}; Max-Age=${Math.floor(lifeMs / 1000)}; ${ATTRIBUTES}`,
+  );
+}
+
+function keyOf({ headers, url = "" }: IncomingMessage): string {
+  return String(headers["pointsman-key"] ?? /[?&]key=([\w-]+)/.exec(url)?.[1] ?? "");
 }
 
 /** A local proxy also connects from loopback and may send 127.0.0.1 as the host; only the browser sets the origin. */

@@ -20,7 +20,7 @@ import {
   readRequest,
 } from "../../protocol/admin/requests.js";
 import type { WireObject } from "../../protocol/protobuf/codec.js";
-import { type Access, LOGGED_OUT, refusalOfOrigin } from "./access.js";
+import { type Access, dropTokenCookie, refusalOfOrigin } from "./access.js";
 import type { Feed } from "./feed.js";
 import type { AskWitness } from "./messages.js";
 import type { Topic } from "./renderer.js";
@@ -80,6 +80,7 @@ export class Api {
       ["DELETE session", (one) => this.#write(one, this.#logOut)],
     ]).get(route);
     if (handle === undefined) return false;
+    dropTokenCookie(call.request, call.response);
     const refusal = await handle(call);
     if (refusal !== null) sendRefusal(call.response, refusal);
     return true;
@@ -125,8 +126,9 @@ export class Api {
         const round = await feed.round(sent.number);
         const detail = this.#detail(query);
         if (request.socket.destroyed || response.writableLength > DASHBOARD_UNREAD_BYTES_MAX) break;
-        // Its token may have been revoked, or have expired.
-        if ("kind" in (await access.viewerOf(request, "viewer"))) break;
+        // Its session may have ended, or its token.
+        const current = await access.viewerOf(request, "viewer");
+        if ("kind" in current || current.name !== viewer.name) break;
         const isNext = sent.number > 0 && round.number === sent.number + 1;
         const frame = isNext
           ? [`event: change\ndata: {${detail === sent.detail ? "" : detail}`, round.changes]
@@ -208,14 +210,15 @@ export class Api {
   }
 
   async #logIn({ request, response }: Call, body: WireObject): Promise<Refusal | null> {
-    const cookie = await this.#parts.access.logIn(request, body["token"]);
-    if (typeof cookie !== "string") return cookie;
-    response.setHeader("set-cookie", cookie).setHeader("content-type", JSON_TYPE).end("{}");
+    const viewer = await this.#parts.access.logIn(request, response, body["token"]);
+    if ("kind" in viewer) return viewer;
+    response.setHeader("content-type", JSON_TYPE).end(JSON.stringify(viewer));
     return null;
   }
 
-  async #logOut({ response }: Call): Promise<null> {
-    response.setHeader("set-cookie", LOGGED_OUT).setHeader("content-type", JSON_TYPE).end("{}");
+  async #logOut({ request, response }: Call): Promise<null> {
+    this.#parts.access.logOut(request, response);
+    response.setHeader("content-type", JSON_TYPE).end("{}");
     return null;
   }
 }

@@ -12,6 +12,7 @@ import { Access } from "./access.js";
 import { Api, sendRefusal } from "./api.js";
 import { Feed } from "./feed.js";
 import { loadPageFiles, type PageFiles } from "./files.js";
+import { refusalOfHost } from "./hosts.js";
 import type { AskWitness, Settings } from "./messages.js";
 import type { Reading } from "./renderer.js";
 import type { Copy } from "./thread-copy.js";
@@ -53,9 +54,15 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
 
   async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [, path = "", search = ""] = /^([^?]*)\??(.*)$/s.exec(request.url ?? "") ?? [];
-    if (!path.startsWith("/api/")) return sendFile(files, path, request, response);
+    // The page's files hold no data, and with TLS they are needed to log in.
+    if (!path.startsWith("/api/") && (hasTls || path !== "/"))
+      return sendFile(files, path, request, response);
     if (open - api.streams > DASHBOARD_REQUESTS_MAX)
       return sendRefusal(response, refuse("busy", "the dashboard has too many requests; try again"));
+    if (path === "/") {
+      const refusal = await refusalOfHost(request, ask);
+      return refusal === null ? sendFile(files, path, request, response) : sendRefusal(response, refusal);
+    }
     const call = { request, response, query: new URLSearchParams(search) };
     if (!(await api.answer(`${request.method} ${path.slice("/api/".length)}`, call))) notFound(response);
   }

@@ -23,6 +23,8 @@ export interface Calls {
   checkLogin(presented: Presented, needed: Role): Caller | Refusal;
   /** When the token with this hash expires; 0: it is unknown. Unit: ms, wall clock. */
   tokenExpiry(sha256: string): number;
+  /** The configured addresses of all witnesses, and the host that the dashboard listens on. */
+  addresses(): readonly string[];
   /** As at the admin port, with a time limit. */
   request(request: AdminRequest): AdminResponse;
   /** Adds connections that the port has closed to the metrics. */

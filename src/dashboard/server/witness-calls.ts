@@ -39,6 +39,7 @@ const ANSWER_MS = 10_000;
 
 /** The witness behind the dashboard. */
 export interface WitnessParts {
+  readonly host: string;
   readonly version: string;
   readonly source: {
     /** The witness's own configuration file. */
@@ -70,7 +71,7 @@ export class WitnessCalls {
   #sent: Reading | undefined;
 
   constructor(parts: WitnessParts, post: (message: ToWorker) => void) {
-    const { logins, log } = parts;
+    const { logins, log, source, host } = parts;
     this.#parts = parts;
     this.#post = post;
     this.#slices = new Slices(parts.sliceTimes);
@@ -79,6 +80,12 @@ export class WitnessCalls {
       checkLogin: (presented, needed) => logins.check(presented, needed),
       tokenExpiry: (hash) =>
         logins.endpoint?.access().tokens.find(({ sha256 }) => sha256 === hash)?.expiresWallMs ?? 0,
+      addresses: () =>
+        [...source.config.witnesses, ...(source.state().config?.witnesses ?? [])]
+          .flatMap(({ peers, admin, metrics = [], dashboard = [] }) =>
+            peers.concat(admin, metrics, dashboard),
+          )
+          .concat(host),
       request: (request) => this.#request(request),
       countRefused: (connections) => countRefused("dashboard", connections),
       log: (level, fields, message) => log[level](fields, message),

@@ -13,6 +13,12 @@ export const DASHBOARD_STREAMS_MAX = 32;
 /** Concurrent requests other than live updates. More are refused with `busy`. */
 export const DASHBOARD_REQUESTS_MAX = 128;
 
+/** Duration of a login. Unit: ms. */
+export const DASHBOARD_SESSION_MS = 12 * 3_600_000;
+
+/** Logins with one token at one witness. One more ends the oldest. */
+export const DASHBOARD_SESSIONS_MAX = 100;
+
 /** Size of a request body, which holds an action with its reason, or a token. Unit: bytes. */
 export const DASHBOARD_BODY_BYTES = 8 * 1024;
 

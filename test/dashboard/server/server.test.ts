@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
+import { request as requestTls } from "node:https";
 import { connect } from "node:net";
+import { hostname } from "node:os";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
@@ -20,7 +22,7 @@ import type { Now } from "../../../src/dashboard/server/view.js";
 import { DASHBOARD_CONNECTIONS_MAX, DASHBOARD_REQUESTS_MAX } from "../../../src/io/limits/dashboard.js";
 import { refusedConnections } from "../../../src/io/listener/refusals.js";
 import type { TlsEndpoint } from "../../../src/io/tls/certificate-policy.js";
-import { Logins } from "../../../src/io/tls/logins.js";
+import { hashToken, Logins } from "../../../src/io/tls/logins.js";
 import {
   A,
   B,
@@ -206,7 +208,7 @@ test("refused connections reach the witness's log and metrics", async (t) => {
   const { port, logged } = await start(t);
   for (let count = 0; count <= DASHBOARD_CONNECTIONS_MAX; count++) {
     const socket = connect(port, HOST).on("error", () => {});
-    socket.resume().write("HEAD / HTTP/1.1\r\nhost: x\r\n\r\n");
+    socket.resume().write("HEAD / HTTP/1.1\r\nhost: localhost\r\n\r\n");
   }
   await logged(/to the dashboard port was closed/);
   await until("they are counted", () => refusedConnections.has("dashboard"));
@@ -218,7 +220,7 @@ test("a body that is too long is not read to its end", async (t) => {
   const chunked = `transfer-encoding: chunked\r\n\r\n${body.length.toString(16)}`;
   for (const length of [`content-length: ${body.length}\r\n`, chunked]) {
     const socket = connect({ port, host: HOST, allowHalfOpen: true }).on("error", () => {});
-    socket.write(`POST /api/act HTTP/1.1\r\nhost: x\r\n${length}\r\n`);
+    socket.write(`POST /api/act HTTP/1.1\r\nhost: localhost\r\n${length}\r\n`);
     assert.match(String(await new Promise((resolve) => socket.write(body, resolve))), /EPIPE|ECONNRESET/);
   }
 });
@@ -228,7 +230,7 @@ test("pipelined requests give their places back when their client is gone", asyn
   const [record = assert.fail("there is no history")] = log.state.history;
   log.state = { ...log.state, history: Array.from({ length: 1000 }, () => record) };
   const { port, ask } = await start(t, log);
-  const request = (path: string): string => `GET /api/${path} HTTP/1.1\r\nhost: x\r\n\r\n`;
+  const request = (path: string): string => `GET /api/${path} HTTP/1.1\r\nhost: localhost\r\n\r\n`;
   const socket = connect(port, HOST);
   socket.write(request("events"));
   await once(socket, "data");
@@ -237,4 +239,86 @@ test("pipelined requests give their places back when their client is gone", asyn
   await until("it is busy", async () => (await ask("state")).resume().statusCode === 503);
   socket.destroy();
   await until("it answers again", async () => (await ask("state")).resume().statusCode === 200);
+});
+
+/** A dashboard with TLS, and an operator's token. */
+async function startWithToken(t: TestContext, mode: TlsEndpoint["mode"] = "require") {
+  const [ca, token] = [await TestAuthority.create(), "pm_secret"];
+  const granted = {
+    name: "anna",
+    role: "operator",
+    sha256: hashToken(token),
+    expiresWallMs: 2 ** 45,
+  } as const;
+  ca.access = { tokens: [granted], revocations: [] };
+  const { port } = await start(t, started(), await ca.endpoint("witness/w1", { mode }));
+  const send = async (route: string, more: object, body = ""): Promise<IncomingMessage> => {
+    const [method, path] = route.split(" ");
+    const headers = {
+      "content-type": "application/json",
+      "content-length": body.length,
+      "sec-fetch-site": "same-origin",
+      ...more,
+    };
+    const sent = requestTls(`https://${HOST}:${port}/api/${path}`, {
+      method,
+      headers,
+      agent: false,
+      rejectUnauthorized: false,
+    });
+    return (await once(sent.end(body), "response"))[0].resume();
+  };
+  const logIn = async (more = {}) => {
+    const { headers } = await send("POST session", more, JSON.stringify({ token }));
+    return { ...more, cookie: headers["set-cookie"]?.[0]?.split(";")[0] ?? assert.fail("no cookie") };
+  };
+  const read = async (headers: object) => (await send("GET state", headers)).statusCode;
+  return { ca, token, granted, send, logIn, read };
+}
+
+test("a session ends with its logout, and with its token", async (t) => {
+  const { ca, granted, send, logIn, read } = await startWithToken(t);
+  const [one, other] = [await logIn(), await logIn()];
+  assert.equal(await read(one), 200);
+  await send("DELETE session", one, "{}");
+  assert.deepEqual([await read(one), await read(other)], [401, 200]);
+  for (const tokens of [
+    [{ ...granted, expiresWallMs: 1 }],
+    [],
+    [{ ...granted, sha256: hashToken("pm_new") }],
+  ]) {
+    ca.access = { tokens, revocations: [] };
+    assert.equal(await read(other), 401);
+  }
+});
+
+test("the cookie is of no use to another service that receives it", async (t) => {
+  const { token, send, logIn, read } = await startWithToken(t);
+  const page = await logIn({ "pointsman-key": "of-the-page" });
+  const { cookie } = page;
+  assert.ok(!cookie.includes(token));
+  assert.deepEqual(
+    [await read(page), await read({ cookie }), await read({ cookie, "pointsman-key": "x" })],
+    [200, 401, 401],
+  );
+  const old = await send("GET state", { cookie: `__Secure-pointsman=${token}` });
+  assert.match(`${old.statusCode} ${old.headers["set-cookie"]}`, /^401 __Secure-pointsman=; Max-Age=0/);
+});
+
+test("without a login, only known host names are answered", async (t) => {
+  const { port, source } = await start(t);
+  const witnesses = source.config.witnesses.map((one) => ({ ...one, dashboard: "Dash.test:7403" }));
+  source.config = { ...source.config, witnesses };
+  const visit = async (host: string, path = "/api/history"): Promise<string> => {
+    const [answer] = await once(get({ host: HOST, port, path, headers: { host }, agent: false }), "response");
+    return `${answer.statusCode} ${await text(answer)}`;
+  };
+  for (const host of ["10.1.0.5:7403", "[::1]:80", "LOCALHOST", hostname(), "dash.test.:8080"])
+    assert.match(await visit(host), /^200/, host);
+  for (const host of ["other.test", "127.0.0.1.other.test", "localhost.other.test", "dash.test.other.test"])
+    for (const path of ["/", "/api/history"])
+      assert.match(await visit(host, path), new RegExp(`^403 .*${host}.*proxy`));
+  const { logIn, read } = await startWithToken(t, "prefer");
+  const named = { host: "other.test" };
+  assert.deepEqual([await read({}), await read(named), await read(await logIn(named))], [200, 403, 200]);
 });

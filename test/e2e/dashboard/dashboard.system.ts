@@ -166,11 +166,23 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       [cookie?.httpOnly, cookie?.secure, cookie?.sameSite, cookie?.path],
       [true, true, "Strict", "/api"],
     );
-    assert.ok((cookie?.expires ?? 0) > Date.now() / 1000 + 6 * 86_400, "a wall screen stays logged in");
 
     await logIn(tokens.operator, "Log in as operator to act");
     await button("Move to b").waitFor();
     assert.ok(((await context.cookies())[0]?.expires ?? 0) < Date.now() / 1000 + 12 * 3600 + 60);
+  });
+
+  test("logs a wall display in again when its session has ended", async (t) => {
+    const wall = await browser.newPage({ ignoreHTTPSErrors: true });
+    t.after(() => wall.close());
+    await wall.goto(`https://127.0.0.1:${port}/?wall`);
+    await wall.getByRole("button", { name: "Log in…" }).click();
+    await wall.getByLabel("Token").fill(tokens.viewer);
+    await wall.keyboard.press("Enter");
+    await wall.getByText("live from w-c").waitFor();
+    await wall.context().clearCookies();
+    await wall.reload();
+    await wall.getByText("live from w-c").waitFor();
   });
 
   test("refuses an action of a viewer, from another origin, at another host, and one that is malformed", async () => {
@@ -181,13 +193,16 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       ifEpoch: 1,
       session: { id: "a".repeat(16), sequence: 1 },
     };
+    const [cookie] = await context.cookies();
     const own = {
-      cookie: `__Secure-pointsman=${tokens.operator}`,
+      cookie: `${cookie?.name}=${cookie?.value}`,
+      "pointsman-key": await page.evaluate<string>(`localStorage["pointsman-key"]`),
       origin: `https://127.0.0.1:${port}`,
       "content-type": "application/json",
     };
     const cases: [Record<string, string>, unknown, string][] = [
-      [{ cookie: `__Secure-pointsman=${tokens.viewer}` }, hold, "403 not_allowed"],
+      [{ cookie: "", authorization: `Bearer ${tokens.viewer}` }, hold, "403 not_allowed"],
+      [{ "pointsman-key": "" }, hold, "401 no_identity"],
       [{ cookie: "" }, hold, "401 no_identity"],
       [{ origin: "https://other.example" }, hold, "403 not_allowed"],
       [{ host: "other.example" }, hold, "403 not_allowed"],
@@ -398,6 +413,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     const relay = await startRelay(port);
     t.after(relay.close);
     await open("/groups/shop", `https://127.0.0.1:${relay.port}/`);
+    await logIn(tokens.operator, "Log in…");
     await button("Move to b").waitFor();
     relay.isCut = true;
     // The page's clocks stop 9 s after the cut, so it must notice by then, however slow the machine is.
