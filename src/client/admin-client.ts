@@ -310,9 +310,12 @@ export class AdminClient {
     return { ...(await this.#change("access_grant", defaults, request)), token };
   }
 
-  /** Revokes a token, or the certificates of `KIND/NAME` issued up to `untilWallMs` (default: now). */
+  /**
+   * Revokes a token, or the certificates of `KIND/NAME` issued up to `untilWallMs` (default: now). Needs `force` if
+   * that would take a witness or a site down.
+   */
   async revokeAccess(request: RequestOf<"access_revoke", "untilWallMs">): Promise<AcceptedResponse> {
-    return this.#change("access_revoke", { untilWallMs: Date.now() }, request);
+    return this.#change("access_revoke", { untilWallMs: Date.now(), force: false }, request);
   }
 
   /**

@@ -15,6 +15,7 @@ import type { Closer } from "../runtime/stop.js";
 import { reportTls } from "../runtime/tls.js";
 import { packageVersion } from "../version.js";
 import type { AdminBackend } from "./admin/calls.js";
+import { guardRevocations, type RevocationFacts } from "./admin/revocation.js";
 import { startAdminServer } from "./admin/server.js";
 import { startMetricsServer } from "./metrics/server.js";
 import { type DnsServer, startDnsServer } from "./name-server/server.js";
@@ -73,9 +74,19 @@ export function continueWithout(
 async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBackend> {
   const { self, runtime, drivers, preflight, logins, dataDir } = served;
   const { transport, tallies, log } = drivers;
+  const facts: RevocationFacts = {
+    state: () => runtime.state(),
+    certificates: () =>
+      transport
+        .machines()
+        .flatMap(({ proof }) => (proof.kind === "verified" ? [proof.identity] : []))
+        .concat(logins.endpoint?.files.current?.identity ?? []),
+    acceptsExpired: logins.endpoint?.expired !== "refuse",
+  };
+  const guarded = guardRevocations(facts, (request, signal) => runtime.request(request, signal));
   const backend: AdminBackend = {
     request: async (request, signal) => {
-      const ask: SwitchoverPreflight["ask"] = (asked) => runtime.request(asked, signal);
+      const ask: SwitchoverPreflight["ask"] = (asked) => guarded(asked, signal);
       const answer = await answerAfterPreflight(request, { ...preflight, ask });
       const response = withTls(withSnapshots(answer, transport.snapshots()), served);
       tallies.onAnswer(request, response);

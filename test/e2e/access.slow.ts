@@ -28,6 +28,12 @@ test("a member is revoked only by force, and `tls check` then names it", () =>
     await command(["tls", "renew", name, "--dir", next, "--days", "100"]);
     const uncopied = join(next, basename(name), "witness.crt");
     assert.match((await run(`access revoke ${name} --older-than ${uncopied}`)).stderr, /not been seen with/);
+    const inUse = join(cluster.tlsFolder, basename(name), "witness.crt");
+    for (const address of cluster.adminAddresses) {
+      const revoke = ["access", "revoke", name, "--identity", cluster.identityFile, "--address", address];
+      assert.match((await command(revoke)).stderr, /could not vote .*\[invalid\]/);
+      assert.equal((await command([...revoke, "--older-than", inUse])).exit, 0);
+    }
     assert.equal((await run("tls check")).exit, 0);
     assert.equal((await run(`access revoke ${name} --force`)).exit, 0);
     await until("it is named", async () => {

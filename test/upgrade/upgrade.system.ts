@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { act } from "../e2e/act.js";
+import { command } from "../e2e/command.js";
 import { WITNESSES } from "../e2e/document.js";
 import { serviceKilled } from "../e2e/tickets/acts.js";
 import { GROUP, skipTickets, type TicketsScene } from "../e2e/tickets/scene.js";
@@ -61,6 +62,13 @@ test(`a cluster of ${LATEST.version} with agents and TLS is upgraded, and its ol
       }),
     );
     const upgraded = WITNESSES.find((id) => rolling.builds.get(id) === "this") ?? "";
+    await act(t, "the new command revokes no agent by mistake, whichever witness it asks", async () => {
+      for (const address of cluster.adminAddresses) {
+        const login = ["--identity", cluster.identityFile, "--address", address];
+        assert.match((await command(["access", "revoke", "agent/a", ...login])).stderr, /or give --force/);
+        assert.equal((await command(["access", "revoke", "viewer/gone", ...login])).exit, 0);
+      }
+    });
     await act(t, "the old clients work with the mixed cluster", async () => {
       expectAll(answers, await useClients(old, scene, upgraded), "mixed cluster");
       await expectSameStates(cluster);

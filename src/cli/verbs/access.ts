@@ -76,17 +76,17 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
     )
     .option(
       "--force",
-      "also revoke the certificate that a witness or an agent of the cluster is using",
+      "also revoke a certificate that a witness or an agent is using, or the last token of a heartbeat",
       false,
     );
   withWriteOptions(withBy(command, user)).action(
     async (name: string, options: WriteOptions & { by: string; olderThan?: string; force: boolean }) => {
-      const { by, olderThan } = options;
+      const { by, olderThan, force } = options;
       const kept = olderThan === undefined ? null : await readKept(olderThan, name);
       if (/^(witness|agent)\//.test(name)) await checkMachine(name, kept, options, cli);
       const untilWallMs = kept === null ? Date.now() : Date.parse(kept.validFrom) - 1;
       printAccepted(
-        await askWrite({ kind: "access_revoke", name, untilWallMs, by }, options, cli),
+        await askWrite({ kind: "access_revoke", name, untilWallMs, by, force }, options, cli),
         options,
         cli,
       );
@@ -103,7 +103,10 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
   );
 }
 
-/** Two revoked witnesses of three leave no majority, and only new certificates bring them back. */
+/** The log version of release 0.2.0, whose witnesses revoke whatever they are asked to. */
+const UNGUARDED_VERSION = 9;
+
+/** Points out a misspelt name, and stands in for the witness's guard while any member may lack it. */
 async function checkMachine(
   name: string,
   kept: X509Certificate | null,
@@ -114,6 +117,8 @@ async function checkMachine(
   const machines = machinesOf(status);
   if (!machines.includes(name))
     return cli.note(`${name} is not in the cluster, which has ${machines.join(", ")}.`);
+  const { report } = await askRequest(options, cli.note, { kind: "members" }, "members");
+  if (report.logVersion > UNGUARDED_VERSION) return;
   const inUse = status.tls?.certificates.find((one) => one.name === name);
   if (options.force || (kept !== null && inUse?.expiresWallMs === Date.parse(kept.validTo))) return;
   const remedy =
@@ -141,12 +146,16 @@ async function readKept(path: string, name: string): Promise<X509Certificate> {
 
 function renderAccess({ tokens, revocations }: AccessReport): string {
   const rows = [
-    ...tokens.map(({ name, role, expiresWallMs }) => [
-      `token ${name}`,
-      role,
-      `${expiresWallMs < Date.now() ? "expired" : "expires"} ${instant(expiresWallMs)}`,
-    ]),
+    ...tokens.map((token) => [`token ${token.name}`, token.role, expiryOf(token)]),
     ...revocations.map(({ name, untilWallMs }) => [name, "revoked", `if issued by ${instant(untilWallMs)}`]),
   ];
   return rows.length === 0 ? "no token is granted, and no certificate is revoked" : columns(rows).join("\n");
+}
+
+function expiryOf({ role, expiresWallMs, acceptedAfterExpiry }: AccessReport["tokens"][number]): string {
+  const date = instant(expiresWallMs);
+  if (expiresWallMs >= Date.now()) return `expires ${date}`;
+  if (role !== "heartbeat" || acceptedAfterExpiry === false) return `expired ${date}`;
+  // A witness of release 0.2.0 does not say.
+  return `expired ${date}, but still accepted${acceptedAfterExpiry ? "" : " unless tls.expired is refuse"}`;
 }

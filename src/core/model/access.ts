@@ -50,7 +50,10 @@ export const NO_ACCESS: Access = { tokens: [], revocations: [] };
 
 /** What `ListAccess` answers. */
 export interface AccessReport {
-  readonly tokens: readonly Omit<Token, "sha256">[];
+  readonly tokens: readonly (Omit<Token, "sha256"> & {
+    /** Only for heartbeat tokens. */
+    readonly acceptedAfterExpiry?: boolean;
+  })[];
   readonly revocations: readonly Revocation[];
 }
 

@@ -125,7 +125,12 @@ export interface StatusSelection {
 }
 
 /** Requests that change who may use the cluster. */
-export type AccessWrite = AccessCommand & WithSession;
+export type AccessWrite = WithSession &
+  (
+    | Extract<AccessCommand, { kind: "access_grant" }>
+    /** `force` false: the receiving witness refuses if a witness or a site would go down. It never reaches the log. */
+    | (Extract<AccessCommand, { kind: "access_revoke" }> & { readonly force?: boolean })
+  );
 
 /** Requests that change the configuration, or where it comes from. The receiving witness has read and tried it. */
 export type ConfigWrite = (ConfigApply | ConfigAdopt) & WithSession;

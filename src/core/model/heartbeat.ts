@@ -27,6 +27,11 @@ export function beatLimitMs({ intervalMs, fall }: Beating): number {
   return (Math.max(2, fall) + 0.5) * intervalMs;
 }
 
+/** Whether a token of that name may send the heartbeat. A suffix lets the old and the new token overlap. */
+export function isTokenOfBeat(token: string, beat: string): boolean {
+  return token === beat || token.startsWith(`${beat}.`);
+}
+
 /** The names under which the configuration expects beats. */
 export const heartbeatNames = memoize(
   (config: ClusterConfig): ReadonlySet<string> =>

@@ -1,7 +1,7 @@
 /** Accepts heartbeats on the admin port and the metrics port. */
 import { type Refusal, refuse } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { heartbeatNames } from "../../core/model/heartbeat.js";
+import { heartbeatNames, isTokenOfBeat } from "../../core/model/heartbeat.js";
 import type { Caller } from "../../io/tls/logins.js";
 import { type MessageCodec, message, string } from "../protobuf/codec.js";
 
@@ -23,9 +23,7 @@ export function beatTaker(
   post: (name: string) => void,
 ): TakeBeat {
   return (name, caller) => {
-    // The suffix lets a new token be granted before the old one is revoked.
-    const isOwn = caller.name === `token ${name}` || caller.name.startsWith(`token ${name}.`);
-    if (caller.role === "heartbeat" && !isOwn)
+    if (caller.role === "heartbeat" && !isTokenOfBeat(caller.name.slice("token ".length), name))
       return refuse(
         "not_allowed",
         `${caller.name} may not send the heartbeat ${name}: use one from \`pointsman access grant ${name} --role heartbeat\``,

@@ -1,7 +1,7 @@
 /** Tokens, revocations and TLS status, as messages in proto/pointsman/v1/admin.proto. */
 
 import { type AccessReport, type Revocation, type TlsReport, TOKEN_ROLES } from "../../core/model/access.js";
-import { list, type MessageCodec, message, millis, string } from "../protobuf/codec.js";
+import { flag, list, type MessageCodec, message, millis, optional, string } from "../protobuf/codec.js";
 import { openEnum, openText } from "./open-sets.js";
 
 /** AccessReport. */
@@ -11,6 +11,7 @@ export const accessReport: MessageCodec<AccessReport> = message<AccessReport>({
       name: string,
       role: openText(TOKEN_ROLES, "TOKEN_ROLE"),
       expiresWallMs: millis,
+      acceptedAfterExpiry: optional(flag),
     }),
   ),
   revocations: list(message<Revocation>({ name: string, untilWallMs: millis })),

@@ -92,7 +92,7 @@ export function writeTables(fields: WriteFields): WriteTables {
     maintenance: { site, active: flag, by, reason },
     transfer: { to: witness },
     access_grant: { name: fields.name, role: tokenRole, sha256: fields.sha256, expiresWallMs: wallMs, by },
-    access_revoke: { name: fields.accessName, untilWallMs: wallMs, by },
+    access_revoke: { name: fields.accessName, untilWallMs: wallMs, by, force: optional(flag) },
     member_add: {
       witness,
       site: nullable(site),

@@ -381,7 +381,11 @@ function limitLinearizableReads(backend: AdminBackend): AdminBackend {
 }
 
 /** The backend's response, or the appropriate refusal once the caller stops waiting. */
-function answerOf(backend: AdminBackend, request: AdminRequest, signal: AbortSignal): Promise<AdminResponse> {
+export function answerOf(
+  backend: Pick<AdminBackend, "request">,
+  request: AdminRequest,
+  signal: AbortSignal,
+): Promise<AdminResponse> {
   return new Promise((resolve, reject) => {
     signal.addEventListener("abort", () => resolve(unanswered(request)), { once: true });
     if (signal.aborted) {
