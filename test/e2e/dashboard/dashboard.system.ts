@@ -328,7 +328,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
 
   test("shows markup in a reason, in a hook's output and in a group's name as text", async () => {
     const markdown = await page.evaluate(
-      `fetch("api/move?group=mail&move=2").then((answer) => answer.text())`,
+      `fetch("api/move?group=mail&move=2&key=" + localStorage["pointsman-key"]).then((answer) => answer.text())`,
     );
     assert.ok(String(markdown).includes("\\<img src=x onerror=alert(1)\\>"), String(markdown));
     await open("/groups/mail");
