@@ -93,12 +93,12 @@ groups:
           action: slow is its disk, silent is the line to it or the machine
 
       - alert: PointsmanCertificateExpires
-        expr: min by (identity) (pointsman_certificate_expiry_timestamp_seconds) - time() < 30 * 86400
+        expr: max by (identity) (pointsman_certificate_warning_timestamp_seconds) < time()
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The certificate of {{ $labels.identity }} expires within 30 days
-          action: pointsman tls renew
+          summary: The certificate of {{ $labels.identity }} expires soon
+          action: pointsman tls check
 
       - alert: PointsmanNotifyFailing
         expr: max by (receiver) (pointsman_notify_failing) == 1

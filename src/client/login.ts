@@ -70,5 +70,5 @@ function warnOfExpiry(identity: Identity, { warn }: LoginSettings): void {
   const warning = expiryWarning([identity]);
   if (warning === null || warned.has(identity.name)) return;
   warned.add(identity.name);
-  warn?.(`${warning.message}; \`pointsman tls renew ${identity.name}\` makes a new one [${warning.code}]`);
+  warn?.(`${warning.message}. ${warning.remedy} [${warning.code}]`);
 }

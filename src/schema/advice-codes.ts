@@ -15,7 +15,7 @@ export const ADVICE_CODES = {
   expired_refused:
     "when the certificates expire, or a clock is wrong, nothing fails over and sites with agents stop serving",
   certificate_expires:
-    "with `--witness`, in `status` and in the log: a certificate expires within 30 days, or has expired; [renew it](security.md#renew-certificates)",
+    "with `--witness`, in `status` and in the log: a certificate or its CA expires soon, or has expired; [renew the certificate](security.md#renew-certificates), or [replace the CA](security.md#replace-the-ca)",
   certificate_hosts:
     "with `--witness`: the certificate lacks a host of this witness, so curl, grpcurl and Prometheus refuse it there",
   service_retired:

@@ -6,10 +6,11 @@ import type { CredentialWarning } from "../core/model/notify.js";
 import { SERVICE_CERTIFICATE } from "../core/model/readiness.js";
 import type { State } from "../core/model/state.js";
 import type { Log } from "../io/log/log.js";
-import { DAY_MS } from "../io/tls/verify.js";
+import { DAY_MS, EXPIRY_DAYS } from "../io/tls/verify.js";
 import {
-  EXPIRY_DAYS,
-  expiryWarning,
+  authoritiesOf,
+  authorityWarning,
+  renewalWarning,
   type TlsWarning,
   TOKEN_EXPIRY_DAYS,
   tokenWarning,
@@ -20,6 +21,7 @@ import type { Runtime } from "./runtime.js";
 const CHECK_MS = 10_000;
 /** A warning is repeated when the days left drop below each of these. */
 const CERTIFICATE_STAGES = [EXPIRY_DAYS.warning, EXPIRY_DAYS.error, 1, 0];
+const AUTHORITY_STAGES = [EXPIRY_DAYS.authority, 90, ...CERTIFICATE_STAGES];
 const TOKEN_STAGES = [TOKEN_EXPIRY_DAYS, 1];
 
 /** Starts watching; the returned function stops it. `report` returns this witness's current TLS state. */
@@ -52,8 +54,11 @@ export function watchCredentials(
   };
 }
 
-/** Warnings about the witness's own files and certificate, and the certificates of the machines connected to it. */
-export function machineWarnings(witness: string, { certificates, warnings }: TlsReport): CredentialWarning[] {
+/** Warnings about the witness's own files, and about the certificates and CAs that it knows of. */
+export function machineWarnings(
+  witness: string,
+  { certificates, people = [], warnings }: TlsReport,
+): CredentialWarning[] {
   const day = Math.floor(Date.now() / DAY_MS);
   const files = warnings.flatMap(({ code, message }) => {
     if (code !== "tls_files") return [];
@@ -69,8 +74,11 @@ export function machineWarnings(witness: string, { certificates, warnings }: Tls
   });
   return [
     ...files,
-    ...certificates.flatMap((one) =>
-      staged(one.name, one.expiresWallMs, CERTIFICATE_STAGES, expiryWarning([one])),
+    ...authoritiesOf(certificates).flatMap((one) =>
+      staged(one.name, one.expiresWallMs, AUTHORITY_STAGES, authorityWarning([one])),
+    ),
+    ...[...certificates, ...people].flatMap((one) =>
+      staged(one.name, one.expiresWallMs, CERTIFICATE_STAGES, renewalWarning([one])),
     ),
   ];
 }

@@ -6,6 +6,7 @@
  */
 
 import { randomInt } from "node:crypto";
+import { join } from "node:path";
 import type { AgentConfig } from "../config/agent-file.js";
 import { commandsOfCluster } from "../config/commands.js";
 import { witnessCost } from "../config/cost.js";
@@ -22,6 +23,7 @@ import type { StartupState } from "../format/startup-state.js";
 import { createLog, type Log, type LogFormat, type LogLevel } from "../io/log/log.js";
 import { TlsFiles } from "../io/tls/files.js";
 import { Logins } from "../io/tls/logins.js";
+import { People } from "../io/tls/people.js";
 import { modeWarning } from "../io/tls/warnings.js";
 import { createProber } from "../kinds/checks/prober.js";
 import { loadRouteDrivers } from "../kinds/routes/drivers.js";
@@ -368,7 +370,7 @@ async function run(
     { self: self.id, own, started: { config, self }, rules, runtime, drivers },
     closers,
   );
-  const logins = new Logins(tls ?? null, log);
+  const logins = new Logins(tls ?? null, log, await People.open(join(dataDir, "people.json")));
   await startServers(
     {
       config,

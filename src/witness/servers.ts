@@ -123,11 +123,14 @@ function beatsOf({ self, runtime }: Served): TakeBeat {
   );
 }
 
-function withTls(response: AdminResponse, { config, logins, drivers }: Served): AdminResponse {
+function withTls(response: AdminResponse, { config, logins, drivers, runtime }: Served): AdminResponse {
   if (response.kind !== "status") return response;
   return {
     kind: "status",
-    status: { ...response.status, tls: reportTls(config, logins, drivers.transport.machines()) },
+    status: {
+      ...response.status,
+      tls: reportTls(config, logins, drivers.transport.machines(), runtime.state().config ?? config),
+    },
   };
 }
 

@@ -7,17 +7,26 @@ import type { ClusterConfig } from "../../core/model/config.js";
 import { TlsFiles } from "../../io/tls/files.js";
 import { expiryWarning, hostsOf } from "../../io/tls/warnings.js";
 import { span } from "../../text/format.js";
-import type { TlsCheck } from "../../text/tls.js";
+import type { CaChange, TlsCheck } from "../../text/tls.js";
 import { CliError } from "../exit-codes.js";
 import { machinesOf } from "../render/agents.js";
 import { askRequest } from "../request/ask.js";
 import type { AskOptions } from "../request/options.js";
+import { changeAmong, progressOf, trustOf } from "./ca-progress.js";
+import { handshakeFault } from "./own-handshake.js";
 
 /** An unauthenticated client last seen longer ago than this may have credentials by now. Unit: ms. */
 const RECENT_MS = 300_000;
 
-/** Asks the given addresses, and every other member at its admin address. Throws `CliError` if nobody answers. */
-export async function checkTls(options: AskOptions, note: (text: string) => void): Promise<TlsCheck> {
+/**
+ * Asks the given addresses, and every other member at its admin address. Throws `CliError` if nobody answers.
+ * `intended`: the stage of the CA's folder; null: only the machines tell whether the CA is being replaced.
+ */
+export async function checkTls(
+  options: AskOptions,
+  note: (text: string) => void,
+  intended: CaChange | null = null,
+): Promise<TlsCheck> {
   const ask = async (address: readonly string[]): Promise<StatusReport> =>
     (await askRequest({ ...options, address }, note, { kind: "status", linearizable: false }, "status"))
       .status;
@@ -45,7 +54,16 @@ export async function checkTls(options: AskOptions, note: (text: string) => void
       );
     }),
   );
-  return { ok: witnesses.every(({ problems }) => problems.length === 0), witnesses };
+  const reported = witnesses.flatMap(({ witness, tls }) => [
+    `witness/${witness}`,
+    ...(tls?.certificates ?? []).map(({ name }) => name),
+    ...(tls?.absent ?? []),
+  ]);
+  const machines = [...new Set([...machinesOf(first), ...reported])].map((name) => trustOf(name, witnesses));
+  const change = intended ?? changeAmong(machines);
+  const replacement = change && progressOf(change, machines, witnesses);
+  const ok = witnesses.every(({ problems }) => problems.length === 0) && !replacement?.waiting.length;
+  return { ok, witnesses, machines, replacement };
 }
 
 function evaluate(witness: string, found: StatusReport | string): TlsCheck["witnesses"][number] {
@@ -62,7 +80,7 @@ function evaluate(witness: string, found: StatusReport | string): TlsCheck["witn
     .filter(({ code }) => code !== "tls_prefer")
     .map(({ code, message }) => `${message} [${code}]`);
   const seen = [...tls.certificates.map(({ name }) => name), ...tls.unproven.map(({ who }) => who)];
-  const absent = machinesOf(found)
+  const absent = [...new Set([...machinesOf(found), ...(tls.absent ?? [])])]
     .filter((name) => !seen.includes(name))
     .map((name) => `${name} is not connected: it is down, or its log says why a certificate is refused`);
   return { witness, tls, problems: [...warnings, ...absent, ...callers(true)], remarks: callers(false) };
@@ -100,6 +118,15 @@ export async function checkTlsFiles({ tls, witnesses }: ClusterConfig, id: strin
       },
     ];
   const findings: TlsFinding[] = [];
+  const fault = await handshakeFault(current);
+  if (fault !== null)
+    findings.push({
+      code: "tls_files",
+      path,
+      message: `a TLS handshake with the files in ${tls.directory} fails: ${fault}`,
+      remedy: "Check the constraints and key usages of every CA above the certificate.",
+      isError: true,
+    });
   const expiry = expiryWarning([current.identity]);
   if (expiry !== null)
     findings.push({

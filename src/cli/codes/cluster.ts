@@ -37,6 +37,11 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
         String(EXIT.refused),
         "`init`, `tls`: a file would have been overwritten; nothing was written",
       ],
+      [
+        "stage_incomplete",
+        String(EXIT.refused),
+        "`tls replace-ca`: the previous stage has not reached every machine; nothing was written",
+      ],
       ["usage", String(EXIT.usage), "with `--json`: the command line is wrong; the message says how"],
       ["unknown_code", String(EXIT.refused), "`codes`: this release has no such code"],
       ["unwritable", String(EXIT.usage), "`init`, `tls`, `sim --html`: a file cannot be written"],

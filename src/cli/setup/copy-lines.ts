@@ -17,7 +17,8 @@ export function sshTarget({ name, hosts }: Issued): string {
 export function copyLines(issued: readonly Issued[], directory: string): string[] {
   return issued.flatMap((one) => {
     const { kind, name, path, expiresWallMs } = one;
-    const comment = `# ${kind}/${name}, valid until ${formatDate(expiresWallMs)}`;
+    const why = one.endsWithAuthority ? ", when its CA expires (see `pointsman tls replace-ca`)" : "";
+    const comment = `# ${kind}/${name}, valid until ${formatDate(expiresWallMs)}${why}`;
     if (!isMachine(kind))
       return [
         `${comment}; on the computer of ${name}:`,

@@ -2,21 +2,30 @@
  * The folder of `pointsman tls`: the certificate authority, a folder for each witness and agent with the files that it
  * needs, and one file for each person.
  */
-import { createPrivateKey } from "node:crypto";
-import { mkdir, readdir, rename, writeFile } from "node:fs/promises";
+import { createPrivateKey, randomUUID, X509Certificate } from "node:crypto";
+import { mkdir, open, readdir, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { IdentityKind } from "../../core/model/access.js";
+import { type IdentityKind, ROLES } from "../../core/model/access.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { allAgents } from "../../core/model/lease.js";
+import { syncDirectory } from "../../io/files.js";
+import { authorityName, isSignedBy } from "../../io/tls/chain.js";
 import { certificatesIn, pathsIn, readTlsFile, TlsFileError } from "../../io/tls/credentials.js";
-import { type Authority, contentsOf, createAuthority, hostsIn, sign } from "../../io/tls/issue.js";
-import { DAY_MS, formatDate, isMachine } from "../../io/tls/verify.js";
+import {
+  type Authority,
+  contentsOf,
+  createAuthority,
+  hostsIn,
+  type KeyPair,
+  sign,
+} from "../../io/tls/issue.js";
+import { formatDate, isMachine, readIdentity } from "../../io/tls/verify.js";
 import { hostsOf } from "../../io/tls/warnings.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { pathExists } from "../path-exists.js";
 
 /** How long certificates are valid unless `--days` is given. */
-const DAYS = { authority: 3653, machine: 731, person: 365 } as const;
+export const DAYS = { authority: 3653, machine: 731, person: 365 } as const;
 
 /** Whom a certificate is for. */
 export interface Subject {
@@ -29,8 +38,11 @@ export interface Subject {
 export interface Issued extends Subject {
   /** The folder of a machine, or the file of a person. */
   readonly path: string;
-  /** Unit: ms since 1970. */
+  /** When it expires, or its CA if that is earlier. Unit: ms since 1970. */
   readonly expiresWallMs: number;
+  readonly endsWithAuthority: boolean;
+  /** The name of its CA; null: the folder's ca.crt does not have it. */
+  readonly signedBy: string | null;
 }
 
 /** Creates the folder, with certificates for all witnesses and agents of the configuration and for one admin. */
@@ -65,13 +77,15 @@ export async function issue(folder: string, subject: Subject, days?: number): Pr
 export async function renew(folder: string, named: readonly Subject[], days?: number): Promise<Issued[]> {
   const authority = await readAuthority(folder);
   const subjects: Subject[] = [];
-  for (const subject of named.length > 0 ? named : await machinesIn(folder)) {
+  for (const subject of named.length > 0
+    ? named
+    : (await subjectsIn(folder)).filter(({ kind }) => isMachine(kind))) {
     const path = certificatePath(folder, subject);
     if (!(await pathExists(path)))
       throw new TlsFileError(
         `${path} does not exist: correct the name, or run \`pointsman tls issue ${subject.kind} ${subject.name}\``,
       );
-    const [old] = certificatesIn(await readTlsFile(path), path);
+    const old = await certificateOf(folder, subject);
     subjects.push(subject.hosts.length > 0 ? subject : { ...subject, hosts: hostsIn(String(old)) });
   }
   return writeAll(folder, authority, subjects, days);
@@ -85,11 +99,17 @@ export async function refuseToReplace(path: string, remedy: string): Promise<voi
 
 /** Writes a whole file, creating its folder. Throws `CliError`. */
 export async function save(path: string, text: string, mode: number): Promise<void> {
-  const draft = `${path}.${process.pid}.new`;
+  const draft = `${path}.${randomUUID()}.new`;
   try {
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-    await writeFile(draft, text, { mode, flag: "wx" });
+    const file = await open(draft, "wx", mode);
+    await file
+      .writeFile(text)
+      .then(() => file.sync())
+      .finally(() => file.close());
     await rename(draft, path);
+    // Not every system can sync a folder.
+    await syncDirectory(dirname(path)).catch(() => {});
   } catch (error) {
     throw new CliError(
       EXIT.usage,
@@ -105,6 +125,7 @@ async function writeAll(
   subjects: readonly Subject[],
   wantedDays?: number,
 ): Promise<Issued[]> {
+  const trusted = await trustedIn(folder);
   const issued: Issued[] = [];
   for (const subject of subjects) {
     const { kind, name, hosts } = subject;
@@ -112,17 +133,69 @@ async function writeAll(
       fromWallMs: Date.now(),
       days: wantedDays ?? DAYS[isMachine(kind) ? "machine" : "person"],
     };
-    const { key, cert } = await sign(authority, contentsOf(authority.domain, kind, name, hosts), validity);
-    const path = placeOf(folder, subject);
-    if (isMachine(kind)) {
-      const paths = pathsIn(path, kind);
-      await save(paths.key, key, 0o600);
-      await save(paths.cert, cert, 0o644);
-      await save(paths.ca, authority.cert, 0o644);
-    } else await save(path, key + cert + authority.cert, 0o600);
-    issued.push({ ...subject, path, expiresWallMs: validity.fromWallMs + validity.days * DAY_MS });
+    const pair = await sign(authority, contentsOf(authority.domain, kind, name, hosts), validity);
+    await writePair(folder, subject, pair, trusted);
+    issued.push(describe(folder, subject, new X509Certificate(pair.cert), trusted));
   }
   return issued;
+}
+
+/** Writes the folder of a machine, or the file of a person. */
+export async function writePair(
+  folder: string,
+  subject: Subject,
+  { key, cert }: KeyPair,
+  trusted: readonly X509Certificate[],
+): Promise<void> {
+  const path = placeOf(folder, subject);
+  if (!isMachine(subject.kind)) return save(path, key + cert + trusted.join(""), 0o600);
+  const paths = pathsIn(path, subject.kind);
+  await save(paths.key, key, 0o600);
+  await save(paths.cert, cert, 0o644);
+  await save(paths.ca, trusted.join(""), 0o644);
+}
+
+/** The CAs in the folder's ca.crt: two while one replaces the other. */
+export async function trustedIn(folder: string): Promise<[X509Certificate, ...X509Certificate[]]> {
+  const path = join(folder, "ca.crt");
+  return certificatesIn(await readTlsFile(path), path);
+}
+
+export async function certificateOf(folder: string, subject: Subject): Promise<X509Certificate> {
+  const path = certificatePath(folder, subject);
+  return certificatesIn(await readTlsFile(path), path)[0];
+}
+
+/** Every certificate in the folder. */
+export async function issuedIn(folder: string): Promise<Issued[]> {
+  const trusted = await trustedIn(folder);
+  const issued: Issued[] = [];
+  for (const subject of await subjectsIn(folder)) {
+    const certificate = await certificateOf(folder, subject);
+    // A file's name alone must not earn it a certificate for that name from the next CA.
+    if (readIdentity(certificate.subjectAltName ?? "")?.name !== `${subject.kind}/${subject.name}`) continue;
+    issued.push(describe(folder, { ...subject, hosts: hostsIn(String(certificate)) }, certificate, trusted));
+  }
+  return issued;
+}
+
+function describe(
+  folder: string,
+  subject: Subject,
+  certificate: X509Certificate,
+  trusted: readonly X509Certificate[],
+): Issued {
+  const issuer = trusted.find((one) => isSignedBy(certificate, one));
+  const ownEndMs = Date.parse(certificate.validTo);
+  const expiresWallMs = Math.min(ownEndMs, Date.parse((issuer ?? certificate).validTo));
+  const signedBy = issuer === undefined ? null : authorityName(issuer);
+  return {
+    ...subject,
+    path: placeOf(folder, subject),
+    expiresWallMs,
+    endsWithAuthority: expiresWallMs < ownEndMs,
+    signedBy,
+  };
 }
 
 function placeOf(folder: string, { kind, name }: Subject): string {
@@ -135,13 +208,34 @@ function certificatePath(folder: string, subject: Subject): string {
   return isMachine(subject.kind) ? pathsIn(place, subject.kind).cert : place;
 }
 
-async function machinesIn(folder: string): Promise<Subject[]> {
+/** The machines, then the people. */
+async function subjectsIn(folder: string): Promise<Subject[]> {
   const found: Subject[] = [];
-  for (const entry of (await readdir(folder)).sort())
+  const entries = (await readdir(folder)).sort();
+  for (const entry of entries)
     for (const kind of ["witness", "agent"] as const)
       if (await pathExists(pathsIn(join(folder, entry), kind).cert))
         found.push({ kind, name: kind === "agent" ? entry.replace(/^agent-/, "") : entry, hosts: [] });
+  for (const entry of entries)
+    for (const kind of ROLES)
+      if (entry.startsWith(`${kind}-`) && entry.endsWith(".pem"))
+        found.push({ kind, name: entry.slice(kind.length + 1, -".pem".length), hosts: [] });
   return found;
+}
+
+/** The domain of a CA that Pointsman created. */
+export function domainOf({ subjectAltName = "" }: X509Certificate): string | undefined {
+  return /^URI:spiffe:\/\/([a-z0-9-]+)$/.exec(subjectAltName)?.[1];
+}
+
+/** Whether `key` (PEM) is the key of that CA, and of the kind that `sign` needs. */
+export function isKeyOf(key: string, certificate: X509Certificate): boolean {
+  try {
+    const own = createPrivateKey({ key, passphrase: "" });
+    return own.asymmetricKeyDetails?.namedCurve === "prime256v1" && certificate.checkPrivateKey(own);
+  } catch {
+    return false;
+  }
 }
 
 async function readAuthority(folder: string): Promise<Authority> {
@@ -149,22 +243,14 @@ async function readAuthority(folder: string): Promise<Authority> {
   const remedy = "give --dir the folder that `pointsman init` or `pointsman tls init` wrote";
   if (!(await pathExists(keyPath))) throw new TlsFileError(`${keyPath} does not exist: ${remedy}`);
   const key = await readTlsFile(keyPath);
-  const [certificate] = certificatesIn(await readTlsFile(certPath), certPath);
-  const domain = /^URI:spiffe:\/\/([a-z0-9-]+)$/.exec(certificate.subjectAltName ?? "")?.[1];
-  const fits = (): boolean => {
-    try {
-      const own = createPrivateKey({ key, passphrase: "" });
-      return own.asymmetricKeyDetails?.namedCurve === "prime256v1" && certificate.checkPrivateKey(own);
-    } catch {
-      return false;
-    }
-  };
-  if (domain === undefined || !fits())
+  const certificate = (await trustedIn(folder)).find((one) => isKeyOf(key, one));
+  const domain = certificate && domainOf(certificate);
+  if (certificate === undefined || domain === undefined)
     throw new TlsFileError(`${keyPath} and ${certPath} are not one authority of Pointsman: ${remedy}`);
   const endMs = Date.parse(certificate.validTo);
   if (endMs < Date.now())
     throw new TlsFileError(
-      `${certPath} expired on ${formatDate(endMs)}: replace the authority, as docs/security.md says`,
+      `${certPath} expired on ${formatDate(endMs)}: replace the authority with \`pointsman tls replace-ca\`, as docs/security.md says`,
     );
   return { domain, key, cert: String(certificate) };
 }

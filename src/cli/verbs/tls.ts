@@ -1,15 +1,15 @@
-/** `pointsman tls`: creates and renews certificates, and checks how the witnesses use them. */
+/** `pointsman tls`: creates and renews certificates, replaces their CA, and checks how the witnesses use them. */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { ID_PATTERN } from "../../core/base/ids.js";
 import { IDENTITY_KINDS, type IdentityKind } from "../../core/model/access.js";
 import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
 import { isMachine } from "../../io/tls/verify.js";
-import type { Cli } from "../../text/terminal.js";
-import { renderTlsCheck } from "../../text/tls.js";
+import { type Cli, printable } from "../../text/terminal.js";
+import { CA_STAGES, type CaStage, renderIssued, renderTlsCheck } from "../../text/tls.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { loadConfigOrThrow } from "../load-config.js";
 import { type ClientOptions, daysOption, parseName, withClientOptions } from "../request/options.js";
-import { copyLines, keepSafe } from "../setup/copy-lines.js";
+import { copyLines, keepSafe, shellWord } from "../setup/copy-lines.js";
 import { adminOption, parseHost, TLS_FOLDER } from "../setup/options.js";
 import type { Issued, Subject } from "../setup/tls-folder.js";
 
@@ -25,6 +25,8 @@ interface IssueOptions extends FolderOptions {
 
 /** Its library takes a fifth of a second to load. */
 const folder = () => import("../setup/tls-folder.js");
+const replacing = () => import("../setup/tls-replace.js");
+const checking = () => import("../check/tls.js");
 
 /** Adds the verb and its subcommands. */
 export function registerTls(program: Command, cli: Cli, user: string): void {
@@ -91,15 +93,82 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
       );
     });
 
+  registerReplace(tls, cli);
+  registerCheck(tls, cli);
+}
+
+function registerReplace(tls: Command, cli: Cli): void {
+  const command = tls
+    .command("replace-ca")
+    .description(
+      "replace the certificate authority without an outage, in three stages that are safe to repeat",
+    )
+    .addArgument(
+      new Argument(
+        "<stage>",
+        "trust both CAs, issue new certificates, or finish with the new CA alone",
+      ).choices(CA_STAGES),
+    )
+    .option("--dir <folder>", "the folder with the certificate authority", TLS_FOLDER)
+    .option(
+      "--force",
+      "do not ask the witnesses whether the previous stage has reached every machine",
+      false,
+    );
+  withClientOptions(command).action(
+    async (stage: CaStage, options: ClientOptions & { dir: string; force: boolean }) => {
+      const result = await (await replacing()).replaceAuthority(options.dir, stage, async (left) => {
+        if (options.force) return;
+        cli.note(
+          `Asking the witnesses whether the stage \`${left.stage}\` is complete (--force skips this).`,
+        );
+        const { replacement } = await (await checking()).checkTls(options, cli.note, left);
+        const { waiting = [], people = [] } = printable(replacement) ?? {};
+        if (waiting.length > 0)
+          throw new CliError(
+            EXIT.refused,
+            "stage_incomplete",
+            `the stage \`${stage}\` could cut machines off, so nothing was written. ${waiting.join(". ")}`,
+          );
+        if (people.length > 0) cli.note(`Not yet seen with a new identity file: ${people.join(", ")}.`);
+      });
+      if (options.json) return cli.json(result);
+      cli.out(copyLines(result.issued, TLS_DIRECTORY).join("\n"));
+      const dir = shellWord(options.dir);
+      const next = CA_STAGES[CA_STAGES.indexOf(stage) + 1];
+      cli.note(`The new CA is ${result.authority}. The earlier files are kept in ${result.backup}.`);
+      cli.note("Copy the files with the commands above, in any order; nothing needs a restart.");
+      if (stage !== "issue")
+        cli.note(
+          `Give ${dir}/ca.crt to everything that uses a token: heartbeat jobs, Prometheus, pipelines and browsers.`,
+        );
+      if (stage === "trust")
+        cli.note(
+          "Without it they cannot connect after the next stage, and missing heartbeats can cause a failover.",
+        );
+      cli.note(`Then run \`pointsman tls check --dir ${dir}\` until it says that this stage is complete.`);
+      if (next !== undefined) cli.note(`Next: pointsman tls replace-ca ${next} --dir ${dir}`);
+    },
+  );
+}
+
+function registerCheck(tls: Command, cli: Cli): void {
   const check = tls
     .command("check")
     .description(
-      "ask every witness about its certificates, and about clients that still connect without credentials",
+      "ask every witness about certificates, trusted CAs, and clients that still connect without credentials",
+    )
+    .option(
+      "--dir <folder>",
+      "also list the certificates in this folder, and check its stage of `replace-ca`",
     );
-  withClientOptions(check).action(async (options: ClientOptions) => {
-    const { checkTls } = await import("../check/tls.js");
-    const result = await checkTls(options, cli.note);
-    if (options.json) cli.json(result);
+  withClientOptions(check).action(async ({ dir, ...options }: ClientOptions & { dir?: string }) => {
+    const issued = dir === undefined ? undefined : await (await folder()).issuedIn(dir);
+    const intended = dir === undefined ? null : await (await replacing()).changeIn(dir);
+    // First, because the computer with the folder may not reach any witness.
+    if (issued !== undefined && !options.json) cli.out(renderIssued(issued, Date.now()));
+    const result = await (await checking()).checkTls(options, cli.note, intended);
+    if (options.json) cli.json({ ...result, issued });
     else cli.out(renderTlsCheck(result, cli.paint));
     if (!result.ok) cli.finish(EXIT.refused);
   });

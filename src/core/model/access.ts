@@ -75,11 +75,33 @@ export interface TlsConfig {
   readonly metrics: "login" | "open";
 }
 
+/** The end of a certificate or a CA. Times in ms since 1970. */
+export interface Expiry {
+  readonly name: string;
+  readonly expiresWallMs: number;
+  /** When the warnings begin. Absent: an older release reported it. */
+  readonly warnWallMs?: number;
+}
+
+/** A certificate, which expires with its CA at the latest. Older releases report none of the optional fields. */
+export interface CertificateReport extends Expiry {
+  /** The CA above it that expires first. */
+  readonly authority?: Expiry;
+  /** The name of the CA that issued it. */
+  readonly signedBy?: string;
+  /** The CAs that the machine's running process trusts, the oldest first. Absent: not known. */
+  readonly trusts?: readonly string[];
+}
+
 /** What one witness knows about its own certificates and about those of its peers and clients. */
 export interface TlsReport {
   readonly mode: TlsConfig["mode"] | "off";
   /** Its own, and those of the witnesses and agents that are connected to it. */
-  readonly certificates: readonly { readonly name: string; readonly expiresWallMs: number }[];
+  readonly certificates: readonly CertificateReport[];
+  /** The newest certificate that each person has used at this witness, if it is still accepted. */
+  readonly people?: readonly CertificateReport[];
+  /** The configured agents that are not connected to it, as `agent/NAME`. */
+  readonly absent?: readonly string[];
   /** In mode `prefer`: who would be refused in mode `require`, and how long ago they were last seen. Unit: ms. */
   readonly unproven: readonly { readonly who: string; readonly ageMs: number }[];
   readonly warnings: readonly { readonly code: string; readonly message: string }[];

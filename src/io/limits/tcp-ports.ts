@@ -145,3 +145,6 @@ export const CALL_TIMEOUT_MS = 60_000;
 
 /** Addresses that `tls check` can list as having called without a login. A team and its monitoring use a few dozen. */
 export const UNPROVEN_CALLERS_MAX = 100;
+
+/** People whose certificates a witness remembers, to warn of their expiry. A team has a few dozen. */
+export const PEOPLE_MAX = 100;

@@ -5,6 +5,7 @@
  * "Certificates").
  */
 import type { Access, TlsConfig } from "../../core/model/access.js";
+import { isOwnAuthority } from "./chain.js";
 import type { TlsFiles } from "./files.js";
 import { DAY_MS, formatDate, type Identity, isMachine } from "./verify.js";
 
@@ -28,11 +29,28 @@ export type Proof =
   | { readonly kind: "invalid"; readonly what: string }
   | { readonly kind: "verified"; readonly identity: Identity };
 
+/** CAs backdate certificates by up to this much, for the sake of slow clocks. Unit: ms. */
+const BACKDATED_MS = 3_600_000;
+
 /** Null: it is accepted. Call again while a connection is open, because the answer changes. */
-export function refusalOfIdentity({ access, expired }: TlsEndpoint, identity: Identity): TlsRefusal | null {
+export function refusalOfIdentity(
+  { access, expired, files }: TlsEndpoint,
+  identity: Identity,
+): TlsRefusal | null {
   const { name, kind, issuedWallMs, expiresWallMs } = identity;
-  if (access().revocations.some((one) => one.name === name && issuedWallMs <= one.untilWallMs))
-    return { reason: "revoked", what: `the certificate of ${name} was revoked` };
+  const revocation = access().revocations.find((one) => one.name === name && issuedWallMs <= one.untilWallMs);
+  if (revocation !== undefined) {
+    // Its date is all that tells a new certificate from a revoked one, so there can be no tolerance.
+    const mayBeNew =
+      revocation.untilWallMs - issuedWallMs < BACKDATED_MS && !identity.chain.some(isOwnAuthority);
+    const hint = ` (if it was issued after the revocation, its CA backdated it, and one issued ${Math.floor((revocation.untilWallMs - issuedWallMs) / 1000) + 1} s later works)`;
+    return { reason: "revoked", what: `the certificate of ${name} was revoked${mayBeNew ? hint : ""}` };
+  }
+  if (!files.stillTrusts(identity))
+    return {
+      reason: "wrong_certificate",
+      what: `the certificate of ${name} is from a CA that is no longer trusted`,
+    };
   if (isMachine(kind) && expired === "accept") return null;
   const nowMs = Date.now();
   // The clock of whoever issued it may be ahead.

@@ -4,7 +4,8 @@ import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { TLS_FILE_BYTES_MAX } from "../limits/files.js";
-import { type Identity, type Trust, verifyCertificate } from "./verify.js";
+import { authorityName, chainOf } from "./chain.js";
+import { type Identity, type Trust, UNSIGNED, verifyCertificate } from "./verify.js";
 
 /** The default directory for the files of witnesses and agents. */
 export const TLS_DIRECTORY = "/etc/pointsman/tls";
@@ -24,6 +25,8 @@ export interface ClientTrust extends Trust {
 export interface Credentials extends ClientTrust {
   readonly identity: Identity;
   readonly pem: Parts;
+  /** The names of `authorities`, the oldest first. */
+  readonly trusts: readonly string[];
 }
 
 /** A file of keys, certificates or a token cannot be used. The message names the file and the remedy. */
@@ -112,7 +115,7 @@ export function parseTrust(text: string, path: string): ClientTrust {
 
 /** `name`: the `KIND/NAME` that the certificate must have; null: any. Throws `TlsFileError`. */
 export function parseCredentials(texts: Parts, paths: Parts, name: string | null): Credentials {
-  const [certificate] = certificatesIn(texts.cert, paths.cert);
+  const [certificate, ...presented] = certificatesIn(texts.cert, paths.cert);
   const key = orRefuse(`${paths.key} has no private key in PEM form without a password: copy it again`, () =>
     createPrivateKey({ key: texts.key, passphrase: "" }),
   );
@@ -121,14 +124,18 @@ export function parseCredentials(texts: Parts, paths: Parts, name: string | null
       `the key in ${paths.key} does not belong to the certificate in ${paths.cert}: copy both again`,
     );
   const trust = parseTrust(texts.ca, paths.ca);
-  const asClient = verifyCertificate(certificate, trust, "client");
+  const asClient = verifyCertificate(certificate, trust, "client", presented);
   const identity =
     typeof asClient !== "string" && asClient.kind === "witness"
-      ? verifyCertificate(certificate, trust, "server")
+      ? verifyCertificate(certificate, trust, "server", presented)
       : asClient;
+  if (identity === UNSIGNED)
+    throw new TlsFileError(
+      `the certificate in ${paths.cert} ${identity}: copy all files from the same folder of \`pointsman tls\`, or add its issuer ${JSON.stringify(certificate.issuer?.replaceAll("\n", ", "))} to ${paths.ca}`,
+    );
   if (typeof identity === "string")
     throw new TlsFileError(
-      `the certificate in ${paths.cert} ${identity}: copy all files from the same folder of \`pointsman tls\``,
+      `the certificate in ${paths.cert} ${identity}: use one from \`pointsman tls\`, or see "Use your company's CA" in docs/security.md`,
     );
   if (name !== null && identity.name !== name)
     throw new TlsFileError(
@@ -137,13 +144,15 @@ export function parseCredentials(texts: Parts, paths: Parts, name: string | null
   const { authorities } = trust;
   const pem = {
     key: String(key.export({ type: "pkcs8", format: "pem" })),
-    cert: String(certificate),
+    cert: [certificate, ...chainOf(certificate, authorities, presented)].join(""),
     ca: authorities.join(""),
   };
   const context = orRefuse(`TLS does not accept the key in ${paths.key}: use a P-256 key`, () =>
     createSecureContext(pem),
   );
-  return { authorities, domain: identity.domain, identity, pem, context };
+  const byAge = authorities.toSorted((a, b) => Date.parse(a.validFrom) - Date.parse(b.validFrom));
+  const trusts = [...new Set(byAge.map(authorityName))];
+  return { authorities, domain: identity.domain, identity, pem, context, trusts };
 }
 
 /** A user's single file with key, certificate and authority. Rejects with `TlsFileError`. */

@@ -3,7 +3,7 @@
  *
  * The files are polled, because `fs.watch` misses replaced links and network disks. Files that do not match, as in the
  * middle of a copy, change nothing. New credentials that a witness refuses give way to the previous ones, and are tried
- * again later.
+ * again later. For the same reason, a CA that is gone from the files ends open connections only once the files work.
  */
 import {
   type Credentials,
@@ -13,11 +13,13 @@ import {
   readParts,
   TlsFileError,
 } from "./credentials.js";
-import { formatDate } from "./verify.js";
+import { formatDate, type Identity } from "./verify.js";
 
 const POLL_MS = 10_000;
 /** After this time whatever did not work is tried again: new credentials, or TLS itself. Unit: ms. */
 export const RETRY_MS = 60_000;
+/** Time to replace the connections that were opened under a CA, before its removal ends them. Unit: ms. */
+const HANDOVER_MS = 5_000;
 
 export interface TlsFilesOptions {
   readonly directory: string;
@@ -37,6 +39,8 @@ export class TlsFiles {
   #newestText = "";
   #refused: { readonly why: string; readonly atMs: number } | null = null;
   #problem: string | null = null;
+  /** The last ones that are known to work, since when, and those before them. */
+  #proven: { readonly now: Credentials; readonly atMs: number; readonly before: Credentials } | null = null;
 
   constructor(options: TlsFilesOptions) {
     this.#options = options;
@@ -51,6 +55,14 @@ export class TlsFiles {
   /** What is wrong with the files, with the remedy; null: nothing. */
   get problem(): string | null {
     return this.#problem ?? (this.current === this.#newest ? null : (this.#refused?.why ?? null));
+  }
+
+  /** Whether a CA of an identity that a handshake verified earlier is still trusted. */
+  stillTrusts({ chain }: Pick<Identity, "chain">): boolean {
+    const isIn = (one: Credentials | null): boolean => chain.some((name) => one?.trusts.includes(name));
+    if (this.#proven === null || isIn(this.current)) return true;
+    const { now, atMs, before } = this.#proven;
+    return isIn(now) || (performance.now() - atMs < HANDOVER_MS && isIn(before));
   }
 
   /** Reads the files once; logs a new problem. Never rejects. */
@@ -86,6 +98,7 @@ export class TlsFiles {
   /** A witness accepted these credentials. */
   onAccepted(used: Credentials): void {
     if (used === this.#newest) this.#isNewestAccepted = true;
+    if (used === this.current) this.#prove(used);
   }
 
   /** A connection with `used` failed because of a certificate. `before`: what that witness accepted last. */
@@ -96,12 +109,20 @@ export class TlsFiles {
     } else if (used === this.current && before !== null && before === this.#previous) {
       const why = `the new files in ${this.#options.directory} do not work with ${what}. The previous certificate stays in use until the next start: correct the files before that`;
       this.#refused = { why, atMs: performance.now() };
+      this.#prove(before);
       this.#options.log.error({ code: "tls_files" }, why);
     }
   }
 
+  #prove(now: Credentials): void {
+    if (this.#proven?.now !== now)
+      this.#proven = { now, atMs: performance.now(), before: this.#proven?.now ?? now };
+  }
+
   #adopt(credentials: Credentials): void {
     if (this.#isNewestAccepted && this.current === this.#newest) this.#previous = this.#newest;
+    // A single witness has nobody to accept its files.
+    if (this.#previous === null && this.stillTrusts(credentials.identity)) this.#prove(credentials);
     this.#newest = credentials;
     this.#isNewestAccepted = false;
     this.#refused = null;

@@ -11,6 +11,7 @@ import { UNPROVEN_CALLERS_MAX } from "../limits/tcp-ports.js";
 import { type ListenerLog, SourceLog } from "../listener/refusals.js";
 import { Tally } from "../metrics-text.js";
 import { type Proof, refusalOfIdentity, type TlsEndpoint } from "./certificate-policy.js";
+import { People } from "./people.js";
 import { DAY_MS, formatDate, isMachine } from "./verify.js";
 
 /** The credentials and origin of a request. */
@@ -49,11 +50,13 @@ export class Logins {
   readonly endpoint: TlsEndpoint | null;
   /** Refused requests, by port and code. */
   readonly refused = new Tally();
+  readonly people: People;
   readonly #log: SourceLog;
   /** When each was last seen, the oldest first. Unit: ms, monotonic. */
   readonly #unproven = new Map<string, number>();
 
-  constructor(endpoint: TlsEndpoint | null, log: ListenerLog) {
+  constructor(endpoint: TlsEndpoint | null, log: ListenerLog, people: People = new People()) {
+    this.people = people;
     this.endpoint = endpoint;
     this.#log = new SourceLog(
       log,
@@ -117,6 +120,7 @@ export class Logins {
           "no_identity",
           `${refusal.what}: get a new one, or use \`sudo pointsman\` on the machine of a witness`,
         );
+      if (!isMachine(kind)) this.people.onSeen(proof.identity);
       return isMachine(kind)
         ? refuse("not_allowed", `${name} is a machine and has no role: use the certificate of a person`)
         : { kind: "caller", name, role: kind };

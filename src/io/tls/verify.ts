@@ -1,12 +1,13 @@
 /**
  * Determines whose certificate this is, with one rule for all ports, and for both sides of a connection.
  *
- * A certificate names exactly one identity, as the URI `spiffe://DOMAIN/KIND/NAME`, and is signed directly by a trusted
+ * A certificate names exactly one identity, as the URI `spiffe://DOMAIN/KIND/NAME`, and has a chain to a trusted
  * authority. Host names play no part. Dates are only read here: they are enforced in certificate-policy.ts.
  */
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import { IDENTITY_KINDS, type IdentityKind } from "../../core/model/access.js";
+import { type Expiry, IDENTITY_KINDS, type IdentityKind } from "../../core/model/access.js";
+import { authorityName, CHAIN_MAX, chainOf, isOwnAuthority } from "./chain.js";
 
 /** What a certificate proves. Times in ms since 1970. */
 export interface Identity {
@@ -18,7 +19,20 @@ export interface Identity {
   readonly issuedWallMs: number;
   /** When the certificate expires, or its authority if that is earlier. */
   readonly expiresWallMs: number;
+  /** When the warnings about the certificate's own end begin. */
+  readonly warnWallMs: number;
+  /** The names of the CAs above it, its issuer first. */
+  readonly chain: readonly string[];
+  /** The one of them that expires first. */
+  readonly authority: Expiry;
 }
+
+/** How many days before its end there is a warning about a CA, and a warning and an error about a certificate. */
+export const EXPIRY_DAYS = { authority: 180, warning: 30, error: 7 } as const;
+
+/** OpenSSL's objections that `verifyCertificate` and its callers judge instead. The last: a trusted CA is no root. */
+const TOLERATED = ["CERT_HAS_EXPIRED", "CERT_NOT_YET_VALID", "UNABLE_TO_GET_ISSUER_CERT"];
+export const UNSIGNED = "is not signed by the cluster's certificate authority";
 
 export interface Trust {
   readonly authorities: readonly X509Certificate[];
@@ -48,12 +62,13 @@ export function verifyCertificate(
   certificate: X509Certificate,
   trust: Trust,
   usage: Usage,
+  presented: readonly X509Certificate[] = [],
 ): Identity | string {
-  const issuers = trust.authorities.filter(
-    (authority) =>
-      authority.ca && certificate.checkIssued(authority) && certificate.verify(authority.publicKey),
-  );
-  if (issuers.length === 0) return "is not signed by the cluster's certificate authority";
+  // OpenSSL checks this too, but an expired certificate would hide its objection.
+  const usable = presented.filter(({ keyUsage }) => keyUsage?.includes(USAGE[usage]) ?? true);
+  const above = chainOf(certificate, trust.authorities, usable);
+  const [first] = above.toSorted((a, b) => Date.parse(a.validTo) - Date.parse(b.validTo));
+  if (first === undefined) return UNSIGNED;
   const named = readIdentity(certificate.subjectAltName ?? "");
   if (named === null) return "does not name exactly one identity of the form spiffe://DOMAIN/KIND/NAME";
   if (trust.domain !== null && named.domain !== trust.domain)
@@ -61,10 +76,37 @@ export function verifyCertificate(
   if (!certificate.keyUsage?.includes(USAGE[usage]))
     return `of ${named.name} is not issued for a TLS ${usage}`;
   const issuedWallMs = Date.parse(certificate.validFrom);
-  const authorityEndMs = Math.max(...issuers.map(({ validTo }) => Date.parse(validTo)));
+  const authorityEndMs = Date.parse(first.validTo);
   const expiresWallMs = Math.min(Date.parse(certificate.validTo), authorityEndMs);
   if (!(issuedWallMs >= 0 && expiresWallMs >= 0)) return `of ${named.name} has dates that cannot be read`;
-  return { ...named, issuedWallMs, expiresWallMs };
+  const name = authorityName(first);
+  const isOwn = isOwnAuthority(name);
+  const warnWallMs = warningTime(certificate, EXPIRY_DAYS.warning, isOwn);
+  // A CA that cuts the certificate short gets at least the notice that the certificate would.
+  const noticeMs = Date.parse(certificate.validTo) - warnWallMs;
+  const authority = {
+    name,
+    expiresWallMs: authorityEndMs,
+    warnWallMs: Math.max(
+      0,
+      Math.min(warningTime(first, EXPIRY_DAYS.authority, isOwn), authorityEndMs - noticeMs),
+    ),
+  };
+  return { ...named, issuedWallMs, expiresWallMs, warnWallMs, chain: above.map(authorityName), authority };
+}
+
+/**
+ * `days` before the end. Programs such as cert-manager and step renew with a third of the lifetime left, so what they
+ * may look after is overdue only in its last quarter.
+ */
+function warningTime({ validFrom, validTo }: X509Certificate, days: number, isOwn: boolean): number {
+  const endMs = Date.parse(validTo);
+  const lifetimeMs = endMs - Date.parse(validFrom);
+  const isRenewedByHand = isOwn && lifetimeMs > 2 * DAY_MS;
+  return Math.max(
+    0,
+    endMs - (isRenewedByHand ? days * DAY_MS : Math.min(days * DAY_MS, lifetimeMs / 4)) || 0,
+  );
 }
 
 /** The same for the other side of a finished handshake; null: it presented no certificate. */
@@ -75,12 +117,24 @@ export function verifySocket(socket: TLSSocket, trust: Trust, usage: Usage): Ide
   if (raw === undefined) return null;
   const certificate = new X509Certificate(raw);
   // OpenSSL reports only the last fault, so a foreign certificate may be reported as expired: this check comes first.
-  const identity = verifyCertificate(certificate, trust, usage);
+  const direct = verifyCertificate(certificate, trust, usage);
+  // Our own CAs have no intermediates, so under them a stranger's chain is not even read.
+  const needsChain = direct === UNSIGNED && !trust.authorities.map(authorityName).every(isOwnAuthority);
+  const identity = needsChain ? verifyCertificate(certificate, trust, usage, presentedOn(socket)) : direct;
   if (typeof identity === "string" || socket.authorized) return identity;
   const fault = String(socket.authorizationError);
-  return fault === "CERT_HAS_EXPIRED" || fault === "CERT_NOT_YET_VALID"
-    ? identity
-    : `of ${identity.name} is not valid (${fault})`;
+  return TOLERATED.includes(fault) ? identity : `of ${identity.name} is not valid (${fault})`;
+}
+
+function presentedOn(socket: TLSSocket): X509Certificate[] {
+  const found: X509Certificate[] = [];
+  let next = socket.getPeerCertificate(true)?.issuerCertificate;
+  // A root is its own issuer.
+  while (next?.raw !== undefined && next !== next.issuerCertificate && found.length < CHAIN_MAX) {
+    found.push(new X509Certificate(next.raw));
+    next = next.issuerCertificate;
+  }
+  return found;
 }
 
 /** Whether it is a witness or an agent. */

@@ -1,11 +1,13 @@
 /** TLS warnings, shared by the checks, the log and `status`. */
 import { X509Certificate } from "node:crypto";
 import { shortened } from "../../core/base/shortened.js";
+import type { CertificateReport, Expiry } from "../../core/model/access.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
 import { LOOPBACK, sourceOf } from "../listener/source.js";
 import { splitHostPort } from "../net/host-port.js";
+import { isOwnAuthority } from "./chain.js";
 import type { Credentials } from "./credentials.js";
-import { DAY_MS, formatDate, type Identity, USAGE } from "./verify.js";
+import { DAY_MS, EXPIRY_DAYS, formatDate, type Identity, USAGE } from "./verify.js";
 
 export interface TlsWarning {
   readonly code: "no_tls" | "tls_prefer" | "certificate_expires";
@@ -13,9 +15,6 @@ export interface TlsWarning {
   /** A whole sentence. */
   readonly remedy: string;
 }
-
-/** How many days before a certificate expires the log has a warning, and an error. */
-export const EXPIRY_DAYS = { warning: 30, error: 7 } as const;
 
 /** How many days before a token expires there is a warning. */
 export const TOKEN_EXPIRY_DAYS = 14;
@@ -64,20 +63,60 @@ export function expiringWithin<T extends Pick<Identity, "expiresWallMs">>(
   return certificates.filter(({ expiresWallMs }) => expiresWallMs - Date.now() < days * DAY_MS);
 }
 
-/** One warning for all, since certificates that were made on one day expire together; null: none is due. */
-export function expiryWarning(
-  certificates: readonly Pick<Identity, "name" | "expiresWallMs">[],
-): TlsWarning | null {
-  const [first, ...others] = expiringWithin(EXPIRY_DAYS.warning, certificates).sort(
-    (a, b) => a.expiresWallMs - b.expiresWallMs,
+/** When the warnings about a certificate or a CA begin. Unit: ms since 1970. */
+export function warningTimeOf({ expiresWallMs, warnWallMs }: Expiry): number {
+  return warnWallMs ?? expiresWallMs - EXPIRY_DAYS.warning * DAY_MS;
+}
+
+/** The CAs that limit these certificates, each once. */
+export function authoritiesOf(certificates: readonly CertificateReport[]): Expiry[] {
+  const all = certificates.flatMap(({ authority }) => authority ?? []);
+  return [...new Map(all.map((one) => [one.name, one])).values()];
+}
+
+/** The more urgent of the warnings about a certificate and its CA; null: neither is due. */
+export function expiryWarning(certificates: readonly CertificateReport[]): TlsWarning | null {
+  return renewalWarning(certificates) ?? authorityWarning(authoritiesOf(certificates));
+}
+
+/** Leaves out the certificates that end with their CA, since renewing them does not help. */
+export function renewalWarning(certificates: readonly CertificateReport[]): TlsWarning | null {
+  const renewable = certificates.filter((one) => one.expiresWallMs !== one.authority?.expiresWallMs);
+  return dueWarning("the certificate of", renewable, ({ name, authority }) => {
+    const isOwn = authority === undefined || isOwnAuthority(authority.name);
+    if (/^(witness|agent)\//.test(name))
+      return isOwn
+        ? "Run `pointsman tls renew`, and copy the new files."
+        : "Renew it at your CA, or find out why its automatic renewal has stopped.";
+    return `${isOwn ? `Run \`pointsman tls renew ${name}\`` : "Renew it at your CA"}, then \`pointsman tls check\` with the new identity file; or revoke it if it is no longer needed.`;
+  });
+}
+
+export function authorityWarning(authorities: readonly Expiry[]): TlsWarning | null {
+  return dueWarning(
+    "the certificate authority",
+    authorities,
+    ({ name }) =>
+      `No certificate outlasts its CA: replace the CA${isOwnAuthority(name) ? ", beginning with `pointsman tls replace-ca trust`" : ""} (docs/security.md).`,
   );
+}
+
+/** One warning for all, since certificates that were made on one day expire together; null: none is due. */
+function dueWarning<T extends Expiry>(
+  what: string,
+  all: readonly T[],
+  remedyOf: (first: T) => string,
+): TlsWarning | null {
+  const [first, ...others] = all
+    .filter((one) => warningTimeOf(one) < Date.now())
+    .sort((a, b) => a.expiresWallMs - b.expiresWallMs);
   if (first === undefined) return null;
   const verb = first.expiresWallMs < Date.now() ? "expired" : "expires";
   const more = others.length === 0 ? "" : ` (also due: ${others.map(({ name }) => name).join(", ")})`;
   return {
     code: "certificate_expires",
-    message: `the certificate of ${first.name} ${verb} on ${formatDate(first.expiresWallMs)}${more}`,
-    remedy: "Run `pointsman tls renew`, and copy the new files.",
+    message: `${what} ${first.name} ${verb} on ${formatDate(first.expiresWallMs)}${more}`,
+    remedy: remedyOf(first),
   };
 }
 

@@ -44,7 +44,7 @@ export interface AgentInboundOptions {
   readonly siteOf: (agent: string) => string | null;
   readonly onReport: (report: AgentReport) => void;
   /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
-  readonly authorize: (remote: string, name: string) => TlsRefusal | null;
+  readonly authorize: (remote: string, name: string, trusts?: string) => TlsRefusal | null;
   /** The TCP connection from that address belongs to an agent, and has just delivered a frame. */
   readonly onAlive: (remote: string) => void;
 }
@@ -300,7 +300,7 @@ class InboundAgentStream {
       return;
     }
     const refusal =
-      this.inbound.options.authorize(this.remote, `agent/${body.hello.agent}`) ??
+      this.inbound.options.authorize(this.remote, `agent/${body.hello.agent}`, body.hello.trusts) ??
       this.inbound.validateHello(body.hello);
     if (refusal !== null) {
       this.refuse(refusal.reason, refusal.what);

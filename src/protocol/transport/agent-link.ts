@@ -4,6 +4,7 @@
  * Each report or message replaces the last one of its kind, so only the newest is kept. It goes once over every
  * connection that has room, including one that opens a moment later: after a cut, that saves a round trip.
  */
+import { FIRST_FRAME_BYTES } from "../../io/limits/tcp-ports.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { ConnectionPool } from "./connection-pool.js";
 import { refusalReason } from "./errors.js";
@@ -17,6 +18,9 @@ import {
   encodeAgentFrame,
   type WitnessFrame,
 } from "./wire/agent-stream.js";
+
+/** Room for forty CAs; a longer list could make the hello too large to be accepted. */
+const TRUSTS_CHARS = FIRST_FRAME_BYTES / 2;
 
 /** What all links of one agent share. */
 export interface LinkContext {
@@ -92,7 +96,15 @@ export class AgentLink {
             return answer;
           },
         },
-        hello: () => encodeAgentFrame({ sentMs: nowMs(), body: { kind: "hello", hello } }),
+        hello: (credentials) => {
+          const trusts = credentials?.trusts.join(" ") ?? "";
+          // Incarnation 0 is `agent check`, which cannot speak for the running agent.
+          const isTold = trusts !== "" && trusts.length <= TRUSTS_CHARS && self.incarnation !== 0;
+          return encodeAgentFrame({
+            sentMs: nowMs(),
+            body: { kind: "hello", hello: isTold ? { ...hello, trusts } : hello },
+          });
+        },
         lookup,
         secure: options.secure,
         timing: AGENT_TIMING,

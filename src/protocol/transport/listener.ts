@@ -30,6 +30,8 @@ export interface ConnectedMachine {
   /** `KIND/NAME`. */
   readonly name: string;
   readonly proof: Proof;
+  /** As in an agent's hello. */
+  readonly trusts?: string | undefined;
 }
 
 interface Incoming {
@@ -37,6 +39,7 @@ interface Incoming {
   readonly proof: Proof;
   /** The `KIND/NAME` that it may act as; null before its hello. */
   name: string | null;
+  trusts?: string | undefined;
   /** Null until a hello on it is accepted. */
   lastFrameMs: number | null;
 }
@@ -125,17 +128,17 @@ export class Listener {
   }
 
   /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
-  authorize(remote: string, name: string): TlsRefusal | null {
+  authorize(remote: string, name: string, trusts?: string): TlsRefusal | null {
     const incoming = this.incoming.get(remote);
     const refusal = this.refusalOf(incoming?.proof ?? { kind: "anonymous" }, name);
-    if (refusal === null && incoming !== undefined) incoming.name = name;
+    if (refusal === null && incoming !== undefined) Object.assign(incoming, { name, trusts });
     return refusal;
   }
 
   /** One for each connection whose hello was accepted. */
   get machines(): ConnectedMachine[] {
-    return [...this.incoming.values()].flatMap(({ name, proof, lastFrameMs }) =>
-      name === null || lastFrameMs === null ? [] : [{ name, proof }],
+    return [...this.incoming.values()].flatMap(({ name, proof, trusts, lastFrameMs }) =>
+      name === null || lastFrameMs === null ? [] : [{ name, proof, trusts }],
     );
   }
 

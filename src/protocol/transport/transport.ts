@@ -238,7 +238,8 @@ class GrpcTransport implements Transport {
       staleMs: this.limits.staleMs,
       nowMs: this.nowMs,
       quiet: this.quiet,
-      authorize: (remote: string, name: string) => this.listener.authorize(remote, name),
+      authorize: (remote: string, name: string, trusts?: string) =>
+        this.listener.authorize(remote, name, trusts),
       onAlive: (remote: string) => this.listener.onAlive(remote),
     };
     this.inbound = new Inbound({

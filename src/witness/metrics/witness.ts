@@ -12,6 +12,7 @@ import { FAILSAFE_STATES } from "../../core/model/failsafe-status.js";
 import { READINESS_STATES } from "../../core/model/readiness.js";
 import { refusedConnections } from "../../io/listener/refusals.js";
 import { type Family, oneOf, type Sample, type Tally } from "../../io/metrics-text.js";
+import { authoritiesOf, warningTimeOf } from "../../io/tls/warnings.js";
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
 import type { DnsServerStats } from "../name-server/server.js";
 
@@ -377,6 +378,14 @@ function tlsFamilies({ status: { tls }, refusedLogins = [] }: Figures): Family[]
       "certificate_expiry_timestamp_seconds",
       "Unix time at which the certificate of this witness, or of a connected witness or agent, expires.",
       expiries,
+    ),
+    gauge(
+      "certificate_warning_timestamp_seconds",
+      "Unix time from which the certificate of a machine, a person or a CA is due to be replaced.",
+      [...tls.certificates, ...(tls.people ?? []), ...authoritiesOf(tls.certificates)].map((one) => ({
+        labels: { identity: one.name },
+        value: warningTimeOf(one) / 1000,
+      })),
     ),
     counter(
       "logins_refused_total",

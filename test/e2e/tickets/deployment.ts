@@ -226,7 +226,7 @@ export class Deployment extends Watched {
     return connectAdmin(this.adminAddress(place), 2000, undefined, { trust });
   }
 
-  private disconnect(place: Place): void {
+  disconnect(place: Place): void {
     this.connections.get(place)?.then(
       (connection) => connection.close(),
       () => {},
@@ -234,11 +234,15 @@ export class Deployment extends Watched {
     this.connections.delete(place);
   }
 
-  private get identityFile(): string {
-    return join(this.directory, "pointsman-tls/admin-operator.pem");
+  get tlsFolder(): string {
+    return join(this.directory, "pointsman-tls");
   }
 
-  private adminAddress(place: Place): string {
+  get identityFile(): string {
+    return join(this.tlsFolder, "admin-operator.pem");
+  }
+
+  adminAddress(place: Place): string {
     return `${this.network.lab.managementAddress(PLACE[place])}:${ADMIN_PORT}`;
   }
 

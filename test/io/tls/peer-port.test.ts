@@ -1,6 +1,7 @@
 /** Who may speak on the peer port, over real TLS on loopback: witnesses and agents, on both sides of a connection. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { appendFileSync, writeFileSync } from "node:fs";
 import type { AddressInfo, createServer, Socket } from "node:net";
 import { beforeEach, type TestContext, test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
@@ -190,6 +191,36 @@ for (const name of ["witness/w1", "witness/w2"])
     await files.read();
     await hears(w2);
   });
+
+test("removing a CA closes the connections that it let in, but another cluster's files close none", async (t) => {
+  const [tls, old] = [await ca.endpoint("witness/w2"), await foreign.endpoint("agent/a")];
+  appendFileSync(`${tls.directory}/ca.crt`, foreign.authority.cert);
+  appendFileSync(`${old.directory}/ca.crt`, ca.authority.cert);
+  await Promise.all([tls.files.read(), old.files.read()]);
+  const w2 = await listening(t, tls);
+  agent(t, old, w2.port);
+  await dialling(t, W1, w2.port);
+  const names = (): string =>
+    w2.transport
+      .machines()
+      .map(({ name }) => name)
+      .join();
+  await until("both have two connections", () => w2.transport.machines().length === 4);
+  const now = performance.now.bind(performance);
+  let skippedMs = 0;
+  t.mock.method(performance, "now", () => now() + skippedMs);
+  const reload = async (): Promise<void> => {
+    await tls.files.read();
+    skippedMs += 6000;
+    await clock.sleep(500);
+  };
+  writeFileSync(`${tls.directory}/ca.crt`, ca.authority.cert);
+  await reload();
+  assert.equal(names(), "witness/w1,witness/w1");
+  await foreign.write(tls.directory, "witness/w2");
+  await reload();
+  assert.equal(names(), "witness/w1,witness/w1");
+});
 
 test("new files are tried at once, and if the peer refuses them the old ones go on working", async (t) => {
   const tls = await ca.endpoint("witness/w1");

@@ -1,5 +1,6 @@
 /** What it costs to verify the certificate of an unauthenticated client. */
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
@@ -16,9 +17,11 @@ test("the chain that an unauthenticated client sends is freed", async (t) => {
   const { key, cert } = await sign(null, contentsOf("x", "witness", "x", []), validity);
   const hosts = Array.from({ length: 300 }, (_, at) => `${"h".repeat(50)}${at}`);
   const large = await sign(null, contentsOf("x", "witness", "y", hosts), validity);
+  // Only under a company's CA is the chain read.
+  const authorities = [new X509Certificate(large.cert)];
   const secureContext = createSecureContext({ key, cert: cert + large.cert.repeat(4) });
   const server = createServer({ key, cert, requestCert: true, rejectUnauthorized: false }, (socket) => {
-    socket.end(String(verifySocket(socket, { authorities: [], domain: null }, "client")));
+    socket.end(String(verifySocket(socket, { authorities, domain: null }, "client")));
   }).listen(0, "127.0.0.1");
   t.after(() => server.close());
   await once(server, "listening");

@@ -58,7 +58,7 @@ export interface ConnectionOptions {
   /** Until TCP is up, a further attempt starts at this interval; absent: there is only one. Unit: ms. */
   readonly repeatMs?: number | undefined;
   /** The first frame, made when TCP is up. */
-  readonly hello: () => Buffer;
+  readonly hello: (credentials: Credentials | null) => Buffer;
   /** Null: this process has no TLS. */
   readonly secure: TlsDialer | null;
   /** Outlives the connection: there is one per peer and address. */
@@ -258,7 +258,7 @@ export class Connection {
     this.session = session;
     this.stream = stream;
     this.state = "open";
-    this.write(this.options.hello(), null);
+    this.write(this.options.hello(this.credentials), null);
     if (!this.blocked) this.options.onWritable();
   }
 

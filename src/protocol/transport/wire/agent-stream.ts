@@ -15,6 +15,7 @@ import {
   oneOf,
   only,
   optional,
+  string,
   union,
   wireObject,
 } from "../../protobuf/codec.js";
@@ -39,6 +40,8 @@ export interface AgentHello {
   readonly site: string;
   /** The witness or agent that it expects to reach. */
   readonly to: string;
+  /** The names of the CAs that it trusts, separated by spaces. It dials again when they change. */
+  readonly trusts?: string;
   /** Random number of the agent's incarnation. */
   readonly incarnation: number;
 }
@@ -75,6 +78,7 @@ const hello = message<AgentHello>({
   site: name,
   to: name,
   incarnation,
+  trusts: optional(string),
 });
 
 type Body = AgentFrame["body"];
