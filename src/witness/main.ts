@@ -21,6 +21,7 @@ import { balancerAgentsOf } from "../core/model/route.js";
 import { Witness } from "../core/witness/witness.js";
 import type { StartupState } from "../format/startup-state.js";
 import { createLog, type Log, type LogFormat, type LogLevel } from "../io/log/log.js";
+import { protectSecretsOf } from "../io/secrets/protect.js";
 import { TlsFiles } from "../io/tls/files.js";
 import { Logins } from "../io/tls/logins.js";
 import { People } from "../io/tls/people.js";
@@ -403,6 +404,7 @@ async function run(
   });
   isRestored = true;
   rules.warnOfForbidden();
+  void protectSecretsOf(witness.state.config ?? config);
   closers.push(runtime.startClock(config.timings.tickMs, monoMs));
   closers.push(
     watchCredentials(self.id, runtime, () => reportTls(config, logins, transport.machines()), log),

@@ -28,6 +28,7 @@ import type { Effect, Input, PublishedEvent } from "../core/witness/contract.js"
 import type { Witness } from "../core/witness/witness.js";
 import { everyBeat } from "../io/aligned-timers.js";
 import { EXIT_SOFTWARE, EXIT_STORAGE } from "../runtime/failure.js";
+import { withCleanText } from "./outside-text.js";
 
 /** What the effects need of the world. */
 export interface World {
@@ -158,7 +159,7 @@ export class Runtime {
     try {
       while (this.waiting.length > 0 && !this.isHalted) {
         const late = this.waiting[0]?.kind === "tick" ? null : this.lateTick();
-        const inputs = this.waiting.splice(0, BATCH_MAX);
+        const inputs = this.waiting.splice(0, BATCH_MAX).map(withCleanText);
         if (late !== null) inputs.unshift(late);
         for (const effect of this.witness.step(...inputs)) this.perform(effect);
       }

@@ -26,7 +26,7 @@ import { parseConfig } from "../../src/config/config.js";
 import { ipv6Hex } from "../../src/core/base/ipv6.js";
 import { CONFIG_BYTES_MAX } from "../../src/io/limits/files.js";
 import { createLog, type Log } from "../../src/io/log/log.js";
-import { protectedSecrets, protectSecret, sanitize, scrubLine } from "../../src/io/log/redact.js";
+import { protectSecret, redact, sanitize } from "../../src/io/log/redact.js";
 import { metricsText } from "../../src/io/metrics-text.js";
 import { formatHostPort, readHostPort } from "../../src/io/net/host-port.js";
 import { resolveSecret, SecretError } from "../../src/io/secrets/secret.js";
@@ -503,7 +503,7 @@ export const readers = [
         "@",
       ]),
     }),
-    call: ({ value, line }) => ({ copy: sanitize(value), clean: scrubLine(line, protectedSecrets()) }),
+    call: ({ value, line }) => ({ copy: sanitize(value), clean: redact(line) }),
     holds: ({ copy, clean }) => {
       JSON.stringify(copy);
       assert.ok(!clean.includes(SECRET));

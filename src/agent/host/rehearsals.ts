@@ -4,7 +4,6 @@
  */
 import type { GroupResources, HostConfig } from "../../config/host-config.js";
 import { oneLine } from "../../io/log/printable.js";
-import { protectedSecrets, scrubLine } from "../../io/log/redact.js";
 import { withoutAdvice } from "../../kinds/hook.js";
 import { type Rehearsal, runWithFacts } from "./hooks.js";
 import type { Check, GroupFault, Holders } from "./preflight-checks.js";
@@ -48,7 +47,7 @@ export function rehearsalChecks(
       };
       const outcome = await runWithFacts(config, dryRun, order, signal);
       if (outcome.kind === "done" || !isDue()) return null;
-      const lastLine = oneLine(scrubLine(outcome.detail.split("\n").at(-1) ?? "", protectedSecrets()));
+      const lastLine = oneLine(outcome.detail.split("\n").at(-1) ?? "");
       const message = `the rehearsal of ${name} fails: ${withoutAdvice(outcome.message)}${lastLine && `: ${lastLine}`}`;
       // A time or a count in the output must not make it a new fault in each round.
       const isSame = fault?.message.replaceAll(/\d+/g, "") === message.replaceAll(/\d+/g, "");

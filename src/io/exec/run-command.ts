@@ -14,6 +14,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
 import { commandRefusal } from "../allow/guard.js";
 import { OUTPUT_BURST } from "../limits/host.js";
+import { redact } from "../log/redact.js";
 
 export interface CommandOptions {
   /** Program and arguments, at least the program. Looked up in the PATH of `env`. */
@@ -240,7 +241,10 @@ class Run {
 /** Beyond this many chunks they are merged, since a command may write one byte at a time. */
 const PIECES_MAX = 64;
 
-/** The end of a stream of bytes: never holds more than `limit` and one piece. */
+/** Kept beyond the limit, so that a secret across the cut is recognised. Unit: bytes. */
+const MARGIN = 1024;
+
+/** The end of a stream of bytes: never holds more than `limit`, the margin and one piece. */
 class Tail {
   readonly #limit: number;
   #pieces: Buffer[] = [];
@@ -258,7 +262,7 @@ class Tail {
     this.#pieces.push(chunk);
     this.#length += chunk.length;
     for (let first = this.#pieces[0]; first !== undefined; first = this.#pieces[0]) {
-      if (this.#length - first.length < this.#limit) break;
+      if (this.#length - first.length < this.#limit + MARGIN) break;
       this.#length -= first.length;
       this.#pieces.shift();
     }
@@ -267,16 +271,20 @@ class Tail {
 
   #bytes(): Buffer {
     const bytes = Buffer.concat(this.#pieces);
-    const kept = bytes.subarray(Math.max(0, bytes.length - this.#limit));
+    const kept = bytes.subarray(Math.max(0, bytes.length - this.#limit - MARGIN));
     this.#length = kept.length;
     return kept;
   }
 
   text(): string {
-    const bytes = this.#bytes();
+    const kept = this.#bytes();
+    if (!this.cut) return kept.toString("utf8");
+    const bytes = Buffer.from(redact(kept.toString("utf8")))
+      .subarray(kept.length - this.#limit)
+      .subarray(-this.#limit);
     // A cut may fall inside a character; its leading continuation bytes are dropped.
     let start = 0;
-    if (this.cut) while (start < 3 && ((bytes[start] ?? 0) & 0xc0) === 0x80) start++;
+    while (start < 3 && ((bytes[start] ?? 0) & 0xc0) === 0x80) start++;
     return bytes.subarray(start).toString("utf8");
   }
 }

@@ -16,7 +16,6 @@ import {
   LIST_MEMORY_MB,
   TEXT_RESPONSE_BYTES_MAX,
 } from "../limits/providers.js";
-import { protectedSecrets, scrubLine } from "../log/redact.js";
 import { BoundedBytes } from "../net/bounded-bytes.js";
 import { httpConnection } from "../net/http-connection.js";
 import { ProxyError, proxyFor, viaText } from "../net/proxy-settings.js";
@@ -62,11 +61,6 @@ const HEDGE_AFTER_MS = 800;
 const COPIES_MAX = 4;
 /** A proxy's refusals of a tunnel that a plain request would meet too: a wrong login, or an unreachable server. */
 const PROXY_FAULTS: readonly number[] = [401, 407, 500, 502, 503, 504];
-
-/** For a body that messages will quote: a server may echo the request, with its token. */
-function redacted(body: string): string {
-  return scrubLine(body, protectedSecrets());
-}
 
 /** Sends it once. Rejects with `ProviderError`: `api_unreachable`, `api_timeout`, `api_broken`, `api_tls`. */
 export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<HttpAnswer> {
@@ -152,7 +146,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
         void readStart(response, answerStart).then((text) => {
           if (!end()) return;
           sent.destroy();
-          resolve({ status, text: redacted(text), retryAfterMs, via });
+          resolve({ status, text, retryAfterMs, via });
         });
         return;
       }
@@ -171,8 +165,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
           if (!end()) return;
           sent.destroy();
           if (pick === undefined || bytes.length <= LIST_INLINE_MAX) {
-            const text = bytes.toString("utf8");
-            resolve({ status, text: isSuccess ? text : redacted(text), retryAfterMs, via });
+            resolve({ status, text: bytes.toString("utf8"), retryAfterMs, via });
             return;
           }
           const timeMs = startedAt + budget.timeoutMs - performance.now();

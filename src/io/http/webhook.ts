@@ -63,7 +63,8 @@ export async function postWebhook(webhook: WebhookRequest): Promise<StepOutcome>
     "idempotency-key": idempotencyKey,
     ...(webhook.authorization === undefined ? {} : { authorization: webhook.authorization }),
   };
-  const answerStart = { bytes: WEBHOOK_ANSWER_BYTES_MAX, ms: WEBHOOK_ANSWER_MS_MAX };
+  // More than is shown, so that a secret across the cut is still recognised.
+  const answerStart = { bytes: 10 * WEBHOOK_ANSWER_BYTES_MAX, ms: WEBHOOK_ANSWER_MS_MAX };
   try {
     const answer = await exchangeHttp(
       { product, method: "POST", url, caFile, headers, body, answerStart },

@@ -13,7 +13,7 @@ import pino, { type DestinationStream, type Logger } from "pino";
 import type { Epoch } from "../../core/base/ids.js";
 import type { LogFormat, LogLevel } from "./levels.js";
 import { printableLine } from "./printable.js";
-import { protectedSecrets, sanitize, scrubLine } from "./redact.js";
+import { redact, sanitize } from "./redact.js";
 import { LineSink } from "./sink.js";
 
 const load = createRequire(import.meta.url);
@@ -40,7 +40,6 @@ export function createLog(options: LogOptions): Log {
   const isPretty =
     options.format === "pretty" ||
     (options.format === "auto" && typeof output === "number" && isatty(output));
-  const secrets = protectedSecrets();
   const log = pino(
     {
       level,
@@ -53,7 +52,7 @@ export function createLog(options: LogOptions): Log {
       },
       // Errors are made plain by sanitize; pino's own serializer would treat the result as an error again.
       serializers: { err: (error: unknown) => error },
-      hooks: { streamWrite: (line) => (isPretty ? withVisibleMarks : String)(scrubLine(line, secrets)) },
+      hooks: { streamWrite: (line) => (isPretty ? withVisibleMarks : String)(redact(line)) },
     },
     isPretty ? prettyStream(output) : jsonStream(output),
   );

@@ -1,5 +1,7 @@
 /** Makes untrusted text (errors of a service, output of a hook) safe to print on a terminal. */
 
+import { redact } from "./redact.js";
+
 /** Control characters, line separators, and bidirectional formatting characters. */
 const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/gu;
 
@@ -13,10 +15,12 @@ export function printableLine(text: string): string {
     .replace(UNPRINTABLE, (mark) => `\\u${mark.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/** Untrusted text as one harmless line: no control characters, at most `max` characters, whatever its length. */
+/** Untrusted text as one harmless line: no secrets or control characters, and at most `max` characters. */
 export function oneLine(text: string, max = 200): string {
   const start = text.slice(0, 10 * max);
-  const line = start.replace(/[\p{Cc}\p{Cf}\s]+/gu, " ").trim();
+  const line = redact(start)
+    .replace(/[\p{Cc}\p{Cf}\s]+/gu, " ")
+    .trim();
   if (line.length <= max && start.length === text.length) return line;
   // Half a character (a lone surrogate) would come back from the log as a different character.
   return `${line.slice(0, max - 1).replace(/[\ud800-\udbff]$/, "")}…`;

@@ -1,12 +1,11 @@
 /**
- * Keeps secrets out of the log, with three filters.
+ * Keeps secrets out of everything that a process writes, with three filters.
  *
- * (1) Fields whose name suggests a secret, and all binary values, are replaced at any depth. (2) Credentials inside
- * text that have a known shape (a URL's password, an Authorization header) are replaced in the finished line. (3) Every
- * secret that this process ever fetched is known (`protectSecret`), and its text is replaced wherever it appears:
- * verbatim, in base64 or in hex.
+ * (1) In a log line's fields, binary values and those whose name suggests a secret are replaced at any depth. In any
+ * text, (2) credentials that have a known shape are replaced, and so is (3) every secret that this process has read.
  */
 import { isSecretName } from "../secrets/detect.js";
+import { patternsOf, type SecretPattern } from "./secret-patterns.js";
 
 const REDACTED = "[redacted]";
 const DEPTH_MAX = 8;
@@ -58,34 +57,54 @@ function copyFields(value: object, depth: number, above: Set<object>): Record<st
   return plain;
 }
 
-const secrets = new Set<string>();
+/** Credentials that are recognised by their shape. The first group of each stays. */
+const SHAPES: readonly RegExp[] = [
+  /(:\/\/)[^/@\s"\\]+(?=@)/g,
+  /\b((?:Bearer|Basic) +)(?!(?:auth[a-z]*|credentials|error|realm|tokens?)\b)[A-Za-z0-9+/=._~-]{6,}/gi,
+  /()\bpm_[\w-]{43}(?![\w-])/g,
+  /(x-amz-security-token[:=] ?)[\w+/=%]+/gi,
+  /(-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----)(?:[\w\s+/=]|\\[rn])+/g,
+];
 
-/**
- * From now on this secret is replaced in every log line. Secrets shorter than 6 bytes are skipped, since they would
- * match ordinary text.
- */
+/** By the secret in base64. Former values stay, since they may still be valid. */
+const secrets = new Map<string, readonly SecretPattern[]>();
+/** Short texts without a secret. Probes and agents repeat theirs many times a second. */
+const knownClean = new Set<string>();
+const KNOWN_CLEAN = { count: 4096, chars: 120 };
+
+/** From now on this secret is redacted. One shorter than 6 bytes is not, since it would match ordinary text. */
 export function protectSecret(secret: string | Uint8Array): void {
-  const bytes = typeof secret === "string" ? Buffer.from(secret) : Buffer.from(secret);
-  if (bytes.length < 6) return;
-  const base64 = bytes.toString("base64").replace(/=+$/, "");
-  for (const text of [base64, bytes.toString("base64url"), bytes.toString("hex"), bytes.toString("utf8")]) {
-    if (text.includes("\uFFFD")) continue;
-    secrets.add(text);
-    // As it appears inside a line of JSON.
-    secrets.add(JSON.stringify(text).slice(1, -1));
+  const bytes = Buffer.from(secret);
+  const key = bytes.toString("base64");
+  if (bytes.length < 6 || secrets.has(key)) return;
+  secrets.set(key, patternsOf(bytes));
+  knownClean.clear();
+}
+
+/** The text without credentials. Call it before the text is shortened, because half a secret is not recognised. */
+export function redact(text: string): string {
+  if (knownClean.has(text)) return text;
+  let clean = "";
+  let done = -1;
+  // Secrets may overlap, and replacing one would hide the rest of the other.
+  for (const [start, end] of placesOfSecrets(text)) {
+    if (start > done) clean += text.substring(done, start) + REDACTED;
+    done = Math.max(done, end);
   }
-}
-
-/** The secrets that are protected; the set grows. */
-export function protectedSecrets(): ReadonlySet<string> {
-  return secrets;
-}
-
-/** The finished line without credentials. */
-export function scrubLine(line: string, known: ReadonlySet<string>): string {
-  let clean = line
-    .replace(/(:\/\/)[^/@\s"\\]+@/g, `$1${REDACTED}@`)
-    .replace(/\b(Bearer|Basic) +[A-Za-z0-9+/=._~-]{6,}/gi, `$1 ${REDACTED}`);
-  for (const secret of known) if (clean.includes(secret)) clean = clean.replaceAll(secret, REDACTED);
+  clean += text.substring(done);
+  for (const shape of SHAPES) clean = clean.replace(shape, `$1${REDACTED}`);
+  if (knownClean.size === KNOWN_CLEAN.count) knownClean.clear();
+  // A copy, because a slice would keep the whole answer that it came from in memory.
+  if (clean === text && text.length <= KNOWN_CLEAN.chars) knownClean.add(structuredClone(text));
   return clean;
+}
+
+function placesOfSecrets(text: string): (readonly [start: number, end: number])[] {
+  const lower = text.toLowerCase();
+  const places: [number, number][] = [];
+  for (const patterns of secrets.values())
+    for (const { anchor, pattern } of patterns)
+      if (lower.includes(anchor))
+        for (const { index, 0: match } of text.matchAll(pattern)) places.push([index, index + match.length]);
+  return places.sort(([one], [other]) => one - other);
 }

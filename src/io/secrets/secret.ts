@@ -40,6 +40,9 @@ export interface ResolvedSecret {
 /** RFC 8945 section 6: keys must have at least 128 bits. Unit: bytes. */
 const SECRET_BYTES_MIN = 16;
 
+/** A shorter part of a secret URL is more likely a word than a token. Unit: characters. */
+const URL_TOKEN_MIN = 16;
+
 /** Fetches a secret, by default a base64 one; rejects with `SecretError`. */
 export type Secrets = (ref: SecretRef, form?: SecretForm) => Promise<Buffer>;
 
@@ -65,6 +68,7 @@ export async function resolveSecret(
   requireAllowed(ref);
   const decode = { base64: decodeBase64, text: decodeText, url: decodeUrl, password: decodePassword }[form];
   const read = (text: string, where: string): Pick<ResolvedSecret, "bytes" | "doubt"> => {
+    protectText(text);
     const bytes = decode(text, where);
     const mistake = form === "text" ? tokenMistake(text) : null;
     if (mistake !== null && use === "check") throw new SecretError("secret_malformed", `${where} ${mistake}`);
@@ -89,6 +93,28 @@ export async function resolveSecret(
   const { name, algorithm } = (form === "base64" ? printedKey(text) : null) ?? {};
   const key = name === undefined ? {} : { key: { name, algorithm } };
   return { ...read(text, `secret file ${ref.path}`), warning, isForRootOnly, ...key };
+}
+
+/** Reads a secret only to have it redacted. Never rejects: whoever needs the secret reports what is wrong. */
+export async function protectStored(ref: SecretRef): Promise<void> {
+  if (secretRefusal(ref) !== null) return;
+  if (ref.kind === "env") protectText(process.env[ref.name] ?? "");
+  else protectText((await readSecretFile(ref.path).catch(() => null))?.text ?? "");
+}
+
+/** Protects what is secret in the text of a file or variable, whichever form it has. */
+function protectText(text: string): void {
+  const secret = text.trim();
+  if (/^https?:/i.test(secret) && URL.canParse(secret)) {
+    const { pathname, search, searchParams, password } = new URL(secret);
+    const tokens = [...pathname.split("/"), ...searchParams.values()].filter(
+      ({ length }) => length >= URL_TOKEN_MIN,
+    );
+    for (const part of [pathname + search, password, ...tokens]) protectSecret(part);
+    return;
+  }
+  const key = printedKey(text)?.secret ?? "";
+  for (const part of [secret, key, Buffer.from(key, "base64")]) protectSecret(part);
 }
 
 async function readSecretFile(
@@ -131,7 +157,6 @@ function decodeText(text: string, where: string): Buffer {
       `${where} does not hold one word of at least 8 printable characters; write the secret and nothing else`,
     );
   }
-  protectSecret(secret);
   return Buffer.from(secret);
 }
 
@@ -148,9 +173,6 @@ function decodeUrl(text: string, where: string): Buffer {
       "secret_malformed",
       `${where} does not hold a URL; write the webhook's URL and nothing else`,
     );
-  const { pathname, search } = new URL(secret);
-  protectSecret(secret);
-  protectSecret(pathname + search);
   return Buffer.from(secret);
 }
 
@@ -162,7 +184,6 @@ function decodePassword(text: string, where: string): Buffer {
       "secret_malformed",
       `${where} does not hold one line; write the password and nothing else`,
     );
-  protectSecret(secret);
   return Buffer.from(secret);
 }
 
@@ -189,7 +210,5 @@ function decodeBase64(text: string, where: string): Buffer {
       `${where} holds ${bytes.length} bytes; a TSIG key has at least ${SECRET_BYTES_MIN}`,
     );
   }
-  protectSecret(compact);
-  protectSecret(bytes);
   return bytes;
 }

@@ -3,7 +3,6 @@
 import type { ReceiverConfig } from "../../core/model/notify.js";
 import { RETRY_AFTER_MS_MAX, secretsOfChannel } from "../../core/model/notify.js";
 import { oneLine } from "../../io/log/printable.js";
-import { protectedSecrets, scrubLine } from "../../io/log/redact.js";
 import { resolveSecret } from "../../io/secrets/secret.js";
 import type { Delivery, Sender } from "./driver.js";
 import { notifierDriverOf } from "./drivers.js";
@@ -31,7 +30,7 @@ export async function deliver(receiver: ReceiverConfig, message: Message, sender
   clearTimeout(timer);
   sender.signal.removeEventListener("abort", abort);
   const pause = retryAfterMs ? { retryAfterMs: Math.min(retryAfterMs, RETRY_AFTER_MS_MAX.routine) } : {};
-  return { accepted, text: oneLine(scrubLine(text, protectedSecrets()), 280), ...pause };
+  return { accepted, text: oneLine(text, 280), ...pause };
 }
 
 async function send(receiver: ReceiverConfig, message: Message, sender: Sender): Promise<Delivery> {

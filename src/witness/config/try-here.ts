@@ -25,6 +25,7 @@ import { withDeadline } from "../../io/deadline.js";
 import { startFault } from "../../io/exec/start-fault.js";
 import { TRIAL_FINDINGS_MAX, TRIAL_MS_MAX } from "../../io/limits/peers.js";
 import { oneLine } from "../../io/log/printable.js";
+import { protectSecretsOf } from "../../io/secrets/protect.js";
 import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import type { Prober } from "../../kinds/checks/prober.js";
 import { checkSpecOf } from "../../kinds/checks/specs.js";
@@ -66,6 +67,7 @@ export async function tryHere(
     return forbidden
       .slice(0, TRIAL_FINDINGS_MAX)
       .map((text) => finding("programs and secrets", "forbidden", text));
+  await protectSecretsOf(config);
   const before = state().config ?? { ...config, groups: [] };
   const conflict = startedRefusal(tools.started, before, config);
   if (conflict !== null) return [finding(RUNNING_SUBJECT, "forbidden", conflict)];

@@ -4,6 +4,7 @@ import { witnessCost } from "../../config/cost.js";
 import type { WitnessId } from "../../core/base/ids.js";
 import type { ConfigMessage } from "../../core/model/config-change.js";
 import { installGuard } from "../../io/allow/guard.js";
+import { protectSecretsOf } from "../../io/secrets/protect.js";
 import { loadRouteDrivers } from "../../kinds/routes/drivers.js";
 import type { Closer } from "../../runtime/stop.js";
 import type { Runtime } from "../runtime.js";
@@ -16,7 +17,7 @@ import { Trials } from "./trials.js";
 import { tryHere } from "./try-here.js";
 import { Versions } from "./versions.js";
 
-/** How often the local file is reread; it is also reread before each trial. Unit: ms. */
+/** How often the local file and the secrets are reread, besides before each trial. Unit: ms. */
 const READ_EVERY_MS = 10_000;
 /** Applying a large configuration pauses the witness, so non-urgent work is deferred by this long. Unit: ms. */
 const DEFER_MS = 1000;
@@ -40,7 +41,10 @@ export function acceptConfigChanges(
   const { transport, log } = drivers;
   // Never uninstalled, because steps may still be running during shutdown.
   installGuard(rules);
-  const timer = setInterval(() => void rules.refresh(), READ_EVERY_MS).unref();
+  const timer = setInterval(() => {
+    void rules.refresh();
+    void protectSecretsOf(runtime.state().config ?? started.config);
+  }, READ_EVERY_MS).unref();
   closers.push(() => clearInterval(timer));
   const send = (to: WitnessId, message: ConfigMessage): void => transport.send(to, message, { urgent: true });
   const versions = new Versions(self, () => runtime.state(), send);
@@ -48,6 +52,7 @@ export function acceptConfigChanges(
     if (event.kind !== "audit" || event.record.kind !== "config" || event.record.group !== null) return;
     const { config } = runtime.state();
     if (config === null) return;
+    void protectSecretsOf(config);
     versions.announce();
     setTimeout(() => {
       rules.warnOfForbidden();

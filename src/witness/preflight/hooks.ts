@@ -5,7 +5,6 @@ import type { GroupSite } from "../../core/model/config.js";
 import type { Fault } from "../../core/model/readiness.js";
 import { STEP_ORDER } from "../../core/model/step.js";
 import { oneLine } from "../../io/log/printable.js";
-import { protectedSecrets, scrubLine } from "../../io/log/redact.js";
 import { hookEnvironment, runHookProgram, withoutAdvice } from "../../kinds/hook.js";
 import { ONE_ROUND, type PreflightContext, standbysOf } from "../../kinds/routes/preflight-context.js";
 import type { StepDescription } from "../../kinds/step-context.js";
@@ -85,10 +84,7 @@ async function rehearse(one: StepHook, target: GroupSite, check: PreflightContex
       pacer.run(`program ${command[0]}`, () => runHookProgram({ command, timeoutMs: hook.timeoutMs }, call)),
   );
   if (outcome.kind === "done") return [];
-  const lastLine = oneLine(
-    scrubLine(outcome.detail.split("\n").at(-1) ?? "", protectedSecrets()),
-    OUTPUT_SHOWN_MAX,
-  );
+  const lastLine = oneLine(outcome.detail.split("\n").at(-1) ?? "", OUTPUT_SHOWN_MAX);
   const site = isForTarget(one) ? target.site : null;
   const message = `the rehearsal of ${name}${site === null ? "" : ` for site ${site}`} fails: ${withoutAdvice(outcome.message)}${lastLine === "" ? "" : `: ${lastLine}`}`;
   if (isPowerOff) return [powerOffFault(message)];

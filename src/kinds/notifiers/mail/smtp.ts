@@ -5,7 +5,6 @@
 import type { Socket } from "node:net";
 import { hostname } from "node:os";
 import { createTransport } from "nodemailer";
-import { protectSecret } from "../../../io/log/redact.js";
 import { dial } from "../../../io/net/dial.js";
 import { formatHostPort, isHostName } from "../../../io/net/host-port.js";
 import { trustOf } from "../../../io/net/trust.js";
@@ -30,8 +29,6 @@ export async function sendMail(
   const { host, port, security, from, to, login, caFile } = channel;
   const server = `mail server ${formatHostPort({ host, port })}`;
   const domain = from.slice(from.indexOf("@") + 1);
-  // AUTH PLAIN sends both in one base64 text, which a server may echo.
-  if (login !== null) protectSecret(`\0${login.user}\0${password}`);
   let connection: Socket | null = null;
   try {
     const tls = security === "none" ? {} : { secureContext: await trustOf(caFile) };

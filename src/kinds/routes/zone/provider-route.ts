@@ -12,6 +12,7 @@ import type { StepOutcome } from "../../../core/model/state.js";
 import { TYPE, typeName } from "../../../io/dns/rdata.js";
 import { ProviderError } from "../../../io/http/error.js";
 import { oneLine } from "../../../io/log/printable.js";
+import { redact } from "../../../io/log/redact.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
 import { done, failed, unknown } from "../../../io/outcome.js";
@@ -145,7 +146,8 @@ export async function routeByProvider(
 }
 
 /** Shortens a message that quotes foreign content, keeping the start and the end, which has the remedy. */
-function shorten(message: string): string {
+function shorten(quoted: string): string {
+  const message = redact(quoted);
   if (message.length <= SHOWN_MAX) return oneLine(message, SHOWN_MAX);
   const [start, end] = [message.slice(0, SHOWN_MAX / 2), message.slice(-SHOWN_MAX / 2)];
   return `${oneLine(start, SHOWN_MAX)} … ${oneLine(end, SHOWN_MAX)}`;

@@ -1,0 +1,61 @@
+/**
+ * Removes secrets from every input that can quote a server, a program or a person, before the core sees it. Whatever
+ * the core sees may be replicated, shown to every viewer, and kept in backups.
+ */
+import type { Input } from "../core/witness/contract.js";
+import { oneLine } from "../io/log/printable.js";
+import { redact } from "../io/log/redact.js";
+import { TEXT_MAX } from "../protocol/admin/requests.js";
+
+/** Fields that the core compares. They stay whole even if a weak password happens to be part of a name. */
+const NAMES: ReadonlySet<string> = new Set([
+  ...["kind", "code", "step", "stops", "reached", "key"],
+  ...["group", "site", "target", "receiver", "witness", "agent", "address", "hardware", "failsafe"],
+]);
+
+export function withCleanText(input: Input): Input {
+  switch (input.kind) {
+    case "probed":
+    case "looked":
+    case "preflighted":
+    case "actuated":
+    case "powered_off":
+    case "notified":
+    case "agent_report":
+      return clean(input);
+    case "message":
+      // Each witness cleans its own texts, but an agent does not know the secrets, and an older release may relay it.
+      return input.message.kind === "agent_report" ? { ...input, message: clean(input.message) } : input;
+    case "request": {
+      const { request } = input;
+      if (!("reason" in request) || redact(request.reason) === request.reason) return input;
+      return { ...input, request: { ...request, reason: oneLine(request.reason, TEXT_MAX) } };
+    }
+    case "restored":
+    case "tick":
+    case "persisted":
+    case "compacted":
+    case "disk_checked":
+    case "snapshot_sent":
+    case "probe_closed":
+    case "beat":
+    case "alarmed":
+    case "credentials":
+    case "abandoned":
+    case "stop":
+      return input;
+  }
+}
+
+/** Copies only what changes. */
+function clean<T>(value: T): T {
+  if (typeof value === "string") return redact(value) as T;
+  if (typeof value !== "object" || value === null) return value;
+  let result = value;
+  for (const name in value) {
+    const field = NAMES.has(name) ? value[name] : clean(value[name]);
+    if (field !== value[name])
+      result = Object.assign(Array.isArray(value) ? [] : {}, result, { [name]: field });
+  }
+  return result;
+}
