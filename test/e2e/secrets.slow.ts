@@ -60,6 +60,8 @@ test("no configured secret comes back from outside text", { timeout: 1_200_000 }
     createHttpServer((request, response) => {
       const source = request.url?.split("/")[1] ?? "";
       request.on("data", (body) => received.push(String(body)));
+      const data = { resultType: "scalar", result: [0, "1"] };
+      if (says(source) === "monitor") return void response.end(JSON.stringify({ status: "success", data }));
       response.statusCode = ["powerdns", "chat", "monitor"].includes(source) ? 400 : 200;
       request.on("end", () => response.end(JSON.stringify({ status: "error", error: says(source) })));
     }),
@@ -106,6 +108,7 @@ test("no configured secret comes back from outside text", { timeout: 1_200_000 }
     secretFile: file("monitor", SECRETS.monitor),
   };
   const checks = {
+    monitor: { prometheus, interval: "1s", required: false },
     exec: { exec: program("exec", true), interval: "1s", required: false },
     http: { http: { url: `${web}/http`, expectBody: { json: "error", equals: "http" } }, required: false },
     tcp: { tcp: { address: tcp, expect: "all is well" }, required: false },
@@ -114,7 +117,6 @@ test("no configured secret comes back from outside text", { timeout: 1_200_000 }
   const beforeStart = async ({ configFile }: Cluster) => {
     const document = parse(readFileSync(configFile, "utf8"));
     Object.assign(document.groups[GROUP].sites.a.targets, checks);
-    Object.assign(document.groups[GROUP].sites.b.targets, { monitor: { prometheus, required: false } });
     Object.assign(document.witnesses["w-a"], { dashboard, metrics });
     writeFileSync(configFile, stringify(document));
   };
@@ -131,10 +133,12 @@ test("no configured secret comes back from outside text", { timeout: 1_200_000 }
   await withCluster(options, async (cluster) => {
     await cluster.settled("w-a", "a");
     const client = new AdminClient({ address: cluster.adminAddresses });
-    const checksAre = (wanted: string) =>
+    const checksAre = (wanted: "up" | "not up") =>
       until(`the checks are ${wanted}`, async () => {
         const report = (await client.status()).groups.find(({ group }) => group.id === GROUP);
-        return report?.sites[0]?.targets.every(({ required, verdict }) => required || verdict === wanted);
+        return report?.sites[0]?.targets.every(
+          ({ required, verdict }) => required || (verdict === "up") === (wanted === "up"),
+        );
       });
     const page = async (url: string): Promise<string> => {
       const response = await fetch(`http://${url}`);
@@ -174,7 +178,7 @@ test("no configured secret comes back from outside text", { timeout: 1_200_000 }
       // In letters, because a fault whose text differs only in digits keeps its first text.
       const mark = `#${String(++round).replace(/\d/g, (digit) => "abcdefghij".charAt(Number(digit)))} `;
       file("planted", `${mark}${". ".repeat(padding / 2)}${echo} end`);
-      await checksAre("down");
+      await checksAre("not up");
       const to = round % 2 === 1 ? "b" : "a";
       await cluster.switchover("w-a", to, `reason${mark}${echo.length < 480 ? echo : ""}`);
       await cluster.settled("w-a", to);

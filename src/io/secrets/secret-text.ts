@@ -45,7 +45,7 @@ const QUOTED = /^(["'])([^"']*)\1$/;
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/\0/, "is UTF-16, or not text; save it as UTF-8"],
   [
-    /^(<[\w -]+>|\$\{\w+\}|\$[A-Z_]+|\{\{.*\}\})$/,
+    /^(<[\w -]+>|\$\{\w+\}|\$[A-Z_]+|\{\{.*\}\}|\{%.*%\}|\$\(.*\)|`.*`)$/,
     "holds a template variable that was not filled in; write the secret itself",
   ],
   [

@@ -83,6 +83,8 @@ describe("a secret", () => {
       ['"made-up-token"\n', /has quotes around it/],
       ["Bearer made-up-token", /the token alone$/],
       ["<API_TOKEN>", /template variable/],
+      ["$(vault read token)", /template variable/],
+      ["{% include token %}", /template variable/],
       ["m\0a\0d\0e\0", /UTF-16/],
     ] as const)
       await assert.rejects(

@@ -46,9 +46,11 @@ export async function drainByAgents(
   const { drain } = route;
   if (drain === null) return done("nothing to drain");
   const until = Deadline.in(drain.timeoutMs);
-  return askEach(route, context, ask, "drain", drain.timeoutMs + LAST_COUNT_MS, ({ sessions }) => {
-    if (sessions <= drain.sessions) return done(`drained: ${sessions} sessions are left`);
-    return until.leftMs === 0 ? done(`draining timed out: ${sessions} sessions are left`) : null;
+  return askEach(route, context, ask, "drain", drain.timeoutMs + LAST_COUNT_MS, ({ sessions, message }) => {
+    // The agent says so if it had to count more than the balancer's own sessions.
+    const left = `${sessions} sessions are left${/; but .*/.exec(message)?.[0] ?? ""}`;
+    if (sessions <= drain.sessions) return done(`drained: ${left}`);
+    return until.leftMs === 0 ? done(`draining timed out: ${left}`) : null;
   });
 }
 
