@@ -91,7 +91,9 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
         cli,
       );
       if (!name.includes("/")) return;
-      cli.note(`Certificates issued after ${instant(untilWallMs)} still work.`);
+      cli.note(
+        `Certificates dated after ${instant(untilWallMs)} still work. If your CA backdates them, as step-ca does by a minute, wait that long before you issue one.`,
+      );
       cli.note(
         name.startsWith("witness/")
           ? "Agents and commands are not notified of the revocation: if the key was stolen, replace the CA too (docs/security.md)."

@@ -30,7 +30,7 @@ import type { State } from "./state.js";
  *  10  a first ticket waits until no panel of an earlier cluster is in use (state-machine/apply-failsafe.ts)
  *  11  a primary that stays unknown is a critical event, such events go first, and pagers' incidents are kept
  *      (state-machine/notices.ts); a witness that is replaced in place keeps its servers' addresses
- *      (state-machine/apply-members.ts); takeovers (state-machine/takeover.ts)
+ *      (state-machine/apply-members.ts); takeovers (state-machine/takeover.ts); observations keep `wasDown`
  */
 const BEHAVIOUR_VERSION = 11;
 
