@@ -128,6 +128,8 @@ export async function startAgent(
     release ??= await claimName(`${cluster}/${agent}`, NAME_MS);
     isHostTaken = true;
     const { turn, doors } = await host.start();
+    const deadlines: Record<string, number> = {};
+    for (const [group, services] of host.services) deadlines[group] = await services.adopt();
     const saved = loadNote(config, turn);
     if (saved !== null) host.inherit(saved.host);
     // The writer of a note has made its epochs durable.
@@ -144,7 +146,7 @@ export async function startAgent(
       `agent ${agent} of site ${site} started${isResuming ? "; it continues where the previous process left off" : until}`,
     );
     const parts = { host, balancers, epochs, release, found, tls, pins, links, incarnation };
-    return run(config, log, { ...parts, doors, note: saved?.note });
+    return run(config, log, { ...parts, doors, deadlines, note: saved?.note });
   } catch (thrown) {
     links?.transport.close();
     // Until then the host may be another process's.
@@ -166,25 +168,28 @@ interface Parts {
   /** What served the groups here until now. */
   readonly found: Readonly<Record<string, string>>;
   readonly doors: HostStart["doors"];
+  readonly deadlines: Readonly<Record<string, number>>;
   readonly note: HandoverNote | undefined;
 }
 
 function run(
   config: AgentConfig,
   log: Log,
-  { host, balancers, epochs, release, found, tls, pins, links, incarnation, doors, note }: Parts,
+  { host, balancers, epochs, release, found, tls, pins, links, incarnation, doors, deadlines, note }: Parts,
 ): RunningAgent {
   const { agent, site, groups } = config;
   const { transport } = links;
   const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
+  const unleased = Object.keys(deadlines).filter((group) => deadlines[group] === Number.POSITIVE_INFINITY);
   const holder = new Holder({
     agent,
     site,
     incarnation,
     groups: groups.map(({ group }) => group),
     ...(config.listen === undefined ? {} : { address: config.listen }),
-    found,
+    found: { ...Object.fromEntries(unleased.map((group) => [group, "runs the group's services"])), ...found },
     watches,
+    services: Object.fromEntries([...host.services].map(([group, { needMs }]) => [group, needMs])),
   });
   const ending = new AbortController();
   let end: (code: number) => void = () => undefined;
@@ -194,6 +199,7 @@ function run(
   const preflight = new HostPreflight({
     ...config,
     epochFile: epochPath(config.dataDir),
+    services: host.services,
     hostFaults: () => host.faults(),
     onChecked: (group, faults) => runtime.post({ kind: "checked", group, faults }),
     log,
@@ -266,6 +272,7 @@ function run(
     kind: "restored",
     monoMs: monoMs(),
     memory: epochs.memory,
+    deadlines,
     doors: Object.fromEntries(
       [...doors].map(([group, { slot, untilMs }]) => [
         group,
@@ -336,6 +343,11 @@ function monoMs(): number {
 
 function logEvent(log: Log, event: AgentEvent): void {
   if (event.kind === "warning") return log.warn({ code: event.code }, event.message);
+  if (event.kind === "services")
+    return log.info(
+      { event: "services", group: event.group },
+      `${event.group}: the services ${event.areRunning ? "run" : "are stopped"}`,
+    );
   const { group, epoch, reason } = event;
   const fields = { event: "gate", group, ...(epoch === null ? {} : { epoch }) };
   log.info(

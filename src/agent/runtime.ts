@@ -14,7 +14,7 @@ import type { Host } from "./host/contract.js";
 
 /** What the effects need from the environment. */
 export interface AgentWorld {
-  readonly host: Pick<Host, "arm" | "open" | "close" | "hook">;
+  readonly host: Pick<Host, "arm" | "open" | "close" | "runServices" | "hook">;
   /** Rejects when the disk fails: then it is tried again. */
   persist(memory: Memory): Promise<void>;
   /** A write failed, and is tried again. */
@@ -118,6 +118,11 @@ export class AgentRuntime {
         return this.carryOut(effect.op, world.host.open(effect));
       case "close":
         return this.carryOut(effect.op, world.host.close(effect));
+      case "deadline":
+        return void world.host.runServices(effect);
+      case "start":
+      case "stop":
+        return this.carryOut(effect.op, world.host.runServices(effect));
       case "persist":
         this.writes.push(effect);
         void this.write();

@@ -35,6 +35,7 @@ import {
 import { isMapping } from "../schema/written-path.js";
 import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
 import { AGENT_PORT, checkListen } from "./agent-listen.js";
+import { buildService, serviceSchema, watchOfService } from "./agent-services.js";
 import { balancersSchema, buildBalancers } from "./balancer-file.js";
 import { readDocument } from "./document.js";
 import {
@@ -263,6 +264,10 @@ const groupSchema = z.strictObject({
     oneOrMore(routeSchema).optional(),
     "Host routes that are announced while the site is primary.",
   ),
+  services: describe(
+    oneOrMore(serviceSchema).optional(),
+    "[Units of systemd](services.md) that run only while the site is primary. They start in this order, and stop in reverse.",
+  ),
   watch: describe(
     oneOrMore(watchSchema).optional(),
     "[Processes](agents.md#watch-a-process) that must be running; otherwise the site counts as down. Each entry has exactly one of `pidFile`, `process`, `unit` and `container`.",
@@ -376,7 +381,8 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
 }
 
 function buildGroup(group: string, section: GroupSection): GroupResources {
-  const { addresses, keepalived, ports, routes, watch, drain, promote, demote } = section;
+  const { addresses, keepalived, ports, routes, services = [], watch = [], drain, promote, demote } = section;
+  const watches = [...watch.flatMap(buildWatch), ...services.map(watchOfService)];
   return {
     group,
     addresses: (addresses ?? []).map((one) => ({ ...one.address, interface: one.interface })),
@@ -384,7 +390,8 @@ function buildGroup(group: string, section: GroupSection): GroupResources {
     ports: ports === undefined ? null : buildPorts(ports),
     routes: (routes ?? []).map(buildRoute),
     hooks: { drain: buildHook(drain), promote: buildHook(promote), demote: buildHook(demote) },
-    ...(watch === undefined ? {} : { watches: watch.flatMap(buildWatch) }),
+    ...(watches.length === 0 ? {} : { watches }),
+    ...(services.length === 0 ? {} : { services: services.map(buildService) }),
   };
 }
 

@@ -9,6 +9,7 @@ import { isIPv6 } from "node:net";
 import { ipv6Hex } from "../core/base/ipv6.js";
 import { type Finding, type Path, type ProblemCode, repeated, showValue } from "../schema/problem.js";
 import { plainHost } from "../schema/values.js";
+import { checkServices } from "./agent-services.js";
 import { checkCommand, commandsOfAgent } from "./commands.js";
 import type { GroupResources, PortFence, VirtualAddress } from "./host-config.js";
 
@@ -34,6 +35,7 @@ export function checkAgentGroups(groups: readonly GroupResources[]): Finding[] {
     ...groups.flatMap(checkResources),
     ...checkAddresses(groups),
     ...checkLeaseFiles(groups),
+    ...checkServices(groups),
     ...(["tcp", "udp"] as const).flatMap((protocol) => checkPorts(groups, protocol)),
   ];
 }
@@ -50,10 +52,10 @@ function checkLeaseFiles(groups: readonly GroupResources[]): Finding[] {
 }
 
 function checkResources(resources: GroupResources): Finding[] {
-  const { group, addresses, ports, routes, hooks } = resources;
+  const { group, addresses, ports, routes, hooks, services = [] } = resources;
   const findings = commandsOfAgent(resources).flatMap(({ command, path }) => checkCommand(command, path));
   const path = ["groups", group];
-  const holds = addresses.length + (ports?.ports.length ?? 0) + routes.length > 0;
+  const holds = addresses.length + (ports?.ports.length ?? 0) + routes.length + services.length > 0;
   if (!holds && Object.values(hooks).every((one) => one === null)) {
     const remedy = "Write `addresses`, `ports` or `routes`: what belongs to whoever is primary.";
     findings.push({ code: "missing", path, message: "has nothing to hold", remedy, value: null });

@@ -178,7 +178,9 @@ function buildFence(fence: GroupSection["fence"]): FenceConfig {
   if (fence === "agent") return { kind: "agent", drainMs: null, promoteMs: null };
   const { exec, rehearse, timeout, agent } = fence;
   if (exec !== undefined) return { kind: "exec", hook: buildHook({ exec, rehearse, timeout }) };
-  return { kind: "agent", drainMs: agent?.drain ?? null, promoteMs: agent?.promote ?? null };
+  const { drain: drainMs = null, promote: promoteMs = null, stop: stopMs } = agent ?? {};
+  if (stopMs === undefined) return { kind: "agent", drainMs, promoteMs };
+  return { kind: "agent", drainMs, promoteMs: promoteMs ?? DEFAULTS.agent.servicesStartMs, stopMs };
 }
 
 /** Unset values come from `usual`; the maximum pause grows to match a longer initial one. */

@@ -54,6 +54,13 @@ export interface ProcessWatch extends WatchRule {
   readonly name: string;
 }
 
+/** A systemd unit that runs only while the site is primary. */
+export interface ServiceConfig {
+  readonly unit: string;
+  /** The time limit for its whole stop. Unit: ms. */
+  readonly stopMs: number;
+}
+
 /** What the ticket of one group means on this host. */
 export interface GroupResources {
   readonly group: string;
@@ -65,6 +72,8 @@ export interface GroupResources {
   readonly hooks: Readonly<Record<HookOrder["name"], ExecHook | null>>;
   /** Absent: none. */
   readonly watches?: readonly ProcessWatch[];
+  /** In the order of their start; each also has a watch. Absent: none. */
+  readonly services?: readonly ServiceConfig[];
 }
 
 /** The addresses that the agent itself adds and announces. The gate guards all of the group's. */

@@ -58,10 +58,17 @@ export const fenceSchema = shortOr(
         z
           .strictObject({
             drain: describe(hookTimeout, "How long a switch waits for the agents' `drain` hooks."),
-            promote: describe(hookTimeout, "How long a switch waits for the agents' `promote` hooks."),
+            promote: describe(
+              hookTimeout,
+              "How long a switch waits for the agents' `promote` hooks, and for their services to start. With `stop`, the default is 60 s.",
+            ),
+            stop: describe(
+              hookTimeout,
+              "How long the agents' [services](services.md) may outlast the lease. A failover from a silent site takes this much longer.",
+            ),
           })
           .optional(),
-        "The long form of `fence: agent`, for agents with hooks.",
+        "The long form of `fence: agent`, for agents with hooks or services.",
       ),
     })
     .superRefine(exactlyOne(["exec", "agent"]), always)

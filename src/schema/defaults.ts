@@ -81,5 +81,8 @@ export const DEFAULTS = {
     birdSocket: "/run/bird/bird.ctl",
     nextHop: "self",
     watchConfirmMs: 0,
+    serviceStopMs: 10_000,
+    /** The time limit of `promote` in a group with `stop`. */
+    servicesStartMs: 60_000,
   },
 } as const;

@@ -23,6 +23,7 @@ function stage(
     new Holder({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] }),
     {
       host: {
+        runServices: async () => null,
         arm: () => done("arm"),
         open: ({ epoch: at }) => done(`open ${at}`),
         close: () => done("close"),

@@ -59,6 +59,10 @@ export interface Host {
    * Null as soon as nothing passes any more; failed cleanup behind the gate is reported as a problem, not a failure.
    */
   close(order: Order<"close">): Promise<string | null>;
+  /** Moves the deadline of a group's services, or starts or stops them. Null, or what went wrong. */
+  runServices(
+    effect: Extract<AgentEffect, { readonly kind: "deadline" | "start" | "stop" }>,
+  ): Promise<string | null>;
   /** Never rejects. A hook that is not configured is done at once. */
   hook(order: HookOrder, signal: AbortSignal): Promise<StepOutcome>;
   /**

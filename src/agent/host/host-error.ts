@@ -22,6 +22,10 @@ export const HOST_CODES = {
     "the agent cannot tell whether a watched process runs, and keeps its last finding",
     "correct `watch` in the agent's file, or repair `systemctl` or `docker`; `pointsman agent check` tries it",
   ],
+  hands_unit_unfit: [
+    "systemd would not start or stop a unit of `services` with the lease",
+    "do what the message says, then run `sudo pointsman agent units`",
+  ],
   hands_gate_refused: [
     "nftables refused a change of the gate",
     "the message includes nft's output; the gate shuts by itself when the lease expires",

@@ -14,12 +14,15 @@ import { runAgentHook } from "./hooks.js";
 import { HostError } from "./host-error.js";
 import { HostedGroup } from "./hosted-group.js";
 import { readInterfaces } from "./interface.js";
+import { type HostedServices, servicesOf } from "./services.js";
 import { Watchdog } from "./watchdog.js";
 
 /** Far below any watchdog's timeout. */
 const FEED_MS = 1000;
 
 export class LinuxHost implements Host {
+  /** By group, for those that have any. */
+  readonly services: ReadonlyMap<string, HostedServices>;
   readonly #config: HostConfig;
   readonly #onProblem: OnProblem;
   readonly #gate: Gate;
@@ -29,6 +32,7 @@ export class LinuxHost implements Host {
 
   constructor(config: HostConfig, onProblem: OnProblem) {
     this.#config = config;
+    this.services = servicesOf(config);
     this.#onProblem = onProblem;
     const { cluster, agent, groups } = config;
     this.#gate = new Gate({
@@ -55,6 +59,8 @@ export class LinuxHost implements Host {
     if (this.#groups.size === 0) return;
     await this.#gate.rehearse();
     this.#watchdog?.rehearse();
+    for (const services of this.services.values())
+      for (const { message } of await services.faults()) throw new HostError("hands_unit_unfit", message);
   }
 
   async start(): Promise<HostStart> {
@@ -78,7 +84,8 @@ export class LinuxHost implements Host {
     await this.#watchdog.start();
     this.#feeding = setInterval(() => {
       // If a lease has expired and its gate is not confirmed shut, only a reset is certain to stop traffic.
-      if (![...this.#groups.values()].some((group) => group.isOverdue)) this.#watchdog?.feed();
+      if (![...this.#groups.values(), ...this.services.values()].some((one) => one.isOverdue))
+        this.#watchdog?.feed();
     }, FEED_MS);
     return { turn, doors };
   }
@@ -105,6 +112,14 @@ export class LinuxHost implements Host {
 
   close({ group }: Parameters<Host["close"]>[0]): Promise<string | null> {
     return this.#carryOut(group, (work) => work.close());
+  }
+
+  runServices(effect: Parameters<Host["runServices"]>[0]): Promise<string | null> {
+    const services = this.services.get(effect.group);
+    return this.#carryOut(effect.group, async () => {
+      if (effect.kind === "deadline") services?.setDeadline(effect.untilMonoMs);
+      else await (effect.kind === "start" ? services?.start(effect.refusal) : services?.stop());
+    });
   }
 
   hook(order: HookOrder, signal: AbortSignal): Promise<StepOutcome> {
@@ -139,8 +154,11 @@ export class LinuxHost implements Host {
     await Promise.all(groups.map((group) => group.close().catch(() => {})));
     const isTidy = (await Promise.all(groups.map((group) => group.end()))).every((one) => one);
     await this.#gate.stop(isTidy);
+    // Without a watchdog they are left to their deadline, so that an agent that is back in time has restarted nothing.
+    if (this.#feeding !== null)
+      await Promise.allSettled([...this.services.values()].map((one) => one.stop()));
     if (this.#feeding !== null) clearInterval(this.#feeding);
-    if (!groups.some((group) => group.isOverdue)) this.#watchdog?.stop();
+    if (!groups.some((group) => group.isOverdue) && !this.#mayServicesRun) this.#watchdog?.stop();
   }
 
   async idle(): Promise<void> {
@@ -154,10 +172,14 @@ export class LinuxHost implements Host {
     for (const group of groups) group.leave();
     if (this.#feeding !== null) clearInterval(this.#feeding);
     // While a gate is open, the watchdog also guards against a successor that never comes.
-    const isOpen = groups.some((group) => group.isOpen);
+    const isOpen = groups.some((group) => group.isOpen) || this.#mayServicesRun;
     if (isOpen) this.#watchdog?.leave();
     else this.#watchdog?.stop();
     return { turn, watchdog: isOpen ? this.#config.watchdog : null, bird: this.#bird() };
+  }
+
+  get #mayServicesRun(): boolean {
+    return [...this.services.values()].some(({ mayRun }) => mayRun);
   }
 
   #bird(): HostNote["bird"] {

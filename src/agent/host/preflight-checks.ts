@@ -38,6 +38,7 @@ import {
   wrongToolFault,
 } from "./checks.js";
 import { readInterfaces } from "./interface.js";
+import type { HostedServices } from "./services.js";
 
 export interface GroupFault extends HostFault {
   readonly group: string;
@@ -128,6 +129,20 @@ export function hookChecks(groups: readonly GroupResources[]): Check[] {
       ),
     ),
   );
+}
+
+export function serviceChecks(
+  groups: readonly GroupResources[],
+  hosted?: ReadonlyMap<string, HostedServices>,
+): Check[] {
+  return groups.flatMap((resources) => {
+    const { group } = resources;
+    const services = hosted?.get(group);
+    if (services === undefined) return [];
+    const run = async (): Promise<GroupFault[]> =>
+      (await services.faults()).map((fault) => ({ ...fault, group }));
+    return [{ what: "the services", groups: [resources], run }];
+  });
 }
 
 export function routeChecks(groups: readonly GroupResources[]): Check[] {

@@ -19,10 +19,12 @@ import {
   hookChecks,
   hostChecks,
   routeChecks,
+  serviceChecks,
   toolChecks,
   writeChecks,
 } from "./preflight-checks.js";
 import { rehearsalChecks } from "./rehearsals.js";
+import type { HostedServices } from "./services.js";
 
 /** Interval between rounds of checks that start no process. Unit: ms. */
 const QUICK_MS = 2000;
@@ -39,6 +41,7 @@ const QUICK_CHECKS = 32;
 export interface PreflightOptions extends Omit<HostConfig, "watchdog"> {
   readonly dataDir: string;
   readonly epochFile: string;
+  readonly services?: ReadonlyMap<string, HostedServices>;
   /** What the running host has found itself; it concerns all groups. */
   readonly hostFaults: () => readonly HostFault[];
   /** The faults of a group have changed; those that block come first. Before the first call it has none. */
@@ -94,6 +97,7 @@ export class HostPreflight {
       queue(routeChecks(groups), QUICK_CHECKS / 4, 0),
       queue(toolChecks(groups), QUICK_CHECKS, SLOW_MS),
       queue(writeChecks(groups, options.epochFile), QUICK_CHECKS, SLOW_MS),
+      queue(serviceChecks(groups, options.services), QUICK_CHECKS, SLOW_MS),
       this.#rehearsals,
       this.#addresses,
     ];

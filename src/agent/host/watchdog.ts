@@ -6,11 +6,25 @@
  * Closing the device after writing `V` disarms it (drivers loaded with `nowayout` keep running, and reset the host
  * anyway).
  */
-import { accessSync, closeSync, constants, openSync, writeSync } from "node:fs";
+import { accessSync, closeSync, constants, openSync, readFileSync, realpathSync, writeSync } from "node:fs";
+import { basename } from "node:path";
 import { HostError } from "./host-error.js";
 
 /** Only one process can open the device, and one that was killed takes a moment to close it. */
 const BUSY = { tries: 20, pauseMs: 10 } as const;
+
+/** What most drivers begin with. */
+const USUAL_TIMEOUT_MS = 60_000;
+
+/** How long the device waits before it resets the host. */
+export function watchdogTimeoutMs(device: string): number {
+  try {
+    const name = basename(realpathSync(device)).replace(/^watchdog$/, "watchdog0");
+    return 1000 * Number(readFileSync(`/sys/class/watchdog/${name}/timeout`, "utf8")) || USUAL_TIMEOUT_MS;
+  } catch {
+    return USUAL_TIMEOUT_MS;
+  }
+}
 
 export class Watchdog {
   /** Why it could not be fed the last time; null: it could. */

@@ -220,6 +220,21 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "the message has the reason; until it is fixed, the site cannot become primary",
       ],
       [
+        "start_failed",
+        "a unit of `services` did not start",
+        "read the unit's journal on that host; the agent keeps trying while its site is primary",
+      ],
+      [
+        "stop_failed",
+        "a unit of `services` did not stop, so no other site may start it",
+        "stop it by hand, or power that host off; the agent keeps trying",
+      ],
+      [
+        "stop_too_short",
+        "the group's `stop` leaves an agent's services too little time, so the agent does not start them",
+        "raise `fence.agent.stop` in the witnesses' configuration, or lower `stop` in the agent's file",
+      ],
+      [
         "demote_failed",
         "the `demote` hook failed or was interrupted, and is not run again",
         "the gate is shut, so this host serves nobody; stop or demote the service here by hand",

@@ -2,8 +2,8 @@
  * `pointsman agent`: holds the resources of this site's tickets, in the foreground, until it is stopped or hands over.
  *
  * Its subcommands are `agent check`, which checks a host before it is relied on, `agent reload`, which replaces the
- * running process, and `agent fence`, which shuts the gate without an agent. That covers the time from boot to the
- * agent's start, when the host's services may already answer.
+ * running process, `agent units`, which ties services to the lease, and `agent fence`, which shuts the gate without an
+ * agent. That covers the time from boot to the agent's start, when the host's services may already answer.
  */
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
@@ -40,6 +40,24 @@ export function registerAgent(program: Command, cli: Cli): void {
   registerCheck(agent, file, cli);
   registerReload(agent);
   registerFence(agent, file, cli);
+  registerUnits(agent, file, cli);
+}
+
+function registerUnits(agent: Command, file: () => string, cli: Cli): void {
+  agent
+    .command("units")
+    .description("tie the file's `services` to the lease, so that systemd stops them even without the agent")
+    .action(async () => {
+      const { installUnits } = await import("../../agent/host/install-units.js");
+      const { HostError } = await import("../../agent/host/host-error.js");
+      const config = await loadFile(file(), cli);
+      await installUnits(config, (change) => cli.out(change)).catch((error: Error) => {
+        if (error instanceof HostError) throw new CliError(EXIT.unavailable, error.code, error.message);
+        if (!("syscall" in error)) throw error;
+        throw new CliError(EXIT.unavailable, "hands_data_unwritable", `${error.message}: run this as root`);
+      });
+      cli.out("The units are up to date. If the agent is running: systemctl reload pointsman-agent");
+    });
 }
 
 function registerReload(agent: Command): void {

@@ -22,6 +22,7 @@ import type { HandoverNote, NotedReply, PromisesNote } from "./note.js";
 import { Orders } from "./orders.js";
 import { PanelExchange, type PanelGroup } from "./panel-exchange.js";
 import { Promises } from "./promises.js";
+import { Services } from "./services.js";
 import { Watches, type WatchRule } from "./watches.js";
 
 export interface HolderOptions {
@@ -39,6 +40,8 @@ export interface HolderOptions {
   readonly found?: Readonly<Record<string, string>>;
   /** By group: the processes that it needs here. Absent: none. */
   readonly watches?: Readonly<Record<string, readonly WatchRule[]>>;
+  /** By group, for those that have services here: the longest that they take to stop. Unit: ms. */
+  readonly services?: Readonly<Record<string, number>>;
 }
 
 /** The status of one group on this host, for display. */
@@ -54,6 +57,7 @@ export interface GateStatus {
 interface HeldGroup extends PanelGroup {
   readonly orders: Orders;
   readonly watches: Watches;
+  readonly services: Services | undefined;
   memory: GroupMemory;
   /** The part of `memory` that is on disk. */
   durable: GroupMemory;
@@ -105,7 +109,7 @@ export class Holder {
     this.exchange = new PanelExchange(options, this.context, [], 0);
   }
 
-  private heldGroup(id: string, memory: GroupMemory, note?: PromisesNote): HeldGroup {
+  private heldGroup(id: string, memory: GroupMemory, untilMonoMs: number, note?: PromisesNote): HeldGroup {
     const orders = new Orders(id, this.context);
     const gate = new Gate(id, memory.own, this.context);
     const nothing = {
@@ -119,7 +123,9 @@ export class Holder {
     const watches = new Watches(lookup(this.options.watches ?? {}, id) ?? []);
     // The incarnation is random, so it also serves as a new token.
     const promises = new Promises(id, this.options.incarnation, this.monoMs, note);
-    return { id, gate, promises, orders, watches, memory, durable: memory, ...nothing };
+    const needMs = lookup(this.options.services ?? {}, id);
+    const services = needMs === undefined ? undefined : new Services(id, needMs, untilMonoMs, this.context);
+    return { id, gate, promises, orders, watches, services, memory, durable: memory, ...nothing };
   }
 
   /** The status of each group, for display. */
@@ -158,6 +164,7 @@ export class Holder {
         return;
       case "performed":
         for (const { gate } of this.groups) gate.onPerformed(input.op, input.failure, monoMs);
+        for (const { services } of this.groups) services?.onPerformed(input.op, input.failure, monoMs);
         return;
       case "persisted":
         return this.onPersisted(input.write);
@@ -184,14 +191,25 @@ export class Holder {
   }
 
   /** Adopts the doors that are open, closes every other gate, and continues from the predecessor's note. */
-  private onRestored({ monoMs, memory, doors = {}, note }: Extract<AgentInput, { kind: "restored" }>): void {
+  private onRestored({
+    monoMs,
+    memory,
+    doors = {},
+    deadlines = {},
+    note,
+  }: Extract<AgentInput, { kind: "restored" }>): void {
     assert(this.groups.length === 0, "restored twice");
     this.monoMs = monoMs;
     this.heardIndex = note?.heardIndex ?? this.heardIndex;
     this.terms = note?.terms ?? this.terms;
     const noted = new Map(note?.groups.map((one) => [one.group, one]));
     this.groups = this.options.groups.map((id) =>
-      this.heldGroup(id, lookup(memory, id) ?? NOTHING, noted.get(id)?.promises),
+      this.heldGroup(
+        id,
+        lookup(memory, id) ?? NOTHING,
+        lookup(deadlines, id) ?? monoMs,
+        noted.get(id)?.promises,
+      ),
     );
     this.exchange = new PanelExchange(this.options, this.context, this.groups, monoMs);
     for (const group of this.groups) {
@@ -209,6 +227,7 @@ export class Holder {
     const suspendedMs = asleepMs - (this.asleepMs ?? asleepMs);
     this.asleepMs = asleepMs;
     this.monoMs = monoMs;
+    for (const { services } of this.groups) services?.onTick(monoMs, suspendedMs > SUSPEND_MAX_MS);
     if (suspendedMs <= SUSPEND_MAX_MS) return;
     this.closeAll(`the machine slept for ${Math.round(suspendedMs)} ms`);
   }
@@ -279,16 +298,33 @@ export class Holder {
    * undo; any other host undoes its last epoch before it does anything for the next one.
    */
   private runHooks(group: HeldGroup): void {
-    const { gate, orders, memory, durable } = group;
+    const { gate, orders, services, memory, durable } = group;
     if (group.ordered[0]?.key.step === "promote") group.ended = null;
     const { ended } = group;
-    if (ended !== null && gate.isShut && !orders.isBusy) {
+    if (ended !== null && gate.isShut && !orders.isBusy && services?.isStopped !== false) {
       group.ended = null;
       orders.demote(ended);
     }
     if (durable.seen < memory.seen) return;
+    // A hook may need to start one of the services.
+    if (group.ordered[0]?.key.step === "promote" && services?.mayRun === false) return;
     const promoted = orders.onOrders(group.ended === null ? group.ordered : []);
     if (promoted !== null) gate.onPromoting(promoted);
+  }
+
+  private runServices({ services, gate, orders, reply, memory }: HeldGroup): void {
+    if (services === undefined) return;
+    const { monoMs } = this;
+    // Services that ran before the first ticket keep running until it has gone to another site.
+    const hasPassed =
+      reply !== null && (reply.over > NONE || (reply.primary ?? this.options.site) !== this.options.site);
+    services.update(monoMs, {
+      leaseEndMonoMs: gate.leaseEnd(monoMs),
+      stopMs: reply === null ? null : (reply.stopMs ?? 0),
+      isOver: hasPassed && reply.held === null && reply.over >= memory.own,
+      mayServe: reply?.serve === true,
+      promotion: orders.promotion,
+    });
   }
 
   /** An epoch that is over and undone need not be remembered after a restart. */
@@ -322,7 +358,9 @@ export class Holder {
     for (const group of this.groups) {
       group.gate.tick(monoMs, terms, group.durable.own);
       this.runHooks(group);
-      if (group.watches.judge(monoMs, group.gate.serving(monoMs) !== null)) this.context.isReportDue = true;
+      this.runServices(group);
+      const isServing = group.gate.serving(monoMs) !== null && group.services?.isStarted !== false;
+      if (group.watches.judge(monoMs, isServing)) this.context.isReportDue = true;
     }
     const isOverdue = this.groups.some(({ gate }) => gate.isOverdue(monoMs, terms));
     const everyMs = terms.renewEveryMs / (isOverdue ? OVERDUE_REPEATS : 1);
@@ -370,23 +408,30 @@ export class Holder {
     orders,
     watches,
     memory: { seen },
+    services,
     isRefusing,
-    faults,
+    faults: checked,
   }: HeldGroup): AgentGroupReport {
+    const faults = [...(services?.faults ?? []), ...checked].slice(0, FAULTS_MAX);
+    const { promotion } = orders;
     // After the first epoch, anything left by an earlier incarnation is Pointsman's own.
     const found = seen === NONE ? lookup(this.options.found ?? {}, id) : undefined;
     return {
       ...(found === undefined ? {} : { found }),
       ...(faults.length === 0 ? {} : { faults }),
+      ...services?.claim,
       group: id,
       seen,
       renew: gate.ask,
       serving: gate.serving(this.monoMs),
-      released: gate.released,
+      released: services?.isStopped === false ? NONE : gate.released,
       trouble: isRefusing
         ? `it has seen epoch ${seen}, later than the ticket's`
-        : (gate.trouble(this.monoMs) ?? watches.trouble),
-      outcomes: orders.outcomes,
+        : (gate.trouble(this.monoMs) ??
+          (promotion === undefined ? services?.trouble : null) ??
+          watches.trouble),
+      outcomes:
+        services === undefined || promotion === undefined ? orders.outcomes : services.outcomesOf(promotion),
     };
   }
 

@@ -55,6 +55,8 @@ export type AgentInput =
       readonly memory: Memory;
       readonly doors?: Readonly<Record<string, OpenDoor>>;
       readonly note?: HandoverNote;
+      /** By group: the services' deadline, on the clock of `monoMs`; infinite if they ran before any lease. */
+      readonly deadlines?: Readonly<Record<string, number>>;
     }
   /**
    * Time. `monoMs`: monotonic, excluding suspend. `asleepMs`: the total time that the machine has been suspended
@@ -67,7 +69,7 @@ export type AgentInput =
   | { readonly kind: "message"; readonly message: PanelMessage; readonly isDirect: boolean }
   /** A link to a witness or an agent works again: what was sent over it may have been lost. */
   | { readonly kind: "reconnected" }
-  /** The `arm`, `open` or `close` with that number has ended. `failure`: the error message, if it failed. */
+  /** The effect with that number has ended. `failure`: the error message, if it failed. */
   | { readonly kind: "performed"; readonly op: number; readonly failure: string | null }
   | { readonly kind: "persisted"; readonly write: number }
   | { readonly kind: "hooked"; readonly run: number; readonly outcome: StepOutcome }
@@ -108,6 +110,12 @@ export type AgentEffect =
     }
   /** Close both doors, stop both timers, and remove addresses and routes, including an earlier incarnation's. */
   | { readonly kind: "close"; readonly op: number; readonly group: string; readonly reason: string }
+  /** From that time on, the host stops the group's services by itself, and refuses to start them. Set at once. */
+  | { readonly kind: "deadline"; readonly group: string; readonly untilMonoMs: number }
+  /** Start the services that are not running, in order. With a `refusal`, fail with it instead of starting any. */
+  | { readonly kind: "start"; readonly op: number; readonly group: string; readonly refusal: string | null }
+  /** End the deadline now, cancel any start, and stop the services. Succeeds only if none of them runs any more. */
+  | { readonly kind: "stop"; readonly op: number; readonly group: string }
   /** Write the highest epochs durably, all groups at once; the newest write wins. */
   | { readonly kind: "persist"; readonly write: number; readonly memory: Memory }
   /** To every witness, over every connection; a newer report replaces one that still waits to be sent. */
@@ -153,4 +161,5 @@ export type AgentEvent =
       readonly epoch: Epoch | null;
       readonly reason: string;
     }
+  | { readonly kind: "services"; readonly group: string; readonly areRunning: boolean }
   | { readonly kind: "warning"; readonly code: string; readonly message: string };

@@ -115,6 +115,12 @@ export class Gate {
     return this.open !== null && monoMs < endOf(this.open) ? this.open.epoch : null;
   }
 
+  /** When this process's running lease of the held epoch ends, whether or not its door is open; null: it has none. */
+  leaseEnd(monoMs: number): number | null {
+    const lease = this.granted ?? this.open;
+    return lease?.epoch === this.held && lease.ask > 0 && monoMs < endOf(lease) ? endOf(lease) : null;
+  }
+
   /** The lease that the next report asks for. */
   get ask(): LeaseRequest | null {
     const { asking } = this;

@@ -52,6 +52,7 @@ const note = shape<HandoverNote>({
           primary: orNull(text),
           floor: optional(floor),
           panel: optional(panelMembers),
+          stopMs: optional(amount),
         }),
       ),
       promises: shape<PromisesNote>({ token: orNull(count), floor, isConfirmed: flag, sinceGrantMs: amount }),

@@ -49,6 +49,11 @@ export class Orders {
     return this.ended === null ? [] : [this.ended];
   }
 
+  /** That outcome, if it is the success of a `promote` hook. */
+  get promotion(): OrderOutcome | undefined {
+    return this.outcomes.find(({ key, outcome }) => key.step === "promote" && outcome.kind === "done");
+  }
+
   /**
    * Processes the orders of each reply; a plan gives one at a time. An order that cannot start yet starts on a later
    * call. Returns the epoch for which a promotion was started, or null.

@@ -42,7 +42,7 @@ export interface AgentGroupReport {
   readonly renew: LeaseRequest | null;
   /** The epoch under which it lets traffic in; null: the gate is closed. */
   readonly serving: Epoch | null;
-  /** Nothing of this epoch or a lower one is open here, nor ever will be again. 0: nothing is promised. */
+  /** Nothing of this epoch or a lower one is open or running here, nor ever will be. 0: nothing is promised. */
   readonly released: Epoch;
   /** Why nothing could be held here now (a tool that fails); null: nothing is wrong. */
   readonly trouble: string | null;
@@ -52,6 +52,10 @@ export interface AgentGroupReport {
   readonly found?: string;
   /** What its last preflight check found; absent: nothing. */
   readonly faults?: readonly HostFault[];
+  /** True: the group has services on this host, and they are not known to be stopped. */
+  readonly running?: boolean;
+  /** Why they could not be stopped; absent: no stop has failed. */
+  readonly stopFailure?: string;
 }
 
 /** A request for a lease. The same request is repeated until it is answered or abandoned. */
@@ -107,6 +111,8 @@ export interface AgentGroupReply {
   readonly floor?: Floor;
   /** For a holder: the panel, whose number is `floor`. Absent: none. */
   readonly panel?: readonly PanelMember[];
+  /** How long services may outlast a lease: for a holder, as the ticket records it. Absent: not at all. */
+  readonly stopMs?: number;
 }
 
 /** One of the agent's own hooks that a plan waits for: `key.step` is `drain` or `promote`. */

@@ -120,7 +120,7 @@ const group = shape<GroupConfig>({
   fence: union<FenceConfig>({
     none: {},
     exec: { hook },
-    agent: { drainMs: orNull(amount), promoteMs: orNull(amount) },
+    agent: { drainMs: orNull(amount), promoteMs: orNull(amount), stopMs: since(11, optional(amount)) },
   }),
   failsafe: since(10, optional(oneOf(["always", "off"]))),
   powerOff: since(10, optional(hook)),

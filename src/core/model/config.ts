@@ -183,7 +183,13 @@ export type FenceConfig =
    * The ticket is a lease that the site's agents hold, and that expires. `drainMs`, `promoteMs`: time limits of the
    * agents' own hooks for these steps; null: the plan waits for none.
    */
-  | { readonly kind: "agent"; readonly drainMs: number | null; readonly promoteMs: number | null };
+  | {
+      readonly kind: "agent";
+      readonly drainMs: number | null;
+      readonly promoteMs: number | null;
+      /** How long the agents' services may outlast a lease. Absent: they have none. */
+      readonly stopMs?: number;
+    };
 
 export interface GroupSite {
   readonly site: SiteId;

@@ -8,6 +8,7 @@
 import type { SiteId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import { type ClusterConfig, type GroupConfig, type TargetKey, type Timings, targetKey } from "./config.js";
+import type { HostFault } from "./readiness.js";
 import { balancerAgentsOf } from "./route.js";
 import type { StepName, Ticket, TicketLease } from "./state.js";
 
@@ -54,6 +55,24 @@ export function grantorWaitMs({ leaseMs, maxClockDrift }: Omit<LeaseTerms, "rene
   return Math.ceil(leaseMs * (1 + maxClockDrift));
 }
 
+/** The group's `stop`: how long its agents' services may outlast a lease. Unit: ms. */
+export function stopMsOf(group: GroupConfig | undefined): number {
+  return group?.fence.kind === "agent" ? (group.fence.stopMs ?? 0) : 0;
+}
+
+/** How much longer the grantor waits for services. Their host counts all of `stopMs`, on a clock that may be slow. */
+export function stopWaitMs(stopMs: number, { maxClockDrift }: Pick<LeaseTerms, "maxClockDrift">): number {
+  return Math.ceil((stopMs * (1 + maxClockDrift)) / (1 - maxClockDrift));
+}
+
+/** Null if services that take `needMs` to stop fit into the group's `stop`. */
+export function shortStopFault(needMs: number, stopMs: number): HostFault | null {
+  if (needMs <= stopMs) return null;
+  const need = `${Math.ceil(needMs / 1000)}s`;
+  const message = `the services may take ${need} to stop, but a failover waits only ${stopMs / 1000}s for them: set \`fence.agent.stop\` to at least ${need} in the witnesses' configuration`;
+  return { code: "stop_too_short", message, blocks: true };
+}
+
 /** The agents that hold what belongs to the group's ticket at `site`; none where no agent fences. */
 export function agentsAt(group: GroupConfig, site: SiteId): readonly string[] {
   if (group.fence.kind !== "agent") return [];
@@ -84,9 +103,23 @@ export function newAgentsAt(
 
 /** What a ticket that `site` holds under this configuration remembers of its lease; undefined: no agent holds it. */
 export function leaseAt(config: ClusterConfig, group: GroupConfig, site: SiteId): TicketLease | undefined {
-  if (group.fence.kind !== "agent") return undefined;
+  return group.fence.kind === "agent" ? configuredLease(config, group, site) : undefined;
+}
+
+/** The same whatever the fence is, for a ticket that agents hold already. */
+export function configuredLease(config: ClusterConfig, group: GroupConfig, site: SiteId): TicketLease {
   const terms = leaseTerms(config.timings);
-  return { agents: agentsAt(group, site), leaseMs: terms.leaseMs, waitMs: grantorWaitMs(terms) };
+  return {
+    agents: agentsAt(group, site),
+    leaseMs: terms.leaseMs,
+    waitMs: grantorWaitMs(terms),
+    ...stopField(stopMsOf(group)),
+  };
+}
+
+/** Absent for a group without services, so that its state is the same in every release. */
+export function stopField(stopMs: number): { readonly stopMs?: number } {
+  return stopMs === 0 ? {} : { stopMs };
 }
 
 /**
@@ -125,6 +158,7 @@ export function widerLease(a: TicketLease, b: TicketLease): TicketLease {
     agents: [...new Set([...a.agents, ...b.agents])],
     leaseMs: Math.max(a.leaseMs, b.leaseMs),
     waitMs: Math.max(a.waitMs, b.waitMs),
+    ...stopField(Math.max(a.stopMs ?? 0, b.stopMs ?? 0)),
   };
 }
 

@@ -135,6 +135,8 @@ export interface TicketLease {
   readonly leaseMs: number;
   /** The grantor's wait for the longest lease. */
   readonly waitMs: number;
+  /** The longest time that services had to stop after a lease. Absent: none. */
+  readonly stopMs?: number;
 }
 
 /** What the group's names point at, as of the last finished route step. */

@@ -21,6 +21,14 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
       `${how}: ${told} Somebody else has changed it, and nothing was overwritten. Find out who, correct it, then resume or switch over`,
     );
   }
+  if (
+    outcome?.code === "stop_failed" &&
+    (isForcedFailover(plan, partners) || failureOf(group, plan, step) !== "rollback")
+  ) {
+    return failed(
+      `${how}: ${told} Stop it by hand, or power that host off and wait for the group's \`stop\`. Then resume or switch over`,
+    );
+  }
   if (plan.kind === "rollback") {
     // No other site was promoted: policy fails over, or finishes the job when the site returns.
     if (plan.from === null && outcome?.code === "target_down") return failed(null);

@@ -13,7 +13,7 @@ import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config
 import { lookup } from "../model/group.js";
 import {
   agentsAt,
-  grantorWaitMs,
+  configuredLease,
   leaseAt,
   leaseTerms,
   leaseUnderDrift,
@@ -77,10 +77,9 @@ function leaseUnder(
 ): Ticket {
   const { site, lease: given } = ticket;
   if (given === undefined || site === null) return ticket;
-  const terms = leaseTerms(config.timings);
   const running = runningUnder(config, given, old);
   if (ticket.status !== "held") return { ...ticket, lease: running };
-  const next = { agents: agentsAt(group, site), leaseMs: terms.leaseMs, waitMs: grantorWaitMs(terms) };
+  const next = configuredLease(config, group, site);
   return { ...ticket, lease: widerLease(running, next) };
 }
 

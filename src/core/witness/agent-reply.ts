@@ -9,7 +9,7 @@ import type { AgentGroupReply, AgentReport, Order } from "../model/agent.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { hasUnknownPanels, involves } from "../model/failsafe.js";
 import { currentStep, isGranted, lookup, runningPlan } from "../model/group.js";
-import { agentHookMs, agentsAt, holdersOf } from "../model/lease.js";
+import { agentHookMs, agentsAt, holdersOf, stopField, stopMsOf } from "../model/lease.js";
 import type { GroupState, Plan, State, StepName } from "../model/state.js";
 
 const NONE: Epoch = epoch(0);
@@ -35,6 +35,7 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
     coming: isComing ? plan.epoch : null,
     primary: ticket.status === "held" ? ticket.site : null,
     orders: plan === null ? [] : ordersTo(current, config, plan, agent),
+    ...stopField(isHolder ? (ticket.lease?.stopMs ?? stopMsOf(config)) : stopMsOf(config)),
     ...floor,
     ...(isHolder && failsafe?.panel !== undefined ? { panel: failsafe.panel } : {}),
   };

@@ -471,7 +471,8 @@ export class Conductor {
   private noteSilentPrimary(input: PolicyInput, plan: Plan): void {
     const { group, state, nowMs } = input;
     const { step, begunAtMs } = currentStep(plan) ?? {};
-    const isLate = nowMs - (begunAtMs ?? nowMs) > 2 * (state.ticket.lease?.waitMs ?? 0);
+    const { waitMs = 0, stopMs = 0 } = state.ticket.lease ?? {};
+    const isLate = nowMs - (begunAtMs ?? nowMs) > 2 * waitMs + stopMs;
     if (step !== "fence" || !isLate || state.notedCode === PRIMARY_SILENT) return;
     const isBlocked =
       state.ticket.lease?.agents.some(this.parts.panels.isSilent) === true || hasUnknownPanels(state);

@@ -2,13 +2,14 @@
  * When a former panel has ended: no gate is open on its promises, and none ever will be (docs/protocol.md, F6 and F9).
  *
  * A lease on promises needs the holder and every member. So it is enough that one member, or every holder, has been
- * quiet for a whole lease and will stay so. What an agent has reported stays true, whoever leads later.
+ * quiet for a whole lease and the services' `stop`, and will stay so. What an agent has reported stays true, whoever
+ * leads later.
  */
 import { memoize } from "../base/memoize.js";
 import type { AgentReport } from "../model/agent.js";
 import type { GroupConfig } from "../model/config.js";
 import { compareFloors, type FailsafeReport, type FormerPanel, failsafeOf } from "../model/failsafe.js";
-import { agentsAt } from "../model/lease.js";
+import { agentsAt, stopMsOf, stopWaitMs } from "../model/lease.js";
 import type { GroupState } from "../model/state.js";
 
 /** What this witness has received from one agent while it led. Times are those of tickets.ts. */
@@ -27,6 +28,7 @@ export interface PanelEvidence {
   readonly monoMs: number;
   /** The grantor's wait for a lease under the current configuration. */
   readonly waitMs: number;
+  readonly maxClockDrift: number;
 }
 
 const byGroup = memoize((report: AgentReport) => new Map(report.failsafe?.map((one) => [one.group, one])));
@@ -40,16 +42,29 @@ export function hasEnded(
   panel: FormerPanel,
   state: GroupState,
   config: GroupConfig | undefined,
-  { contactOf, monoMs, waitMs }: PanelEvidence,
+  { contactOf, monoMs, waitMs, maxClockDrift }: PanelEvidence,
 ): boolean {
   const { lease } = state.ticket;
   const leaseMs = panel.members === null ? Math.max(waitMs, lease?.waitMs ?? 0) : (lease?.waitMs ?? waitMs);
-  const isQuiet = (agent: string): boolean => {
+  const stopMs = Math.max(lease?.stopMs ?? 0, panel.members === null ? stopMsOf(config) : 0);
+  const isQuietFor = (agent: string, forMs: number): boolean => {
     const contact = contactOf(agent);
     const sinceMonoMs = contact === undefined ? null : quietSince(panel, state, contact);
-    return sinceMonoMs !== null && monoMs >= sinceMonoMs + leaseMs;
+    return sinceMonoMs !== null && monoMs >= sinceMonoMs + forMs;
   };
-  const isQuietOrOff = (agent: string): boolean => panel.off?.includes(agent) === true || isQuiet(agent);
+  const isQuiet = (agent: string): boolean =>
+    isQuietFor(agent, leaseMs + stopWaitMs(stopMs, { maxClockDrift }));
+  /** Speaking for its own host, an agent can say that no services are left from a lease. */
+  const isIdle = (agent: string): boolean => {
+    const claim = contactOf(agent)?.report.groups.find(({ group }) => group === state.id);
+    return (
+      claim !== undefined &&
+      (claim.running !== true || claim.found !== undefined) &&
+      isQuietFor(agent, leaseMs)
+    );
+  };
+  const isQuietOrOff = (agent: string): boolean =>
+    panel.off?.includes(agent) === true || isQuiet(agent) || (stopMs > 0 && isIdle(agent));
   if (panel.members !== null)
     return panel.members.some(isQuiet) || lease?.agents.every(isQuietOrOff) === true;
   if (config === undefined) return false;

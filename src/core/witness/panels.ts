@@ -78,6 +78,7 @@ export class Panels {
       contactOf: (agent: string) => this.contacts.contactOf(agent),
       monoMs: this.context.awakeMs,
       waitMs: grantorWaitMs(this.contacts.terms),
+      maxClockDrift: this.contacts.terms.maxClockDrift,
     };
     const coming = this.comingGroup(state);
     const waitMs = grantorWaitMs(leaseTerms(this.context.options.config.timings));

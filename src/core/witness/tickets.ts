@@ -23,7 +23,7 @@ import type {
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { hasUnknownPanels } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
-import { agentsAt, LEASE_DEFAULTS, type LeaseTerms, leaseTerms } from "../model/lease.js";
+import { agentsAt, LEASE_DEFAULTS, type LeaseTerms, leaseTerms, stopWaitMs } from "../model/lease.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../model/state.js";
 import type { AgentsJudge } from "../plan/plan.js";
 import { groupsOf, hardwareOfHolders, mayHold, replyTo } from "./agent-reply.js";
@@ -293,8 +293,14 @@ export class Tickets {
     record.granted.set(group, renew.ask);
   }
 
-  /** The group's leases that this leader granted and that may not have expired. */
-  private running(group: string, { waitMs }: TicketLease, monoMs: number): readonly GivenLease[] {
+  /** The time from a request for a lease until its gate is shut and its services have stopped. */
+  waitMs({ waitMs, stopMs = 0 }: TicketLease): number {
+    return waitMs + stopWaitMs(stopMs, this.terms);
+  }
+
+  /** The group's leases that this leader granted, and under which something may still run. */
+  private running(group: string, lease: TicketLease, monoMs: number): readonly GivenLease[] {
+    const waitMs = this.waitMs(lease);
     return (this.leases.get(group) ?? []).filter(({ arrivedAtMonoMs }) => monoMs < arrivedAtMonoMs + waitMs);
   }
 
@@ -387,7 +393,10 @@ export class Tickets {
       (this.reportOf(agent, id)?.released ?? 0) >= epoch &&
       // Two processes under one name: each can release only its own lease.
       running.every(
-        (one) => one.agent !== agent || one.incarnation === this.agents.get(agent)?.report.incarnation,
+        (one) =>
+          one.agent !== agent ||
+          monoMs >= one.arrivedAtMonoMs + (lease?.waitMs ?? 0) ||
+          one.incarnation === this.agents.get(agent)?.report.incarnation,
       );
     const holders = lease?.agents ?? (site === null ? [] : agentsAt(group, site));
     // Unknown panels may be in use at any site.
@@ -397,11 +406,31 @@ export class Tickets {
         "released",
         `the agents of ${site ?? "nobody"} no longer let traffic in under epoch ${epoch}`,
       );
+    const unstopped = lease === undefined ? [] : this.unstopped(id, lease);
+    const stuck = unstopped.find(({ failure }) => failure !== undefined);
+    if (stuck !== undefined) {
+      const message = `agent ${stuck.agent}: ${stuck.failure}`;
+      return { kind: "failed", code: "stop_failed", message, retriable: false, detail: "" };
+    }
+    if (unstopped.length > 0) return null;
     // Service that began before there were agents ends only when they release it.
-    if (lease === undefined || running.length > 0 || monoMs < this.leadingSinceMonoMs + lease.waitMs)
+    if (lease === undefined || running.length > 0 || monoMs < this.leadingSinceMonoMs + this.waitMs(lease))
       return null;
     if (isPanelRunning()) return null;
     return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out`);
+  }
+
+  /** The holders that have lately said that their services may be running. Their word outweighs the clock. */
+  private unstopped(
+    group: string,
+    lease: TicketLease,
+  ): readonly { agent: string; failure: string | undefined }[] {
+    const sinceMonoMs = this.context.awakeMs - this.waitMs(lease);
+    return lease.agents.flatMap((agent) => {
+      const claim = this.reportOf(agent, group);
+      const isRecent = (this.agents.get(agent)?.arrivedAtMonoMs ?? sinceMonoMs) > sinceMonoMs;
+      return isRecent && claim?.running === true ? [{ agent, failure: claim.stopFailure }] : [];
+    });
   }
 }
 

@@ -102,7 +102,9 @@ const ticket = message<Ticket>({
   site: nullable(site),
   epoch: epochCount,
   grantedAtMs: millis,
-  lease: optional(message<TicketLease>({ agents: list(string), leaseMs: millis, waitMs: millis })),
+  lease: optional(
+    message<TicketLease>({ agents: list(string), leaseMs: millis, waitMs: millis, stopMs: optional(millis) }),
+  ),
   unconfirmed: optional(flag),
   unpromoted: optional(flag),
   ungated: optional(message<UngatedAgents>({ agents: list(string) })),

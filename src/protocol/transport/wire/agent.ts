@@ -87,6 +87,8 @@ const claim = message<AgentGroupReport>({
   trouble: nullable(text),
   outcomes: list(outcome, GROUP_ORDERS_MAX),
   found: optional(text),
+  running: optional(flag),
+  stopFailure: optional(text),
   faults: missingIfEmpty(
     list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX),
   ),
@@ -159,6 +161,7 @@ const groupReply = message<AgentGroupReply>({
   orders: list(order, GROUP_ORDERS_MAX),
   floor: optional(floor),
   panel: optional(panel),
+  stopMs: optional(millis),
 });
 
 /** AgentReply. */

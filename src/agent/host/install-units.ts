@@ -1,0 +1,66 @@
+/** `pointsman agent units`: ties the units of an agent's file to their leases, without stopping any that runs. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { HostConfig } from "../../config/host-config.js";
+import { HostError } from "./host-error.js";
+import { dropInOf, unfitFaults } from "./service-bindings.js";
+import { LEASE_TEMPLATE } from "./service-deadline.js";
+import { servicesOf } from "./services.js";
+import { isStopped, mustSucceed, namesIn } from "./systemctl.js";
+
+const UNITS = "/etc/systemd/system";
+const HEADER =
+  "# Written by `pointsman agent units`. To change it, edit the agent's file and run that again.\n";
+const RELOAD_MS = 90_000;
+/** The agent's own time to stop, as in its unit. Unit: ms. */
+const AGENT_STOP_MS = 15_000;
+
+/** Calls `tell` with each change. Rejects with a `HostError`, or with the file system's error. */
+export async function installUnits(config: HostConfig, tell: (change: string) => void): Promise<void> {
+  const groups = await Promise.all(
+    [...servicesOf(config).values()].map(async (services) => ({
+      services,
+      bindings: await services.bindings(),
+    })),
+  );
+  const [unfit] = groups.flatMap(({ bindings }) => unfitFaults(bindings));
+  if (unfit !== undefined) throw new HostError("hands_unit_unfit", `${unfit.message}. Nothing was changed`);
+  // Drop-ins apply in the order of their names, and this one must come after override.conf.
+  const name = `zz-pointsman-${config.cluster}.${config.agent}.conf`;
+  const dropIns = new Map<string, string>();
+  const add = (unit: string, text: string): void => void dropIns.set(join(UNITS, `${unit}.d`, name), text);
+
+  if (groups.length > 0 && write(join(UNITS, LEASE_TEMPLATE.name), LEASE_TEMPLATE.text, tell))
+    await mustSucceed(["daemon-reload"], RELOAD_MS);
+  for (const { services, bindings } of groups) {
+    const { deadline } = services;
+    for (const binding of bindings) add(binding.unit.Id, dropInOf(binding, deadline.unit));
+    if (bindings.every(({ unit }) => isStopped(unit))) continue;
+    // systemd stops a unit at once if it is bound to one that is inactive.
+    const hasTime = (): boolean => (deadline.read() ?? 0) > performance.now();
+    const isNew = !bindings.some(({ unit }) => namesIn(unit.BindsTo).includes(deadline.unit));
+    if (isNew && !hasTime()) deadline.write(Number.POSITIVE_INFINITY);
+    if (hasTime()) await mustSucceed(["start", deadline.unit], RELOAD_MS);
+  }
+  // Such an agent stops the services before it disarms the watchdog, and killing it meanwhile would reset the host.
+  if (config.watchdog !== null && groups.length > 0) {
+    const stopMs = AGENT_STOP_MS + Math.max(...groups.map(({ services }) => services.stopMs));
+    add("pointsman-agent.service", `[Service]\nTimeoutStopSec=${stopMs}ms\n`);
+  }
+  for (const [file, text] of dropIns) write(file, text, tell);
+  for (const file of readdirSync(UNITS).map((entry) => join(UNITS, entry, name))) {
+    if (dropIns.has(file) || !existsSync(file)) continue;
+    rmSync(file);
+    tell(`removed ${file}`);
+  }
+  await mustSucceed(["daemon-reload"], RELOAD_MS);
+}
+
+/** Returns whether the file has changed. */
+function write(file: string, text: string, tell: (change: string) => void): boolean {
+  if (existsSync(file) && readFileSync(file, "utf8") === HEADER + text) return false;
+  mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
+  writeFileSync(file, HEADER + text, { mode: 0o644, flush: true });
+  tell(`wrote ${file}`);
+  return true;
+}

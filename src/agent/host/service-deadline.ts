@@ -1,0 +1,65 @@
+/**
+ * The time until which a group's services may run: a file, and a unit that stays active until the time in that file.
+ *
+ * The time is the uptime in hundredths of a second, which a shell can read, and which counts during sleep too.
+ * The file is in /run, so a reboot removes it. Nothing here waits for a disk, so the calls are synchronous.
+ */
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { uptime } from "node:os";
+
+const DIRECTORY = "/run/pointsman-lease";
+/** Later than any uptime. */
+const OPEN_END = 10 ** 15;
+
+/** `$$` and `%%` are systemd's escapes. The added 1 keeps hundredths such as 08 from being read as octal. */
+const HAS_TIME_LEFT = `read -r end < ${DIRECTORY}/%i && read -r now _ < /proc/uptime && left=$$((end - $\${now%%.*} * 100 - 1$\${now#*.} + 100)) && [ $$left -gt 0 ]`;
+
+export const LEASE_TEMPLATE = {
+  name: "pointsman-lease@.service",
+  text: `[Unit]
+Description=Pointsman's lease on %i
+# Mounts are ordered after this unit, and before most others.
+DefaultDependencies=no
+Conflicts=shutdown.target
+Before=shutdown.target
+IgnoreOnIsolate=yes
+StartLimitIntervalSec=0
+
+[Service]
+ExecStartPre=/bin/sh -c '${HAS_TIME_LEFT} || { echo "This host has no lease: see pointsman status"; exit 1; }'
+ExecStart=/bin/sh -c 'while ${HAS_TIME_LEFT}; do if [ $$left -gt 100 ]; then sleep 1; else sleep 0.1; fi; done'
+Nice=-10
+OOMScoreAdjust=-1000
+`,
+} as const;
+
+export class ServiceDeadline {
+  readonly unit: string;
+  readonly file: string;
+
+  constructor(cluster: string, group: string) {
+    this.unit = `pointsman-lease@${cluster}.${group}.service`;
+    this.file = `${DIRECTORY}/${cluster}.${group}`;
+  }
+
+  /** On the clock of `performance.now()`, and infinite if it is open. Null: none was written since the boot. */
+  read(): number | null {
+    let end: number;
+    try {
+      end = Number(readFileSync(this.file, "utf8")) || 0;
+    } catch {
+      return null;
+    }
+    return end === OPEN_END ? Number.POSITIVE_INFINITY : performance.now() + end * 10 - uptime() * 1000;
+  }
+
+  /** Throws if the file cannot be written. */
+  write(untilMonoMs: number): void {
+    // The uptime is read first, so that a pause in between makes the deadline earlier, never later.
+    const end = Math.floor(uptime() * 100 + (untilMonoMs - performance.now()) / 10);
+    mkdirSync(DIRECTORY, { recursive: true, mode: 0o755 });
+    const draft = `${this.file}.${process.pid}`;
+    writeFileSync(draft, `${Math.min(Math.max(0, end), OPEN_END)}\n`, { mode: 0o644 });
+    renameSync(draft, this.file);
+  }
+}

@@ -1,0 +1,138 @@
+/** Starts and stops one group's units for the agent's core, and judges the result by their state. */
+import type { HostConfig, ServiceConfig } from "../../config/host-config.js";
+import type { HostFault } from "../../core/model/readiness.js";
+import { oneLine } from "../../io/log/printable.js";
+import { HostError } from "./host-error.js";
+import { type Binding, bindingFaults, readBindings } from "./service-bindings.js";
+import { ServiceDeadline } from "./service-deadline.js";
+import { isActive, isStopped, systemctl } from "./systemctl.js";
+import { watchdogTimeoutMs } from "./watchdog.js";
+
+/** For the lease unit to notice its deadline, and for systemd's own work. Unit: ms. */
+const MARGIN_MS = 1000;
+/** systemd and the switch have their own time limits for a start. Unit: ms. */
+const START_MS_MAX = 3_600_000;
+
+/** By group, for those that have services. */
+export function servicesOf(config: HostConfig): ReadonlyMap<string, HostedServices> {
+  const resetMs = config.watchdog === null ? 0 : watchdogTimeoutMs(config.watchdog);
+  return new Map(
+    config.groups.flatMap(({ group, services }) =>
+      services === undefined
+        ? []
+        : [
+            [
+              group,
+              new HostedServices(services, new ServiceDeadline(config.cluster, group), resetMs),
+            ] as const,
+          ],
+    ),
+  );
+}
+
+export class HostedServices {
+  readonly deadline: ServiceDeadline;
+  /** The longest that they take to stop. Unit: ms. */
+  readonly stopMs: number;
+  /** The same, and then the time that the watchdog takes to reset the host if they have not. Unit: ms. */
+  readonly needMs: number;
+  /** Why the deadline could not be written the last time; null: it could. */
+  #failure: HostError | null = null;
+  readonly #services: readonly ServiceConfig[];
+  /** The last deadline; null once they are known to be stopped. */
+  #untilMonoMs: number | null = null;
+  #starting = new AbortController();
+
+  constructor(services: readonly ServiceConfig[], deadline: ServiceDeadline, resetMs: number) {
+    this.#services = services;
+    this.deadline = deadline;
+    this.stopMs = services.reduce((sum, { stopMs }) => sum + stopMs, MARGIN_MS);
+    this.needMs = this.stopMs + resetMs;
+  }
+
+  get mayRun(): boolean {
+    return this.#untilMonoMs !== null;
+  }
+
+  /** They should have stopped by now, and only a reset is certain to stop them. */
+  get isOverdue(): boolean {
+    return this.#untilMonoMs !== null && performance.now() > this.#untilMonoMs + this.stopMs;
+  }
+
+  /** Rejects with `hands_tool_failed`, as do the next two. */
+  bindings(): Promise<readonly Binding[]> {
+    return readBindings(this.#services, this.deadline.unit);
+  }
+
+  async faults(): Promise<readonly HostFault[]> {
+    const faults = bindingFaults(await this.bindings(), this.deadline.unit);
+    const failure = this.#failure;
+    return failure === null
+      ? faults
+      : [...faults, { code: failure.code, message: failure.message, blocks: false }];
+  }
+
+  /** The deadline that a new process begins with. Units that ran before there was one keep running. */
+  async adopt(): Promise<number> {
+    const written = this.deadline.read();
+    const areRunning = written === null && (await this.bindings()).some(({ unit }) => isActive(unit));
+    this.#untilMonoMs = written ?? (areRunning ? Number.POSITIVE_INFINITY : 0);
+    return this.#untilMonoMs;
+  }
+
+  setDeadline(untilMonoMs: number): void {
+    this.#untilMonoMs = untilMonoMs;
+    this.#write(untilMonoMs);
+  }
+
+  /** Rejects with the reason unless all are running. Despite a `refusal` or a fault, those that run are left alone. */
+  async start(refusal: string | null): Promise<void> {
+    const { signal } = this.#starting;
+    const before = await this.bindings();
+    const names = before
+      .filter(({ unit, isListed }) => isListed && !isActive(unit))
+      .map(({ unit }) => unit.Id);
+    if (names.length === 0) return;
+    const obstacle =
+      refusal ?? this.#failure?.message ?? bindingFaults(before, this.deadline.unit)[0]?.message;
+    if (obstacle !== undefined) throw new Error(obstacle);
+    // A unit that has crashed too often would not start.
+    if (before.some(({ unit }) => unit.ActiveState === "failed"))
+      await systemctl(["reset-failed", "--", ...names]);
+    const { output } = await systemctl(["start", "--", ...names], START_MS_MAX, signal);
+    const unit = (await this.bindings()).find((one) => one.isListed && !isActive(one.unit))?.unit;
+    if (unit === undefined) return;
+    const why = unit.Result === "success" ? oneLine(output, 120) || unit.ActiveState : unit.Result;
+    throw new Error(`unit ${unit.Id} did not start (${why}): see \`journalctl -u '${unit.Id}'\``);
+  }
+
+  /** Ends the deadline too. Rejects with the reason unless all have stopped, and nothing can start them. */
+  async stop(): Promise<void> {
+    this.#starting.abort();
+    this.#starting = new AbortController();
+    this.#write(Number.NEGATIVE_INFINITY);
+    await systemctl(
+      ["stop", "--", this.deadline.unit, ...this.#services.map(({ unit }) => unit).reverse()],
+      this.stopMs,
+    );
+    const unit = (await this.bindings()).findLast((one) => !isStopped(one.unit))?.unit;
+    if (unit !== undefined)
+      throw new Error(
+        unit.Id.endsWith(".mount")
+          ? `unit ${unit.Id} is still mounted: end what uses it (\`fuser -vm\` lists that)`
+          : `unit ${unit.Id} has not stopped: see \`systemctl status ${unit.Id}\``,
+      );
+    if (this.#failure !== null && (this.deadline.read() ?? 0) > performance.now()) throw this.#failure;
+    this.#untilMonoMs = null;
+  }
+
+  #write(untilMonoMs: number): void {
+    try {
+      this.deadline.write(untilMonoMs);
+      this.#failure = null;
+    } catch (error) {
+      const message = `cannot write ${this.deadline.file} (${(error as NodeJS.ErrnoException).code}): make room in /run, and let the agent write there`;
+      this.#failure = new HostError("hands_data_unwritable", message, error);
+    }
+  }
+}

@@ -1,0 +1,86 @@
+/** Asks systemd about units, and gives it orders. */
+import { baseEnvironment, type CommandResult, runCommand } from "../../io/exec/run-command.js";
+import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
+import { oneLine } from "../../io/log/printable.js";
+import { HostError } from "./host-error.js";
+
+const PROPERTIES = [
+  ...["Id", "LoadState", "ActiveState", "Result", "ControlGroup"],
+  ...["BindsTo", "After", "Triggers", "RequiredBy", "BoundBy", "ConsistsOf"],
+  ...["Type", "RemainAfterExit", "KillMode", "SendSIGKILL", "TimeoutStopUSec", "ExecStop", "ExecStopPost"],
+] as const;
+
+/** A property that occurs several times has a line for each; one that the unit lacks is empty. */
+export type Unit = Readonly<Record<(typeof PROPERTIES)[number], string>>;
+
+/** Never rejects. The exit code says little: a stop that fails also exits with 0. */
+export function systemctl(
+  args: readonly string[],
+  timeoutMs = TOOL_MS_MAX,
+  signal?: AbortSignal,
+): Promise<CommandResult> {
+  return runCommand({
+    command: ["systemctl", "--no-ask-password", ...args],
+    configured: null,
+    env: baseEnvironment({ LC_ALL: "C" }),
+    timeoutMs,
+    outputLimit: TOOL_OUTPUT_BYTES_MAX,
+    ...(signal === undefined ? {} : { signal }),
+  });
+}
+
+/** Resolves with the output. Rejects with `hands_tool_failed`. */
+export async function mustSucceed(args: readonly string[], timeoutMs = TOOL_MS_MAX): Promise<string> {
+  const { exitCode, output, spawnError, timedOut } = await systemctl(args, timeoutMs);
+  if (exitCode === 0) return output;
+  const why = timedOut ? `no answer within ${timeoutMs} ms` : (spawnError?.code ?? oneLine(output));
+  throw new HostError(
+    "hands_tool_failed",
+    `\`systemctl ${args[0]}\` failed (${why}): \`services\` needs a running systemd, and root`,
+  );
+}
+
+/** In the order of the names. Rejects with `hands_tool_failed`. */
+export async function showUnits(names: readonly string[]): Promise<readonly Unit[]> {
+  if (names.length === 0) return [];
+  const output = await mustSucceed(["show", `--property=${PROPERTIES.join()}`, "--", ...names]);
+  const blocks = output.split("\n\n");
+  return names.map((_, at) => {
+    const lines = blocks[at]?.split("\n") ?? [];
+    const read = (name: string): string =>
+      lines.flatMap((line) => (line.startsWith(`${name}=`) ? [line.slice(name.length + 1)] : [])).join("\n");
+    return Object.fromEntries(PROPERTIES.map((name) => [name, read(name)])) as Unit;
+  });
+}
+
+/** The units in a list such as `After`. A name with an escape, as mounts have, comes in quotes. */
+export function namesIn(list: string): readonly string[] {
+  return (list.match(/\S+/g) ?? []).map((name) =>
+    name.startsWith('"') ? name.slice(1, -1).replaceAll("\\\\", "\\") : name,
+  );
+}
+
+export function isActive({ ActiveState }: Unit): boolean {
+  return ["active", "reloading", "refreshing"].includes(ActiveState);
+}
+
+/** A unit is `failed` after a crash, but also when processes have survived its stop. Those keep its control group. */
+export function isStopped({ ActiveState, ControlGroup }: Unit): boolean {
+  return ["inactive", "failed"].includes(ActiveState) && ControlGroup === "";
+}
+
+const SPAN_UNITS_MS: Readonly<Record<string, number>> = {
+  us: 0.001,
+  ms: 1,
+  s: 1000,
+  min: 60_000,
+  h: 3_600_000,
+};
+
+/** Reads a time span such as "1min 30s". Unit: ms. */
+export function spanMs(text: string): number {
+  return text.split(" ").reduce((sum, part) => {
+    const unit = SPAN_UNITS_MS[part.replace(/^[\d.]+/, "")];
+    return unit === undefined ? Number.POSITIVE_INFINITY : sum + Number.parseFloat(part) * unit;
+  }, 0);
+}
