@@ -1,8 +1,10 @@
 /** The child process of load-in-child.ts: checks the text on its standard input and writes the result. */
 import { text } from "node:stream/consumers";
 import { serialize } from "node:v8";
+import { ignoreStraySignals } from "../io/signals.js";
 import { type ConfigFiles, parseInProcess } from "./load-in-child.js";
 
+await ignoreStraySignals();
 // The YAML library reads a debugging variable for every token, which is slow in the real environment.
 process.env = { ...process.env };
 const [, , kind, path, version] = process.argv as [string, string, keyof ConfigFiles, string, string];

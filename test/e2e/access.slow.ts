@@ -21,7 +21,9 @@ test("a member is revoked only by force, and `tls check` then names it", () =>
     const { admin, data } = cluster.place(leader);
     const login = ["--identity", cluster.identityFile, "--address", `${admin},${join(data, "admin.sock")}`];
     const run = (line: string) => command([...line.split(" "), ...login]);
-    assert.match((await run(`access revoke ${name}`)).stderr, /it could not vote .* or give --force/);
+    const refused = await run(`access revoke ${name}`);
+    assert.equal(refused.exit, 2);
+    assert.match(refused.stderr, /it could not vote .* or give --force/);
     assert.match((await run("access revoke witness/wa")).stderr, /not in the cluster, which has witness\/w-/);
     const next = join(cluster.directory, "next");
     cpSync(cluster.tlsFolder, next, { recursive: true });

@@ -86,7 +86,9 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
       if (/^(witness|agent)\//.test(name)) await checkMachine(name, kept, options, cli);
       const untilWallMs = kept === null ? Date.now() : Date.parse(kept.validFrom) - 1;
       printAccepted(
-        await askWrite({ kind: "access_revoke", name, untilWallMs, by, force }, options, cli),
+        await askWrite({ kind: "access_revoke", name, untilWallMs, by, force }, options, cli).catch(
+          asUsageError,
+        ),
         options,
         cli,
       );
@@ -103,6 +105,11 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
       await sleep(Math.max(0, Math.min(1000, untilWallMs + 1000 - Date.now())));
     },
   );
+}
+
+/** Scripts know a missing `--force` as a usage error, whether the command or the witness finds it. */
+function asUsageError(error: Error): never {
+  throw error.message.includes("--force") ? new CliError(EXIT.usage, "usage", error.message) : error;
 }
 
 /** The log version of release 0.2.0, whose witnesses revoke whatever they are asked to. */
