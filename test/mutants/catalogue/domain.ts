@@ -658,7 +658,7 @@ export const PLANS: readonly Mutant[] = [
     what: "a forced failover whose fence fails is rolled back to the dead site",
     from: OWN,
     breaks: "S6 WayBack",
-    edits: [plan("give-up", "isForcedFailover(plan, partners)", "false")],
+    edits: [plan("give-up", "&& isForcedFailover(plan, partners)", "&& false")],
   },
   {
     id: "P83",

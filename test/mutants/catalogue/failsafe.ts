@@ -149,7 +149,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F5: the quiet time is ignored",
     ...FENCED,
     scenario: fence("until a member has heard"),
-    edits: [witness("panel-ends", " && monoMs >= sinceMonoMs + leaseMs", "")],
+    edits: [witness("panel-ends", " && monoMs >= sinceMonoMs + forMs", "")],
   },
   {
     id: "S16",
