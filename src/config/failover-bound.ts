@@ -15,7 +15,7 @@ import { silencesNeeded } from "../core/health/health.js";
 import type { ClusterConfig, GroupConfig, TargetConfig } from "../core/model/config.js";
 import * as model from "../core/model/config.js";
 import { beatLimitMs } from "../core/model/heartbeat.js";
-import { grantorWaitMs, leaseTerms } from "../core/model/lease.js";
+import { grantorWaitMs, leaseTerms, stopField, stopMsOf, stopWaitMs } from "../core/model/lease.js";
 import { isZoneRoute, routeMs as routeTimeMs } from "../core/model/route.js";
 import { comesAfter, setOf } from "../core/model/together.js";
 import type { ExecHook } from "../kinds/routes/spec.js";
@@ -37,6 +37,8 @@ export interface FailoverBound {
   /** A new leader, when the old one went with the site: silence until the election, and one election. */
   readonly electMs: number;
   readonly fenceMs: number;
+  /** The part of `fenceMs` that waits for the old site's services. Absent: none. */
+  readonly stopMs?: number;
   readonly promoteMs: number;
   /**
    * With `fence: agent`: until the new site's agents have a lease and let traffic in; one lost message is allowed for.
@@ -101,7 +103,8 @@ function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
   const detectMs = Math.max(slowest(group, silentMs), detectKilledMs);
   const agreeMs = viewIntervalMs + 2 * heartbeatMs;
   const electMs = 2 * electionMaxMs;
-  const fenceMs = isLeased ? grantorWaitMs(terms) : fence.kind === "exec" ? hookMs(fence.hook) : 0;
+  const stopMs = stopWaitMs(stopMsOf(group), terms);
+  const fenceMs = isLeased ? grantorWaitMs(terms) + stopMs : fence.kind === "exec" ? hookMs(fence.hook) : 0;
   const promoteMs = hookMs(group.promote) + (isLeased ? (fence.promoteMs ?? 0) : 0);
   const openMs = openTimeMs(config, group);
   const routeMs = slowestRouteMs(group);
@@ -117,6 +120,7 @@ function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
     agreeMs,
     electMs,
     fenceMs,
+    ...stopField(stopMs),
     promoteMs,
     openMs,
     routeMs,

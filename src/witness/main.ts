@@ -16,7 +16,7 @@ import { readConfigText } from "../config/read-file.js";
 import { assert } from "../core/base/assert.js";
 import { NO_ACCESS } from "../core/model/access.js";
 import type { ClusterConfig, WitnessConfig } from "../core/model/config.js";
-import { siteOfAgent } from "../core/model/lease.js";
+import { siteOfAgent, stopsOfAgent } from "../core/model/lease.js";
 import { balancerAgentsOf } from "../core/model/route.js";
 import { Witness } from "../core/witness/witness.js";
 import type { StartupState } from "../format/startup-state.js";
@@ -335,6 +335,7 @@ async function run(
           siteOfAgent(current, name) ?? (balancerAgentsOf(current.groups).includes(name) ? ANY_SITE : null)
         );
       },
+      stopsOf: (name) => stopsOfAgent((isRestored ? witness.state.config : null) ?? config, name),
       onReport: (report) => runtime.postSoon({ kind: "agent_report", report }),
     },
     tls,

@@ -241,3 +241,30 @@ test("examples/agents: the document and both agents' files are accepted, and fit
     );
   }
 });
+
+test("services keep their order, and each is watched at the primary", () => {
+  const [group] = accept(
+    `${GOOD}    services: [{ unit: srv-my\\x2dshop.mount, stop: 5s }, { unit: pg@15-main }]\n`,
+  ).groups;
+  assert.deepEqual(group?.services, [
+    { unit: "srv-my\\x2dshop.mount", stopMs: 5000 },
+    { unit: "pg@15-main.service", stopMs: 10_000 },
+  ]);
+  assert.deepEqual(
+    group.watches?.map(({ isOnlyAtPrimary }) => isOnlyAtPrimary),
+    [true, true],
+  );
+});
+
+test("what cannot follow the lease is refused", () => {
+  for (const [services, says] of [
+    ["{ unit: /srv/shop }", /systemd-escape/],
+    ["{ unit: shop.target }", /not a service, timer or mount/],
+    ["{ unit: pg@.service }", /not the name of a unit/],
+    ['{ unit: "shop-*" }', /not the name of a unit/],
+    ["[{ unit: shop }, { unit: shop.service }]", /already listed/],
+  ] as const) {
+    const result = parseAgentConfig(`${GOOD}    services: ${services}\n`, "agent.yaml");
+    assert.match(result.kind === "refused" ? result.errors.map(formatProblem).join() : "", says);
+  }
+});

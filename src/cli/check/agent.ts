@@ -16,11 +16,13 @@ import { expiryWarning } from "../../io/tls/warnings.js";
 import { type BalancerConfig, openBalancer } from "../../kinds/balancers/drivers.js";
 import { isWarning } from "../../kinds/balancers/findings.js";
 import { openAgentTransport, type WitnessContact } from "../../protocol/transport/agent-transport.js";
+import type { GroupStop } from "../../protocol/transport/wire/agent-stream.js";
 import { openAgentTls } from "../../runtime/tls.js";
 import type { ConfigProblem } from "../../schema/problem.js";
 import { pathExists } from "../path-exists.js";
 import { checkHost } from "./agent-host.js";
 import { checkListen } from "./agent-listen.js";
+import { checkServices } from "./agent-services.js";
 import { errorText, type HostFinding } from "./finding.js";
 
 /** The whole result; also its JSON form. */
@@ -50,16 +52,20 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
   }
   const { config } = loaded;
   const tls = await openAgentTls(config, SILENT);
+  const stops: GroupStop[] = [];
   const [found, witnesses, listen] = await Promise.all([
     checkHost(config),
-    askWitnesses(config, tls),
+    askWitnesses(config, tls, (more) => stops.push(...more)),
     checkListen(config, tls, SILENT),
   ]);
   const balancers = (config.balancers ?? []).map((one) => checkBalancer(one, config.dataDir));
-  const watches = config.groups.flatMap((group) => (group.watches ?? []).map(checkWatch));
+  const watches = config.groups.flatMap(({ watches = [], services = [] }) =>
+    watches.filter(({ name }) => !services.some(({ unit }) => unit === name)).map(checkWatch),
+  );
+  const units = checkServices(config, witnesses.some(({ isUp }) => isUp) ? stops : null);
   const host = [
     ...found,
-    ...(await Promise.all([...balancers, ...watches])).flat(),
+    ...(await Promise.all([...balancers, ...watches, ...units])).flat(),
     ...checkCertificate(tls),
     ...listen,
   ];
@@ -115,7 +121,11 @@ function checkCertificate({ files: { current, problem } }: TlsEndpoint): HostFin
 }
 
 /** Connects to every witness, and waits until each has answered or refused. */
-async function askWitnesses(config: AgentConfig, tls: TlsEndpoint): Promise<AgentCheck["witnesses"]> {
+async function askWitnesses(
+  config: AgentConfig,
+  tls: TlsEndpoint,
+  onStops: (stops: readonly GroupStop[]) => void,
+): Promise<AgentCheck["witnesses"]> {
   const { cluster, agent, site, witnesses } = config;
   // No report is sent, so an agent that is running is not disturbed.
   const transport = openAgentTransport({
@@ -125,6 +135,7 @@ async function askWitnesses(config: AgentConfig, tls: TlsEndpoint): Promise<Agen
     incarnation: 0,
     witnesses,
     onReply: () => undefined,
+    onStops,
     tls,
     log: SILENT,
   });
@@ -141,7 +152,7 @@ async function askWitnesses(config: AgentConfig, tls: TlsEndpoint): Promise<Agen
   }
 }
 
-function holdings({ addresses, keepalived, ports, routes, hooks }: GroupResources): string[] {
+function holdings({ addresses, keepalived, ports, routes, services = [], hooks }: GroupResources): string[] {
   const ranges = (ports?.ports ?? []).map(
     ({ protocol, from, to }) => `${protocol} ${from === to ? from : `${from}-${to}`}`,
   );
@@ -156,6 +167,7 @@ function holdings({ addresses, keepalived, ports, routes, hooks }: GroupResource
         ? `route by BIRD's protocol ${route.protocol}`
         : `route ${route.prefix} by ExaBGP`,
     ),
+    ...services.map(({ unit }) => `unit ${unit}`),
     ...Object.entries(hooks).flatMap(([name, hook]) =>
       hook === null ? [] : [`hook ${name}: ${hook.command.join(" ")}`],
     ),

@@ -220,6 +220,11 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "the message has the reason; until it is fixed, the site cannot become primary",
       ],
       [
+        "services_missing",
+        "the agents of one site list `services` for the group, and those of another do not",
+        "add them to the agent's file at that site, and run `sudo pointsman agent units`",
+      ],
+      [
         "start_failed",
         "a unit of `services` did not start",
         "read the unit's journal on that host; the agent keeps trying while its site is primary",

@@ -43,6 +43,7 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
     `${hasLeader ? "" : `${lastLed(status)}: `}${formatPrimary(report, paint)}`,
     `epoch ${ticket.epoch}${hasLeader && ticket.status === "held" ? ` ${since}` : ""}`,
     ...(lease === undefined ? [] : [`lease ${span(lease.leaseMs)}`]),
+    ...(lease?.stopMs === undefined ? [] : [`stop ${span(lease.stopMs)}`]),
     paint.dim(`answered by ${status.witness}`),
   ];
   const rows: (Cell | string)[][] = [
@@ -101,7 +102,8 @@ function gateCell(heard: AgentHeard | undefined, group: string, witness: string,
   const gate = heard?.groups.find((one) => one.group === group);
   if (heard === undefined || gate === undefined)
     return { text: `${witness} does not hear it`, paint: paint.yellow };
-  const state = gate.serving === null ? "shut" : `open, epoch ${gate.serving}`;
+  const services = gate.running === undefined ? "" : `, services ${gate.running ? "may run" : "stopped"}`;
+  const state = gate.serving === null ? `shut${services}` : `open, epoch ${gate.serving}`;
   if (heard.ageMs >= AGENT_OLD_MS)
     return { text: `unknown (was ${state}, ${span(heard.ageMs)} ago)`, paint: paint.yellow };
   return gate.serving === null ? { text: state } : { text: state, paint: paint.green };

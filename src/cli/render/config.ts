@@ -102,7 +102,8 @@ function boundLines(group: string, bound: FailoverBound): string[] {
   const parts = [
     `detect ${span(bound.detectMs)}`,
     `agree ${span(bound.agreeMs)}`,
-    ...(bound.fenceMs > 0 ? [`fence ${span(bound.fenceMs)}`] : []),
+    ...(bound.fenceMs > 0 ? [`fence ${span(bound.fenceMs - (bound.stopMs ?? 0))}`] : []),
+    ...(bound.stopMs === undefined ? [] : [`stop services ${span(bound.stopMs)}`]),
     ...(bound.promoteMs > 0 ? [`promote ${span(bound.promoteMs)}`] : []),
     ...(bound.openMs > 0 ? [`open ${span(bound.openMs)}`] : []),
     ...(bound.waitMs === undefined ? [] : [`other groups ${span(bound.waitMs)}`]),

@@ -86,7 +86,7 @@ export class Services {
   }
 
   get claim(): Pick<AgentGroupReport, "running" | "stopFailure"> {
-    if (this.isStopped) return {};
+    if (this.isStopped) return { running: false };
     return { running: true, ...(this.failure?.verb === "stop" ? { stopFailure: this.failure.text } : {}) };
   }
 

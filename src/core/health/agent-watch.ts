@@ -168,7 +168,12 @@ export class AgentWatch {
       .map(({ atMonoMs, report }) => ({
         agent: report.agent,
         ageMs: Math.max(0, Math.round(monoMs - atMonoMs)),
-        groups: report.groups.map(({ group, serving, trouble }) => ({ group, serving, trouble })),
+        groups: report.groups.map(({ group, serving, trouble, running }) => ({
+          group,
+          serving,
+          trouble,
+          ...(running === undefined ? {} : { running }),
+        })),
       }))
       .sort((a, b) => (a.agent < b.agent ? -1 : 1));
   }

@@ -273,6 +273,12 @@ export class Detector {
     return seen?.opinion === "up" || seen?.evidence.kind === "definite" ? faults : [];
   }
 
+  /** Whether the agent's file lists services for the group; null: it has not reported that group. */
+  hasServices(agent: string, group: string): boolean | null {
+    const claim = this.#agents.claimOf(agent, group);
+    return claim === undefined ? null : claim.running !== undefined;
+  }
+
   /** An agent has reported directly to this witness, not through another one. */
   onAgentReport(report: AgentReport, nowMs: number): void {
     this.#passTo(nowMs);

@@ -372,6 +372,8 @@ export interface AgentHeard {
     readonly serving: Epoch | null;
     /** Why nothing can be held there; null: nothing is wrong. */
     readonly trouble: string | null;
+    /** Whether its services may be running; absent: it has none. */
+    readonly running?: boolean;
   }[];
 }
 

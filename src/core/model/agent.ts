@@ -52,7 +52,7 @@ export interface AgentGroupReport {
   readonly found?: string;
   /** What its last preflight check found; absent: nothing. */
   readonly faults?: readonly HostFault[];
-  /** True: the group has services on this host, and they are not known to be stopped. */
+  /** False: the group's services on this host are known to be stopped. Absent: it has none here. */
   readonly running?: boolean;
   /** Why they could not be stopped; absent: no stop has failed. */
   readonly stopFailure?: string;

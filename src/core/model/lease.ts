@@ -176,6 +176,16 @@ export function siteOfAgent(config: ClusterConfig, agent: string): SiteId | null
   return null;
 }
 
+/** The `stop` of each group that has one and lists the agent. */
+export function stopsOfAgent(
+  { groups }: ClusterConfig,
+  agent: string,
+): readonly { group: string; stopMs: number }[] {
+  return groups
+    .filter((group) => stopMsOf(group) > 0 && siteInGroup(group, agent) !== null)
+    .map((group) => ({ group: group.id, stopMs: stopMsOf(group) }));
+}
+
 /** Every agent that any group lists. */
 export function allAgents(config: ClusterConfig): readonly string[] {
   return [

@@ -3,6 +3,7 @@ import type { SiteId } from "../base/ids.js";
 import type { PlanPreview, StepPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
 import { takenFrom } from "../model/group.js";
+import { stopMsOf } from "../model/lease.js";
 import { movesOf } from "../model/move.js";
 import type { AuditRecord, GroupState, StepName } from "../model/state.js";
 import { attemptsOf, deadlineMs, retryAtMs, stepsOf } from "./steps.js";
@@ -75,9 +76,9 @@ function describe(group: GroupConfig, step: StepName, from: SiteId | null, to: S
     case "fence":
       return fence.kind === "exec"
         ? `keep ${from} from serving: ${runs(fence.hook.command)}`
-        : `wait until the lease of ${from} has ended`;
+        : `wait until the lease of ${from} has ended${stopMsOf(group) > 0 ? ", and its services have stopped" : ""}`;
     case "promote":
-      return `prepare ${to} to serve: ${runs(promote?.command) || "by its agents"}`;
+      return `prepare ${to} to serve: ${runs(promote?.command) || "by its agents"}${stopMsOf(group) > 0 ? "; start its services" : ""}`;
     case "route": {
       const routes = group.route.map((route) => `${route.kind}${"zone" in route ? ` ${route.zone}` : ""}`);
       return `send traffic to ${to}: ${routes.join(", ") || "by its agents"}`;

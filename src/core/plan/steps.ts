@@ -5,7 +5,7 @@ import { routeSpecOf } from "../../kinds/routes/specs.js";
 import type { SiteId } from "../base/ids.js";
 import type { GroupConfig } from "../model/config.js";
 import { isLeased } from "../model/group.js";
-import { agentHookMs } from "../model/lease.js";
+import { agentHookMs, stopMsOf } from "../model/lease.js";
 import { routeDrainMs, routeMs } from "../model/route.js";
 import type { PlanKind, StepName, StepOutcome, StepRecord, Ticket } from "../model/state.js";
 import type { RetryConfig } from "../model/step.js";
@@ -61,7 +61,7 @@ function neededMs(group: GroupConfig, step: StepName): number {
     case "precheck":
       return 0;
     case "fence":
-      return OVERHEAD_MS + (group.fence.kind === "exec" ? group.fence.hook.timeoutMs : 0);
+      return OVERHEAD_MS + (group.fence.kind === "exec" ? group.fence.hook.timeoutMs : stopMsOf(group));
     case "drain":
       return OVERHEAD_MS + Math.max(drainMs(group), agentHookMs(group, step) ?? 0);
     case "promote":

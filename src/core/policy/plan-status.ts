@@ -2,21 +2,27 @@
 import type { PolicyStatus } from "../model/admin.js";
 import { hasUnknownPanels, PRIMARY_SILENT } from "../model/failsafe.js";
 import { currentStep } from "../model/group.js";
-import type { Plan, StepRecord } from "../model/state.js";
+import type { GroupState, Plan, StepRecord } from "../model/state.js";
 import { awaitedBy } from "../model/together.js";
 import type { PolicyInput } from "./candidates.js";
 import type { PolicyCode } from "./codes.js";
 import { duration } from "./evidence-text.js";
 import { whyPanelsRun } from "./failsafe.js";
 
+/** Why a fence takes longer in a group with services; null at any other time. */
+export function awaitedStop({ plan, ticket: { site, lease } }: GroupState): string | null {
+  if (plan === null || lease?.stopMs === undefined || currentStep(plan)?.step !== "fence") return null;
+  return `the services of site ${site} have to stop first, which is assumed ${duration(lease.stopMs)} after its lease if it stays silent`;
+}
+
 export function runningPlanStatus(input: PolicyInput, plan: Plan): PolicyStatus {
   const awaited = awaitedBy(input.config, { state: input.state, plan }, input.partners ?? []);
   const isBlocked = input.state.notedCode === PRIMARY_SILENT || hasUnknownPanels(input.state);
-  const panels = isBlocked ? whyPanelsRun(input, plan.to) : null;
+  const why = (isBlocked ? whyPanelsRun(input, plan.to) : null) ?? awaitedStop(input.state);
   return {
     action: "plan",
     code: "plan_running" satisfies PolicyCode,
-    message: `${describePlan(plan)}${awaited === null ? "" : `, when ${awaited}`}; begun ${duration(input.nowMs - plan.startedAtMs)} ago, because ${plan.reason}${panels === null ? "" : `. It is waiting: ${panels}`}`,
+    message: `${describePlan(plan)}${awaited === null ? "" : `, when ${awaited}`}; begun ${duration(input.nowMs - plan.startedAtMs)} ago, because ${plan.reason}${why === null ? "" : `. It is waiting: ${why}`}`,
     evidence: plan.evidence,
     noteworthy: false,
   };

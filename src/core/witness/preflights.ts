@@ -16,7 +16,7 @@ import {
   targetKey,
 } from "../model/config.js";
 import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
-import { agentsAt } from "../model/lease.js";
+import { agentsAt, stopMsOf } from "../model/lease.js";
 import type { ProbeResult } from "../model/observation.js";
 import {
   cutFaultText,
@@ -56,7 +56,7 @@ interface Schedule {
 
 export class PreflightSchedule {
   private readonly context: Pick<WitnessContext, "state" | "monoMs" | "timings" | "preflightMs" | "emit">;
-  private readonly detector: Pick<Detector, "faultsOfAgent" | "whyNoVerdict" | "touch">;
+  private readonly detector: Pick<Detector, "faultsOfAgent" | "hasServices" | "whyNoVerdict" | "touch">;
   private config: ClusterConfig | null = null;
   private schedules = new Map<string, Schedule>();
   private turn = 0;
@@ -157,6 +157,7 @@ export class PreflightSchedule {
       ...this.diskFaults,
       ...own,
       ...this.atHosts(group),
+      ...this.ofMissingServices(group),
       ...this.ofChecks(group),
       ...this.ofCertificates(group),
     ];
@@ -215,6 +216,20 @@ export class PreflightSchedule {
         ),
       ),
     );
+  }
+
+  /** Services that were added at one site and forgotten at another. */
+  private ofMissingServices(group: GroupConfig): readonly Fault[] {
+    if (stopMsOf(group) === 0) return [];
+    const listsAt = (site: SiteId) =>
+      agentsAt(group, site).map((agent) => this.detector.hasServices(agent, group.id));
+    if (!group.sites.some(({ site }) => listsAt(site).includes(true))) return [];
+    return group.sites
+      .filter(({ site }) => listsAt(site).every((has) => has === false))
+      .map(({ site }) => {
+        const message = `no agent of site ${site} lists \`services\`, so none would be started or stopped there: add them to its file, as at the other site`;
+        return { step: "promote", site, stops: "nobody", code: "services_missing", message };
+      });
   }
 
   /** Picks up a new configuration and rechecks the groups that it changes. Returns the configuration. */

@@ -9,6 +9,7 @@ import { currentStep, runningPlan } from "../../core/model/group.js";
 import { agentTarget } from "../../core/model/lease.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
+import { awaitedStop } from "../../core/policy/plan-status.js";
 import { groupFindings, isMisdirected, primaryOf } from "../../text/findings.js";
 import { listed, plural, span } from "../../text/format.js";
 import { formatHold } from "../../text/hold.js";
@@ -166,12 +167,13 @@ function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan
   const failure = hasEnded ? history.findLast(isOfStep) : undefined;
   if (step === null || failure === undefined) {
     const at = `Step ${Math.min(plan.cursor + 1, plan.steps.length)} of ${plan.steps.length} is running: ${name}.`;
+    const stop = awaitedStop(report.group);
     return {
       ...PLAIN,
       state: "moving",
       status,
       headline,
-      detail: `${sentence(brief(plan.reason))} ${at}`,
+      detail: `${sentence(brief(plan.reason))} ${at}${stop === null ? "" : ` ${sentence(stop)}`}`,
       progress,
     };
   }

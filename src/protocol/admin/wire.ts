@@ -324,6 +324,7 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
           group: string,
           serving: nullable(epochCount),
           trouble: nullable(string),
+          running: optional(flag),
         }),
       ),
     }),

@@ -27,7 +27,9 @@ import {
   type AgentHello,
   decodeAgentFrame,
   encodeWitnessFrame,
+  type GroupStop,
   type Numbered,
+  type WitnessFrame,
 } from "./wire/agent-stream.js";
 
 export interface AgentInboundOptions {
@@ -42,6 +44,7 @@ export interface AgentInboundOptions {
   readonly quiet: RateLimitedLog;
   /** The agent's site in the configuration; null: the agent is not configured. */
   readonly siteOf: (agent: string) => string | null;
+  readonly stopsOf?: ((agent: string) => readonly GroupStop[]) | undefined;
   readonly onReport: (report: AgentReport) => void;
   /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
   readonly authorize: (remote: string, name: string, trusts?: string) => TlsRefusal | null;
@@ -289,9 +292,14 @@ class InboundAgentStream {
     else if (frame.value.body.kind === "panel_message") this.onMessage(frame.value.body.message, latenessMs);
     if (this.ended) return;
     this.inbound.options.onAlive(this.remote);
-    const told = this.frames === 1 ? { tlsRequired: this.inbound.options.tlsRequired } : {};
+    const told = this.frames === 1 ? this.greeting() : {};
     if (!this.stream.isFull)
       this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, ...told }));
+  }
+
+  private greeting(): Pick<WitnessFrame, "tlsRequired" | "stops"> {
+    const { tlsRequired, stopsOf } = this.inbound.options;
+    return { tlsRequired, stops: (this.hello?.incarnation === 0 && stopsOf?.(this.hello.agent)) || [] };
   }
 
   private onHello({ body }: AgentFrame): void {

@@ -22,7 +22,7 @@ import { AgentLink, type LinkContact, type LinkContext, REPORT } from "./agent-l
 import { DirectPath } from "./direct-path.js";
 import { RateLimitedLog, type TransportLog } from "./log.js";
 import { AGENT_TIMING } from "./timing.js";
-import { AGENT_STREAM_PATH, encodeAgentFrame, type Numbered } from "./wire/agent-stream.js";
+import { AGENT_STREAM_PATH, encodeAgentFrame, type GroupStop, type Numbered } from "./wire/agent-stream.js";
 
 export interface AgentTransportOptions {
   readonly cluster: string;
@@ -45,6 +45,8 @@ export interface AgentTransportOptions {
   readonly onOrder?: (order: BalancerOrder) => Promise<BalancerAnswer | undefined>;
   /** An unreachable witness is responding again, so its side's view of the network may be out of date. */
   readonly onBack?: (from: WitnessId) => void;
+  /** Called with each witness's answer to the hello of incarnation 0, unless it is empty. */
+  readonly onStops?: (stops: readonly GroupStop[]) => void;
   readonly log: TransportLog;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs?: () => number;
@@ -147,7 +149,7 @@ function directTls({ tls, pins, witnesses }: AgentTransportOptions): TlsEndpoint
 function linkToWitness(
   { witness, addresses }: PeerAddress,
   context: LinkContext,
-  { agent, incarnation, tls, pins, onReply, onMessage, onOrder, onBack }: AgentTransportOptions,
+  { agent, incarnation, tls, pins, onReply, onMessage, onOrder, onBack, onStops }: AgentTransportOptions,
   defer: (callback: () => void) => void,
 ): AgentLink {
   // A response that no connection has room for is dropped; the witness resends the order.
@@ -163,10 +165,11 @@ function linkToWitness(
     addresses: addresses.map((text) => parseAddress(text, `address of witness ${witness}`)),
     method: { path: AGENT_STREAM_PATH, answerBytes: FRAME_BYTES_MAX },
     secure: tls === undefined ? null : new TlsDialer(tls, witness, () => pins?.has(witness) ?? false),
-    onFrame: ({ reply, tlsRequired, order, panelMessage }, isTls) => {
+    onFrame: ({ reply, tlsRequired, stops, order, panelMessage }, isTls) => {
       if (isTls && tlsRequired !== undefined) pins?.set(witness, tlsRequired);
       if (reply?.agent === agent && reply.incarnation === incarnation) defer(() => onReply(reply, witness));
       if (panelMessage?.to === agent) defer(() => onMessage?.(panelMessage, false));
+      if (stops !== undefined) onStops?.(stops);
       if (order !== undefined) void carryOut(order);
     },
     onBack: () => onBack?.(witness),

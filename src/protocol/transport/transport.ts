@@ -27,7 +27,7 @@ import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
 import { TlsDialer } from "../../io/tls/dialer.js";
 import type { AskBalancer } from "../../kinds/balancers/contract.js";
 import { parseAddress } from "./address.js";
-import { AgentInbound } from "./agent-inbound.js";
+import { AgentInbound, type AgentInboundOptions } from "./agent-inbound.js";
 import { type RefusalReason, TransportError } from "./errors.js";
 import { type ArrivedBody, Inbound } from "./inbound.js";
 import { type ConnectedMachine, Listener } from "./listener.js";
@@ -75,6 +75,8 @@ export interface TransportOptions {
   readonly agents?: {
     /** The agent's site in the configuration; null: the agent is not configured. */
     readonly siteOf: (agent: string) => string | null;
+    /** Those of its groups that have a `stop`. */
+    readonly stopsOf?: AgentInboundOptions["stopsOf"];
     /** Called for each report that is newer than those before it. Never while `openTransport` runs. */
     readonly onReport: (report: AgentReport) => void;
   };
@@ -254,6 +256,7 @@ class GrpcTransport implements Transport {
       tlsRequired: options.tls?.mode === "require",
       streamsPerAgent: this.limits.streamsPerPeer,
       siteOf: (agent) => agents?.siteOf(agent) ?? null,
+      stopsOf: agents?.stopsOf,
       onReport: (report) => {
         if (this.phase === "open") agents?.onReport(report);
       },

@@ -227,3 +227,11 @@ test("an agent whose machine was paused, with its clock, is heard again soon aft
   const before = seq;
   await until("a report after the pause", () => (one.reports.at(-1)?.seq ?? 0) > before);
 });
+
+test("a check of the host is told its groups' `stop`", async (t) => {
+  const stopsOf = (name: string) => [{ group: `of-${name}`, stopMs: 30_000 }];
+  const { address } = await witness(t, 1, { agents: { siteOf: () => "a", stopsOf, onReport: () => {} } });
+  const told: unknown[] = [];
+  agent(t, { w1: address }, { incarnation: 0, onStops: (stops) => told.push(stops) });
+  assert.deepEqual(await until("the witness answers", () => told[0]), stopsOf("a-1"));
+});

@@ -4,17 +4,21 @@
  */
 import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
 import type { PanelMessage } from "../../../core/model/failsafe.js";
+import { AGENT_GROUPS_MAX } from "../../../io/limits/peers.js";
 import type { BalancerAnswer, BalancerOrder } from "../../../kinds/balancers/contract.js";
 import {
   count,
   flag,
   inline,
+  list,
   type MessageCodec,
   message,
+  missingIfEmpty,
   nullable,
   oneOf,
   only,
   optional,
+  real,
   string,
   union,
   wireObject,
@@ -61,10 +65,18 @@ export interface AgentFrame {
     | { readonly kind: "ping" };
 }
 
+/** How long a group's services may outlast a lease. */
+export interface GroupStop {
+  readonly group: string;
+  readonly stopMs: number;
+}
+
 export interface WitnessFrame extends Ack {
   readonly reply: AgentReply | null;
   /** In the response to the hello: whether this witness may only be reached with TLS (io/tls/pins.ts). */
   readonly tlsRequired?: boolean;
+  /** In the same response, for incarnation 0, which only checks its host. */
+  readonly stops?: readonly GroupStop[];
   readonly order?: Numbered<BalancerOrder>;
   readonly panelMessage?: PanelMessage;
 }
@@ -114,6 +126,7 @@ const witnessFrame = message<WitnessFrame>({
   heldMs: clockMs,
   reply: nullable(agentReply),
   tlsRequired: optional(flag),
+  stops: missingIfEmpty(list(message<GroupStop>({ group: name, stopMs: real(0) }), AGENT_GROUPS_MAX)),
   panelMessage: optional(panelMessage),
   order: optional(
     message<Numbered<BalancerOrder>>({
