@@ -64,6 +64,11 @@ test("neighbouring stages accept each other, also after a renewal, and a repeate
   assert.deepEqual(dates(before), dates(first), "a revocation or an expiry was undone");
   const kept = `pointsman-tls/${readdirSync("pointsman-tls").find((name) => name.startsWith("before-ca."))}/trust/ca.key`;
   assert.deepEqual([read(kept), statSync(kept).mode & 0o077], [key, 0]);
+  const holders = readdirSync("pointsman-tls", { recursive: true, encoding: "utf8" }).filter(
+    (name) =>
+      /\.(key|pem)$/.test(name) && read(`pointsman-tls/${name}`).includes(read("pointsman-tls/ca.key")),
+  );
+  assert.deepEqual(holders, ["ca.key"], "locking ca.key away would leave copies behind");
 });
 
 test("no stage is skipped or entered unchecked, a lost key is no obstacle, and an interrupted stage is completed", async (t) => {

@@ -96,6 +96,9 @@ export async function replaceAuthority(
     if (stage !== "trust") await reissue(folder, next, domain);
     if (stage === "finish") {
       await writeTrust(folder, [next.certificate]);
+      // Whoever locks ca.key away must not leave copies of it behind.
+      for (const copy of ["finish/ca.key", ...CA_STAGES.map((one) => join(one, NEXT))])
+        await rm(join(backup, copy), { force: true });
       await rm(join(folder, NEXT));
     }
   }
