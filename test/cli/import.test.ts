@@ -273,3 +273,15 @@ test("whatever is added to a file changes the result, or is named with its line"
     { numRuns: scaled(400) },
   );
 });
+
+test("a group's second port is named, since a server without a port is checked only at the first", async (t) => {
+  for (const port of ["", "8080"]) {
+    const conf = [
+      instance("VI", "10.50.0.10"),
+      block("virtual_server_group G", "10.50.0.10 80", "10.50.0.10 443"),
+      block("virtual_server group G", block(`real_server 10.1.0.1 ${port}`, TCP)),
+    ];
+    const { notes } = await importText(t, conf.join("\n")).run();
+    assert.equal(/Line 9 .*only at port 80/.test(notes.join("\n")), port === "");
+  }
+});

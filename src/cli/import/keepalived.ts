@@ -194,7 +194,11 @@ function checksOf(
     if (items.length === 0 && !own.has(canonical(host))) return [];
     take(virtual, 3);
     for (const statement of [list, ...items]) take(statement);
-    return targetOf(virtual, list === undefined ? portOrGroup : items[0]?.words[1]);
+    const port = list === undefined ? portOrGroup : items[0]?.words[1];
+    if (statementsOf(virtual.block, "real_server").some(({ words }) => !Number(words[2])))
+      for (const item of items.filter(({ words }) => words[1] !== port))
+        item.note = `real servers without a port are checked only at port ${port}, or at their \`connect_port\`. Add a target for this port.`;
+    return targetOf(virtual, port);
   });
   if (targets.length > 0) return Object.fromEntries(targets.map((target, at) => [`pool-${at + 1}`, target]));
   notes.push(
