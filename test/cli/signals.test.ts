@@ -1,7 +1,11 @@
 /** The signals of log rotation and of a closed terminal, sent to real processes. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
+import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { until } from "../support/until.js";
 import { start } from "./command.js";
 import { askerOf, document, startWitness } from "./run-fixture.js";
@@ -41,4 +45,16 @@ test("a debugger that SIGUSR1 opened before our first line is closed", async () 
   await until("it listens", () => witness.stdout().includes("witness started"));
   witness.child.kill("SIGTERM");
   assert.match((await witness.done).stdout, /debugger: undefined/);
+});
+
+test("the process that checks a configuration ignores them too, since `systemctl kill` reaches it", async () => {
+  const program = fileURLToPath(new URL("../../src/config/child.js", import.meta.url));
+  const child = spawn(process.execPath, ["--inspect-port=0", program, "agent", "agent.yaml", "1"]);
+  const ended = Promise.all([once(child, "exit"), text(child.stderr), text(child.stdout)]);
+  // More than the pipe holds, so the child is reading when this is written.
+  await new Promise((resolve) => child.stdin.write("#".repeat(900_000), resolve));
+  for (const signal of STRAY) child.kill(signal);
+  child.stdin.end();
+  const [exit, stderr] = await ended;
+  assert.deepEqual([exit, stderr], [[0, null], ""]);
 });
