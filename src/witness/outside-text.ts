@@ -28,8 +28,9 @@ export function withCleanText(input: Input): Input {
       return input.message.kind === "agent_report" ? { ...input, message: clean(input.message) } : input;
     case "request": {
       const { request } = input;
-      if (!("reason" in request) || redact(request.reason) === request.reason) return input;
-      return { ...input, request: { ...request, reason: oneLine(request.reason, TEXT_MAX) } };
+      if (request.kind === "config_apply")
+        return { ...input, request: { ...request, change: withCleanReason(request.change) } };
+      return "reason" in request ? { ...input, request: withCleanReason(request) } : input;
     }
     case "restored":
     case "tick":
@@ -45,6 +46,12 @@ export function withCleanText(input: Input): Input {
     case "stop":
       return input;
   }
+}
+
+function withCleanReason<T extends { readonly reason: string }>(value: T): T {
+  return redact(value.reason) === value.reason
+    ? value
+    : { ...value, reason: oneLine(value.reason, TEXT_MAX) };
 }
 
 /** Copies only what changes. */

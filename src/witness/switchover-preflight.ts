@@ -20,6 +20,7 @@ import { cutFaultText, type Fault, type PreflightResult } from "../core/model/re
 import type { State } from "../core/model/state.js";
 import type { PeerMessage } from "../core/witness/contract.js";
 import { leavesDownSite } from "../core/witness/policy-input.js";
+import { redact } from "../io/log/redact.js";
 import type { Subject } from "../kinds/routes/preflight-context.js";
 import { isMissingFile, obstaclesOf } from "./preflight/planned-move.js";
 import { subjectOf, type Urgency } from "./preflight/preflight.js";
@@ -195,7 +196,9 @@ async function findObstacles(
   { actuator, state, report }: SwitchoverPreflight,
 ): Promise<Record<"findings" | "obstacles", readonly Fault[]>> {
   const { group, config, epoch, routed, primary } = subject;
-  const findings = await actuator.freshPreflight(subject, urgency);
+  const fresh = await actuator.freshPreflight(subject, urgency);
+  // These reach the caller without passing through the core.
+  const findings = fresh.map((one) => ({ ...one, message: redact(one.message) }));
   if (urgency !== DESPITE_CHECKS)
     report({ group: group.id, epoch, configVersion: config.version, faults: findings });
   const current = lookup(state().groups, group.id);

@@ -45,6 +45,7 @@ function inputsQuoting(text: string, group = "shop"): Input[] {
     { kind: "agent_report", report },
     { kind: "message", message: { kind: "agent_report", report } },
     { kind: "request", request: { kind: "hold", group, reason: text } },
+    { kind: "request", request: { kind: "config_apply", change: { reason: text } } },
   ] as unknown as Input[];
 }
 
@@ -71,6 +72,25 @@ test("a cut leaves no half of a secret", async () => {
     }),
     { numRuns: scaled(200) },
   );
+});
+
+test("a long secret in cut output does not take the last line with it", async () => {
+  const stdinText = `${"+ curl -H 'Authorization: Bearer ".concat("eyJ0".repeat(400), "'\n").repeat(3)}${".".repeat(200)}\ndisk full`;
+  const { output } = await runCommand({
+    command: ["cat"],
+    env: baseEnvironment(),
+    timeoutMs: 60_000,
+    stdinText,
+  });
+  assert.match(output, /\ndisk full$/);
+  assert.doesNotMatch(output, /eyJ0/);
+});
+
+test("the word basic is followed by a credential only in a header, or if that is a login", () => {
+  for (const prose of ["basic maintenance", "Basic PostgreSQL upgrade", "group web-basic switched to b"])
+    assert.deepEqual(inputsQuoting(prose).map(withCleanText), inputsQuoting(prose));
+  assert.equal(redact(`got Basic ${btoa("ann:pw")}.`), "got Basic [redacted].");
+  assert.equal(redact('{"Authorization":["Basic rawapikey"]}'), '{"Authorization":["Basic [redacted]"]}');
 });
 
 test("a password that is also a name changes no name", () => {

@@ -6,6 +6,7 @@ import { logIndex, siteId, term, witnessId } from "../../src/core/base/ids.js";
 import type { AdminResponse, PlanPreview } from "../../src/core/model/admin.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
 import type { Fault, PreflightResult } from "../../src/core/model/readiness.js";
+import { protectSecret } from "../../src/io/log/redact.js";
 import {
   answerAfterPreflight,
   refuseForwarded,
@@ -105,6 +106,21 @@ test("a switchover is refused by a leader that cannot carry it out, before the c
     /w-a is the leader and cannot carry out the switch: promote: \/x does not exist/,
   );
   assert.equal(asked, "plan");
+});
+
+test("a fresh finding, which does not pass through the core, loses its secrets too", async () => {
+  protectSecret("the-route-token");
+  for (const [kind, stops] of [
+    ["plan", "nobody"],
+    ["plan", "any_witness"],
+    ["switchover", "any_witness"],
+  ] as const) {
+    const findings = [
+      { ...OBSTACLE, code: "other", stops, message: "agent lb: unknown directive the-route-token" },
+    ];
+    const { answer } = await ask(kind, true, null, [], undefined, { findings });
+    assert.match(JSON.stringify(answer), /unknown directive \[redacted\]/);
+  }
 });
 
 test("where another witness leads, or the core has a reason of its own, the core answers", async () => {

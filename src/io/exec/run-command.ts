@@ -279,9 +279,11 @@ class Tail {
   text(): string {
     const kept = this.#bytes();
     if (!this.cut) return kept.toString("utf8");
-    const bytes = Buffer.from(redact(kept.toString("utf8")))
-      .subarray(kept.length - this.#limit)
-      .subarray(-this.#limit);
+    const clean = Buffer.from(redact(kept.toString("utf8")));
+    // The margin may begin with half a secret, so it is dropped; redaction has changed its length.
+    const margin = Buffer.from(redact(kept.toString("utf8", 0, kept.length - this.#limit)));
+    const differs = margin.findIndex((byte, at) => byte !== clean[at]);
+    const bytes = clean.subarray(differs < 0 ? margin.length : differs).subarray(-this.#limit);
     // A cut may fall inside a character; its leading continuation bytes are dropped.
     let start = 0;
     while (start < 3 && ((bytes[start] ?? 0) & 0xc0) === 0x80) start++;

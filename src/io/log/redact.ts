@@ -60,11 +60,18 @@ function copyFields(value: object, depth: number, above: Set<object>): Record<st
 /** Credentials that are recognised by their shape. The first group of each stays. */
 const SHAPES: readonly RegExp[] = [
   /(:\/\/)[^/@\s"\\]+(?=@)/g,
-  /\b((?:Bearer|Basic) +)(?!(?:auth[a-z]*|credentials|error|realm|tokens?)\b)[A-Za-z0-9+/=._~-]{6,}/gi,
+  /((?:\bBearer|authorization\W{1,12}Basic) +)(?!(?:auth[a-z]*|credentials|error|realm|tokens?)\b)[A-Za-z0-9+/=._~-]{6,}/gi,
   /()\bpm_[\w-]{43}(?![\w-])/g,
   /(x-amz-security-token[:=] ?)[\w+/=%]+/gi,
   /(-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----)(?:[\w\s+/=]|\\[rn])+/g,
 ];
+
+/** Outside a header "basic" is a common word, so what follows it must decode to `user:password`. */
+function withoutLogins(text: string): string {
+  return text.replace(/\b(Basic +)([a-z\d+/=]{6,})/gi, (all, word: string, login: string) =>
+    /^[^\p{Cc}\uFFFD]*:/u.test(Buffer.from(login, "base64").toString()) ? word + REDACTED : all,
+  );
+}
 
 /** By the secret in base64. Former values stay, since they may still be valid. */
 const secrets = new Map<string, readonly SecretPattern[]>();
@@ -93,6 +100,7 @@ export function redact(text: string): string {
   }
   clean += text.substring(done);
   for (const shape of SHAPES) clean = clean.replace(shape, `$1${REDACTED}`);
+  clean = withoutLogins(clean);
   if (knownClean.size === KNOWN_CLEAN.count) knownClean.clear();
   // A copy, because a slice would keep the whole answer that it came from in memory.
   if (clean === text && text.length <= KNOWN_CLEAN.chars) knownClean.add(structuredClone(text));
