@@ -9,6 +9,7 @@ import { commandAsList } from "../io/exec/command-as-list.js";
 import { startFault } from "../io/exec/start-fault.js";
 import { checkSpecOf } from "../kinds/checks/specs.js";
 import { notifierSpecOf } from "../kinds/notifiers/specs.js";
+import { type ExecRoute, isReadable } from "../kinds/routes/exec/spec.js";
 import type { ExecHook } from "../kinds/routes/spec.js";
 import { routeSpecOf } from "../kinds/routes/specs.js";
 import type { Advice } from "../schema/advice-codes.js";
@@ -58,6 +59,11 @@ export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
             },
           ],
     ),
+    ...group.route.flatMap((one, at): ConfiguredCommand[] =>
+      isReadable(one)
+        ? [{ path: ["groups", id, "route", at, "exec", "read"], command: one.read.command, step: "route" }]
+        : [],
+    ),
     ...announce.flatMap((one, at) =>
       "hook" in one ? [commandAt(id, "announce", ["announce", at], one.hook.command)] : [],
     ),
@@ -72,7 +78,7 @@ export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
 export interface StepHook {
   readonly step: StepName;
   readonly at: Path;
-  readonly hook: ExecHook;
+  readonly hook: ExecHook & Pick<ExecRoute, "values" | "read">;
   /** The `powerOff` hook: it runs only if the fence is stuck, so a switch may begin without it. */
   readonly isPowerOff?: true;
 }

@@ -12,6 +12,7 @@ import { commandRefusal } from "../io/allow/guard.js";
 import { baseEnvironment, type CommandResult, runCommand } from "../io/exec/run-command.js";
 import { type StartFault, startFault } from "../io/exec/start-fault.js";
 import { HOOK_OUTPUT_BYTES_MAX } from "../io/limits/host.js";
+import { oneLine } from "../io/log/printable.js";
 import { done, failed, unknown } from "../io/outcome.js";
 import type { ExecHook } from "./routes/spec.js";
 import { describeStep, type StepContext, type StepDescription } from "./step-context.js";
@@ -25,15 +26,20 @@ const EXIT_KILLED = 137;
 /** Transient failures to start: out of processes, memory or descriptors, or the program is being replaced. */
 const TRANSIENT_SPAWN_ERRORS: readonly string[] = ["EAGAIN", "ENOMEM", "EMFILE", "ENFILE", "ETXTBSY"];
 
-/** Runs the hook of a witness. `more` is added to the facts in its JSON, `result` in both. Never rejects. */
+/** Runs the hook of a witness. `more` is added to the facts; `records` only in the JSON. Never rejects. */
 export function runHook(
   hook: ExecHook,
   context: StepContext,
-  more: { readonly result?: string; readonly records?: unknown } = {},
+  more: {
+    readonly result?: string;
+    readonly records?: unknown;
+    readonly value?: string | undefined;
+    readonly idempotencyKey?: string;
+  } = {},
 ): Promise<StepOutcome> {
-  const facts = describeStep(context);
+  const facts = { ...describeStep(context), ...more };
   return runHookProgram(hook, {
-    facts: { ...facts, ...more },
+    facts,
     environment: {
       ...hookEnvironment(facts),
       ...(more.result === undefined ? {} : { POINTSMAN_RESULT: more.result }),
@@ -59,6 +65,14 @@ export interface HookCall {
 
 /** Runs a hook of a witness or an agent, and interprets how it ended. Never rejects. */
 export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<StepOutcome> {
+  return (await runHookForOutput(hook, call)).outcome;
+}
+
+/** The same, with what it wrote to standard output. */
+export async function runHookForOutput(
+  hook: ExecHook,
+  call: HookCall,
+): Promise<{ readonly outcome: StepOutcome; readonly stdout: string }> {
   const timeoutMs = Math.max(1, Math.min(hook.timeoutMs, call.deadlineMs));
   const result = await runCommand({
     command: await bounded(hook.command, timeoutMs),
@@ -74,9 +88,12 @@ export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<St
   const program = hook.command[0] ?? "";
   const refusal =
     result.spawnError === null || call.isAgentHook === true ? null : commandRefusal(hook.command);
-  if (refusal !== null) return failed("hook_not_started", refusal, true);
+  if (refusal !== null) return { outcome: failed("hook_not_started", refusal, true), stdout: "" };
   const fault = result.spawnError === null ? null : await startFault(program);
-  return hookOutcome(program, { ...result, fault }, timeoutMs, call.whose);
+  return {
+    outcome: hookOutcome(program, { ...result, fault }, timeoutMs, call.whose),
+    stdout: result.stdout,
+  };
 }
 
 /**
@@ -103,6 +120,7 @@ export function hookEnvironment(facts: StepDescription): Record<string, string> 
     POINTSMAN_KIND: facts.kind,
     POINTSMAN_IDEMPOTENCY_KEY: facts.idempotencyKey,
     POINTSMAN_WITNESS: facts.witness,
+    ...(facts.value === undefined ? {} : { POINTSMAN_VALUE: facts.value }),
   };
 }
 
@@ -112,6 +130,12 @@ const ADVICE = /(: check its output|; it may have done its work).*/;
 /** A hook's outcome message as it applies to a rehearsal, which changes nothing and quotes the output itself. */
 export function withoutAdvice(message: string): string {
   return message.replace(ADVICE, "");
+}
+
+/** That message, followed by the last line of output. */
+export function describeFailure({ message, detail }: StepOutcome): string {
+  const lastLine = oneLine(detail.split("\n").at(-1) ?? "");
+  return `${withoutAdvice(message)}${lastLine === "" ? "" : `: ${lastLine}`}`;
 }
 
 /** `fault`: why it could not be started, where that is known. */

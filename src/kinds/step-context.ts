@@ -43,6 +43,8 @@ export interface StepDescription {
   readonly by: string;
   readonly reason: string;
   readonly evidence: readonly string[];
+  /** For a route with `values`: that of site `to`. */
+  readonly value?: string | undefined;
 }
 
 /** The facts of a step for programs outside. */

@@ -177,7 +177,7 @@ function withWarnings(preview: PlanPreview, found: readonly Fault[], witness: st
   if (readiness === undefined) return preview;
   const warnings = [...readiness.warnings];
   for (const { code, message } of found)
-    if (!warnings.some((known) => known.message === cutFaultText(message)))
+    if (![...warnings, ...readiness.obstacles].some((known) => known.message === cutFaultText(message)))
       warnings.push({ code, message: cutFaultText(message), witnesses: [witnessId(witness)] });
   return { ...preview, readiness: { ...readiness, warnings } };
 }

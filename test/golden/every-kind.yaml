@@ -163,6 +163,7 @@ groups:
       - webhook:
           { url: "http://192.0.2.8/move", caFile: /etc/ca.pem, secretEnv: TOKEN, timeout: 2s, concurrency: 4 }
       - exec: { command: [/bin/move, now], rehearse: [/bin/move, --dry-run], timeout: 2s, concurrency: 4 }
+      - exec: { command: [/bin/assign], read: [/bin/show], values: { a: eni-a, b: 42 }, readEvery: 5m }
 notify:
   mail: { mail: { server: smtp.example.test, from: p@example.test, to: ops@example.test } }
   login:

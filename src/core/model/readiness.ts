@@ -36,6 +36,14 @@ export function isDiskFault({ code }: Fault): boolean {
   return code === DISK_FAULT;
 }
 
+const ROUTE_FINDINGS = ["route_mismatch", "route_unreadable", "route_repeated", "route_contested"] as const;
+export type RouteFinding = (typeof ROUTE_FINDINGS)[number];
+
+/** What the leader found when it read a route back. The group is not ready, although no switch is stopped. */
+export function isRouteFinding({ code }: Fault): boolean {
+  return ROUTE_FINDINGS.some((one) => one === code);
+}
+
 /** The code of the warning about a service's certificate. Its message is `TARGET: WARNING`. */
 export const SERVICE_CERTIFICATE = "service_certificate";
 

@@ -1,4 +1,5 @@
 /** Previews a switchover step by step: what each step runs, its maximum duration, and how long it took recently. */
+import { isReadable } from "../../kinds/routes/exec/spec.js";
 import type { SiteId } from "../base/ids.js";
 import type { PlanPreview, StepPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
@@ -85,7 +86,12 @@ function describe(group: GroupConfig, step: StepName, from: SiteId | null, to: S
     }
     case "verify": {
       const whom = verify.resolvers.length === 0 ? "" : ` and ${verify.resolvers.length} resolvers`;
-      return `check the answers of the authoritative servers${whom}${verify.probe === undefined ? "" : ", and the service itself"}`;
+      const reads = group.route
+        .filter(isReadable)
+        .map(({ read }) => `the value that ${read.command[0]} reads`);
+      const isOnlyRead = reads.length > 0 && reads.length === group.route.length;
+      const checked = isOnlyRead ? reads : [`the answers of the authoritative servers${whom}`, ...reads];
+      return `check ${checked.join(", and ")}${verify.probe === undefined ? "" : ", and the service itself"}`;
     }
     case "announce":
       return `send ${group.announce.length} ${group.announce.length === 1 ? "notification" : "notifications"}`;

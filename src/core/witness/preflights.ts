@@ -252,7 +252,7 @@ export class PreflightSchedule {
 }
 
 /** The group has a primary and no move is in progress. */
-function isSettled(group: GroupState | undefined): group is GroupState {
+export function isSettled(group: GroupState | undefined): group is GroupState {
   return group?.ticket.status === "held" && runningPlan(group) === null && rollbackOwed(group) === null;
 }
 

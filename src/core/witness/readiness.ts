@@ -16,6 +16,7 @@ import {
   type Fault,
   isChecked,
   isDiskFault,
+  isRouteFinding,
   type Obstacle,
   PRIMARY_UNKNOWN,
   PRIMARY_UNKNOWN_VERSION,
@@ -221,8 +222,8 @@ function evaluatePreflights(
     for (const fault of faults) {
       const { code, message } = fault;
       const isForAll = fault.stops === "any_witness" || unhindered.length === 0;
-      const into =
-        stops(fault) && (isForAll || usesUpAttempts(group, fault, stopping)) ? obstacles : warnings;
+      const isObstacle = stops(fault) && (isForAll || usesUpAttempts(group, fault, stopping));
+      const into = isObstacle || isRouteFinding(fault) ? obstacles : warnings;
       into.set(message, { code, message, witnesses: [...(into.get(message)?.witnesses ?? []), id] });
     }
   const found = [...obstacles.values()].map((one) => ({ ...one, passes: false }));

@@ -62,6 +62,8 @@ export interface CommandResult {
   readonly aborted: boolean;
   /** The last `outputLimit` bytes of what it wrote, as text. */
   readonly output: string;
+  /** The same of standard output alone. */
+  readonly stdout: string;
   /** True when more was written than is kept. */
   readonly outputCut: boolean;
   /** Total bytes written while its output was being read. */
@@ -97,6 +99,7 @@ class Run {
   readonly #options: CommandOptions;
   readonly #resolve: (result: CommandResult) => void;
   readonly #tail: Tail;
+  readonly #stdout: Tail;
   readonly #startedAt = performance.now();
   readonly #timers: NodeJS.Timeout[] = [];
   readonly #onAbort = (): void => this.#stop("aborted");
@@ -110,6 +113,7 @@ class Run {
     this.#options = options;
     this.#resolve = resolve;
     this.#tail = new Tail(options.outputLimit ?? 4096);
+    this.#stdout = new Tail(options.outputLimit ?? 4096);
   }
 
   start(): void {
@@ -172,6 +176,7 @@ class Run {
     stream.on("error", () => {});
     stream.on("data", (chunk: Buffer) => {
       this.#tail.push(chunk);
+      if (stream === this.#child?.stdout) this.#stdout.push(chunk);
       burst += chunk.length;
       if (burst < OUTPUT_BURST.bytes) return;
       burst = 0;
@@ -230,6 +235,7 @@ class Run {
       timedOut: this.#timedOut,
       aborted: this.#aborted,
       output: this.#tail.text(),
+      stdout: this.#stdout.text(),
       outputCut: this.#tail.cut,
       outputBytes: this.#tail.total,
       durationMs: performance.now() - this.#startedAt,

@@ -91,6 +91,25 @@ export const zoneId = leaf(
   TEXT,
 );
 
+/** Reports a mapping whose keys are not exactly the group's sites. `what`: what each site needs. */
+export function checkSites(
+  entries: readonly { readonly site: string }[],
+  group: GroupConfig,
+  path: Path,
+  what: string,
+  find: Find,
+): void {
+  const sites: readonly string[] = group.sites.map(({ site }) => site);
+  for (const { site } of entries) {
+    if (sites.includes(site)) continue;
+    const remedy = `Name the sites of the group: ${sites.join(", ")}.`;
+    find("unknown_reference", [...path, site], "is not a site of this group", remedy, site);
+  }
+  const missing = sites.filter((site) => !entries.some((one) => one.site === site));
+  if (missing.length > 0)
+    find("contradiction", path, `lacks site ${missing.join(", ")}`, `Every site of the group needs ${what}.`);
+}
+
 export function adviseClearText(
   { route, path }: RouteUse<{ readonly url: string; readonly secret: SecretRef | null }>,
   warn: Warn,

@@ -112,6 +112,24 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
         "the message has its last line of output; run it by hand on the host of that witness or agent",
       ],
       [
+        "route_mismatch",
+        "failed, or not ready",
+        "the `read` of an `exec` route does not print the primary's value",
+        "move the route back, switch over to where it points, or correct `values`",
+      ],
+      [
+        "route_unreadable",
+        "not ready",
+        "the `read` of an `exec` route fails at the leader; switches go on unverified",
+        "the message has its last line of output; run it by hand on that host",
+      ],
+      [
+        "route_contested",
+        "not ready",
+        "the leader has had to move an `exec` route back more than once",
+        "find out what else moves it; `pointsman hold` stops the repairs",
+      ],
+      [
         "hook_not_started",
         "failed",
         "the system could not start the command",
@@ -230,7 +248,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
       [
         "route_repeated",
         "yes (log)",
-        "a balancer or PowerDNS had lost the last switch, and the leader repeated it",
+        "a balancer, PowerDNS or an `exec` route had lost the last switch, and the leader repeated it",
       ],
       [
         "haproxy_not_ready",

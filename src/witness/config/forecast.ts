@@ -3,6 +3,7 @@
  * the real policy decides; this file only supplies the future: every switch succeeds, every agent gets started, and
  * every wait passes. Pure.
  */
+
 import type { SiteId } from "../../core/base/ids.js";
 import type { PolicyStatus } from "../../core/model/admin.js";
 import { type ClusterConfig, findGroup, type GroupConfig, type TargetKey } from "../../core/model/config.js";
@@ -17,6 +18,7 @@ import { decide, type PolicyInput } from "../../core/policy/policy.js";
 import { configure } from "../../core/state-machine/apply-config.js";
 import { withoutPassed } from "../../core/state-machine/new-checks.js";
 import { policyInputOf } from "../../core/witness/policy-input.js";
+import { isReadable } from "../../kinds/routes/exec/spec.js";
 
 export type Configured = State & { readonly config: ClusterConfig };
 
@@ -84,15 +86,18 @@ export function withPartners(config: ClusterConfig, id: string): readonly GroupC
   return set.length > 0 || own === undefined ? set : [own];
 }
 
+/** Whether one of the group's routes shows which site serves. */
+export function needsLook(group: GroupConfig): boolean {
+  return externalZonesOf(group).length > 0 || group.route.some(isReadable);
+}
+
 /** The forecasts for that group and those that move together with it, by group. */
 export function forecast(whole: Configured, id: string, outlook: Outlook): ReadonlyMap<string, Forecast> {
   const { config } = whole;
   const members = withPartners(config, id);
   const result = new Map<string, Forecast>(members.map((one) => [one.id, { moves: [], standing: null }]));
   const looks = members.flatMap((one) =>
-    externalZonesOf(one).length === 0
-      ? { group: one.id, signs: [], problem: "" }
-      : (outlook.looks?.get(one.id) ?? []),
+    needsLook(one) ? (outlook.looks?.get(one.id) ?? []) : { group: one.id, signs: [], problem: "" },
   );
   const heard = config.witnesses.map(({ id: witness }) => ({ witness, ageMs: 0, unheard: [], looks }));
   const windows = members.flatMap(({ failback }) => (failback.kind === "automatic" && failback.within) || []);

@@ -2,10 +2,9 @@
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import type { Look } from "../../core/model/observation.js";
-import { externalZonesOf } from "../../core/model/records.js";
 import { withDeadline } from "../../io/deadline.js";
 import { affectedGroups, type Transition } from "./effects.js";
-import type { Outlook } from "./forecast.js";
+import { needsLook, type Outlook } from "./forecast.js";
 import { checkSubject, switchSubject } from "./judge.js";
 import type { TrialResults } from "./trials.js";
 
@@ -32,9 +31,7 @@ export async function lookUpNames(
   const { before, after } = transition;
   const queue = affectedGroups(transition)
     .flatMap((id) => findGroup(after.config, id) ?? [])
-    .filter(
-      (group) => lookup(before.groups, group.id)?.ticket.site == null && externalZonesOf(group).length > 0,
-    );
+    .filter((group) => lookup(before.groups, group.id)?.ticket.site == null && needsLook(group));
   const looks = new Map<string, Look>();
   const work = async (): Promise<void> => {
     for (let group = queue.shift(); group !== undefined; group = queue.shift())

@@ -20,6 +20,7 @@ import { secretsOfChannel } from "../../core/model/notify.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { State } from "../../core/model/state.js";
 import { withChangedRecords } from "../../core/state-machine/apply-records.js";
+import { isSettled } from "../../core/witness/preflights.js";
 import { usesIn } from "../../io/allow/uses.js";
 import { withDeadline } from "../../io/deadline.js";
 import { startFault } from "../../io/exec/start-fault.js";
@@ -29,6 +30,8 @@ import { protectSecretsOf } from "../../io/secrets/protect.js";
 import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import type { Prober } from "../../kinds/checks/prober.js";
 import { checkSpecOf } from "../../kinds/checks/specs.js";
+import { readValue } from "../../kinds/routes/exec/read.js";
+import { isReadable } from "../../kinds/routes/exec/spec.js";
 import { Preflights, subjectOf } from "../preflight/preflight.js";
 import { checkSubject, RUNNING_SUBJECT, startedRefusal, switchSubject } from "./judge.js";
 import type { LocalRules } from "./local.js";
@@ -85,6 +88,7 @@ export async function tryHere(
     ...checkJobs(before, { ...config, groups: changed }, tools),
     ...clientJobs(before, changed, state(), tools),
     ...groupJobs(before, config, changed, state, preflights),
+    ...changed.flatMap((group) => readJobs(before, group, state, tools)),
     ...programJobs(before, config),
     ...receiverJobs(before, config),
   ];
@@ -231,6 +235,36 @@ function groupJobs(
       ? []
       : [() => check(group, 1)];
   });
+}
+
+/** Jobs for routes whose `read` or `values` are new. With wrong values, the leader would "repair" a live route. */
+function readJobs(
+  before: ClusterConfig,
+  group: GroupConfig,
+  state: () => State,
+  { witness }: TrialTools,
+): Job[] {
+  const known = findGroup(before, group.id)?.route.filter(isReadable) ?? [];
+  return group.route
+    .filter(isReadable)
+    .filter(
+      ({ read, values }) =>
+        !known.some((old) => isSame([old.read.command, old.values], [read.command, values])),
+    )
+    .map((route) => async () => {
+      const signal = AbortSignal.timeout(TRIAL_MS_MAX);
+      const { kind, site, text } = await readValue(route, { config: before, group, witness, signal });
+      const current = lookup(state().groups, group.id);
+      const subject = `the route of ${group.id}`;
+      if (kind === "failed") return finding(subject, "failed", text);
+      return isSettled(current) && site !== current.ticket.site
+        ? finding(
+            subject,
+            "failed",
+            `${text}, but the primary is ${current.ticket.site}: correct \`values\`, or move the route first`,
+          )
+        : finding(subject, "passed", text);
+    });
 }
 
 /** Checks that new programs outside the groups, such as notifiers, can be started. */

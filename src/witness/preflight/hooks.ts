@@ -4,31 +4,40 @@ import { hooksOf, type StepHook } from "../../config/commands.js";
 import type { GroupSite } from "../../core/model/config.js";
 import type { Fault } from "../../core/model/readiness.js";
 import { STEP_ORDER } from "../../core/model/step.js";
-import { oneLine } from "../../io/log/printable.js";
-import { hookEnvironment, runHookProgram, withoutAdvice } from "../../kinds/hook.js";
+import { describeFailure, hookEnvironment, runHookProgram } from "../../kinds/hook.js";
+import { isReadable } from "../../kinds/routes/exec/spec.js";
 import { ONE_ROUND, type PreflightContext, standbysOf } from "../../kinds/routes/preflight-context.js";
 import type { StepDescription } from "../../kinds/step-context.js";
 import { findObstacles, obstaclesOfHook } from "../steps/precheck.js";
 
 /** A whole check ends within 10 s. Unit: ms. */
 const REHEARSAL_MS = 8000;
-/** Maximum length shown of a rehearsal's last line of output. Unit: characters. */
-const OUTPUT_SHOWN_MAX = 200;
 
 /** Hooks that cannot start, and secrets that cannot be read. */
 export async function checkFiles({ group, secrets }: PreflightContext): Promise<Fault[]> {
   const obstacles = await findObstacles(group, STEP_ORDER, secrets);
   const powerOff = hooksOf(group).find(({ isPowerOff }) => isPowerOff);
   const ofPowerOff = powerOff === undefined ? [] : await obstaclesOfHook(powerOff);
+  const ofReads = await Promise.all(
+    group.route
+      .filter(isReadable)
+      .map((route) => obstaclesOfHook({ step: "route", at: [], hook: { ...route, ...route.read } })),
+  );
   return [
     ...obstacles.map((one): Fault => ({ ...one, site: null, stops: "this_witness" })),
     ...ofPowerOff.map(({ message }) => powerOffFault(`the powerOff hook cannot start: ${message}`)),
+    ...ofReads.flat().map(({ message }) => readFault(`the route's \`read\` cannot start: ${message}`)),
   ];
 }
 
 /** Only a warning: most failovers do not need the hook, and an operator can take its place. */
 function powerOffFault(message: string): Fault {
   return { step: "fence", site: null, stops: "nobody", code: "power_off_failed", message };
+}
+
+/** Only a warning: no switch needs `read`. */
+function readFault(message: string): Fault {
+  return { step: "route", site: null, stops: "nobody", code: "hook_not_started", message };
 }
 
 /** Runs the rehearsals: those of `promote` and `route` for each standby, the others once. */
@@ -64,6 +73,7 @@ async function rehearse(one: StepHook, target: GroupSite, check: PreflightContex
     by: "preflight",
     reason: "",
     evidence: [],
+    value: hook.values?.find(({ site }) => site === target.site)?.value,
   };
   const call = {
     facts: step === "route" ? { ...facts, records: target.records } : facts,
@@ -72,10 +82,12 @@ async function rehearse(one: StepHook, target: GroupSite, check: PreflightContex
     deadlineMs: REHEARSAL_MS,
     signal,
   };
+  // `readEvery` says how many requests the provider tolerates.
+  const everyMs = hook.read?.everyMs ?? 0;
   const question = {
     key: ["rehearsal", group.id, at, target.site],
-    version: [command, epoch],
-    lifetime: ONE_ROUND,
+    version: [command, epoch, facts.value],
+    lifetime: everyMs > ONE_ROUND.okMs ? { okMs: everyMs, failedMs: everyMs } : ONE_ROUND,
     maxAgeMs,
   };
   const outcome = await cache.recall<Awaited<ReturnType<typeof runHookProgram>>>(
@@ -84,9 +96,8 @@ async function rehearse(one: StepHook, target: GroupSite, check: PreflightContex
       pacer.run(`program ${command[0]}`, () => runHookProgram({ command, timeoutMs: hook.timeoutMs }, call)),
   );
   if (outcome.kind === "done") return [];
-  const lastLine = oneLine(outcome.detail.split("\n").at(-1) ?? "", OUTPUT_SHOWN_MAX);
   const site = isForTarget(one) ? target.site : null;
-  const message = `the rehearsal of ${name}${site === null ? "" : ` for site ${site}`} fails: ${withoutAdvice(outcome.message)}${lastLine === "" ? "" : `: ${lastLine}`}`;
+  const message = `the rehearsal of ${name}${site === null ? "" : ` for site ${site}`} fails: ${describeFailure(outcome)}`;
   if (isPowerOff) return [powerOffFault(message)];
   return [{ step, site, stops: "this_witness", code: "rehearsal_failed", message }];
 }

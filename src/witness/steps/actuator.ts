@@ -6,6 +6,7 @@
  * what they have in common is here: the deadline, cancellation, the precheck before anything is changed, and
  * the log.
  */
+
 import { setMaxListeners } from "node:events";
 import { epoch as epochOf, type SiteId } from "../../core/base/ids.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
@@ -21,8 +22,10 @@ import type { AskBalancer } from "../../kinds/balancers/contract.js";
 import { runHook } from "../../kinds/hook.js";
 import { CompletedRoutes } from "../../kinds/routes/completed-routes.js";
 import type { RouteDns, RouteTools } from "../../kinds/routes/driver.js";
+import { isReadable } from "../../kinds/routes/exec/spec.js";
 import { Pacer } from "../../kinds/routes/pacer.js";
 import type { Subject } from "../../kinds/routes/preflight-context.js";
+import { ResultCache } from "../../kinds/routes/result-cache.js";
 import { JointUpdates } from "../../kinds/routes/rfc2136/joint-updates.js";
 import { routeDns } from "../../kinds/routes/rfc2136/update.js";
 import { verifyDns } from "../../kinds/routes/zone/verify.js";
@@ -36,6 +39,7 @@ import { type PowerOffOrder, runPowerOff } from "./power-off.js";
 import { type Obstacle, precheck } from "./precheck.js";
 import { reconcileRoutes } from "./reconcile-routes.js";
 import { routeStep } from "./route-step.js";
+import { RouteWatch } from "./route-watch.js";
 import { type VerifyDns, verifyStep } from "./verify-step.js";
 
 /** A step to carry out, as the core's effect has it. */
@@ -60,6 +64,8 @@ export interface Actuator {
    * says that it still leads and the group is as it was. Never rejects.
    */
   reconcile(groups: readonly GroupState[], isCurrent?: (group: GroupState) => boolean): Promise<void>;
+  /** Reads routes back between switches; both kinds of preflight check include its findings. */
+  readonly routeWatch: Pick<RouteWatch, "update">;
   /** Notifies subscribers that the group's last plan failed; logs who could not be told. Never rejects. */
   announceFailure(group: GroupState): Promise<void>;
   /** Runs the group's `powerOff` hook. Never rejects. */
@@ -134,6 +140,8 @@ export function createActuator(options: ActuatorOptions): Actuator {
   const dns = options.dns ?? sharedDns();
   const reads = new Pacer(CONCURRENT_READS, READ_HOLD_MS);
   const discoveries = new Map<GroupConfig, Promise<Look>>();
+  const firstReadings = new ResultCache(() => performance.now());
+  const routeWatch = new RouteWatch(options.witness, (fields, message) => log.warn(fields, message));
   const completed = new CompletedRoutes();
   const throttles: RouteTools["throttles"] = new Map();
   let isClosed = false;
@@ -203,6 +211,9 @@ export function createActuator(options: ActuatorOptions): Actuator {
       before.controller.abort("superseded");
       await before.outcome;
     }
+    // A repair that ended after this step would send the traffic back.
+    if (order.key.step === "route" && order.group.route.some(isReadable))
+      await routeWatch.end(order.key.group);
     if (controller.signal.aborted)
       return unknown("cancelled", "the step was cancelled before it began; nothing was changed");
     const startedAt = performance.now();
@@ -230,12 +241,15 @@ export function createActuator(options: ActuatorOptions): Actuator {
         "discovery of the primary ended with an internal error: please report it",
       );
     const tools = { routeDns: dns.route, secrets, completed, throttles, askBalancer, onBug };
-    const found = await discoverPrimary(group, tools, reads, controller.signal);
+    const { signal } = controller;
+    const context = { config: options.config() ?? { cluster: "" }, group, witness: options.witness, signal };
+    const found = await discoverPrimary(context, tools, reads, firstReadings);
     controllers.delete(controller);
     return found;
   };
 
   return {
+    routeWatch,
     run(order) {
       if (isClosed) return Promise.resolve(failed("stopping", "this witness is stopping", true));
       const name = nameOf(order.key);
@@ -314,7 +328,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
     async preflight(subject) {
       const config = options.config();
       const findings = isClosed || config === null ? null : await preflights.routine({ ...subject, config });
-      return isClosed ? null : findings;
+      return isClosed || findings === null ? null : [...routeWatch.faultsOf(subject.group), ...findings];
     },
     look(group) {
       // It is asked for again every few seconds, also while it waits for its turn.
@@ -322,7 +336,10 @@ export function createActuator(options: ActuatorOptions): Actuator {
       discoveries.set(group, found);
       return found;
     },
-    freshPreflight: (subject, urgency) => preflights.fresh(subject, urgency),
+    async freshPreflight(subject, urgency) {
+      const findings = await preflights.fresh(subject, urgency);
+      return [...routeWatch.faultsOf(subject.group), ...findings];
+    },
     admit({ group, epoch }, to) {
       admitted.set(group.id, { epoch: epoch + 1, to, until: Deadline.in(ADMISSION_MS) });
     },
@@ -336,7 +353,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
       for (const controller of controllers) controller.abort("closed");
       const all = [...attempts.values()];
       for (const running of all) running.controller.abort("closed");
-      await Promise.all(all.map((running) => running.outcome));
+      await Promise.all([routeWatch.close(), ...all.map((running) => running.outcome)]);
     },
   };
 }

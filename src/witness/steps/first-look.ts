@@ -1,5 +1,5 @@
 /**
- * Where do the group's names point, before Pointsman has moved anything? Asked as the route step reads: at the same
+ * Where do the group's routes point, before Pointsman has moved anything? Asked as the route step reads: at the same
  * servers, with the same key. Nothing is changed.
  *
  * Balancers and the embedded name server say nothing of it: fresh ones send to everybody, or to nobody.
@@ -15,7 +15,10 @@ import { DriverError } from "../../io/driver-error.js";
 import type { RouteTools, ZoneDriver } from "../../kinds/routes/driver.js";
 import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
+import { type ReadContext, readValue } from "../../kinds/routes/exec/read.js";
+import { isReadable, type ReadableRoute } from "../../kinds/routes/exec/spec.js";
 import type { Pacer } from "../../kinds/routes/pacer.js";
+import type { ResultCache } from "../../kinds/routes/result-cache.js";
 import { recordsOf } from "../../kinds/routes/zone/records.js";
 import { evaluateState, type NameState, planSwitch, type Switch } from "../../kinds/routes/zone/switch.js";
 
@@ -24,12 +27,14 @@ const DISCOVERY_MS = 4000;
 
 /** Never rejects on external failures. */
 export async function discoverPrimary(
-  group: GroupConfig,
+  context: ReadContext,
   tools: RouteTools,
   pacer: Pacer,
-  signal: AbortSignal,
+  cache: ResultCache,
 ): Promise<Look> {
+  const { group, signal } = context;
   const results = group.route.map(async (route) => {
+    if (isReadable(route)) return pacer.runAt(route, () => lookByCommand(route, context, cache));
     const driver = routeDriverOf(route).zone;
     if (driver === undefined || !isZoneRoute(route) || isEmbedded(route)) return { signs: [], problem: "" };
     try {
@@ -54,6 +59,28 @@ export async function discoverPrimary(
     signs: all.flatMap(({ signs }) => signs),
     problem: all.find(({ problem }) => problem !== "")?.problem ?? "",
   };
+}
+
+/** Only a problem is remembered: providers punish failed logins, but an old value could move a live address. */
+function lookByCommand(
+  route: ReadableRoute,
+  context: ReadContext,
+  cache: ResultCache,
+): Promise<Omit<Look, "group">> {
+  const { everyMs } = route.read;
+  const question = {
+    key: [context.group.id, route],
+    lifetime: { okMs: 0, failedMs: everyMs },
+    maxAgeMs: everyMs,
+  };
+  return cache.recall<Omit<Look, "group">>(
+    { ...question, isFailure: ({ problem }) => problem !== "" },
+    async () => {
+      const { kind, site, text } = await readValue(route, context);
+      if (site !== null) return { signs: [{ site, text }], problem: "" };
+      return { signs: [], problem: kind === "nothing" ? "" : text };
+    },
+  );
 }
 
 async function readRoute(

@@ -57,7 +57,7 @@ export async function reconcileRoutes(
 }
 
 /** The last switch as its own route step saw it; null while the group moves or its traffic was never moved. */
-function contextOf(
+export function contextOf(
   state: GroupState,
   group: GroupConfig | undefined,
   config: ClusterConfig,

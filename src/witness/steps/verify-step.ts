@@ -20,6 +20,8 @@ import { SecretError } from "../../io/secrets/secret.js";
 import type { RouteTools } from "../../kinds/routes/driver.js";
 import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
+import { verifyMove } from "../../kinds/routes/exec/driver.js";
+import { isReadable } from "../../kinds/routes/exec/spec.js";
 import { recordsOf } from "../../kinds/routes/zone/records.js";
 import type { DnsVerifyOutcome, DnsVerifyReport, DnsVerifyRequest } from "../../kinds/routes/zone/verify.js";
 import { asRouted, expectedOf } from "../../kinds/routes/zone/written-records.js";
@@ -102,6 +104,8 @@ export async function verifyStep(
   const limits = { timeoutMs: Math.min(timeoutMs, leftMs), signal: context.signal };
   const probes =
     probe === undefined ? [] : [partOf("new address", tools, () => probeAddress(probe, target, limits))];
+  for (const one of route.filter(isReadable))
+    parts.push(partOf(labelOf(one), tools, () => verifyMove(one, context, limits.timeoutMs)));
   if (parts.length + balancers.length + probes.length === 0)
     return done("nothing to verify: none of the group's routes can be checked");
   const answers = await Promise.all([...parts, ...balancers, ...probes]);

@@ -111,7 +111,7 @@ test("every key of the configuration that could hold a program or a secret is kn
   ]);
   assert.deepEqual(
     [...new Set(written.map(([, key]) => key))].sort(),
-    ["command", "exec", "rehearse"],
+    ["command", "exec", "read", "rehearse"],
     "a new key takes a program: add the key under which it is built to COMMAND_KEYS in io/allow/uses.ts",
   );
   for (const key of COMMAND_KEYS)

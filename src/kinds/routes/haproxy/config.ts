@@ -13,6 +13,7 @@ import {
   adviseStaleRequest,
   buildDrain,
   buildLimits,
+  checkSites,
   drain,
   limitKeys,
   type RouteKindConfig,
@@ -96,18 +97,7 @@ export const haproxy: RouteKindConfig<HaproxyRoute, typeof schema> = {
 
 /** A site without servers would be switched to, and nobody would answer there. */
 function checkServers(route: HaproxyRoute, group: GroupConfig, path: Path, find: Find): void {
-  const sites = group.sites.map(({ site }) => site);
-  const named = route.servers.map(({ site }) => site);
-  for (const site of named) {
-    if (sites.includes(site)) continue;
-    const remedy = `Name the sites of the group: ${sites.join(", ")}.`;
-    find("unknown_reference", [...path, "servers", site], "is not a site of this group", remedy, site);
-  }
-  const missing = sites.filter((site) => !named.includes(site));
-  if (missing.length > 0) {
-    const remedy = "Every site of the group needs its servers in the backend.";
-    find("contradiction", [...path, "servers"], `lacks site ${missing.join(", ")}`, remedy);
-  }
+  checkSites(route.servers, group, [...path, "servers"], "its servers in the backend", find);
   const names = route.servers.flatMap((one) => one.names);
   const [twice] = repeated(names);
   if (twice === undefined) return;

@@ -1,0 +1,80 @@
+/** Three real witnesses, and an `exec` route that reads back from a file. */
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { witnessId } from "../../src/core/base/ids.js";
+import { fileProvider } from "../kinds/routes/file-provider.js";
+import { until } from "../support/until.js";
+import { withCluster } from "./cluster.js";
+import { command } from "./command.js";
+import { GROUP } from "./document.js";
+import { LOOPBACK } from "./machine.js";
+
+test("a live address is kept, moved, repaired and reported", { timeout: 280_000 }, async (t) => {
+  const { exec, set, value, calls } = await fileProvider(t, "42");
+  set("read", "echo denied >&2; exit 1");
+  const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
+  await withCluster(
+    { machines, groups: { [GROUP]: { route: [{ exec }], holdDown: "0s" } } },
+    async (cluster) => {
+      const run = async (...words: string[]): Promise<string> => {
+        const { stdout, stderr } = await command([
+          ...words,
+          "-a",
+          join(cluster.place("w-c").data, "admin.sock"),
+        ]);
+        return (stdout + stderr).replaceAll(/\s+/g, " ");
+      };
+      const group = async () => (await cluster.status("w-c")).groups[0];
+      const noted = (code?: string) =>
+        until(`the log has ${code ?? "ready"}`, async () => (await cluster.group("w-c")).notReady === code);
+
+      await until("the group waits", async () => (await group())?.standing.code === "initial_unclear");
+      set("read", "");
+      await cluster.settled("w-c", "b");
+
+      set("value", "eni-a");
+      await noted("route_mismatch");
+      assert.deepEqual(calls("move"), []);
+      for (const words of [["status"], ["explain", GROUP], ["plan", GROUP, "--to", "a"]])
+        assert.match(await run(...words), /does not point to the primary, b/);
+
+      const former = await cluster.leader();
+      await cluster.ask(former, { kind: "transfer", to: witnessId(former === "w-a" ? "w-b" : "w-a") });
+      await until("only the new leader reads and reports", async () => {
+        const leader = await cluster.leader();
+        assert.deepEqual((await group())?.readiness?.obstacles[0]?.witnesses, [leader]);
+        return (
+          leader !== former &&
+          calls("read")
+            .slice(-4)
+            .every((line) => line.startsWith(leader))
+        );
+      });
+
+      set("value", "eni-x");
+      set("read", "exit 1");
+      await noted("route_unreadable");
+      await cluster.kill("b/web");
+      await cluster.settled("w-c", "a");
+      assert.equal(value(), "eni-a");
+      set("read", "");
+      await cluster.startService("b/web");
+      await noted();
+
+      set("value", "42");
+      await noted("route_repeated");
+      assert.equal(value(), "eni-a");
+      await noted();
+
+      const swapped = join(cluster.directory, "swapped.yaml");
+      writeFileSync(
+        swapped,
+        readFileSync(cluster.configFile, "utf8").replace("a: eni-a", "a: 42").replace("b: 42", "b: eni-a"),
+      );
+      await run("config", "adopt");
+      assert.match(await run("config", "apply", swapped, "--yes"), /but the primary is a.*trial_failed/);
+    },
+  );
+});
