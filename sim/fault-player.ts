@@ -13,6 +13,7 @@ const STATIC_KINDS: ReadonlySet<FaultKind> = new Set([
   "hook",
   "names_refuse",
   "names_edited",
+  "route_misread",
   "host_unable",
 ]);
 /** Routine events. */

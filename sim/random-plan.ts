@@ -210,6 +210,7 @@ function drawReadinessPlan(seed: number): Plan {
     "hook",
     "names_refuse",
     "names_edited",
+    "route_misread",
     ...(targets.agents.length > 0 ? ["host_unable" as const] : []),
   ];
   const isKept = (fault: Fault): boolean =>

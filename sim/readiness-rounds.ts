@@ -73,7 +73,8 @@ function playRound(scene: Scene, { faults, fails }: ReadinessRound): void {
   const isSteady = said !== null && groupOf(world)?.lastEpoch === lastEpoch && world.processes.some(leads);
   if (isSteady && repairs.length > 0 && state?.config != null && group !== undefined)
     checkSaid({ world, hosts, state, config: state.config, group }, said);
-  if (isSteady && said.state === "ready") {
+  // A route that points elsewhere must not stop the failover.
+  if (isSteady && said.obstacles.every(({ code }) => code === "route_mismatch")) {
     const isDark = fails === "site";
     repairs.push(...failPrimary(scene, primary, isDark));
     expectMove(scene, said, lastEpoch ?? 0, isDark ? MOVED_WITHIN_MS : DECIDED_WITHIN_MS);

@@ -39,6 +39,7 @@ const KNOWN = [
   "standby_unseen",
   "no_interface",
   "foreign_change",
+  "route_mismatch",
   "dns_badsig",
   "dns_refused",
   "dns_unreachable",
@@ -217,6 +218,8 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
       const unable = candidatesFor(alive).filter(isUnable);
       return unable.length === candidatesFor(alive).length && unable.some(({ site }) => site === to);
     }
+    case "route_mismatch":
+      return world.outside.misread.has(group.id);
     case "foreign_change":
       return world.outside.edited.has(group.id);
     default: {

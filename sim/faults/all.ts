@@ -47,6 +47,7 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
       "means",
       "apply",
       "names_edited",
+      "route_misread",
       "host_unable",
       "process_ends",
       "bursts",

@@ -89,6 +89,8 @@ export interface FaultParams {
   readonly names_refuse: object;
   /** Somebody changes the group's names by hand, and puts them back at the end. */
   readonly names_edited: { readonly group: string };
+  /** Reading the group's route back gives a wrong value. A switch works all the same. */
+  readonly route_misread: { readonly group: string };
   /** One witness alone lacks a prerequisite for switching. */
   readonly means: { readonly witness: string; readonly lacks: Means };
 

@@ -1,7 +1,9 @@
 /** Faults of services, hooks and the name server; and badly timed requests. */
 import type { Family } from "./faults.js";
 
-export const OUTSIDE: Family<"service" | "hook" | "names_refuse" | "names_edited" | "means" | "ask"> = {
+export const OUTSIDE: Family<
+  "service" | "hook" | "names_refuse" | "names_edited" | "route_misread" | "means" | "ask"
+> = {
   service: {
     weight: 6,
     lastsMs: [200, 20_000],
@@ -41,6 +43,19 @@ export const OUTSIDE: Family<"service" | "hook" | "names_refuse" | "names_edited
         () => {
           outside.refusesUpdates = false;
         },
+      );
+    },
+  },
+  route_misread: {
+    weight: 1,
+    lastsMs: [2000, 30_000],
+    draw: (dice, { groups }) => ({ group: dice.pick(groups) }),
+    begin: (context, { group }) => {
+      const { misread } = context.world.outside;
+      return context.overlap(
+        `misread ${group}`,
+        () => misread.add(group),
+        () => misread.delete(group),
       );
     },
   },

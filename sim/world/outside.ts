@@ -102,6 +102,8 @@ export class Outside {
   readonly #hostileNames = new Map<string, NamesState>();
   /** The groups whose names somebody has edited by hand. */
   readonly edited = new Set<string>();
+  /** The groups whose routes read back a wrong value. */
+  readonly misread = new Set<string>();
   /** How many answers were contradictions. */
   #contradictions = 0;
   /** By target and witness: the callback for when an open connection is closed. */

@@ -35,6 +35,9 @@ export function preflightFaults(
     (step) => outside.hooks.has(step) && (step !== "fence" || group.fence.kind === "exec"),
   );
   return [
+    ...(outside.misread.has(group.id)
+      ? fault("route", "nobody", "route_mismatch", "the route points elsewhere")
+      : []),
     ...atNames(),
     ...hooks.flatMap((step) => fault(step, "this_witness", "hook_failed", `the rehearsal of ${step} fails`)),
   ];

@@ -167,6 +167,11 @@ const BUGS: readonly (readonly [
     "steady warning",
     "sim/probe-answers",
   ],
+  [
+    "a route that points elsewhere is only a warning",
+    READY,
+    witness("readiness", "isObstacle || isRouteFinding(fault)", "isObstacle"),
+  ],
 ];
 
 export const READINESS: readonly Mutant[] = BUGS.map(
