@@ -164,11 +164,9 @@ test("new connections get a renewed certificate, and a client's certificate work
   assert.match(first.answer, /"name":"viewer\/anna"/);
   await ca.write(tls.directory, "witness/w1");
   await tls.files.read();
-  assert.notEqual(first.cert, tls.files.current?.pem.cert);
-  await until(
-    "the new certificate is used",
-    async () => (await visit()).cert === tls.files.current?.pem.cert,
-  );
+  const chain = tls.files.current?.pem.cert ?? "";
+  assert.ok(!chain.startsWith(first.cert));
+  await until("the new certificate is used", async () => chain.startsWith((await visit()).cert));
   ca.revoke("viewer/anna");
   assert.match((await visit()).answer, /^HTTP\/1.1 401.*was revoked/s);
 });
