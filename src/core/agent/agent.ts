@@ -315,13 +315,13 @@ export class Holder {
   private runServices({ services, gate, orders, reply, memory }: HeldGroup): void {
     if (services === undefined) return;
     const { monoMs } = this;
-    // Services that ran before the first ticket keep running until it has gone to another site.
-    const hasPassed =
-      reply !== null && (reply.over > NONE || (reply.primary ?? this.options.site) !== this.options.site);
+    const isBeforeTicket = reply?.over === NONE && reply.primary === null;
+    const isElsewhere = reply !== null && !isBeforeTicket && reply.primary !== this.options.site;
     services.update(monoMs, {
       leaseEndMonoMs: gate.leaseEnd(monoMs),
       stopMs: reply === null ? null : (reply.stopMs ?? 0),
-      isOver: hasPassed && reply.held === null && reply.over >= memory.own,
+      // A deposed leader may not know of this host's epoch. In doubt the deadline decides, if there is one.
+      isOver: isElsewhere && (reply.over >= memory.own || services.isOpenEnded),
       mayServe: reply?.serve === true,
       promotion: orders.promotion,
     });
@@ -370,6 +370,8 @@ export class Holder {
     }
     // After the report, so that the leader also hears of an ask that needs no promise.
     this.exchange.open(monoMs);
+    // A lease on promises moves the deadline too.
+    for (const group of this.groups) this.runServices(group);
     if (this.handingOverUntilMonoMs !== null) this.handOver(this.handingOverUntilMonoMs);
   }
 
@@ -409,13 +411,16 @@ export class Holder {
     watches,
     memory: { seen },
     services,
+    reply,
     isRefusing,
     faults: checked,
   }: HeldGroup): AgentGroupReport {
     const faults = [...(services?.faults ?? []), ...checked].slice(0, FAULTS_MAX);
     const { promotion } = orders;
     // After the first epoch, anything left by an earlier incarnation is Pointsman's own.
-    const found = seen === NONE ? lookup(this.options.found ?? {}, id) : undefined;
+    // Beside running services, `found` says that they have never had a lease. That must not depend on the disk.
+    const isFound = services?.isStopped === false ? services.isOpenEnded : seen === NONE;
+    const found = isFound ? lookup(this.options.found ?? {}, id) : undefined;
     return {
       ...(found === undefined ? {} : { found }),
       ...(faults.length === 0 ? {} : { faults }),
@@ -428,7 +433,8 @@ export class Holder {
       trouble: isRefusing
         ? `it has seen epoch ${seen}, later than the ticket's`
         : (gate.trouble(this.monoMs) ??
-          (promotion === undefined ? services?.trouble : null) ??
+          // A failed promotion is the plan's to report, and must not keep the site from another attempt.
+          (reply?.serve === true ? services?.trouble : null) ??
           watches.trouble),
       outcomes:
         services === undefined || promotion === undefined ? orders.outcomes : services.outcomesOf(promotion),

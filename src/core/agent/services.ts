@@ -73,6 +73,11 @@ export class Services {
     return this.untilMonoMs > PAST;
   }
 
+  /** They were found running, and have never had a lease. */
+  get isOpenEnded(): boolean {
+    return this.untilMonoMs === Number.POSITIVE_INFINITY;
+  }
+
   /** They should be running, and could not be started. */
   get trouble(): string | null {
     return this.failure?.verb === "start" ? this.failure.text : null;

@@ -26,6 +26,7 @@ export interface AgentContact {
 export interface PanelEvidence {
   readonly contactOf: (agent: string) => AgentContact | undefined;
   readonly monoMs: number;
+  readonly leadingSinceMonoMs: number;
   /** The grantor's wait for a lease under the current configuration. */
   readonly waitMs: number;
   readonly maxClockDrift: number;
@@ -42,7 +43,7 @@ export function hasEnded(
   panel: FormerPanel,
   state: GroupState,
   config: GroupConfig | undefined,
-  { contactOf, monoMs, waitMs, maxClockDrift }: PanelEvidence,
+  { contactOf, monoMs, leadingSinceMonoMs, waitMs, maxClockDrift }: PanelEvidence,
 ): boolean {
   const { lease } = state.ticket;
   const leaseMs = panel.members === null ? Math.max(waitMs, lease?.waitMs ?? 0) : (lease?.waitMs ?? waitMs);
@@ -52,22 +53,26 @@ export function hasEnded(
     const sinceMonoMs = contact === undefined ? null : quietSince(panel, state, contact);
     return sinceMonoMs !== null && monoMs >= sinceMonoMs + forMs;
   };
-  const isQuiet = (agent: string): boolean =>
-    isQuietFor(agent, leaseMs + stopWaitMs(stopMs, { maxClockDrift }));
-  /** Speaking for its own host, an agent can say that no services are left from a lease. */
-  const isIdle = (agent: string): boolean => {
+  const stoppingMs = stopWaitMs(stopMs, { maxClockDrift });
+  // The leases that an earlier cluster's leader granted have expired, but their services may be in the grace period.
+  const isEarly = panel.members === null && stopMs > 0 && monoMs < leadingSinceMonoMs + stoppingMs;
+  const isQuiet = (agent: string): boolean => !isEarly && isQuietFor(agent, leaseMs + stoppingMs);
+  /** Whether services may be left from a lease on the agent's host; undefined: it has not said. */
+  const hasLeftovers = (agent: string): boolean | undefined => {
     const claim = contactOf(agent)?.report.groups.find(({ group }) => group === state.id);
-    return (
-      claim !== undefined &&
-      (claim.running !== true || claim.found !== undefined) &&
-      isQuietFor(agent, leaseMs)
-    );
+    return claim && claim.running === true && claim.found === undefined;
   };
+  const isIdle = (agent: string): boolean => hasLeftovers(agent) === false && isQuietFor(agent, leaseMs);
+  const saysRunning = (agent: string): boolean =>
+    hasLeftovers(agent) === true && monoMs < (contactOf(agent)?.arrivedAtMonoMs ?? 0) + leaseMs + stoppingMs;
   const isQuietOrOff = (agent: string): boolean =>
     panel.off?.includes(agent) === true || isQuiet(agent) || (stopMs > 0 && isIdle(agent));
   if (panel.members !== null)
     return panel.members.some(isQuiet) || lease?.agents.every(isQuietOrOff) === true;
   if (config === undefined) return false;
+  // A stop may have failed, and a fence asks only the ticket's site.
+  if (config.sites.some(({ site }) => site !== state.ticket.site && agentsAt(config, site).some(saysRunning)))
+    return false;
   const sitesWithout = (has: (agent: string) => boolean): number =>
     config.sites.filter(({ site }) => !agentsAt(config, site).every(has)).length;
   // Any panel joins two sites, except the empty one. A host that is off may have promised a moment before, so it shows

@@ -77,6 +77,7 @@ export class Panels {
     const evidence = {
       contactOf: (agent: string) => this.contacts.contactOf(agent),
       monoMs: this.context.awakeMs,
+      leadingSinceMonoMs: this.contacts.leadingSinceMonoMs ?? this.context.awakeMs,
       waitMs: grantorWaitMs(this.contacts.terms),
       maxClockDrift: this.contacts.terms.maxClockDrift,
     };
