@@ -2,8 +2,10 @@
 import type { ConfigWrite } from "../src/core/model/admin.js";
 import type { ClusterConfig, GroupConfig, GroupSite } from "../src/core/model/config.js";
 import { CONFIG_TEXTS_MAX, configSourceOf } from "../src/core/model/config-change.js";
+import { stopField } from "../src/core/model/lease.js";
 import type { State } from "../src/core/model/state.js";
 import { WRONG_PORT } from "./document.js";
+import { SERVICES_STOP_MS } from "./hosts/service-manager.js";
 
 /** Edits are drawn from this list, so repeated entries are more likely. */
 export const CONFIG_EDITS = [
@@ -21,7 +23,10 @@ export const CONFIG_EDITS = [
   "back to files",
 ] as const;
 
-export type ConfigEdit = (typeof CONFIG_EDITS)[number];
+export type ConfigEdit = (typeof CONFIG_EDITS)[number] | "stop" | "no stop";
+
+/** Values of `stop`, from one that leaves no grace period. */
+export const STOPS_MS = [SERVICES_STOP_MS, 4000, 1200, 2500] as const;
 
 /** The check that people add. */
 const ADDED = "extra";
@@ -64,7 +69,16 @@ export function configWriteOf(
   return { kind: "config_apply", config, hash: by, change: { by, reason: "", text, summary: [edit] } };
 }
 
+/** 0 removes `stop`. */
+export function withStop(group: GroupConfig, stopMs: number): GroupConfig {
+  if (group.fence.kind !== "agent") return group;
+  const { stopMs: _, ...fence } = group.fence;
+  return { ...group, fence: { ...fence, ...stopField(stopMs) } };
+}
+
 function editedGroup(group: GroupConfig, edit: ConfigEdit, site: string, number: number): GroupConfig {
+  if (edit === "stop") return withStop(group, STOPS_MS[number % STOPS_MS.length] ?? 0);
+  if (edit === "no stop") return withStop(group, 0);
   if (edit === "ttl")
     return { ...group, route: group.route.map((route) => ({ ...route, ttlSeconds: 100 + number })) };
   return { ...group, sites: group.sites.map((at) => (at.site === site ? editedSite(at, edit, number) : at)) };

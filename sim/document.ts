@@ -48,6 +48,8 @@ export interface ClusterShape {
   readonly failsafe?: "always" | "off";
   /** The groups have a `powerOff` hook. */
   readonly powerOff?: boolean;
+  /** The groups' `stop`; the agents then have services. */
+  readonly stopMs?: number;
   /** Agents reach each other only through witnesses. */
   readonly relayedOnly?: boolean;
   /** The `confirm` of all targets; `web` is then an HTTP check, whose connection stays open. */
@@ -189,6 +191,7 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
   const ticks = at < FIRST_GROUPS.length || shape.together !== undefined ? TICKS.probe : TICKS.seldomProbe;
   const hook = { command: ["/bin/true"], timeoutMs: 1000 };
   const agentHookMs = shape.fence && shape.anyAgent !== true ? 1000 : null;
+  const services = shape.stopMs === undefined ? {} : { promoteMs: 3000, stopMs: shape.stopMs };
   return {
     id,
     mode: shape.approve ? "approve" : "automatic",
@@ -215,7 +218,7 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
           },
     fence:
       agents > 0
-        ? { kind: "agent", drainMs: agentHookMs, promoteMs: agentHookMs }
+        ? { kind: "agent", drainMs: agentHookMs, promoteMs: agentHookMs, ...services }
         : shape.fence
           ? { kind: "exec", hook }
           : { kind: "none" },

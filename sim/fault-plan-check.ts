@@ -64,6 +64,7 @@ const CLUSTER: Shape = {
   anyAgent: optional(isFlag),
   failsafe: optional(oneOf("always", "off")),
   powerOff: optional(isFlag),
+  stopMs: optional(isTime),
   relayedOnly: optional(isFlag),
   confirmMs: optional(isTime),
   heartbeats: optional(isFlag),
@@ -85,6 +86,7 @@ const ENDINGS: Readonly<Record<string, Shape>> = {
   starve: { alive: isList },
   readiness: { rounds: isList },
   takeover: {},
+  restore: {},
   none: {},
 };
 

@@ -59,6 +59,8 @@ export type Ending =
   | { readonly kind: "readiness"; readonly rounds: readonly ReadinessRound[] }
   /** A majority is lost, an operator takes over, and the lost machines return (takeover-rounds.ts). */
   | { readonly kind: "takeover" }
+  /** All witnesses are replaced from a backup (restore-rounds.ts). */
+  | { readonly kind: "restore" }
   /** It ends with the storm. */
   | { readonly kind: "none" };
 

@@ -4,6 +4,7 @@
  */
 import { targetKey } from "../src/core/model/config.js";
 import { allAgents } from "../src/core/model/lease.js";
+import { STOPS_MS } from "./config-edits.js";
 import { Dice } from "./dice.js";
 import { BEATING, type ClusterShape, documentOf, OPTIONAL } from "./document.js";
 import type { Ending, Plan, ReadinessRound } from "./fault-plan.js";
@@ -14,10 +15,10 @@ export function drawPlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile");
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
   if (new Dice(seed, "readiness").chance(1 / 8)) return drawReadinessPlan(seed);
-  if (new Dice(seed, "takeover").chance(1 / 8)) return drawTakeoverPlan(seed);
+  if (new Dice(seed, "takeover").chance(1 / 8)) return withServices(drawTakeoverPlan(seed));
   if (new Dice(seed, "together").chance(1 / 10))
     return withReceivers(
-      withChanges(withServed(withFailsafe(withOptions(withHolds(drawTogetherPlan(seed)))))),
+      withChanges(withServed(withServices(withFailsafe(withOptions(withHolds(drawTogetherPlan(seed))))))),
     );
   const plan = withEndedProcesses(
     withFailsafe(
@@ -25,7 +26,7 @@ export function drawPlan(seed: number): Plan {
     ),
   );
   return withReceivers(
-    withChanges(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan)),
+    withChanges(withServices(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan))),
   );
 }
 
@@ -100,6 +101,33 @@ function withFailsafe(plan: Plan): Plan {
   );
   const kept = plan.firstRelease !== true && dice.chance(0.4) ? plan.faults.slice(0, 2) : plan.faults;
   return { ...plan, cluster, stormMs, faults: [...older, ...kept, ...more].sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** Many small clusters with agents have services, which no older release supports. */
+function withServices(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "services");
+  const { agents, groups, anyAgent } = plan.cluster;
+  if (!agents || groups > 3 || anyAgent || plan.firstRelease || !dice.chance(0.45)) return plan;
+  const cluster = { ...plan.cluster, stopMs: dice.pick(STOPS_MS) };
+  const targets = faultTargetsOf(cluster, dice);
+  const isTakeover = plan.ending.kind === "takeover";
+  const stormMs = Math.max(plan.stormMs, isTakeover ? 0 : 20_000);
+  const draw = (count: number, ...kinds: FaultKind[]): Fault[] =>
+    Array.from({ length: count }, () => drawFault(dice, targets, kinds, stormMs));
+  const more = [
+    ...draw(dice.between(0, 6), "services_fail", "deadline_pause"),
+    ...draw(dice.between(1, 6), "ask", "service", "site_apart", "agent_crash"),
+  ];
+  // Without `stop` no new primary starts its services, so such a run ends with its storm.
+  const mayRemove = !isTakeover && dice.chance(0.15);
+  const changes = draw(mayRemove || (!isTakeover && dice.chance(0.4)) ? dice.between(3, 10) : 0, "apply").map(
+    (fault) => ({ ...fault, edit: mayRemove && dice.chance(0.4) ? "no stop" : "stop" }) as Fault,
+  );
+  const kept = plan.faults.filter(({ kind }) => kind !== "agent_older");
+  const faults = [...kept, ...more, ...changes].sort((a, b) => a.atMs - b.atMs);
+  const isRestore = isTakeover && dice.chance(0.5);
+  const ending: Ending = mayRemove ? { kind: "none" } : isRestore ? { kind: "restore" } : plan.ending;
+  return { ...plan, cluster, stormMs, faults, ending };
 }
 
 /** In some small clusters a target sends heartbeats, or has a weight; that target then fails often. */

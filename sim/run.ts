@@ -41,6 +41,7 @@ import { watchReads } from "./checks/reads.js";
 import { watchReasons } from "./checks/reasons.js";
 import { watchReleases } from "./checks/releases.js";
 import { watchRouteSlots } from "./checks/route-slots.js";
+import { watchServices } from "./checks/services.js";
 import { watchStaleViews } from "./checks/stale-views.js";
 import { watchStates } from "./checks/states.js";
 import { TakeoverCheck } from "./checks/takeover.js";
@@ -57,6 +58,7 @@ import { checkLiveness } from "./liveness.js";
 import { drawPlan } from "./random-plan.js";
 import { playReadiness } from "./readiness-rounds.js";
 import { FIRST_RELEASE } from "./releases.js";
+import { playRestore } from "./restore-rounds.js";
 import { inSandbox } from "./sandbox.js";
 import { TakeoverRounds } from "./takeover-rounds.js";
 import { Violation } from "./violation.js";
@@ -118,6 +120,7 @@ function run(plan: Plan, options: RunOptions): SimResult {
     hosts.hasDirectPath = plan.cluster.relayedOnly !== true;
     options.attach?.(world, hosts);
     if (plan.ending.kind === "takeover") playTakeover(plan, world, hosts);
+    else if (plan.ending.kind === "restore") playRestored(plan, world, hosts);
     else if (play(plan, world, hosts).longestAloneMs > ALONE_MS) seen.marks.add(OUTLIVED);
   } catch (thrown) {
     const { checker, what } =
@@ -151,11 +154,25 @@ function playTakeover(plan: Plan, world: World, hosts: Hosts): void {
   watchStates(world);
   watchEpochs(world);
   watchNameServer(world);
+  const checkServices = watchServices(world, hosts);
   const check = new TakeoverCheck(world, hosts);
   const clients = new Clients(world);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
   storm.storm();
   new TakeoverRounds({ world, clients, hosts, play: storm }, check).play();
+  checkServices();
+}
+
+/** So does a restore. */
+function playRestored(plan: Plan, world: World, hosts: Hosts): void {
+  keepOperatorsHonest(world, hosts.all);
+  watchOnePrimary(world, hosts);
+  const checkServices = watchServices(world, hosts);
+  const clients = new Clients(world);
+  const storm = new FaultPlayer(plan, { world, clients, hosts });
+  storm.storm();
+  playRestore({ world, clients, hosts, play: storm });
+  checkServices();
 }
 
 /** Every checker watches from the first event to the last. */
@@ -187,6 +204,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   watchRouteSlots(world);
   watchOnePrimary(world, hosts);
   const failsafe = new FailsafeCheck(world, hosts);
+  const checkServices = watchServices(world, hosts);
   new Orders(world);
   const audit = new Audit(world);
   const notifications = plan.cluster.notify === true ? new Notifications(world, plan.stormMs) : null;
@@ -205,6 +223,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   if (plan.ending.kind === "readiness")
     playReadiness({ world, clients, hosts, play: storm }, plan.ending.rounds);
   const isOver = checkLiveness({ world, clients, hosts, play: storm }, plan.ending);
+  checkServices();
   if (isOver) notifications?.finish(() => audit.all());
   audit.finish();
   checkReads();

@@ -8,6 +8,7 @@ import { SKIPPED_EPOCHS, SKIPPED_NODE_IDS } from "../../src/core/state-machine/r
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
+import { checkOneSiteRuns } from "./one-primary.js";
 import { watchRaftMessages } from "./raft-messages.js";
 
 const SUPERSEDED = "S1 SupersededStops";
@@ -23,7 +24,13 @@ export class TakeoverCheck {
 
   constructor(world: World, hosts: Hosts) {
     this.#hosts = hosts;
-    hosts.onChange = () => this.checkGates();
+    // Services that ran while the word was broken need their time to stop.
+    let wasWordKept = true;
+    hosts.onChange = (host) => {
+      this.checkGates();
+      wasWordKept &&= this.isWordKept;
+      if (wasWordKept) checkOneSiteRuns(hosts, host);
+    };
     watchRaftMessages(world, ({ id }, { type, from }) => {
       if (this.told.has(id) && from < SKIPPED_NODE_IDS)
         throw new Violation(SUPERSEDED, `${id} sends ${type} as node ${from} of the old cluster`);

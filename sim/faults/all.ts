@@ -11,6 +11,7 @@ import { MACHINES } from "./machines.js";
 import { LINKS } from "./network.js";
 import { OUTSIDE } from "./outside.js";
 import { RELEASES } from "./releases.js";
+import { SERVICES } from "./services.js";
 import { TOGETHER } from "./together.js";
 
 export const FAULTS: Family<FaultKind> = {
@@ -25,6 +26,7 @@ export const FAULTS: Family<FaultKind> = {
   ...RELEASES,
   ...CONFIG,
   ...TOGETHER,
+  ...SERVICES,
 };
 
 export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
@@ -54,6 +56,7 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
       "group_hook",
       "maintenance",
       ...FAILSAFE_KINDS,
+      ...Object.keys(SERVICES),
     ].includes(kind);
   const kinds = FAULT_KINDS.filter((kind) => !HOSTILE_KINDS.includes(kind) && !isDrawnApart(kind));
   return kinds.filter((kind) => (agents.length === 0 ? !isHostFault(kind) : kind !== "clock_rate"));

@@ -129,6 +129,15 @@ export interface FaultParams {
   /** A process that the agent watches has ended. */
   readonly process_ends: { readonly agent: string };
 
+  /** The host's services cannot be started, or stopped. `hasWatchdog`: a failed stop resets the host. */
+  readonly services_fail: {
+    readonly agent: string;
+    readonly verb: "start" | "stop";
+    readonly hasWatchdog: boolean;
+  };
+  /** SIGSTOP, between deciding on the services' deadline and writing it. */
+  readonly deadline_pause: { readonly agent: string };
+
   /** The agent hands over; its successor starts at the end. */
   readonly agent_restart: { readonly agent: string };
   /** The agent runs a release without the failsafe until the end. */

@@ -15,6 +15,7 @@ import type { Agenda } from "../world/agenda.js";
 import { MachineClock } from "../world/clock.js";
 import { KernelGate } from "./kernel.js";
 import { olderReply, olderReport } from "./older-agent.js";
+import { SERVICES_STOP_MS, ServiceManager } from "./service-manager.js";
 
 type Order = Extract<AgentEffect, { kind: "arm" | "open" | "close" }>;
 
@@ -28,11 +29,13 @@ export interface Surroundings {
   readonly seed: number;
   readonly tickMs: number;
   readonly maxClockDrift: number;
+  /** The group's first `stop`; 0: it has no services. */
+  stopMsOf(group: string): number;
   /** The agent reports to every witness. */
   report(host: Host, report: AgentReport): void;
   /** The agent sends to another one, over every path. */
   send(host: Host, message: PanelMessage): void;
-  /** A gate may have opened. */
+  /** A gate may have opened, or a service started. */
   changed(host: Host, effect: AgentEffect | null): void;
   /** The agent has taken an input; none of the effects is performed yet. */
   stepped(host: Host, input: AgentInput, effects: readonly AgentEffect[]): void;
@@ -43,6 +46,7 @@ export class Host {
   readonly site: SiteId;
   readonly clock: MachineClock;
   readonly gates: ReadonlyMap<string, KernelGate>;
+  readonly services = new Map<string, ServiceManager>();
   /** The groups in the agent's file, which each process reads when it starts. */
   groups: readonly string[];
   /** What is on disk: the highest epochs. */
@@ -72,6 +76,8 @@ export class Host {
   /** Left by the last process, if it handed over. */
   #note: HandoverNote | null = null;
   #isStopped = false;
+  /** A SIGSTOP that falls between deciding on a deadline and writing it. */
+  #midStep: "due" | "frozen" | null = null;
   /** It was asked to stop and has not yet; `again`: it was started meanwhile, and starts when it has stopped. */
   #ending: { again: boolean } | null = null;
   /** It got SIGTERM. */
@@ -106,6 +112,16 @@ export class Host {
         new KernelGate(this.clock, new Dice(around.seed, `gate ${agent} ${group}`)),
       ]),
     );
+    for (const group of groups.filter((one) => around.stopMsOf(one) > 0)) {
+      const manager = new ServiceManager(Math.min(SERVICES_STOP_MS, around.stopMsOf(group)), {
+        agenda: around.agenda,
+        clock: this.clock,
+        dice: new Dice(around.seed, `services ${agent} ${group}`),
+        isAsleep: () => this.#isAsleep,
+        changed: () => around.changed(this, null),
+      });
+      this.services.set(group, manager);
+    }
     this.start();
   }
 
@@ -125,6 +141,7 @@ export class Host {
 
   /** Nothing keeps the agent from its work. */
   get isSound(): boolean {
+    for (const { hasFailedStart } of this.services.values()) if (hasFailedStart) return false;
     return (
       this.isRunning && !this.#isStopped && !this.#isAsleep && this.canOpen && this.processEndedAtMs === null
     );
@@ -172,11 +189,14 @@ export class Host {
     }
     this.#incarnation++;
     const incarnation = this.#incarnation;
+    const unleased = [...this.services].filter(([, one]) => one.untilMonoMs === Number.POSITIVE_INFINITY);
     this.#holder = new Holder({
       agent: this.agent,
       site: this.site,
       incarnation: this.#dice.between(1, 1e9),
       groups: this.groups,
+      found: Object.fromEntries(unleased.map(([group]) => [group, "the worker runs"])),
+      services: Object.fromEntries([...this.services].map(([group, { needMs }]) => [group, needMs])),
       watches: Object.fromEntries(
         [...this.gates.keys()].map((group) => [
           group,
@@ -203,6 +223,7 @@ export class Host {
       monoMs: this.#monoMs,
       memory: this.memory,
       doors: Object.fromEntries(doors),
+      deadlines: Object.fromEntries([...this.services].map(([group, one]) => [group, one.untilMonoMs])),
       ...note,
     });
     if (this.#isUnable) this.#check(incarnation);
@@ -216,9 +237,10 @@ export class Host {
     this.#exit();
   }
 
-  /** The host loses power, and with it the kernel's gates. `start` boots it. */
+  /** The host loses power, and with it the kernel's gates and the services. `start` boots it. */
   powerOff(): void {
     this.kill();
+    for (const manager of this.services.values()) manager.powerOff();
     for (const gate of this.gates.values()) gate.close();
     this.#note = null;
   }
@@ -235,6 +257,7 @@ export class Host {
     this.#ending = null;
     this.#isStopped = false;
     this.#held = [];
+    this.#midStep = null;
     for (const order of this.#orders.splice(0, this.#dice.between(0, this.#orders.length))) this.#do(order);
     this.#orders = [];
     this.#writes = [];
@@ -263,8 +286,14 @@ export class Host {
     this.#isStopped = true;
   }
 
+  /** SIGSTOP, just before it next writes the services' deadline. */
+  freezeBeforeDeadline(): void {
+    this.#midStep ??= "due";
+  }
+
   /** SIGCONT. */
   thaw(): void {
+    if (this.#midStep === "due") this.#midStep = null;
     if (!this.#isStopped) return;
     this.#isStopped = false;
     this.#goOn();
@@ -275,6 +304,7 @@ export class Host {
     this.#disturb();
     if (this.#isAsleep) return;
     this.#isAsleep = true;
+    for (const manager of this.services.values()) manager.onSleep();
     this.#fellAsleepAtMs = this.#around.agenda.nowMs;
     this.clock.fallAsleep(this.#around.agenda.nowMs, true);
   }
@@ -339,9 +369,18 @@ export class Host {
     if (this.#incarnation !== incarnation || this.#holder === null) return;
     const isLate = this.#around.agenda.nowMs - this.#tickedAtMs >= this.#around.tickMs;
     if (isLate && input.kind !== "tick" && input.kind !== "restored") this.#beat(incarnation);
+    if (this.#midStep === "frozen") return void this.#held.push(() => this.#input(incarnation, input));
     const effects = this.#holder?.step(input) ?? [];
     this.#around.stepped(this, input, effects);
-    for (const effect of effects) this.#perform(incarnation, effect);
+    const at = this.#midStep === "due" ? effects.findIndex(({ kind }) => kind === "deadline") : -1;
+    for (const effect of at < 0 ? effects : effects.slice(0, at)) this.#perform(incarnation, effect);
+    if (at < 0) return;
+    this.freeze();
+    this.#midStep = "frozen";
+    this.#held.push(() => {
+      this.#midStep = null;
+      for (const effect of effects.slice(at)) this.#perform(incarnation, effect);
+    });
   }
 
   #perform(incarnation: number, effect: AgentEffect): void {
@@ -354,6 +393,15 @@ export class Host {
         if (effect.kind === "arm") this.#armedForMs = effect.forMs;
         if (this.#orders.length === 1) this.#next(incarnation);
         return;
+      case "deadline":
+        return this.services.get(effect.group)?.setDeadline(effect.untilMonoMs);
+      case "start":
+      case "stop": {
+        const manager = this.services.get(effect.group);
+        const done = (failure: string | null): void =>
+          this.#when(() => this.#input(incarnation, { kind: "performed", op: effect.op, failure }));
+        return effect.kind === "start" ? manager?.start(effect.refusal, done) : manager?.stop(done);
+      }
       case "persist":
         this.#writes.push(effect);
         if (this.#writes.length === 1) this.#write(incarnation);

@@ -1,9 +1,10 @@
 /** The hosts of groups that agents fence, connected to every witness over the links of their site. */
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import type { SiteId } from "../../src/core/base/ids.js";
+import { findGroup } from "../../src/core/model/config.js";
 import type { PanelMessage } from "../../src/core/model/failsafe.js";
 import { FAILSAFE_VERSION } from "../../src/core/model/failsafe.js";
-import { agentsAt, leaseTerms } from "../../src/core/model/lease.js";
+import { agentsAt, leaseTerms, stopMsOf } from "../../src/core/model/lease.js";
 import type { Process, World } from "../world.js";
 import { Host, type Surroundings } from "./host.js";
 import { olderReply, olderReport } from "./older-agent.js";
@@ -47,6 +48,7 @@ export class Hosts {
           seed,
           tickMs: config.timings.tickMs,
           maxClockDrift,
+          stopMsOf: (group) => stopMsOf(findGroup(config, group)),
           changed: (host, effect) => this.onChange(host, effect),
           stepped: (host, input, effects) => this.onStep(host, input, effects),
           send: (host, message) => this.#send(world, host, message),
@@ -120,6 +122,12 @@ export class Hosts {
   /** Whether agents gate the group's traffic. */
   guards(group: string): boolean {
     return this.all.some(({ gates }) => gates.has(group));
+  }
+
+  /** The sites at which services of the group run under a lease. */
+  running(group: string): readonly SiteId[] {
+    const hosts = this.all.filter(({ services }) => services.get(group)?.runsUnderLease === true);
+    return [...new Set(hosts.map(({ site }) => site))];
   }
 
   /** The sites at which traffic of the group passes now, under an epoch below `belowEpoch`. */

@@ -53,7 +53,7 @@ export function keepOperatorsHonest(world: World, hosts: readonly Host[]): void 
   world.watch({ onEffect: look, onState: look });
 }
 
-function reset(world: World, host: Host): void {
+export function reset(world: World, host: Host): void {
   const wasRunning = host.isRunning;
   host.powerOff();
   if (wasRunning) world.agenda.in(BOOT_MS, () => host.start());

@@ -17,6 +17,7 @@ import { OUTSIDERS } from "./catalogue/outsiders.js";
 import { READINESS } from "./catalogue/readiness.js";
 import { READS } from "./catalogue/reads.js";
 import { REPLICATION } from "./catalogue/replication.js";
+import { SERVICES } from "./catalogue/services.js";
 import { SNAPSHOTS } from "./catalogue/snapshots.js";
 import { STORAGE } from "./catalogue/storage.js";
 import { TAKEOVER } from "./catalogue/takeover.js";
@@ -40,6 +41,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...READINESS,
   ...TICKETS,
   ...FAILSAFE,
+  ...SERVICES,
   ...TAKEOVER,
   ...OUTSIDERS,
   ...UPGRADES,

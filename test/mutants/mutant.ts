@@ -31,6 +31,7 @@ export interface Mutant {
     | "takeover"
     | "window"
     | "confirmMs"
+    | "stopMs"
     | "heartbeats"
     | "weights"
     | "process_ends";
@@ -51,6 +52,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   Y: "Readiness",
   T: "Tickets and agents",
   S: "The failsafe",
+  X: "Services under the lease",
   O: "Takeovers",
   H: "Hostile services, name servers, strangers and clients",
   U: "Upgrades, and members of two releases",

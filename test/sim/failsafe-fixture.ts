@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { watchOnePrimary } from "../../sim/checks/one-primary.js";
+import { watchServices } from "../../sim/checks/services.js";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import type { Host } from "../../sim/hosts/host.js";
 import { Hosts, type Packet } from "../../sim/hosts/hosts.js";
@@ -83,6 +84,7 @@ export class Scene {
     this.hosts.intercepts = (packet, deliver) =>
       this.#rules.filter((rule) => rule(packet, deliver)).length > 0;
     watchOnePrimary(this.world, this.hosts);
+    watchServices(this.world, this.hosts);
   }
 
   /** Runs until site a serves every group, and its agents have heard of the panel. */

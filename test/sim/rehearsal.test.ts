@@ -1,6 +1,7 @@
 /** Rehearsals: an operator's own configuration against a short disaster scenario. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { withStop } from "../../sim/config-edits.js";
 import { rehearsalPage, replayPage } from "../../sim/page/page.js";
 import { Recorder } from "../../sim/rehearsal/recorder.js";
 import { rehearse } from "../../sim/rehearsal/rehearsal.js";
@@ -23,6 +24,17 @@ test("an unmet expectation is reported with what happened instead", async () => 
   );
   assert.match(run.verdicts[0]?.instead ?? "", /^failover to b began: site a is primary and down/);
   assert.match(run.verdicts[1]?.instead ?? "", /^b is primary at the end/);
+});
+
+test("a failover from a silent site takes the group's `stop` longer", async () => {
+  const plain = await document("agents/pointsman.yaml");
+  const config = { ...plain, groups: plain.groups.map((group) => withStop(group, 30_000)) };
+  const text = "at 1s isolate a\nexpect primary b within 30s\nexpect primary b within 45s\nat 47s end";
+  const { verdicts } = rehearse(config, parseScenario(text, config), 1);
+  assert.deepEqual(
+    verdicts.map(({ ok }) => ok),
+    [false, true],
+  );
 });
 
 test("each mistake is reported with its line and the remedy", async () => {
