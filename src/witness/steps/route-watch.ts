@@ -76,8 +76,10 @@ export class RouteWatch {
   /** Ends the watches that are out of date, and begins those that are missing. */
   update(leadership: Leadership): void {
     for (const [id, watch] of this.#watches) if (!isCurrent(watch)) void this.end(id);
+    // A witness that is still starting has no state.
+    if (!leadership.isLeader()) return;
     const { config, groups } = leadership.state();
-    if (config === null || !leadership.isLeader()) return;
+    if (config === null) return;
     for (const group of config.groups) {
       const state = lookup(groups, group.id);
       if (!group.route.some(isReadable) || this.#watches.has(group.id) || !isSettled(state)) continue;

@@ -167,6 +167,12 @@ describe("between switches", { concurrency: true }, () => {
     await scene.reports(/route_mismatch .*Moving it back failed.*denied/);
   });
 
+  test("a witness that is still starting is not asked for its state", async (t) => {
+    const scene = await sceneOf(t, "42");
+    const starting = { ...leaderOf(scene), isLeader: () => false, state: () => assert.fail() };
+    assert.doesNotThrow(() => scene.actuator.routeWatch.update(starting));
+  });
+
   test("a leader that no majority confirms moves nothing", async (t) => {
     const scene = await sceneOf(t, "eni-a");
     scene.actuator.routeWatch.update({ ...leaderOf(scene), confirm: async () => null });
