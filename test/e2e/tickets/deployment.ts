@@ -33,6 +33,7 @@ import { command, type Ended } from "../command.js";
 import { Host } from "./host.js";
 import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "./network.js";
 import { GROUP } from "./scene.js";
+import { Systemd } from "./systemd.js";
 import { Unit } from "./unit.js";
 import { HTTP_PORT, serviceWords, Watched } from "./watched.js";
 
@@ -65,12 +66,15 @@ export interface DeploymentOptions {
   readonly unprivileged?: boolean;
   /** A folder on the disk that the tie-breaker uses. */
   readonly diskOfC?: string | undefined;
+  /** With this, agents run under real systemd. It sets up a host's services, before the agent starts. */
+  readonly underSystemd?: (on: Deployment, host: HostName) => Promise<void>;
 }
 
 export class Deployment extends Watched {
   private readonly directory = mkdtempSync(join(tmpdir(), "pointsman-deployed-"));
   private readonly hosts = new Map<Place, Host>();
   private readonly units = new Map<string, Unit>();
+  private readonly systemds = new Map<HostName, Systemd>();
   /** Kept, because a handshake for each question would be a load of its own. */
   private readonly connections = new Map<Place, Promise<AdminConnection>>();
 
@@ -101,6 +105,11 @@ export class Deployment extends Watched {
 
   service(host: HostName): Unit {
     return this.units.get(`service-${host}`) ?? assert.fail(host);
+  }
+
+  /** Takes the place of `agent` and `service`, with `underSystemd`. */
+  systemd(host: HostName): Systemd {
+    return this.systemds.get(host) ?? assert.fail(host);
   }
 
   /** Asks one witness. Throws when it gives no word. */
@@ -199,6 +208,7 @@ export class Deployment extends Watched {
     this.stopWatching();
     for (const place of PLACES) this.disconnect(place);
     await Promise.all([...this.units.values()].map((unit) => unit.powerOff()));
+    for (const systemd of this.systemds.values()) systemd.powerOff();
     this.network.destroy();
     process.off("exit", this.removeFiles);
     this.removeFiles();
@@ -207,7 +217,7 @@ export class Deployment extends Watched {
   private get logs(): readonly (readonly [name: string, file: string])[] {
     const typedAt = [...this.hosts].filter(([, { transcript }]) => existsSync(transcript));
     return [
-      ...[...this.units].map(([name, { log }]) => [name, log] as const),
+      ...[...this.units, ...this.systemds].map(([name, { log }]) => [name, log] as const),
       ...typedAt.map(([place, { transcript }]) => [`terminal-${place}`, transcript] as const),
     ];
   }
@@ -246,7 +256,8 @@ export class Deployment extends Watched {
     return `${this.network.lab.managementAddress(PLACE[place])}:${ADMIN_PORT}`;
   }
 
-  private async setUp({ root, delayMs, edit, diskOfC, unprivileged }: DeploymentOptions): Promise<void> {
+  private async setUp(options: DeploymentOptions): Promise<void> {
+    const { root, delayMs, edit, diskOfC, unprivileged, underSystemd } = options;
     const { directory } = this;
     const { lab } = this.network;
     this.network.joinTieBreaker();
@@ -295,11 +306,20 @@ export class Deployment extends Watched {
       if (place === "c") continue;
       copy(`agent-${place}.yaml`, "agent.yaml");
       copy(`pointsman-tls/agent-${place}`, "tls");
+      if (underSystemd !== undefined) {
+        this.systemds.set(place, new Systemd(host));
+        await this.systemd(place).boot();
+        await underSystemd(this, place);
+        continue;
+      }
       add(`agent-${place}`, () => host.unitFile("pointsman-agent.service"));
       add(`service-${place}`, () => `ExecStart="${[process.execPath, ...serviceWords(place)].join('" "')}"`);
     }
+    const start = (host: HostName): Promise<unknown> =>
+      this.systemds.get(host)?.run("systemctl enable --now pointsman-agent") ??
+      Promise.all([this.service(host).start(), this.agent(host).start()]);
     // In the order of the commands that `init` prints.
-    await Promise.all(HOSTS.flatMap((host) => [this.service(host).start(), this.agent(host).start()]));
+    await Promise.all(HOSTS.map(start));
     await Promise.all(PLACES.map((place) => this.witness(place).start()));
     this.watch(VIP);
   }

@@ -1,0 +1,301 @@
+/** `agent units` and the driver of services, against real systemd on one host. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Host } from "../../e2e/tickets/host.js";
+import { INSTALLED, Systemd, skipWithoutSystemd } from "../../e2e/tickets/systemd.js";
+import { NetLab } from "../../support/netns.js";
+import { until } from "../../support/until.js";
+import { THIS } from "../../upgrade/packages.js";
+
+const DISK = "/srv/shop-data";
+const MOUNT = "srv-shop\\x2ddata.mount";
+const WORKER = "worker.service";
+const HOUR = 3_600_000;
+const DEAF = `ExecStart=/bin/sh -c 'trap "" TERM; sleep infinity & wait'`;
+
+/** Only the lease limits its stop. */
+function service(...lines: string[]): string {
+  return ["[Service]", "TimeoutSec=infinity", ...lines].join("\n");
+}
+
+/** Takes a moment to stop, and then notes its name if the disk is still mounted. */
+const NOTING = service(
+  "ExecStart=/bin/sleep infinity",
+  `ExecStop=/bin/sh -c 'sleep 0.3; mountpoint -q ${DISK} && echo %N >> /run/stopped'`,
+);
+/** Its stop lasts until the test ends it. */
+const WAITING = service(
+  "ExecStart=/bin/sleep infinity",
+  "ExecStop=/bin/sh -c 'touch /run/stopping; until [ -e /run/go ]; do sleep 0.1; done'",
+);
+
+class Machine extends Systemd {
+  private readonly file: string;
+  private services = "";
+
+  constructor(host: Host) {
+    super(host);
+    this.file = host.outside("/etc/pointsman/agent.yaml");
+  }
+
+  /** Writes the agent's file, and runs `agent units`. */
+  tie(units: readonly string[], stopMs = 20_000, more: object = {}): Promise<string> {
+    this.services = JSON.stringify(units.map((unit) => ({ unit, stopMs })));
+    const services = units.map((unit) => ({ unit, stop: `${stopMs}ms` }));
+    const web = units.length > 0 ? { services } : { promote: { exec: ["/bin/true"] } };
+    const file = { cluster: "my-shop", site: "a", witnesses: { w: "127.0.0.1:7400" }, groups: { web } };
+    writeFileSync(this.file, JSON.stringify({ ...file, ...more }));
+    return this.run("pointsman agent units");
+  }
+
+  order(...orders: (number | "start" | "stop" | "faults" | "overdue")[]): Promise<string> {
+    const driver = `${INSTALLED}/dist/test/agent/host/services-driver.js`;
+    return this.run(`node ${driver} '${this.services}' ${orders.join(" ")}`);
+  }
+
+  get isIdle(): boolean {
+    return !this.isMounted(DISK) && !this.hasProcesses(WORKER);
+  }
+
+  idle(): Promise<boolean> {
+    return until("systemd has stopped everything", () => this.isIdle, { timeoutMs: 30_000 });
+  }
+
+  /** Lets the deadline pass without an agent. */
+  async expire(): Promise<void> {
+    await this.order(200);
+    await this.idle();
+  }
+
+  workerState(): Promise<string> {
+    return this.run("systemctl show -p MainPID,ActiveState,Job worker");
+  }
+
+  occupy(): Promise<string> {
+    return this.run(`systemd-run -u user -p Type=forking sh -c 'cd ${DISK}; sleep infinity &'`);
+  }
+}
+
+function onHost(name: string, body: (host: Machine) => Promise<void>): void {
+  test(name, { skip: skipWithoutSystemd() }, async () => {
+    const lab = NetLab.create({ sites: 2 });
+    const directory = mkdtempSync(join(tmpdir(), "pointsman-systemd-"));
+    const host = await Host.boot(lab, 1, directory);
+    const machine = new Machine(host);
+    try {
+      host.install(THIS);
+      await machine.boot();
+      await machine.run(`echo 'tmpfs ${DISK} tmpfs noauto' > /etc/fstab`);
+      await machine.addUnits({ [WORKER]: NOTING, "second.service": NOTING });
+      await body(machine);
+    } finally {
+      machine.powerOff();
+      lab.destroy();
+      rmSync(directory, { recursive: true, force: true });
+    }
+  });
+}
+
+onHost("`agent units` can be repeated, stops nothing, and releases removed units", async (host) => {
+  await host.run(`systemctl start '${MOUNT}' worker second`);
+  const before = await host.workerState();
+  assert.match(await host.tie([MOUNT, WORKER, "second.service"]), /wrote/);
+  assert.doesNotMatch(await host.tie([MOUNT, WORKER, "second.service"]), /wrote|removed/);
+  await host.tie([MOUNT, "second.service", WORKER]);
+  assert.equal(await host.order("faults"), "");
+  assert.match(await host.tie([MOUNT, "second.service"]), /removed .*worker/);
+  await host.order("stop");
+  assert.equal(await host.workerState(), before);
+  await host.tie([]);
+  await host.run(`systemctl start '${MOUNT}' second`);
+});
+
+onHost("`agent units` does not stop a service whose mount is missing", async (host) => {
+  await host.run("systemctl start worker");
+  const before = await host.workerState();
+  const said = await host.tie([MOUNT, WORKER]).catch(String);
+  assert.equal(await host.workerState(), before);
+  assert.match(said, /worker.service runs without/);
+});
+
+onHost("`agent units` refuses units that cannot follow the lease", async (host) => {
+  await host.run(`echo 'tmpfs ${DISK} tmpfs defaults' > /etc/fstab`);
+  await host.addUnits({ "second.service": `[Unit]\nRequires=${WORKER}\n${NOTING}` });
+  await host.run("systemctl start second");
+  await assert.rejects(host.tie([MOUNT]), /is needed to boot/);
+  await assert.rejects(host.tie(["typo.service"]), /typo.service is not-found/);
+  await assert.rejects(host.tie([WORKER]), /is needed by second.service/);
+  assert.equal(await host.run("find /etc/systemd -name '*pointsman*'"), "");
+});
+
+onHost("an order that contradicts a unit's own is found before the first start", async (host) => {
+  await host.addUnits({ [WORKER]: `[Unit]\nRequiresMountsFor=${DISK}\n${NOTING}` });
+  const said = await host.tie([WORKER, MOUNT]).catch(String);
+  for (const text of [await host.order("faults"), said]) assert.match(text, /worker.service starts after/);
+  await host.tie([MOUNT, WORKER]);
+  await host.order(HOUR, "start");
+});
+
+onHost("nothing starts without a deadline, after it, or at boot", async (host) => {
+  await host.tie([MOUNT, WORKER]);
+  await assert.rejects(host.run("systemctl start worker"), /dependency/);
+  await assert.rejects(host.order(0, "start"), /did not start/);
+  assert.ok(host.isIdle);
+  await host.run(`mkdir -p ${DISK}; mount ${DISK}`);
+  await host.idle();
+  await host.order(HOUR, "start");
+  await host.run("systemctl add-wants multi-user.target worker.service");
+  host.powerOff();
+  await host.boot();
+  assert.ok(host.isIdle);
+  await host.order(HOUR, "start");
+  assert.ok(host.isMounted(DISK) && host.hasProcesses(WORKER));
+});
+
+onHost("units stop in reverse, and a timer's job before the mount", async (host) => {
+  await host.addUnits({ "job.timer": "[Timer]\nOnCalendar=*:*:*\nAccuracySec=1ms", "job.service": NOTING });
+  await host.tie([MOUNT, WORKER, "second.service", "job.timer"]);
+  for (const end of [() => host.expire(), () => host.order("stop")]) {
+    await host.order(HOUR, "start");
+    await until("the job runs", () => host.hasProcesses("job.service"));
+    await end();
+    assert.ok(host.isIdle && !host.hasProcesses("job.service"));
+    assert.equal(await host.run("cat /run/stopped; rm /run/stopped"), "job\nsecond\nworker");
+  }
+});
+
+for (const [name, ...lines] of [
+  ["stop commands that hang", "ExecStop=/bin/sleep infinity", "ExecStopPost=/bin/sleep infinity"],
+  ["KillMode=process", "KillMode=process", "SendSIGKILL=no"],
+  ["Restart=always", "Restart=always", "RestartSec=0"],
+  ["a last signal that it ignores", "FinalKillSignal=SIGTERM"],
+  ["time to abort", "TimeoutStopFailureMode=abort", "TimeoutAbortSec=1h", "WatchdogSignal=SIGTERM"],
+])
+  onHost(`a service that ignores SIGTERM is killed despite ${name}`, async (host) => {
+    await host.addUnits({ [WORKER]: service(DEAF), [`${WORKER}.d/override.conf`]: service(...lines) });
+    await host.tie([MOUNT, WORKER], 2000);
+    await host.order(HOUR, "start");
+    await host.expire();
+    await host.order(HOUR, "start", "stop");
+    assert.ok(host.isIdle);
+  });
+
+onHost("a crashed service counts as stopped, and starts again", async (host) => {
+  await host.addUnits({ [WORKER]: `[Unit]\nStartLimitBurst=1\nStartLimitIntervalSec=1h\n${service(DEAF)}` });
+  await host.tie([MOUNT, WORKER]);
+  await host.order(HOUR, "start");
+  await host.run("systemctl kill -s KILL worker");
+  await until("it has failed", () => host.run("systemctl is-failed worker"));
+  await host.order("stop", HOUR, "start");
+  assert.ok(host.hasProcesses(WORKER));
+});
+
+onHost("a slow start does not delay the stop", async (host) => {
+  await host.addUnits({ [WORKER]: service("Type=notify", DEAF) });
+  await host.tie([MOUNT, WORKER, "second.service"], 2000);
+  for (const end of [() => host.expire(), () => host.order("stop")]) {
+    const refused = assert.rejects(host.order(HOUR, "start"), /did not start/);
+    await until("it is starting", () => host.hasProcesses(WORKER));
+    await end();
+    await refused;
+    assert.ok(host.isIdle && !host.hasProcesses("second.service"));
+  }
+});
+
+onHost("a start by hand does not cancel the stop, but a new lease does", async (host) => {
+  await host.addUnits({ "second.service": WAITING });
+  await host.tie([MOUNT, WORKER, "second.service"]);
+  const lapse = async (): Promise<void> => {
+    await host.order(HOUR, "start", 0);
+    await until("the stop has begun", () => host.run("rm /run/stopping"));
+  };
+  await lapse();
+  await host.run("systemctl start --no-block second; touch /run/go");
+  await host.idle();
+  await host.run("rm /run/go");
+  await lapse();
+  await Promise.all([
+    host.order(HOUR, "start"),
+    until("the start waits", () => host.run("systemctl list-jobs | grep 'second.* start'; touch /run/go")),
+  ]);
+  assert.ok(host.isMounted(DISK) && host.hasProcesses(WORKER));
+  await host.expire();
+});
+
+onHost("another unit's slow stop at shutdown does not keep them past the deadline", async (host) => {
+  await host.addUnits({ "other.service": `[Unit]\nAfter=${WORKER}\n${WAITING}` });
+  await host.tie([MOUNT, WORKER]);
+  await host.order(HOUR, "start");
+  await host.run("systemctl start other");
+  await host.run("systemctl start --no-block --job-mode=replace-irreversibly off.target");
+  await until("the shutdown has begun", () => host.run("rm /run/stopping"));
+  await host.expire();
+  assert.equal(host.read("/run/stopped"), "worker\n");
+});
+
+onHost("a busy mount fails the stop, and follows the next lease", async (host) => {
+  await host.addUnits({ [MOUNT]: `[Mount]\nWhat=tmpfs\nWhere=${DISK}\nType=tmpfs\nLazyUnmount=yes` });
+  await host.tie([MOUNT]);
+  await host.order(HOUR, "start");
+  await host.occupy();
+  await assert.rejects(host.order("stop"), /Error: unit .* is still mounted/);
+  await host.order(HOUR, "start");
+  // Otherwise systemd would keep trying to unmount it.
+  await host.run("systemctl is-active pointsman-lease@my-shop.web");
+  await host.run("systemctl stop user");
+  assert.ok(host.isMounted(DISK));
+  await host.expire();
+});
+
+onHost("outdated drop-ins are a fault, which stops nothing and starts nothing", async (host) => {
+  await host.tie([MOUNT, WORKER]);
+  await host.order(HOUR, "start");
+  await host.addUnits({ [`${WORKER}.d/override.conf`]: service("ExecStop=/bin/true") });
+  assert.match(await host.order("start", "faults"), /worker.service is not tied/);
+  await assert.rejects(host.order("stop", HOUR, "start"), /worker.service is not tied/);
+  await host.tie([MOUNT, WORKER]);
+  assert.equal(await host.order("start", "faults"), "");
+});
+
+onHost("an agent that restarts during a stop does not take it for overdue", async (host) => {
+  await host.addUnits({ [WORKER]: WAITING });
+  await host.tie([WORKER], 60_000);
+  const stopped = host.order(HOUR, "start", "stop");
+  await until("the stop has begun", () => host.run("rm /run/stopping"));
+  const isOverdue = await host.order("overdue");
+  await host.run("touch /run/go");
+  await stopped;
+  assert.equal(isOverdue, "false");
+});
+
+onHost("the watchdog is not fed while a stop is overdue, and is disarmed only after it", async (host) => {
+  const watchdog = "/run/fed";
+  const isFed = async (): Promise<boolean> => {
+    const before = host.read(watchdog);
+    await sleep(3000);
+    return host.read(watchdog) !== before;
+  };
+  const startAgent = (): Promise<string> => host.run(`: > ${watchdog}; systemctl start pointsman-agent`);
+  await host.tie([MOUNT, WORKER], 2000, { watchdog });
+  await host.order(HOUR, "start");
+  await startAgent();
+  await until("it is fed", isFed);
+  await host.run("systemctl stop pointsman-agent");
+  assert.ok(host.isIdle);
+  assert.match(host.read(watchdog), /V$/);
+
+  await host.order(HOUR, "start");
+  await host.occupy();
+  await host.order(3000);
+  await startAgent();
+  await until("the stop fails", () => host.read("/var/log/units").includes("stop_failed"));
+  await until("it is no longer fed", async () => !(await isFed()));
+  assert.doesNotMatch(host.read(watchdog), /V/);
+  await host.run("systemctl stop user");
+  await until("it is fed again", isFed);
+  assert.ok(host.isIdle);
+});
