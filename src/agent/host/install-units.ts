@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { dirname, join } from "node:path";
 import type { HostConfig } from "../../config/host-config.js";
 import { HostError } from "./host-error.js";
-import { dropInOf, unfitFaults } from "./service-bindings.js";
-import { LEASE_TEMPLATE } from "./service-deadline.js";
+import { type Binding, dropInOf, unfitFaults } from "./service-bindings.js";
+import { LEASE_TEMPLATE, leaseDropIn } from "./service-deadline.js";
 import { servicesOf } from "./services.js";
 import { isStopped, mustSucceed, namesIn } from "./systemctl.js";
 
@@ -23,18 +23,23 @@ export async function installUnits(config: HostConfig, tell: (change: string) =>
       bindings: await services.bindings(),
     })),
   );
-  const [unfit] = groups.flatMap(({ bindings }) => unfitFaults(bindings));
-  if (unfit !== undefined) throw new HostError("hands_unit_unfit", `${unfit.message}. Nothing was changed`);
   // Drop-ins apply in the order of their names, and this one must come after override.conf.
   const name = `zz-pointsman-${config.cluster}.${config.agent}.conf`;
+  const fileOf = (unit: string): string => join(UNITS, `${unit}.d`, name);
+  for (const { bindings } of groups) {
+    const unfit =
+      unfitFaults(bindings, (unit) => existsSync(fileOf(unit)))[0]?.message ?? missingMount(bindings);
+    if (unfit !== null) throw new HostError("hands_unit_unfit", `${unfit}. Nothing was changed`);
+  }
   const dropIns = new Map<string, string>();
-  const add = (unit: string, text: string): void => void dropIns.set(join(UNITS, `${unit}.d`, name), text);
+  const add = (unit: string, text: string): void => void dropIns.set(fileOf(unit), text);
 
   if (groups.length > 0 && write(join(UNITS, LEASE_TEMPLATE.name), LEASE_TEMPLATE.text, tell))
     await mustSucceed(["daemon-reload"], RELOAD_MS);
   for (const { services, bindings } of groups) {
     const { deadline } = services;
     for (const binding of bindings) add(binding.unit.Id, dropInOf(binding, deadline.unit));
+    add(deadline.unit, leaseDropIn(bindings.map(({ unit }) => unit.Id).reverse(), services.stopMs));
     if (bindings.every(({ unit }) => isStopped(unit))) continue;
     // systemd stops a unit at once if it is bound to one that is inactive.
     const hasTime = (): boolean => (deadline.read() ?? 0) > performance.now();
@@ -54,6 +59,19 @@ export async function installUnits(config: HostConfig, tell: (change: string) =>
     tell(`removed ${file}`);
   }
   await mustSucceed(["daemon-reload"], RELOAD_MS);
+  for (const { services } of groups)
+    for (const { message } of await services.faults()) throw new HostError("hands_unit_unfit", message);
+}
+
+/** Binding a running unit to a mount that is not there would stop it. */
+function missingMount(bindings: readonly Binding[]): string | null {
+  const missing = bindings.filter(({ unit }) => unit.Id.endsWith(".mount") && isStopped(unit));
+  const running = bindings.find(
+    (one) => !isStopped(one.unit) && missing.some(({ unit }) => unit.Id === one.after),
+  );
+  return running === undefined
+    ? null
+    : `unit ${running.unit.Id} runs without ${running.after}, which is listed before it: start the mount, or stop the unit`;
 }
 
 /** Returns whether the file has changed. */

@@ -41,7 +41,8 @@ export function dropInOf(binding: Binding, lease: string): string {
   if (!needed.includes(after)) lines.push(`Requires=${after}`);
   if (unit.Id.endsWith(".mount")) lines.push("[Mount]", "LazyUnmount=no");
   if (unit.Id.endsWith(".service")) {
-    lines.push("[Service]", `TimeoutStopSec=${phaseMs(binding)}ms`, "SendSIGKILL=yes");
+    lines.push("[Service]", `TimeoutStopSec=${phaseMs(binding)}ms`, "TimeoutStopFailureMode=terminate");
+    lines.push("SendSIGKILL=yes", "FinalKillSignal=SIGKILL");
     if (unit.KillMode !== "control-group") lines.push("KillMode=mixed");
   }
   return `${lines.join("\n")}\n`;
@@ -57,9 +58,13 @@ function phaseMs({ unit, stopMs }: Binding): number {
   return Math.floor(stopMs / (count(unit.ExecStop) + 1 + afterwards + Math.min(1, afterwards)));
 }
 
-/** Why the units cannot be tied to the lease as they are. */
-export function unfitFaults(bindings: readonly Binding[]): readonly HostFault[] {
-  const isOther = (name: string): boolean => !bindings.some(({ unit }) => unit.Id === name);
+/** Why the units cannot be tied to the lease as they are. `isTied`: that unit's drop-in is about to be replaced. */
+export function unfitFaults(
+  bindings: readonly Binding[],
+  isTied?: (name: string) => boolean,
+): readonly HostFault[] {
+  const isOther = (name: string): boolean =>
+    !isTied?.(name) && !bindings.some(({ unit }) => unit.Id === name);
   const problemOf = ({ unit, isListed }: Binding): string | null => {
     if (unit.LoadState !== "loaded")
       return `is ${unit.LoadState}: install it, or correct \`services\` in the agent's file`;
@@ -78,9 +83,19 @@ export function unfitFaults(bindings: readonly Binding[]): readonly HostFault[] 
 export function bindingFaults(bindings: readonly Binding[], lease: string): readonly HostFault[] {
   const unfit = unfitFaults(bindings);
   const outdated = "is not tied to the lease as the agent's file says: run `sudo pointsman agent units`";
-  return unfit.length > 0
-    ? unfit
-    : bindings.flatMap((one) => faultsOf(one, isBound(one, lease) ? null : outdated));
+  if (unfit.length > 0) return unfit;
+  const untied = bindings.filter((one) => !isBound(one, lease));
+  return untied.length > 0 ? untied.flatMap((one) => faultsOf(one, outdated)) : orderFaults(bindings);
+}
+
+/** systemd refuses to start units that are ordered in a cycle. */
+function orderFaults(bindings: readonly Binding[]): readonly HostFault[] {
+  return bindings
+    .filter(({ isListed }) => isListed)
+    .flatMap((one, at, listed) => {
+      const later = listed.slice(at + 1).find(({ unit }) => namesIn(one.unit.After).includes(unit.Id));
+      return faultsOf(one, later ? `starts after ${later.unit.Id}: list that first in \`services\`` : null);
+    });
 }
 
 function isBound(binding: Binding, lease: string): boolean {

@@ -33,6 +33,16 @@ OOMScoreAdjust=-1000
 `,
 } as const;
 
+/**
+ * The drop-in with which a lease stops its units itself, in the given order. During a shutdown their stops would
+ * otherwise wait for every unit that started after them, and a mount's for all services of the host.
+ */
+export function leaseDropIn(units: readonly string[], stopMs: number): string {
+  const script = `for unit; do ${HAS_TIME_LEFT} || systemctl stop --job-mode=ignore-dependencies "$$unit"; done`;
+  const names = units.join(" ").replaceAll("\\", "\\\\");
+  return `[Service]\nExecStop=-/bin/sh -c '${script}' sh ${names}\nTimeoutStopSec=${stopMs}ms\n`;
+}
+
 export class ServiceDeadline {
   readonly unit: string;
   readonly file: string;

@@ -12,6 +12,8 @@ import { watchdogTimeoutMs } from "./watchdog.js";
 const MARGIN_MS = 1000;
 /** systemd and the switch have their own time limits for a start. Unit: ms. */
 const START_MS_MAX = 3_600_000;
+/** More than the deadline's rounding. Unit: ms. */
+const JUST_PAST_MS = 50;
 
 /** By group, for those that have services. */
 export function servicesOf(config: HostConfig): ReadonlyMap<string, HostedServices> {
@@ -89,17 +91,18 @@ export class HostedServices {
   async start(refusal: string | null): Promise<void> {
     const { signal } = this.#starting;
     const before = await this.bindings();
+    // An active unit may be waiting for its turn to stop.
     const names = before
-      .filter(({ unit, isListed }) => isListed && !isActive(unit))
+      .filter(({ unit, isListed }) => isListed && (!isActive(unit) || unit.Job !== ""))
       .map(({ unit }) => unit.Id);
-    if (names.length === 0) return;
     const obstacle =
       refusal ?? this.#failure?.message ?? bindingFaults(before, this.deadline.unit)[0]?.message;
-    if (obstacle !== undefined) throw new Error(obstacle);
+    if (obstacle !== undefined && names.length > 0) throw new Error(obstacle);
     // A unit that has crashed too often would not start.
-    if (before.some(({ unit }) => unit.ActiveState === "failed"))
+    if (before.some(({ unit, isListed }) => isListed && unit.ActiveState === "failed"))
       await systemctl(["reset-failed", "--", ...names]);
-    const { output } = await systemctl(["start", "--", ...names], START_MS_MAX, signal);
+    // A mount that could not be stopped has outlasted the lease's unit.
+    const { output } = await systemctl(["start", "--", this.deadline.unit, ...names], START_MS_MAX, signal);
     const unit = (await this.bindings()).find((one) => one.isListed && !isActive(one.unit))?.unit;
     if (unit === undefined) return;
     const why = unit.Result === "success" ? oneLine(output, 120) || unit.ActiveState : unit.Result;
@@ -110,7 +113,8 @@ export class HostedServices {
   async stop(): Promise<void> {
     this.#starting.abort();
     this.#starting = new AbortController();
-    this.#write(Number.NEGATIVE_INFINITY);
+    // A successor learns from the file when the stop began, and so when it is overdue.
+    this.#write(Math.min(this.deadline.read() ?? 0, performance.now() - JUST_PAST_MS));
     await systemctl(
       ["stop", "--", this.deadline.unit, ...this.#services.map(({ unit }) => unit).reverse()],
       this.stopMs,

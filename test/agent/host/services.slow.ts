@@ -2,15 +2,20 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { Host } from "../../e2e/tickets/host.js";
 import { INSTALLED, Systemd, skipWithoutSystemd } from "../../e2e/tickets/systemd.js";
 import { NetLab } from "../../support/netns.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
 
+const DRIVER = join(
+  INSTALLED,
+  relative(THIS, fileURLToPath(new URL("./services-driver.js", import.meta.url))),
+);
 const DISK = "/srv/shop-data";
 const MOUNT = "srv-shop\\x2ddata.mount";
 const WORKER = "worker.service";
@@ -53,8 +58,7 @@ class Machine extends Systemd {
   }
 
   order(...orders: (number | "start" | "stop" | "faults" | "overdue")[]): Promise<string> {
-    const driver = `${INSTALLED}/dist/test/agent/host/services-driver.js`;
-    return this.run(`node ${driver} '${this.services}' ${orders.join(" ")}`);
+    return this.run(`node ${DRIVER} '${this.services}' ${orders.join(" ")}`);
   }
 
   get isIdle(): boolean {

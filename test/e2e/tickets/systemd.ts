@@ -125,8 +125,12 @@ export class Systemd {
   run(line: string): Promise<string> {
     const words = ["--target", String(this.init), "--mount", "--pid", "--net", "--uts", "--ipc"];
     return new Promise((resolve, reject) =>
-      execFile("nsenter", [...words, "sh", "-ec", `exec 2>&1; ${line}`], { env: { PATH } }, (error, output) =>
-        error === null ? resolve(output.trim()) : reject(new Error(output.trim() || error.message)),
+      execFile(
+        "nsenter",
+        [...words, "sh", "-ec", `exec 2>&1; ${line}`],
+        { env: { PATH } },
+        (error, output) =>
+          error === null ? resolve(output.trim()) : reject(new Error(output.trim() || error.message)),
       ),
     );
   }
