@@ -58,6 +58,8 @@ export interface ClusterShape {
   readonly heartbeats?: boolean;
   /** The target that is not required has a weight, which grows from site to site. */
   readonly weights?: boolean;
+  /** The target `web` has `required: primary`, and is like this where its service does not run. */
+  readonly cold?: "refused" | "silent";
   /** The groups have a client check. */
   readonly client?: boolean;
 }
@@ -151,6 +153,8 @@ export const BEATING = { target: "api", everyMs: 500 } as const;
 function targetsOf(group: string, site: SiteId, shape: ClusterShape, ticks: number): TargetConfig[] {
   return TARGETS.map((id) => {
     const target = targetOf(id, shape, ticks);
+    if (shape.cold !== undefined && id === "web")
+      return { ...target, required: false, atPrimary: true, passesAt: "primary" };
     if (shape.weights === true && id === OPTIONAL) return { ...target, weight: 10 + 5 * SITES.indexOf(site) };
     if (shape.heartbeats !== true || id !== BEATING.target) return target;
     const { confirmMs: _, ...rest } = target;

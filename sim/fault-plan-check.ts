@@ -55,6 +55,7 @@ const CLUSTER: Shape = {
   smallLogs: optional(isFlag),
   agents: optional(whole(0, 9)),
   budget: optional(whole(1, 1000)),
+  cold: optional(oneOf("refused", "silent")),
   promotionChecks: optional(isFlag),
   tickMs: optional(whole(1, 1000)),
   smallParts: optional(isFlag),

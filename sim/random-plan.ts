@@ -12,6 +12,18 @@ import { FAILSAFE_KINDS, FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
 
 export function drawPlan(seed: number): Plan {
+  return withColdStandbys(drawWarmPlan(seed));
+}
+
+/** In some small clusters a service runs only at the primary. A cause that hits it everywhere cannot be seen then. */
+function withColdStandbys(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "cold standbys");
+  if (plan.firstRelease === true || plan.cluster.groups > 3 || !dice.chance(0.1)) return plan;
+  const ending = plan.ending.kind === "heal" ? { ...plan.ending, sharedCause: false } : plan.ending;
+  return { ...plan, ending, cluster: { ...plan.cluster, cold: dice.pick(["refused", "silent"] as const) } };
+}
+
+function drawWarmPlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile");
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
   if (new Dice(seed, "readiness").chance(1 / 8)) return drawReadinessPlan(seed);

@@ -12,6 +12,7 @@ import { watchBounds } from "./checks/bounds.js";
 import { checkBudget } from "./checks/budget.js";
 import { ClientChecks } from "./checks/client-check.js";
 import { watchClusterTime } from "./checks/cluster-time.js";
+import { watchColdServices } from "./checks/cold-services.js";
 import { watchConfig } from "./checks/config.js";
 import { watchConfirmation } from "./checks/confirmation.js";
 import { watchCost } from "./checks/cost.js";
@@ -112,8 +113,14 @@ function run(plan: Plan, options: RunOptions): SimResult {
     world = worldOf(plan);
     seen = watchCoverage(world);
     const { served } = plan;
+    if (plan.cluster.cold !== undefined) {
+      world.coldServices.stopped = plan.cluster.cold;
+      world.coldServices.startMs = [0, 2500];
+      watchColdServices(world);
+    }
     if (served !== undefined) {
       for (const { id } of world.options.config.groups) world.outside.serve(id, siteId(served));
+      for (const { id } of world.options.config.groups) world.coldServices.serve(id, served);
       watchFirstPrimary(world, served);
     }
     const hosts = new Hosts(world);

@@ -26,6 +26,7 @@ import { Agenda } from "./world/agenda.js";
 import { BeatSenders } from "./world/beat-senders.js";
 import { ClientPath } from "./world/client-path.js";
 import { MachineClock } from "./world/clock.js";
+import { ColdServices } from "./world/cold-services.js";
 import { Disk } from "./world/disk.js";
 import { DiskWriter } from "./world/disk-writer.js";
 import { Network } from "./world/network.js";
@@ -147,6 +148,7 @@ export class World {
   readonly network: Network;
   readonly receivers: Receivers;
   readonly beats: BeatSenders;
+  readonly coldServices: ColdServices;
   readonly processes: Process[];
   /** A hash of everything that happened, for comparing two runs. */
   readonly digest = new Digest();
@@ -176,6 +178,7 @@ export class World {
     this.processes = options.config.witnesses.map(({ id }) => this.#made(id, options.config));
     for (const process of this.processes) this.start(process);
     this.beats = new BeatSenders(this);
+    this.coldServices = new ColdServices(this);
   }
 
   #made(id: WitnessId, config: ClusterConfig): Process {

@@ -158,7 +158,11 @@ function sinceMs(state: State, group: GroupConfig, site: string, opinion: "up" |
   const excused: readonly string[] =
     opinion === "up" && current?.ticket.site === site ? (current.newChecks ?? []) : [];
   const names = targets
-    .filter(({ id, required }) => required && !excused.includes(`${group.id}/${site}/${id}`))
+    .filter(
+      ({ required, atPrimary }) =>
+        required || (atPrimary && opinion === "down" && current?.ticket.site === site),
+    )
+    .filter(({ id }) => !excused.includes(`${group.id}/${site}/${id}`))
     .map(({ id }) => id);
   const timeOf = (name: string): number => targetSinceMs(state, `${group.id}/${site}/${name}`, opinion);
   const agents = agentsAt(group, siteId(site)).map(agentTarget).map(timeOf);

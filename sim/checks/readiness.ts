@@ -191,7 +191,7 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
   const atPrimary = (ids: readonly string[], test: typeof seesUp): boolean[] =>
     group.sites.flatMap((at) =>
       at.targets
-        .filter(({ required }) => required && at.site === primary)
+        .filter(({ required, atPrimary }) => (required || atPrimary) && at.site === primary)
         .map((target) => isMajority(ids.filter((witness) => test(steady, at, target, witness)))),
     );
   const isUnable = ({ site }: GroupSite): boolean =>

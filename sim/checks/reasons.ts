@@ -145,7 +145,9 @@ export function watchReasons(world: World): void {
       const targets = of.sites.find((each) => each.site === site)?.targets ?? [];
       const counts = (target: TargetConfig): boolean =>
         opinion === "up" || passed.has(asked(targetKey(of.id, siteId(site), target.id), target));
-      const names = targets.filter((target) => target.required && counts(target)).map(({ id }) => id);
+      const names = targets
+        .filter((target) => (target.required || (target.atPrimary && opinion === "down")) && counts(target))
+        .map(({ id }) => id);
       const isSaid = (id: string): boolean => {
         const recent = (witness: string): boolean => {
           const atMs = lastMs.get(`${witness} ${of.id}/${site}/${id} ${opinion}`);

@@ -103,8 +103,9 @@ export function rehearse(config: ClusterConfig, lines: readonly Line[], seed: nu
 /** Fails primary-only checks at the other sites; otherwise all would appear to serve and none would be chosen. */
 function failStandbyChecks(world: World, config: ClusterConfig, lines: readonly Line[]): void {
   for (const { key, group, site, target } of allTargets(config)) {
-    if (target.passesAt === "primary" && site !== (servingSite(lines, group.id) ?? group.sites[0]?.site))
-      world.outside.set(key, "wrong");
+    const serving = servingSite(lines, group.id) ?? group.sites[0]?.site ?? "";
+    if (target.atPrimary) world.coldServices.serve(group.id, serving);
+    else if (target.passesAt === "primary" && site !== serving) world.outside.set(key, "wrong");
   }
 }
 

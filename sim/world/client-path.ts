@@ -44,7 +44,7 @@ export class ClientPath {
     if (network.isBlocked(id, `site ${at.site}`) || open?.includes(at.site) === false)
       return { kind: "ambiguous", text: "no answer" };
     const isBroken = at.targets.some(
-      (one) => one.required && !outside.isUp(targetKey(group.id, at.site, one.id), id),
+      (one) => (one.required || one.atPrimary) && !outside.isUp(targetKey(group.id, at.site, one.id), id),
     );
     return isBroken
       ? { kind: "definite", rttMs: RTT_MS, text: "status 503" }

@@ -183,15 +183,19 @@ export class Outside {
     return rest.length === 0 ? first : null;
   }
 
+  /** What a probe meets while the service is stopped on purpose, which is no fault; null while it is not. */
+  whileStopped: (target: TargetKey) => ServiceState | null = () => null;
+
   /** Whether anything listens at `WRONG_PORT`. */
   isWrongPortOpen = true;
 
   /** The result of a probe that took `rttMs` on the network. */
   probe(target: TargetKey, witness: string, rttMs: number, nowMs: number): ProbeResult {
     const script = this.#scriptOf(target, witness);
-    if (script !== undefined) return hostileResult(script, witness, rttMs);
+    const stopped = this.whileStopped(target);
+    if (script !== undefined && stopped === null) return hostileResult(script, witness, rttMs);
     const seen = this.#seenBy.size === 0 ? undefined : this.#seenBy.get(`${witness} ${target}`);
-    const state = seen ?? this.#services.get(target) ?? "up";
+    const state = stopped ?? seen ?? this.#services.get(target) ?? "up";
     const refused = state === "refused" || (state === "flapping" && Math.floor(nowMs / FLAP_MS) % 2 === 0);
     if (refused) return { kind: "definite", rttMs, text: "connection refused" };
     if (state === "wrong") return { kind: "definite", rttMs, text: "status 500" };

@@ -222,6 +222,7 @@ function buildTarget(id: string, target: TargetSection, { profile, probes }: Gro
     id,
     required: (target.required ?? (target.passesAt === undefined && weight === undefined)) === true,
     ...(target.required === "promotion" ? { forPromotion: true } : {}),
+    ...(target.required === "primary" ? { atPrimary: true, passesAt: "primary" } : {}),
     ...(target.passesAt === undefined ? {} : { passesAt: target.passesAt }),
     ...(weight === undefined ? {} : { weight }),
     probe: buildProbe(target),

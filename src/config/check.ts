@@ -256,9 +256,11 @@ function checkGroup(group: GroupConfig, sites: KnownSites, find: Find): void {
   for (const at of group.sites) {
     const sitePath = [...path, "sites", at.site];
     checkReference(at.site, sitePath, sites, find);
-    if (!at.targets.some((target) => target.required)) {
-      const remedy =
-        "Leave `required` out for at least one: a site without required targets can never be down.";
+    const isCold = at.targets.some((target) => target.atPrimary);
+    if (!at.targets.some((target) => target.required) && !(isCold && group.fence.kind === "agent")) {
+      const remedy = isCold
+        ? "Add a check of the host, such as its SSH port: `required: primary` cannot show that a standby is up."
+        : "Leave `required` out for at least one: a site without required targets can never be down.";
       find("contradiction", [...sitePath, "targets"], "has no required target", remedy);
     }
     checkCnames(at.records, [...sitePath, "records"], find);

@@ -47,7 +47,7 @@ export const targetSchema = z
     atLeast: atLeastSchema.optional(),
     required: describe(
       needed.optional(),
-      "If a required target is down, so is its site. `promotion` makes it a [check before a promotion](configuration.md#checks-before-a-promotion).",
+      "If a required target is down, so is its site. `promotion` makes it a [check before a promotion](configuration.md#checks-before-a-promotion). With `primary` it counts only [where the service should be running](configuration.md#a-cold-standby).",
       { defaultText: "`true`, or `false` with `weight` or `passesAt`" },
     ),
     passesAt: describe(
@@ -75,6 +75,12 @@ export const targetSchema = z
     if (target.heartbeat !== undefined)
       for (const key of ["interval", "timeout", "confirm", "rise", "falseAlarm"] as const)
         refuseKey(key, "heartbeat", "Leave it out: only `every` and `fall` say when a heartbeat is down.");
+    if (target.required === "primary")
+      refuseKey(
+        "heartbeat",
+        "required: primary",
+        "Use a check that witnesses send: a switch cannot ask for a fresh beat.",
+      );
     if (target.weight === undefined) return;
     refuseKey("passesAt", "weight", "Leave one out: every standby would count as degraded.");
     if (target.required === "promotion")
@@ -83,7 +89,7 @@ export const targetSchema = z
         "weight",
         "Leave one out: a check of a replica may fail at whichever site is primary.",
       );
-    if (target.required === true)
+    if (target.required === true || target.required === "primary")
       refuseKey(
         "required",
         "weight",
@@ -91,8 +97,10 @@ export const targetSchema = z
       );
   })
   .superRefine(({ passesAt, required }, context) => {
-    if (passesAt === undefined || required === undefined || required === false) return;
-    const remedy = "Leave it out: a check that passes only at the primary cannot be required of a standby.";
+    if (passesAt === undefined || required === undefined || required === false || required === "primary")
+      return;
+    const remedy =
+      "Leave it out, or write `primary`: a check that passes only at the primary cannot be required of a standby.";
     report(
       context,
       required,

@@ -227,12 +227,12 @@ export const flag = leaf(
 
 /** What a target is needed for. */
 export const needed = leaf(
-  "true, false or promotion",
+  "true, false, promotion or primary",
   (value) =>
-    typeof value === "boolean" || value === "promotion"
+    typeof value === "boolean" || value === "promotion" || value === "primary"
       ? value
-      : new Refused("is neither true, false nor promotion", "Write true, false or promotion."),
-  { anyOf: [{ enum: [true, false, "promotion"] }, QUOTED_FLAG] },
+      : new Refused("is not true, false, promotion or primary", "Write one of these."),
+  { anyOf: [{ enum: [true, false, "promotion", "primary"] }, QUOTED_FLAG] },
 );
 
 /** Text that is not empty. */

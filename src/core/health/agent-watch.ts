@@ -18,8 +18,7 @@ import type { Epoch } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { AgentHeard } from "../model/admin.js";
 import type { AgentGroupReport, AgentReply, AgentReport } from "../model/agent.js";
-import type { ClusterConfig, TargetKey } from "../model/config.js";
-import { targetKey } from "../model/config.js";
+import { type ClusterConfig, isRequiredOfPrimary, type TargetKey, targetKey } from "../model/config.js";
 import type { AgentFailsafe, Hearing } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
 import { agentsAt, agentTarget, grantorWaitMs, type LeaseTerms, leaseTerms } from "../model/lease.js";
@@ -243,7 +242,7 @@ export class AgentWatch {
         group.sites.flatMap(({ site, targets }) =>
           agentsAt(group, site).map((agent) => {
             const target = targetKey(group.id, site, agentTarget(agent));
-            const isQuick = targets.some((one) => one.required && quickSilenceOf(one) !== null);
+            const isQuick = targets.some((one) => isRequiredOfPrimary(one) && quickSilenceOf(one) !== null);
             return { agent, group: group.id, target, sinceMonoMs: since.get(target) ?? monoMs, isQuick };
           }),
         ),

@@ -22,6 +22,7 @@ import {
   type ClusterConfig,
   findGroup,
   type GroupConfig,
+  isRequiredOfPrimary,
   isSingleProbe,
   type ProbeSpec,
   type TargetConfig,
@@ -29,6 +30,7 @@ import {
   targetKey,
 } from "../model/config.js";
 import type { Hearing } from "../model/failsafe-status.js";
+import { lookup } from "../model/group.js";
 import { type BeatAge, beatLimitMs } from "../model/heartbeat.js";
 import { agentTarget, watchedOf } from "../model/lease.js";
 import type {
@@ -41,6 +43,7 @@ import type {
   View,
   ViewHeader,
 } from "../model/observation.js";
+import { probedUnder } from "../model/primary-checks.js";
 import type { HostFault } from "../model/readiness.js";
 import type { State } from "../model/state.js";
 import { AgentWatch } from "./agent-watch.js";
@@ -112,7 +115,8 @@ export interface ProbeOrder {
 
 /** A watched target and when to probe it. */
 interface Schedule {
-  readonly watch: TargetWatch;
+  watch: TargetWatch;
+  readonly site: SiteId;
   group: GroupConfig;
   /** When many targets are added at once, the time until which this one waits. */
   readonly startsAtMs?: number;
@@ -145,6 +149,7 @@ export class Detector {
   /** The schedules, and the position at which the next tick starts: the first one that the last tick left out. */
   #turns: readonly Schedule[] = [];
   #turn = 0;
+  #atPrimary: readonly Schedule[] = [];
   #groupsWithAgents: readonly GroupConfig[] = [];
   #nowMs: number | null = null;
   #probe = 0;
@@ -160,6 +165,8 @@ export class Detector {
   #stallSeen = false;
   /** How many targets gave no answer to their last probe. */
   #silentCount = 0;
+  /** How many are not probed at all. */
+  #idleCount = 0;
 
   constructor(options: DetectorOptions) {
     this.#options = options;
@@ -218,6 +225,28 @@ export class Detector {
     this.#judgeAgents(nowMs);
     this.#judgeHeartbeats(nowMs);
     return { probes, stalled };
+  }
+
+  /** Starts and stops the checks with `required: primary`, each time without a past. Call it before each tick. */
+  followTickets({ groups }: Pick<State, "groups">): void {
+    this.#idleCount = 0;
+    for (const schedule of this.#atPrimary) {
+      const { watch, group, site, dueMs, sentMs } = schedule;
+      const current = lookup(groups, group.id);
+      const epoch = probedUnder(current, site);
+      if (epoch === null) this.#idleCount++;
+      if (epoch !== watch.epoch) {
+        schedule.watch = new TargetWatch(watch.key, watch.config, watch.path, epoch);
+        [schedule.running, schedule.dueMs] = [[], null];
+        this.#silentCount -= Number(watch.silent);
+        this.#onFresh(watch.key);
+        this.#touched.add(group.id);
+        this.#changed = true;
+      } else if (current?.plan?.status === "running" && watch.opinion !== "up" && dueMs !== null) {
+        // `verify` may be waiting for it, however long its interval is.
+        schedule.dueMs = Math.min(dueMs, (sentMs ?? dueMs) + REVIVAL_MS);
+      }
+    }
   }
 
   #judgeHeartbeats(nowMs: number): void {
@@ -359,7 +388,7 @@ export class Detector {
     if (watch.config.confirmMs === undefined) return;
     const { confirmAtMs } = watch;
     if (confirmAtMs !== null) schedule.dueMs = Math.min(schedule.dueMs ?? confirmAtMs, confirmAtMs);
-    if (watch.refusals > 1 || !watch.config.required) return;
+    if (watch.refusals > 1 || !isRequiredOfPrimary(watch.config)) return;
     this.#refused.push(watch.key);
     const watched = watchedOf(group);
     const failing = watched.find(({ key }) => key === watch.key)?.site;
@@ -468,7 +497,7 @@ export class Detector {
     this.#schedules.clear();
     const hosts = new Set<string>();
     let newCount = 0;
-    for (const { key, group, target } of allTargets(config)) {
+    for (const { key, group, site, target } of allTargets(config)) {
       if (target.probe.kind === "heartbeat") continue;
       // Runs of silence that are counted in other steps of time cannot be compared.
       const host = `${hostOf(target.probe, key)} ${quickSilenceOf(target)?.stepMs ?? ""}`;
@@ -479,7 +508,7 @@ export class Detector {
         host: new HostSilence(),
       };
       this.#paths.set(host, path);
-      const kept = old.get(key);
+      const kept = old.get(key)?.watch.config.atPrimary === target.atPrimary ? old.get(key) : undefined;
       if (kept !== undefined && sameProbe(kept.watch.config.probe, target.probe)) {
         if (kept.watch.config.intervalMs !== target.intervalMs) kept.dueMs = null;
         kept.watch.config = target;
@@ -490,12 +519,13 @@ export class Detector {
         const watch = new TargetWatch(key, target, path);
         const waitMs = (1000 * Math.floor(newCount++ / NEW_PER_SECOND)) % target.intervalMs;
         const turn = this.#nowMs === null || waitMs === 0 ? {} : { startsAtMs: this.#nowMs + waitMs };
-        this.#schedules.set(key, { watch, group, ...turn, gridMs: 0, dueMs: null, running: [] });
+        this.#schedules.set(key, { watch, group, site, ...turn, gridMs: 0, dueMs: null, running: [] });
       }
     }
     for (const host of [...this.#paths.keys()]) if (!hosts.has(host)) this.#paths.delete(host);
     this.#turns = [...this.#schedules.values()];
     this.#turn = 0;
+    this.#atPrimary = this.#turns.filter(({ watch }) => watch.config.atPrimary);
     this.#silentCount = this.#turns.filter(({ watch }) => watch.silent).length;
     this.#pace.configure(
       this.#options.config.timings.tickMs,
@@ -513,7 +543,8 @@ export class Detector {
       if (!schedule.watch.fresh && !this.#waitsForTurn(schedule)) this.#unprobed.add(schedule.watch.key);
   }
 
-  #waitsForTurn({ startsAtMs }: Schedule): boolean {
+  #waitsForTurn({ startsAtMs, watch }: Schedule): boolean {
+    if (watch.epoch === null) return true;
     return startsAtMs !== undefined && (this.#nowMs ?? 0) < startsAtMs;
   }
 
@@ -595,7 +626,7 @@ export class Detector {
    * If all hosts are silent, this witness's network is the likely cause. The quorum decides, but operators should know.
    */
   #ownNetworkHint(): string {
-    if (this.#paths.size < 2 || this.#silentCount < this.#turns.length) return "";
+    if (this.#paths.size < 2 || this.#silentCount < this.#turns.length - this.#idleCount) return "";
     return "; no target answers this witness, so its own network may be the cause";
   }
 }

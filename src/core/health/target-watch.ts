@@ -79,7 +79,12 @@ export class TargetWatch {
   /** Why the check cannot be relied on, as a phrase to follow its name. It keeps its wording while that lasts. */
   whyNoVerdict: string | null = null;
 
-  constructor(key: TargetKey, config: TargetConfig, path: Path) {
+  /** Only with `required: primary`: the epoch under which it is probed; null while it is not. */
+  readonly epoch: number | null | undefined;
+
+  constructor(key: TargetKey, config: TargetConfig, path: Path, epoch: number | null = null) {
+    this.epoch = config.atPrimary ? epoch : undefined;
+    if (this.epoch === null) this.#settle("unknown", "start", "not expected to pass here", 0);
     this.key = key;
     this.config = config;
     this.path = path;
@@ -185,6 +190,7 @@ export class TargetWatch {
       falseAlarm,
       rttMs: this.#rttMs,
       loss: this.path.loss.loss,
+      ...(this.epoch != null && { epoch: this.epoch }),
     };
     return { target: this.key, opinion, evidence };
   }
@@ -228,6 +234,8 @@ export class TargetWatch {
 
   /** Adds the run that ended with the answer to a probe sent at `sentMs` to the path's history. */
   #learn(isOk: boolean, sentMs: number): void {
+    // The silence of a service that is starting is not packet loss.
+    if (this.config.atPrimary && this.#answeredMs === null) return;
     const quick = this.#silences === 0 ? null : quickSilenceOf(this.config);
     // The second probe of a run was sent when the first had timed out.
     const restMs = sentMs - this.#silentSinceMs - this.config.timeoutMs;

@@ -62,8 +62,11 @@ function timesOfSite(
   { site, targets, anyAgent }: GroupSite,
   timesOf: TimesOf,
 ): HeardTimes & { readonly answeredMs: number; readonly recoveredMs: number } {
-  const required = targets.filter((target) => target.required).map(({ id }) => id);
   const timesAt = (name: string): HeardTimes | undefined => timesOf(targetKey(group.id, site, name));
+  // A standby does not have to answer the checks of a primary.
+  const required = targets
+    .filter((one) => one.required || (one.atPrimary && timesAt(one.id)?.failingSinceMs != null))
+    .map(({ id }) => id);
   const agents = agentsAt(group, site).map((agent) => timesAt(agentTarget(agent)));
   const well = agents.filter((times) => times?.failingSinceMs === null && times.answeredMs !== null);
   const all = [...required.map(timesAt), ...(anyAgent === true && well.length > 0 ? well : agents)];

@@ -8,6 +8,7 @@
  *   site:   down when any required target is down; up when all required targets are up; else unknown. A site without
  *           required targets (which configuration refuses) is unknown: absence of evidence is not health.
  *           A check for promotion is not required: policy applies it only to a site that is to become primary.
+ *           A check with `required: primary` is required only where the service should be running.
  *           The agents that hold the site's ticket are required: all of them, or one if configured as `any`.
  *           A new check is not required of the site that holds the ticket: if it fails, the check is more likely at
  *           fault than the site.
@@ -24,20 +25,25 @@ import {
 import { lookup } from "../model/group.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../model/lease.js";
 import type { Observation, Opinion, OwnProbe, SiteVerdict, TargetVerdict } from "../model/observation.js";
+import { isServiceExpected, probedUnder } from "../model/primary-checks.js";
 import { type Fault, stopsFailover, stopsPlanned } from "../model/readiness.js";
 import type { GroupState, State } from "../model/state.js";
 
 type Records = State["witnesses"];
 
 /** The role of a target in its site's verdict. */
-type AskedTarget = Pick<TargetConfig, "id" | "required" | "forPromotion" | "weight">;
+type AskedTarget = Pick<TargetConfig, "id" | "required" | "forPromotion" | "atPrimary" | "weight">;
 
-/** The majority's verdict on one target, with the evidence of the witnesses that see it down. */
+/**
+ * The majority's verdict on one target, with the evidence of the witnesses that see it down. With `epoch`, only
+ * opinions formed under it count.
+ */
 export function judgeTarget(
   config: ClusterConfig,
   target: TargetKey,
   { required, forPromotion, weight }: Omit<AskedTarget, "id">,
   witnesses: Records,
+  epoch?: number | null,
 ): TargetVerdict {
   const voters: Record<Opinion, WitnessId[]> = { up: [], down: [], unknown: [] };
   const since: Record<Opinion, number[]> = { up: [], down: [], unknown: [] };
@@ -45,7 +51,8 @@ export function judgeTarget(
   const answers: string[] = [];
   for (const { id } of config.witnesses) {
     const record = witnesses[id];
-    const observation = record?.observations[target];
+    const last = record?.observations[target];
+    const observation = epoch === undefined || last?.evidence.epoch === epoch ? last : undefined;
     const heard = record !== undefined && observation !== undefined && !record.stale && !record.abstaining;
     const opinion = heard ? observation.opinion : "unknown";
     voters[opinion].push(id);
@@ -100,9 +107,16 @@ export function judgeSite(
   const agents = agentsAt(group, site).map(
     (agent): AskedTarget => ({ id: agentTarget(agent), required: true }),
   );
+  const judgeService = (key: TargetKey): TargetVerdict => {
+    const epoch = probedUnder(current, site);
+    const required = current !== undefined && isServiceExpected(current, site);
+    const verdict = judgeTarget(config, key, { required }, witnesses, epoch);
+    return { ...verdict, atPrimary: true, ...(epoch === null && { isIdle: true }) };
+  };
   const all = [...configured, ...agents].map((target) => {
     const key = targetKey(group.id, site, target.id);
-    const verdict = judgeTarget(config, key, target, witnesses);
+    const verdict = target.atPrimary ? judgeService(key) : judgeTarget(config, key, target, witnesses);
+    if (verdict.isIdle) return verdict;
     return current?.newChecks?.includes(key) === true ? { ...verdict, isNew: true } : verdict;
   });
   const targets = needsOneAgent(group, site)

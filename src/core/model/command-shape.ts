@@ -39,6 +39,7 @@ const evidence = shape<Evidence>({
   falseAlarm: orNull(amount),
   rttMs: orNull(amount),
   loss: orNull(amount),
+  epoch: since(11, optional(count)),
 });
 
 const stepName: Check = oneOf(STEP_ORDER);

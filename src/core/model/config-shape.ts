@@ -74,6 +74,7 @@ const target = shape<TargetConfig>({
   id: name,
   required: flag,
   forPromotion: optional(flag),
+  atPrimary: since(11, optional(flag)),
   passesAt: since(3, optional(oneOf(["primary"]))),
   weight: since(8, optional(positive)),
   probe: unionOfSpecs({ ...CHECK_SPECS, heartbeat, combined }),

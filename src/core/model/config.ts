@@ -216,6 +216,8 @@ export interface TargetConfig {
    * it pass.
    */
   readonly forPromotion?: boolean;
+  /** `required: primary`: required only where the service should be running (primary-checks.ts). */
+  readonly atPrimary?: boolean;
   /** It passes only at the site that serves: a database that takes writes. Tells where the first primary is. */
   readonly passesAt?: "primary";
   /** For a target that is not required: how much its failure degrades the site (policy/degraded.ts). Absent: 0. */
@@ -235,6 +237,11 @@ export interface TargetConfig {
   readonly rise: number;
   /** Silence means down when a healthy target would give such a run with less than this probability. */
   readonly falseAlarm: number;
+}
+
+/** Whether the target's failure takes down a site that serves. */
+export function isRequiredOfPrimary({ required, atPrimary }: TargetConfig): boolean {
+  return required || atPrimary === true;
 }
 
 export type ProbeSpec = SingleProbe | CombinedProbe | HeartbeatProbe;

@@ -28,6 +28,8 @@ export interface Evidence {
   readonly rttMs: number | null;
   /** Recent share of probes on this path that got no answer from a target that was alive, 0 to 1; null before any. */
   readonly loss: number | null;
+  /** Only with `required: primary`: the epoch under which it was probed (primary-checks.ts). */
+  readonly epoch?: number;
 }
 
 /** How one probe ended. `expiring`: a warning about a certificate that it was shown. */
@@ -51,6 +53,11 @@ export interface Observation {
   readonly target: TargetKey;
   readonly opinion: Opinion;
   readonly evidence: Evidence;
+}
+
+/** Whether both lead to the same verdict. The rest of the evidence changes with every probe. */
+export function isSameOpinion(one: Omit<Observation, "target"> | undefined, other: Observation): boolean {
+  return one?.opinion === other.opinion && one.evidence.epoch === other.evidence.epoch;
 }
 
 /** Whose view it is, and from when. */
@@ -133,6 +140,10 @@ export interface TargetVerdict {
   readonly required: boolean;
   /** A check for promotion: the site does not become primary while this is not up. */
   readonly forPromotion?: boolean;
+  /** It has `required: primary`; `required` says whether it counts now. */
+  readonly atPrimary?: boolean;
+  /** It is not probed, because the service is not expected to run at this site now. */
+  readonly isIdle?: boolean;
   /** No majority has seen it pass yet: it does not take down the site that holds the ticket. */
   readonly isNew?: boolean;
   /** How much its failure degrades the site; absent: 0. */

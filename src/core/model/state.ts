@@ -182,6 +182,8 @@ export interface GroupState {
   readonly automaticAtMs?: readonly number[];
   /** Sites that a failed failover left behind; not candidates until a person resumes or a switch to them succeeds. */
   readonly failedSites: readonly SiteId[];
+  /** Standbys whose service failed when they were primary (state-machine/failed-services.ts); absent: none. */
+  readonly failedServices?: readonly SiteId[];
   /** Checks that no majority has seen pass yet (state-machine/new-checks.ts); absent: none. */
   readonly newChecks?: readonly TargetKey[];
   /** The last noted reason for not acting, so that it is noted once. */

@@ -6,6 +6,7 @@
  * by a rollback, and an operator must investigate.
  */
 import type { GroupConfig } from "../model/config.js";
+import { primaryChecks } from "../model/primary-checks.js";
 import type { Plan, StepName, StepOutcome } from "../model/state.js";
 import { isSkippable, needsTicket, type StepFailure } from "../model/step.js";
 
@@ -28,5 +29,7 @@ export function failureOf(group: GroupConfig, plan: Plan, step: StepName): Exclu
   if (plan.kind === "switchover" || plan.kind === "failback") return plan.from === null ? "wait" : "rollback";
   // The old primary may still serve, and another candidate would not change that.
   if (step === "fence") return "wait";
+  // The site may have been serving all along, behind a mistyped check.
+  if (plan.kind === "initial" && step === "verify" && primaryChecks(group, plan.to).length > 0) return "wait";
   return configured === "next" ? "next" : group.onFailure;
 }

@@ -10,6 +10,7 @@ import { targetKey } from "../model/config.js";
 import { currentStep, isGranted } from "../model/group.js";
 import { agentsAt, agentTarget } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
+import { primaryChecks } from "../model/primary-checks.js";
 import type { Plan, StepName, StepOutcome, StepRecord } from "../model/state.js";
 import { isPlanned, sharesOf } from "../model/together.js";
 import { failureOf, isForeignChange } from "./failure.js";
@@ -63,7 +64,9 @@ export function unlessSiteDown(
 ): StepOutcome | null {
   const isFinal =
     outcome !== null &&
-    (outcome.kind === "done" || outcome.code === "target_down" || isForeignChange(outcome));
+    (outcome.kind === "done" ||
+      (outcome.code === "target_down" && !outcome.retriable) ||
+      isForeignChange(outcome));
   if (isFinal || !needsNewSite(input, step)) return outcome;
   const hasTimedOut = outcome !== null && (outcome.kind === "unknown" || step === "verify");
   const down = siteDown(input, plan, hasTimedOut);
@@ -80,6 +83,7 @@ export function describeDown({ site, targets }: SiteVerdict): string {
 }
 
 function needsNewSite({ group }: Input, step: StepName): boolean {
+  if (step === "verify" && primaryChecks(group).length > 0) return true;
   // Name servers can be verified without it, unlike balancers.
   if (step === "verify") return group.verify.probe !== undefined || group.route.some((one) => "drain" in one);
   return step === "drain" || step === "promote" || step === "route";

@@ -38,6 +38,7 @@ import type { PlanPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
 import { hasUnknownPanels } from "../model/failsafe.js";
 import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
+import { leavesFailedSite, primaryChecks } from "../model/primary-checks.js";
 import type {
   AuditRecord,
   GroupState,
@@ -60,9 +61,10 @@ import { attemptsOf, canRetry, deadlineMs, mayOutliveLeader, retryAtMs, retryOf,
 import { stopAction } from "./stop.js";
 import { togetherAction } from "./together.js";
 import type { PlanAction, PlanInput } from "./types.js";
+import { outcomeWithService } from "./verify-service.js";
 
 export type { AgentsJudge, NewSiteJudge, PlanAction, PlanInput } from "./types.js";
-export { outcomeWithAgents, unlessSiteDown };
+export { outcomeWithAgents, outcomeWithService, unlessSiteDown };
 
 /** If a leadership transfer succeeds at all, it does so within this time. Unit: ms. */
 const TRANSFER_MS = 2_000;
@@ -103,7 +105,9 @@ export function rollbackSteps(
   const isPromoted = group.route.length === 0 && ticket.unpromoted !== true;
   const isInPlace = from === null && (isRouted || isPromoted);
   const steps = stepsOf(group, "rollback", from, ticket);
-  return isUntouched && isInPlace ? steps.filter((step) => step === "precheck" || step === "route") : steps;
+  // Checks with `required: primary` start afresh under the new epoch.
+  const kept = ["precheck", "route", ...(primaryChecks(group).length > 0 ? ["verify"] : [])];
+  return isUntouched && isInPlace ? steps.filter((step) => kept.includes(step)) : steps;
 }
 
 function stopPlan(input: PlanInput, plan: Plan): PlanAction {
@@ -326,7 +330,10 @@ function isWaitedFor(
   if (step !== "route" || configured !== null || state.mode === "hold" || !mayPass(outcome)) return false;
   const verdictOf = (site: SiteId) => verdicts.find((one) => one.site === site)?.verdict ?? "unknown";
   const { routed } = state;
-  const pointsToDownSite = routed !== null && routed.site !== plan.to && verdictOf(routed.site) !== "up";
+  // A cold standby is up without serving.
+  const isDown = (site: SiteId): boolean =>
+    verdictOf(site) !== "up" || (leavesFailedSite(plan) && primaryChecks(group, site).length > 0);
+  const pointsToDownSite = routed !== null && routed.site !== plan.to && isDown(routed.site);
   return pointsToDownSite && verdictOf(plan.to) !== "down";
 }
 

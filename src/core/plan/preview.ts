@@ -6,6 +6,7 @@ import type { GroupConfig } from "../model/config.js";
 import { takenFrom } from "../model/group.js";
 import { stopMsOf } from "../model/lease.js";
 import { movesOf } from "../model/move.js";
+import { primaryChecks } from "../model/primary-checks.js";
 import type { AuditRecord, GroupState, StepName } from "../model/state.js";
 import { attemptsOf, deadlineMs, retryAtMs, stepsOf } from "./steps.js";
 
@@ -85,13 +86,15 @@ function describe(group: GroupConfig, step: StepName, from: SiteId | null, to: S
       return `send traffic to ${to}: ${routes.join(", ") || "by its agents"}`;
     }
     case "verify": {
+      const isCold = primaryChecks(group).length > 0;
+      if (isCold && group.route.length === 0) return "wait until the service passes its checks";
       const whom = verify.resolvers.length === 0 ? "" : ` and ${verify.resolvers.length} resolvers`;
       const reads = group.route
         .filter(isReadable)
         .map(({ read }) => `the value that ${read.command[0]} reads`);
       const isOnlyRead = reads.length > 0 && reads.length === group.route.length;
       const checked = isOnlyRead ? reads : [`the answers of the authoritative servers${whom}`, ...reads];
-      return `check ${checked.join(", and ")}${verify.probe === undefined ? "" : ", and the service itself"}`;
+      return `check ${checked.join(", and ")}${verify.probe === undefined && !isCold ? "" : ", and the service itself"}`;
     }
     case "announce":
       return `send ${group.announce.length} ${group.announce.length === 1 ? "notification" : "notifications"}`;

@@ -6,6 +6,7 @@ import type { SiteId } from "../base/ids.js";
 import type { GroupConfig } from "../model/config.js";
 import { isLeased } from "../model/group.js";
 import { agentHookMs, stopMsOf } from "../model/lease.js";
+import { primaryChecks } from "../model/primary-checks.js";
 import { routeDrainMs, routeMs } from "../model/route.js";
 import type { PlanKind, StepName, StepOutcome, StepRecord, Ticket } from "../model/state.js";
 import type { RetryConfig } from "../model/step.js";
@@ -44,7 +45,9 @@ export function stepsOf(
     promote: group.promote !== null || agentHookMs(group, "promote") !== null,
     route: group.route.length > 0 || group.fence.kind === "agent",
     verify:
-      group.route.length + verify.servers.length + verify.resolvers.length > 0 || verify.probe !== undefined,
+      group.route.length + verify.servers.length + verify.resolvers.length > 0 ||
+      verify.probe !== undefined ||
+      primaryChecks(group).length > 0,
     announce: group.announce.length > 0,
   };
   return STEP_ORDER.filter((step) => has[step]);

@@ -9,6 +9,7 @@ import type { SiteId, WitnessId } from "../base/ids.js";
 import { type ClusterConfig, type GroupConfig, majority } from "../model/config.js";
 import { isUnderMaintenance, type Maintenance } from "../model/maintenance.js";
 import type { Look, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
+import { isServiceDown } from "../model/primary-checks.js";
 import type { GroupState } from "../model/state.js";
 import { duration, siteBecause, targetsBecause } from "./evidence-text.js";
 
@@ -86,6 +87,18 @@ export function whyExcluded(input: PolicyInput, site: SiteId): string | null {
     : null;
 }
 
+/** Why the service may not start at `site`, as a phrase to follow its name; null if there is no reason. */
+export function whyUnrepaired(input: PolicyInput, site: SiteId): string | null {
+  const failed = (input.merged ?? [input]).find(
+    (one) =>
+      one.state.failedServices?.includes(site) &&
+      (one.state.ticket.site !== site || isServiceDown(verdictOn(one, site))),
+  );
+  return failed === undefined
+    ? null
+    : `was left because its service failed, and no check can show a repair (confirm it with \`pointsman resume ${failed.group.id}\`)`;
+}
+
 /** Why `site` is not a candidate, as a phrase to follow its name; null if it is one. */
 export function whyNotCandidate(input: PolicyInput, site: SiteId, upForMs: number): string | null {
   return whyExcluded(input, site) ?? whyNotUp(input, site, upForMs) ?? whyUnfit(input, site);
@@ -160,7 +173,7 @@ export function firstCandidate(
   for (const site of sites) {
     const why = whyNotCandidate(input, site, input.group.stabilityMs);
     const unable = whyUnable(input, site);
-    const flaw = why ?? unable ?? whyDoubtful(input, site);
+    const flaw = why ?? unable ?? whyDoubtful(input, site) ?? whyUnrepaired(input, site);
     if (flaw === null) return { site, passed };
     if (why === null && unable === null) second ??= { site, passed: [...passed] };
     if (why === null) lastResort ??= { site, passed: [...passed] };

@@ -25,12 +25,15 @@ export function siteEvidence(verdict: SiteVerdict, nowMs: number): string[] {
 
 /** One line: the verdict on a target, its age, and each witness's opinion. */
 function targetLine(target: TargetVerdict, nowMs: number): string {
+  if (target.isIdle) return `${target.target} (only at the primary): not expected to pass here`;
   const since = target.sinceMs === null ? "" : ` for ${duration(nowMs - target.sinceMs)}`;
   const optional = target.required
     ? isNewText(target)
     : target.forPromotion === true
       ? " (for promotion)"
-      : ` (not required${target.weight === undefined ? "" : `, weight ${target.weight}`})`;
+      : target.atPrimary
+        ? " (only at the primary; does not count now)"
+        : ` (not required${target.weight === undefined ? "" : `, weight ${target.weight}`})`;
   const verdict =
     target.verdict === "unknown" ? "neither up nor down for a majority" : `${target.verdict}${since}`;
   const sides = [

@@ -3,7 +3,14 @@ import type { SiteId } from "../base/ids.js";
 import { isLastPlanFailed } from "../model/group.js";
 import { failoverHoldDownLeftMs, mayBeRecovering } from "./after-planned-move.js";
 import type { Wanted } from "./approval.js";
-import { firstCandidate, isAllDown, isHeardSince, type PolicyInput, verdictOn } from "./candidates.js";
+import {
+  firstCandidate,
+  isAllDown,
+  isHeardSince,
+  type PolicyInput,
+  verdictOn,
+  whyUnrepaired,
+} from "./candidates.js";
 import { allDown, stay, switchTo } from "./decisions.js";
 import { duration, siteBecause } from "./evidence-text.js";
 import { firstGrant, unplaced } from "./first-grant.js";
@@ -77,7 +84,8 @@ function settle(input: PolicyInput): Wanted {
   const { plan, ticket } = input.state;
   if (isAllDown(input)) return allDown(input);
   const failed = `the ${plan?.kind ?? "switch"} to ${plan?.to ?? "?"} (epoch ${plan?.epoch ?? input.state.lastEpoch}) failed`;
-  const holder = ticket.status === "held" ? ticket.site : null;
+  const isBroken = ticket.site !== null && whyUnrepaired(input, ticket.site) !== null;
+  const holder = ticket.status === "held" && !isBroken ? ticket.site : null;
   if (holder !== null && !input.state.failedSites.includes(holder)) {
     const verdict = verdictOn(input, holder);
     const held = `${failed}, and site ${holder} still holds the ticket`;

@@ -1,7 +1,7 @@
 /** Automatic moves while the primary is up: away from a degraded site, and failback. */
 import type { SiteId } from "../base/ids.js";
 import type { Wanted } from "./approval.js";
-import { type PolicyInput, verdictOn, whyNotCandidate } from "./candidates.js";
+import { type PolicyInput, verdictOn, whyNotCandidate, whyUnrepaired } from "./candidates.js";
 import { stay, switchTo } from "./decisions.js";
 import { whyDegraded, whyNotHealthy } from "./degraded.js";
 import { duration } from "./evidence-text.js";
@@ -66,6 +66,7 @@ function whyNoPlannedMove(input: PolicyInput, site: SiteId, upForMs: number): st
     state.plan?.kind === "rollback" ? (state.plan.endedAtMs ?? 0) + group.holdDownMs - nowMs : 0;
   return (
     whyNotCandidate(input, site, upForMs) ??
+    whyUnrepaired(input, site) ??
     (plannedFault === undefined ? null : `cannot be switched to (${plannedFault})`) ??
     (pauseMs > 0 ? `has to wait ${duration(pauseMs)} more, since the last switch was rolled back` : null)
   );

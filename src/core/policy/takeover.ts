@@ -3,6 +3,7 @@
 import type { SiteId } from "../base/ids.js";
 import { runningPlan, takenFrom } from "../model/group.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
+import { isServiceDown } from "../model/primary-checks.js";
 import { TAKEOVER_REASON, type TakeoverRequest } from "../model/takeover.js";
 import type { Move } from "./approval.js";
 import { type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";
@@ -78,6 +79,7 @@ function whyPrimaryInDoubt(input: PolicyInput, { to, despiteChecks }: TakeoverRe
       ? null
       : `${MISSED}, and ${names(up)} may be the primary. Find out which site has the newest data, give it as --to, and add --despite-checks`;
   const site = up.find((one) => one === input.state.ticket.site);
+  if (site !== undefined && members.some((one) => isServiceDown(verdictOn(one, site)))) return null;
   return site === undefined
     ? null
     : `its last known primary, site ${site}, is up. If it is still the primary, use --to ${site}. To leave it, stop its service first`;

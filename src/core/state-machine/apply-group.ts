@@ -6,6 +6,7 @@ import { findGroup, type GroupConfig } from "../model/config.js";
 import { grantEpoch, isLeased, lookup, runningPlan, workingMode } from "../model/group.js";
 import type { GroupState, State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { withServiceAwaited } from "./new-checks.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
@@ -13,6 +14,7 @@ type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "budget">): boolean {
   const isSpent = budget !== undefined && (group.automaticAtMs ?? []).length >= budget.switches;
   const isRejected = group.proposal !== null && group.proposal.rejected !== null;
+  if (group.failedServices !== undefined) return true;
   return group.mode === "hold" || group.failedSites.length > 0 || isRejected || isSpent;
 }
 
@@ -26,10 +28,17 @@ export function resume(state: State, command: Of<"resume">): Change {
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
   if (!isResumable(group, config)) return refused(`${command.group} is not on hold and has no failed site`);
   const { ticket, lastEpoch } = confirmed(group, config);
-  const forgiven = group.failedSites.length === 0 ? "" : `; forgiven: ${group.failedSites.join(", ")}`;
+  const failed = [...new Set([...group.failedSites, ...(group.failedServices ?? [])])];
+  const forgiven = failed.length === 0 ? "" : `; forgiven: ${failed.join(", ")}`;
   const mode = workingMode(config);
   const does = mode === "approve" ? "proposes switches" : "decides by itself";
-  const { automaticAtMs: _, hold: _hold, takeover: _takeover, ...rest } = group;
+  const {
+    automaticAtMs: _,
+    hold: _hold,
+    takeover: _takeover,
+    failedServices: _failed,
+    ...rest
+  } = withServiceAwaited(state, config, group);
   return withGroup(
     state,
     { ...rest, ticket, lastEpoch, mode, holdReason: null, proposal: null, failedSites: [] },

@@ -31,6 +31,7 @@ import {
 import { leaseAt, widerLease } from "../model/lease.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
 import { keepsMoves } from "../model/move.js";
+import { leavesFailedSite } from "../model/primary-checks.js";
 import type {
   AuditKind,
   GroupState,
@@ -48,6 +49,7 @@ import { hostsOff, withoutPanel, withPanelsEnded } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { withFailedService, withoutFailedService } from "./failed-services.js";
 import { withMove } from "./moves.js";
 import { withTakeoverEnded } from "./takeover.js";
 
@@ -100,7 +102,7 @@ function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
     aborted: null,
   };
   const after: GroupState = {
-    ...group,
+    ...(leavesFailedSite(plan) && plan.from !== null ? withFailedService(state, config, group) : group),
     ticket: isLeased(group.ticket) ? group.ticket : revoked(group.ticket),
     proposal: null,
     lastEpoch: command.epoch,
@@ -351,7 +353,7 @@ export function close(state: State, stamp: Stamp, command: Of<"close">): Change 
     tail.push(planEvent(plan, "resume", `the hold of ${group.id} ends with the takeover`));
   return withGroup(
     state,
-    withMove(state, settled, stamp.wallMs),
+    withMove(state, status === "done" ? withoutFailedService(settled, plan.to) : settled, stamp.wallMs),
     planEvent(plan, `plan_${status}`, `${title(plan)} ${endWords(plan, status)}: ${command.reason}`),
     ...tail,
   );

@@ -11,10 +11,11 @@ import type { ClusterConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { allWatched } from "../model/lease.js";
 import { logVersionOf, WAS_DOWN_VERSION } from "../model/log-version.js";
-import type { Observation } from "../model/observation.js";
+import { isSameOpinion, type Observation } from "../model/observation.js";
 import { isSamePreflight, type Preflight } from "../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
 import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
+import { withoutExcused } from "./failed-services.js";
 import { withoutPassed } from "./new-checks.js";
 
 /** Stores one witness's view in the state; targets that are not configured are dropped. */
@@ -54,7 +55,11 @@ export function observe(state: State, stamp: Stamp, command: Extract<Command, { 
   };
   const seenState = withWitness(state, after, [...conditionEvents(before, after), ...observed]);
   const passed = withoutPassed(seenState.state);
-  return { kind: "changed", state: passed.state, events: [...seenState.events, ...passed.events] };
+  return {
+    kind: "changed",
+    state: withoutExcused(passed.state),
+    events: [...seenState.events, ...passed.events],
+  };
 }
 
 /** The record's preflight reports merged with the `changed` ones, for the configured groups and in their order. */
@@ -84,7 +89,7 @@ export function stale(state: State, stamp: Stamp, command: Extract<Command, { ki
 const SEEN = { up: "seen up", down: "seen down", unknown: "no longer judged" } as const;
 
 function recorded(old: RecordedObservation | undefined, now: Observation, stamp: Stamp): RecordedObservation {
-  if (old !== undefined && old.opinion === now.opinion) return { ...old, evidence: now.evidence };
+  if (old !== undefined && isSameOpinion(old, now)) return { ...old, evidence: now.evidence };
   return {
     opinion: now.opinion,
     sinceMs: stamp.nowMs,

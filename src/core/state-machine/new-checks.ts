@@ -9,11 +9,13 @@ import {
   allTargets,
   type ClusterConfig,
   findGroup,
+  type GroupConfig,
   majority,
   type TargetKey,
   targetKey,
 } from "../model/config.js";
 import { logVersionOf } from "../model/log-version.js";
+import { primaryChecks } from "../model/primary-checks.js";
 import type { GroupState, State } from "../model/state.js";
 import type { AuditEvent } from "./change.js";
 
@@ -23,9 +25,10 @@ const SINCE_VERSION = 2;
 /** The checks of `config` that differ from those in the replicated configuration, or are not in it. */
 export function changedChecks(state: State, config: ClusterConfig): ReadonlySet<TargetKey> {
   if (logVersionOf(state) < SINCE_VERSION || state.config === null) return new Set();
-  const before = new Map(allTargets(state.config).map(({ key, target }) => [key, target.probe]));
-  const changed = allTargets(config).filter(({ key, target: { probe } }) => {
-    const old = before.get(key);
+  const before = new Map(allTargets(state.config).map(({ key, target }) => [key, target]));
+  const changed = allTargets(config).filter(({ key, target: { probe, atPrimary } }) => {
+    const { probe: old, atPrimary: wasAtPrimary } = before.get(key) ?? {};
+    if (atPrimary !== wasAtPrimary) return true;
     return old === undefined || (old !== probe && JSON.stringify(old) !== JSON.stringify(probe));
   });
   return new Set(changed.map(({ key }) => key));
@@ -42,6 +45,15 @@ export function newChecksUnder(
   const keys = sites.flatMap(({ site, targets }) => targets.map(({ id }) => targetKey(group, site, id)));
   const newChecks = keys.filter((key) => changed.has(key) || old?.newChecks?.includes(key) === true);
   return newChecks.length === 0 ? {} : { newChecks };
+}
+
+/** A restored ticket gives no lease, so services start only once it is confirmed: their checks have to pass first. */
+export function withServiceAwaited(state: State, config: GroupConfig, group: GroupState): GroupState {
+  const { ticket, newChecks = [] } = group;
+  const cluster = state.config;
+  if (cluster === null || ticket.unconfirmed !== true || ticket.lease === undefined) return group;
+  const awaited = primaryChecks(config, ticket.site).filter((key) => !isPassed(state, cluster, key));
+  return awaited.length === 0 ? group : { ...group, newChecks: [...new Set([...newChecks, ...awaited])] };
 }
 
 /** The state in which checks that a majority sees pass are no longer new, and the audit events for that. */

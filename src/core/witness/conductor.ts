@@ -29,6 +29,7 @@ import {
   judgeOutcome,
   nextAction,
   outcomeWithAgents,
+  outcomeWithService,
   type PlanInput,
   retryNote,
   unlessSiteDown,
@@ -415,7 +416,12 @@ export class Conductor {
       // A plan that is being stopped does not wait for the agents' part.
       const outcome =
         plan.aborted === null
-          ? unlessSiteDown(seen, plan, ended.key.step, outcomeWithAgents(seen, ended.record, ended))
+          ? unlessSiteDown(
+              seen,
+              plan,
+              ended.key.step,
+              outcomeWithService(seen, plan, ended.record, outcomeWithAgents(seen, ended.record, ended)),
+            )
           : ended.outcome;
       if (outcome === null) return;
       const { next } = judgeOutcome(group, turns, plan, ended.key, outcome);

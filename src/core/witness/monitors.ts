@@ -1,7 +1,7 @@
 /** The part of readiness about monitoring servers: one that is lost with the primary's site gives no verdict. */
 import { checkSpecOf } from "../../kinds/checks/specs.js";
 import type { SiteId } from "../base/ids.js";
-import { isSingleProbe, type TargetConfig } from "../model/config.js";
+import { isRequiredOfPrimary, isSingleProbe, type TargetConfig } from "../model/config.js";
 import type { Obstacle } from "../model/readiness.js";
 import type { PolicyInput } from "../policy/policy.js";
 
@@ -13,9 +13,7 @@ export function monitorReadiness(
 ): { readonly obstacles: readonly Obstacle[]; readonly cautions: readonly Obstacle[] } {
   const { sites, fence } = input.group;
   const checksAt = (id: SiteId | null) => sites.find(({ site }) => site === id)?.targets ?? [];
-  const ofPrimary = checksAt(primary)
-    .filter(({ required }) => required)
-    .map(monitorOf);
+  const ofPrimary = checksAt(primary).filter(isRequiredOfPrimary).map(monitorOf);
   const ofStandby = checksAt(to).flatMap((one) =>
     one.required || one.forPromotion ? (monitorOf(one) ?? []) : [],
   );

@@ -1,6 +1,6 @@
 /** The part of readiness that asks whether the primary's failure would be noticed at all. */
 import type { SiteId, WitnessId } from "../base/ids.js";
-import { majority, targetKey } from "../model/config.js";
+import { isRequiredOfPrimary, majority, targetKey } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import type { TargetVerdict } from "../model/observation.js";
 import { isNoVerdictOn, type Obstacle, PRIMARY_UNKNOWN } from "../model/readiness.js";
@@ -27,11 +27,12 @@ export function whyUnnoticed(
     return { code: PRIMARY_UNKNOWN, message };
   }
   const unseen = (message: string) => ({ code: "primary_unseen", message });
-  const checks =
-    group.sites.find(({ site }) => site === primary)?.targets.filter((one) => one.required) ?? [];
+  const checks = group.sites.find(({ site }) => site === primary)?.targets.filter(isRequiredOfPrimary) ?? [];
   const counts = (id: string): boolean =>
     required.some(({ target }) => target === targetKey(group.id, primary, id));
-  if (checks.length > 0 && !checks.some(({ id }) => counts(id)))
+  // Beside checks with `required: primary`, the others watch only the host.
+  const ofService = checks.filter(({ atPrimary }) => atPrimary);
+  if ([checks, ofService].some((some) => some.length > 0 && !some.some(({ id }) => counts(id))))
     return unseen(
       `a failure of the service at ${primary} would go unnoticed: none of its checks has passed yet`,
     );

@@ -12,6 +12,7 @@ import {
   type ClusterConfig,
   findGroup,
   type GroupConfig,
+  isRequiredOfPrimary,
   type TargetKey,
   targetKey,
 } from "../model/config.js";
@@ -173,7 +174,8 @@ export class PreflightSchedule {
       for (const target of targets) {
         const key = targetKey(id, site, target.id);
         const why = this.detector.whyNoVerdict(key);
-        if (why !== null) faults[target.required ? "unshift" : "push"](noVerdictFault(key, site, why));
+        if (why !== null)
+          faults[isRequiredOfPrimary(target) ? "unshift" : "push"](noVerdictFault(key, site, why));
       }
       return worstFaults(faults);
     });

@@ -7,13 +7,14 @@
  *
  * Invariant: however parts are lost, duplicated or reordered, the receiver only ever holds a view that the sender had.
  */
-import type {
-  GroupView,
-  NumberedGroupView,
-  ViewContent,
-  ViewHeader,
-  ViewPart,
-  ViewRequest,
+import {
+  type GroupView,
+  isSameOpinion,
+  type NumberedGroupView,
+  type ViewContent,
+  type ViewHeader,
+  type ViewPart,
+  type ViewRequest,
 } from "../model/observation.js";
 import { isSamePreflight } from "../model/readiness.js";
 
@@ -26,9 +27,9 @@ export function isSameContent(a: ViewContent, b: ViewContent): boolean {
     one.length === other.length && (one.length === 0 || JSON.stringify(one) === JSON.stringify(other));
   return (
     a.observations.length === b.observations.length &&
-    a.observations.every(({ target, opinion }, at) => {
+    a.observations.every((one, at) => {
       const other = b.observations[at];
-      return other?.opinion === opinion && other.target === target;
+      return other?.target === one.target && isSameOpinion(other, one);
     }) &&
     isSameText(a.unheard, b.unheard) &&
     isSameText(a.looks, b.looks) &&

@@ -12,15 +12,16 @@ import { type ClusterConfig, type GroupConfig, groupOfTarget, type TargetKey } f
 import { lookup } from "../model/group.js";
 import { watchedOf } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
-import type {
-  GroupView,
-  Look,
-  Observation,
-  UnheardSite,
-  View,
-  ViewHeader,
-  ViewPart,
-  ViewRequest,
+import {
+  type GroupView,
+  isSameOpinion,
+  type Look,
+  type Observation,
+  type UnheardSite,
+  type View,
+  type ViewHeader,
+  type ViewPart,
+  type ViewRequest,
 } from "../model/observation.js";
 import {
   isDiskFault,
@@ -300,8 +301,7 @@ function changes(
   for (const group of whole ? groups.keys() : unwritten) {
     if (observations.length >= OBSERVE_MAX || preflights.length >= PREFLIGHTS_MAX) break;
     const differing = (groups.get(group)?.observations ?? []).filter(
-      (seen) =>
-        targets.has(seen.target) && (whole || record.observations[seen.target]?.opinion !== seen.opinion),
+      (seen) => targets.has(seen.target) && (whole || !isSameOpinion(record.observations[seen.target], seen)),
     );
     observations.push(...differing);
     const report = groups.get(group)?.preflights?.[0];

@@ -387,6 +387,7 @@ export class Witness {
     context.wallMs = wallMs;
     context.openWindows = openWindows;
     this.conductDue = true;
+    this.detector.followTickets(this.state);
     const { probes, stalled } = this.detector.tick(monoMs, busy);
     for (const probe of probes)
       context.emit({

@@ -72,7 +72,7 @@ const stepName = openEnum(
 );
 const opinion = openEnum(["up", "down", "unknown"], "OPINION");
 
-const evidence = message<Evidence>({
+const evidence = message<Omit<Evidence, "epoch">>({
   kind: openEnum(["ok", "definite", "ambiguous", "stall", "start"], "EVIDENCE_KIND"),
   text: string,
   count,
@@ -200,7 +200,14 @@ const outdatedRecords = message<Omit<OutdatedRecords, "former">>({
 const groupState = message<
   Omit<
     GroupState,
-    "automaticAtMs" | "newChecks" | "moves" | "notReady" | "notServed" | "takeover" | "failsafe"
+    | "automaticAtMs"
+    | "newChecks"
+    | "failedServices"
+    | "moves"
+    | "notReady"
+    | "notServed"
+    | "takeover"
+    | "failsafe"
   >
 >({
   id: string,
@@ -224,6 +231,8 @@ const targetVerdict = message<TargetVerdict>({
   target: string,
   required: flag,
   forPromotion: optional(flag),
+  atPrimary: optional(flag),
+  isIdle: optional(flag),
   isNew: optional(flag),
   weight: optional(count),
   verdict: opinion,

@@ -7,15 +7,17 @@
 import type { SiteId } from "../../core/base/ids.js";
 import type { PolicyStatus } from "../../core/model/admin.js";
 import { type ClusterConfig, findGroup, type GroupConfig, type TargetKey } from "../../core/model/config.js";
-import { lookup, rollbackOwed, runningPlan, workingMode } from "../../core/model/group.js";
+import { grantEpoch, lookup, rollbackOwed, runningPlan, workingMode } from "../../core/model/group.js";
 import { leaseAt, watchedOf } from "../../core/model/lease.js";
 import type { Look, Opinion } from "../../core/model/observation.js";
+import { primaryChecks } from "../../core/model/primary-checks.js";
 import { externalZonesOf } from "../../core/model/records.js";
 import type { GroupState, PlanKind, RecordedObservation, State } from "../../core/model/state.js";
 import { setOf } from "../../core/model/together.js";
 import { planSteps } from "../../core/plan/plan.js";
 import { decide, type PolicyInput } from "../../core/policy/policy.js";
 import { configure } from "../../core/state-machine/apply-config.js";
+import { withFailedService } from "../../core/state-machine/failed-services.js";
 import { withoutPassed } from "../../core/state-machine/new-checks.js";
 import { policyInputOf } from "../../core/witness/policy-input.js";
 import { isReadable } from "../../kinds/routes/exec/spec.js";
@@ -77,7 +79,9 @@ function arrived(config: ClusterConfig, group: GroupConfig, state: GroupState, s
   const lease = leaseAt(config, group, site);
   const { lastEpoch: epoch } = state;
   const ticket = { status: "held", site, epoch, grantedAtMs: 0, ...(lease && { lease }) } as const;
-  return { ...state, ticket, routed: { site, epoch }, plan: null };
+  // The service is assumed to start, so what its checks show now does not count.
+  const newChecks = [...(state.newChecks ?? []), ...primaryChecks(group, site)];
+  return { ...state, ticket, routed: { site, epoch }, plan: null, newChecks };
 }
 
 /** The group, and those that move together with it. */
@@ -131,9 +135,10 @@ export function forecast(whole: Configured, id: string, outlook: Outlook): Reado
         moves: [...earlier, { plan, from, to, reason, isFenced, waitsFor }],
         standing: null,
       });
+      const left = plan === "failover" ? withFailedService(state, mover.group, mover.state) : mover.state;
       state = {
         ...state,
-        groups: { ...state.groups, [moved]: arrived(config, mover.group, mover.state, to) },
+        groups: { ...state.groups, [moved]: arrived(config, mover.group, left, to) },
       };
     }
     return true;
@@ -166,11 +171,13 @@ function unhindered(state: Configured, members: readonly GroupConfig[], outlook:
     } = settled(state.config, group, current);
     return [[group.id, { ...rest, ticket, mode: "automatic", proposal: null }]];
   });
+  const epochs = new Map(groups.map(([id, { ticket }]) => [id, grantEpoch(ticket)]));
   const witnesses = Object.entries(state.witnesses).map(([id, record]) => {
-    const observations = members.flatMap(watchedOf).map(({ key }) => {
+    const observations = members.flatMap(watchedOf).map(({ key, group }) => {
       const known = record.observations[key];
       const opinion = outlook.tried?.(id, key) ?? known?.opinion ?? "up";
-      return [key, known?.opinion === opinion ? known : observed(state, opinion, outlook.nowMs)] as const;
+      const seen = known?.opinion === opinion ? known : observed(state, opinion, outlook.nowMs);
+      return [key, { ...seen, evidence: { ...seen.evidence, epoch: epochs.get(group.id) ?? 0 } }] as const;
     });
     const preflights = members.flatMap((group) => {
       const report = lookup(record.preflights ?? {}, group.id);

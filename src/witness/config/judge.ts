@@ -2,7 +2,7 @@
 
 import { type Difference, isSame, summarize } from "../../config/difference.js";
 import { clientKey } from "../../core/model/clients.js";
-import { allTargets, type ClusterConfig, majority } from "../../core/model/config.js";
+import { allTargets, type ClusterConfig, isRequiredOfPrimary, majority } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
 import type { ConfigTrial, ServiceEffect, TrialItem } from "../../protocol/admin/wire-config.js";
@@ -45,12 +45,22 @@ export function itemsOf(state: State, config: ClusterConfig, results: TrialResul
     const check = checks.get(subject);
     if (check === undefined || failed === 0) return { subject, blocks: failed > 0, results: found };
     const isPrimary = lookup(state.groups, check.group.id)?.ticket.site === check.site;
-    const isNeeded = check.target.required || (check.target.forPromotion === true && !isPrimary);
+    if (check.target.atPrimary && !isPrimary) return { subject, blocks: false, results: found.map(excused) };
+    const isNeeded = isRequiredOfPrimary(check.target) || (check.target.forPromotion === true && !isPrimary);
     return { subject, blocks: isNeeded && tried - failed < majority(config), results: found };
   });
   const rank = ({ blocks, results: found }: TrialItem): number =>
     blocks ? 0 : found.some(({ outcome }) => outcome !== "passed") ? 1 : 2;
   return items.sort((one, other) => rank(one) - rank(other));
+}
+
+function excused(result: TrialItem["results"][number]): TrialItem["results"][number] {
+  if (result.outcome !== "failed") return result;
+  return {
+    ...result,
+    outcome: "passed",
+    text: `not expected to pass until the site is primary (${result.text})`,
+  };
 }
 
 /** Null: nothing blocks. */

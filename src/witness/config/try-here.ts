@@ -125,10 +125,11 @@ function finding(subject: string, outcome: TrialFinding["outcome"], text: string
 
 /** Jobs for the checks whose probe or meaning changed, or whose timeout is shorter. */
 function checkJobs(before: ClusterConfig, config: ClusterConfig, { prober }: TrialTools): Job[] {
-  const meaning = ({ probe, required, forPromotion, passesAt, weight }: TargetConfig) => [
+  const meaning = ({ probe, required, forPromotion, atPrimary, passesAt, weight }: TargetConfig) => [
     probe,
     required,
     forPromotion,
+    atPrimary,
     passesAt,
     weight,
   ];

@@ -25,6 +25,7 @@ import {
   missingIfEmpty,
   nullable,
   oneOf,
+  optional,
   real,
   type Table,
   zeroIfMissing,
@@ -41,6 +42,7 @@ const evidence = message<Evidence>({
   // A round trip longer than a day is implausible.
   rttMs: nullable(real(0, 86_400_000)),
   loss: nullable(share),
+  epoch: optional(count),
 });
 
 const observation = message<Observation>({
