@@ -77,7 +77,10 @@ function checkObserved({ id, witness, seen }: Process, { command }: Envelope): v
       record.stale ||
       record.abstaining !== command.abstaining ||
       command.preflights?.some((one) => !isSamePreflight(one, record.preflights?.[one.group])) === true ||
-      command.observations.some(({ target, opinion }) => record.observations[target]?.opinion !== opinion)
+      command.observations.some(({ target, opinion, evidence }) => {
+        const old = record.observations[target];
+        return old?.opinion !== opinion || old.evidence.epoch !== evidence.epoch;
+      })
     );
   });
   if (!isNews)

@@ -78,6 +78,8 @@ export class StepExecution {
       return agenda.in(outside.hookMs.get(key.step) ?? HOOK_MS, () =>
         this.#end(outside.runHook(key.step, key.group)),
       );
+    if (key.step === "verify" && this.#order.group.route.length === 0)
+      return agenda.in(HOOK_MS, () => this.#end(outcome("done", "ok", "no route to verify", false)));
     const answer = (result: StepOutcome): void => {
       const state = outside.namesState(key.group);
       const reply = (): void =>

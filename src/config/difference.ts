@@ -142,6 +142,7 @@ const LABELS: Readonly<Record<string, string>> = {
   channel: "",
   command: "exec",
   peers: "peer",
+  atPrimary: "required at the primary",
 };
 
 function labelOf(key: string): string {

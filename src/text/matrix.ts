@@ -6,6 +6,7 @@
  */
 import type { GroupReport } from "../core/model/admin.js";
 import type { Evidence, SiteVerdict } from "../core/model/observation.js";
+import { IDLE_TEXT } from "../core/model/primary-checks.js";
 import type { WitnessRecord } from "../core/model/state.js";
 import { span } from "./format.js";
 import { type Cell, columns, indent } from "./table.js";
@@ -30,13 +31,22 @@ export function renderMatrix(
   for (const site of report.sites) {
     rows.push([{ text: site.site, paint: paint.bold }, siteCell(site, site.site === primary, nowMs, paint)]);
     for (const target of site.targets) {
+      if (target.isIdle) {
+        rows.push([
+          `  ${shortTarget(target.target)} (only at the primary)`,
+          { text: IDLE_TEXT, paint: paint.dim },
+        ]);
+        continue;
+      }
       const optional = target.isNew
         ? " (new, and has not passed yet)"
         : target.required
           ? ""
           : target.forPromotion
             ? " (for promotion)"
-            : ` (${target.weight === undefined ? "not required" : `weight ${target.weight}`})`;
+            : target.atPrimary
+              ? " (does not count now)"
+              : ` (${target.weight === undefined ? "not required" : `weight ${target.weight}`})`;
       rows.push([
         `  ${shortTarget(target.target)}${optional}`,
         opinionCell(target.verdict, true, paint),

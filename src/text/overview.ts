@@ -3,6 +3,7 @@
  * same state, so that a dead site fits on a screen. Pure; it accepts both brief and full group reports.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { isNotUp } from "../core/model/observation.js";
 import { groupFindings, isTroubled, primaryOf } from "./findings.js";
 import { unservedOf } from "./service.js";
 
@@ -65,6 +66,6 @@ function stateKey(report: GroupReport): string {
     report.readiness?.obstacles[0]?.code,
     report.readiness?.warnings[0]?.code,
     plan === null || plan.status === "done" ? null : [plan.status, plan.kind, plan.to],
-    sites.map(({ site, verdict, targets }) => [site, verdict, targets.some((one) => one.verdict !== "up")]),
+    sites.map(({ site, verdict, targets }) => [site, verdict, targets.some(isNotUp)]),
   ]);
 }

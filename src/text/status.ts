@@ -6,6 +6,7 @@
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { isNotUp } from "../core/model/observation.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { failsafeLines } from "./failsafe.js";
 import { groupFindings, isEmpty } from "./findings.js";
@@ -61,7 +62,7 @@ export function renderOverview(report: StatusReport, full: StatusReport, paint: 
 }
 
 function alikeLine({ example, others }: Alike, status: StatusReport): string {
-  const notUp = example.sites.flatMap(({ targets }) => targets.filter(({ verdict }) => verdict !== "up"));
+  const notUp = example.sites.flatMap(({ targets }) => targets.filter(isNotUp));
   const words =
     unservedOf(example, status)?.verdict ??
     (isLed(status) ? null : "not known without a leader") ??

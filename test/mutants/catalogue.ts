@@ -1,6 +1,7 @@
 /** All mutants, in the order of the table. */
 
 import { ACCESS } from "./catalogue/access.js";
+import { COLD_STANDBY } from "./catalogue/cold-standby.js";
 import { CONFIG } from "./catalogue/config.js";
 import { CONFIRMATION } from "./catalogue/confirmation.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
@@ -38,6 +39,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PLANS,
   ...MOVES,
   ...NEW_SITE,
+  ...COLD_STANDBY,
   ...READINESS,
   ...TICKETS,
   ...FAILSAFE,

@@ -27,6 +27,7 @@ export interface Mutant {
   /** It can show only in simulated runs that have this key or fault, so other seeds are skipped. */
   readonly needs?:
     | "client"
+    | "cold"
     | "together"
     | "takeover"
     | "window"
@@ -49,6 +50,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   F: "Storage and process",
   P: "Detection, decisions and plans",
   W: "The new site of a plan",
+  J: "Cold standbys",
   Y: "Readiness",
   T: "Tickets and agents",
   S: "The failsafe",

@@ -107,6 +107,16 @@ const CASES: Readonly<Record<string, Case>> = {
     edit: reversed,
     effects: ["shop moves a>b!"],
   },
+  "sites are reordered with automatic failback to a cold standby": {
+    shape: { failbackMs: 6000, cold: "refused" },
+    edit: reversed,
+    effects: ["shop moves a>b!"],
+  },
+  "a check with required: primary is mistyped": {
+    shape: { cold: "refused" },
+    edit: check("a", "web", { probe: WRONG_PORT }),
+    effects: [],
+  },
   "sites are reordered during a hold": {
     shape: { failbackMs: 0 },
     first: (w) => ask(w, { kind: "hold", ...ANN }),

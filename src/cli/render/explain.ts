@@ -7,6 +7,7 @@
  */
 import type { Explanation, StatusReport } from "../../core/model/admin.js";
 import type { SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
+import { IDLE_TEXT } from "../../core/model/primary-checks.js";
 import type { WitnessRecord } from "../../core/model/state.js";
 import { listed, span } from "../../text/format.js";
 import { SEE_STATUS } from "../../text/leaderless.js";
@@ -130,13 +131,16 @@ function formatTarget(
   witnesses: readonly WitnessRecord[] | null,
   paint: Paint,
 ): string[] {
+  if (target.isIdle) return [`${shortTarget(target.target)}, only at the primary: ${IDLE_TEXT}`];
   const optional = target.isNew
     ? ", new, and has not passed yet"
     : target.required
       ? ""
       : target.forPromotion
         ? ", for promotion"
-        : `, not required${target.weight === undefined ? "" : `, weight ${target.weight}`}`;
+        : target.atPrimary
+          ? ", does not count now"
+          : `, not required${target.weight === undefined ? "" : `, weight ${target.weight}`}`;
   const lines = [`${shortTarget(target.target)}${optional}: ${formatVerdict(target, witnesses)}`];
   for (const reason of target.reasons) {
     const record = witnesses?.find((candidate) => candidate.witness === reason.witness);

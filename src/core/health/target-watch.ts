@@ -16,6 +16,7 @@
  */
 import type { TargetConfig, TargetKey } from "../model/config.js";
 import type { Evidence, EvidenceKind, Observation, Opinion, ProbeResult } from "../model/observation.js";
+import { IDLE_TEXT } from "../model/primary-checks.js";
 import { formatChance, formatCount, formatLoss, formatMs } from "./evidence-text.js";
 import type { HostSilence } from "./host-silence.js";
 import { quickSilenceOf, SPEED_UP } from "./quick-silence.js";
@@ -84,7 +85,7 @@ export class TargetWatch {
 
   constructor(key: TargetKey, config: TargetConfig, path: Path, epoch: number | null = null) {
     this.epoch = config.atPrimary ? epoch : undefined;
-    if (this.epoch === null) this.#settle("unknown", "start", "not expected to pass here", 0);
+    if (this.epoch === null) this.#settle("unknown", "start", IDLE_TEXT, 0);
     this.key = key;
     this.config = config;
     this.path = path;

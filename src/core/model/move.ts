@@ -8,7 +8,7 @@
 import type { Epoch, SiteId } from "../base/ids.js";
 import { planKind, wallMs as wallTime } from "./command-shape.js";
 import { logVersionOf } from "./log-version.js";
-import { count, integer, list, oneOf, optional, orNull, text, tuple } from "./shape.js";
+import { count, integer, list, oneOf, optional, orNull, text, tuple, flag } from "./shape.js";
 import type { GroupState, Plan, PlanKind, State, StepRecord } from "./state.js";
 import { STEP_ORDER } from "./step.js";
 
@@ -35,6 +35,8 @@ export interface Move {
   readonly startedWallMs: number;
   readonly endedWallMs: number;
   readonly steps: readonly MoveStep[];
+  /** `verify` waited for the service to start (primary-checks.ts). */
+  readonly coldStart?: boolean;
 }
 
 /** The times are those of the last attempt. */
@@ -56,14 +58,15 @@ export function movesOf({ moves = [] }: GroupState): Move[] {
 
 /**
  * How long the switch kept clients from the service: from the decision, or the end of the drain, until the traffic was
- * moved. Neither the detection of a failure nor DNS caches count. Null: it did not succeed. Unit: ms.
+ * moved and the service ran. Neither the detection of a failure nor DNS caches count.
+ * Null: it did not succeed. Unit: ms.
  */
-export function outageOf({ status, startedAtMs, steps }: Move): number | null {
+export function outageOf({ status, startedAtMs, steps, coldStart }: Move): number | null {
   if (status !== "done") return null;
   const endOf = (...names: readonly string[]): number | null =>
     steps.findLast(({ step }) => names.includes(step))?.finishedAtMs ?? null;
   const fromMs = endOf("drain") ?? startedAtMs;
-  return Math.max(0, (endOf("precheck", "fence", "promote", "route") ?? fromMs) - fromMs);
+  return Math.max(0, (endOf("precheck", "fence", "promote", "route", ...(coldStart ? ["verify"] : [])) ?? fromMs) - fromMs);
 }
 
 /** Step statuses, encoded in the text by their index here, as steps are by their index in `STEP_ORDER`. */
@@ -93,6 +96,7 @@ type MoveRow = readonly [
   startedWallMs: number,
   tookWallMs: number,
   steps: readonly StepRow[],
+  coldStart?: boolean,
 ];
 
 const stepRow = tuple<StepRow>([count, count, count, orNull(integer), orNull(integer), optional(text)]);
@@ -111,6 +115,7 @@ const moveRow = tuple<MoveRow>([
   wallTime,
   wallTime,
   list(stepRow),
+  optional(flag),
 ]);
 
 function isMoveRow(value: unknown): value is MoveRow {
@@ -147,6 +152,7 @@ export function writeMove(move: Move): string {
     startedWallMs,
     Math.round(move.endedWallMs) - startedWallMs,
     steps,
+    ...(move.coldStart ? ([true] as const) : ([] as const)),
   ];
   // Joined, it is one piece of memory; `JSON.stringify` leaves several, which take half as much again.
   return ["[", row.map((field) => JSON.stringify(field)).join(), "]"].join("");
@@ -170,6 +176,7 @@ export function readMove(text: string): Move | null {
     wallMs,
     tookWallMs,
     rows,
+    coldStart,
   ] = row;
   const at = (ms: number | null): number | null => (ms === null ? null : startedAtMs + ms);
   const steps: MoveStep[] = [];
@@ -192,6 +199,7 @@ export function readMove(text: string): Move | null {
     startedWallMs: wallMs,
     endedWallMs: wallMs + tookWallMs,
     steps,
+    ...(coldStart && { coldStart }),
   };
 }
 

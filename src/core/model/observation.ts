@@ -160,6 +160,11 @@ export interface TargetVerdict {
   readonly answer?: string;
 }
 
+/** Whether the target is expected to be up, and is not. */
+export function isNotUp({ verdict, isIdle }: TargetVerdict): boolean {
+  return verdict !== "up" && isIdle !== true;
+}
+
 /** The quorum's conclusion on one site of one group. */
 export interface SiteVerdict {
   readonly site: SiteId;

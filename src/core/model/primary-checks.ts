@@ -9,6 +9,9 @@ import { currentStep, grantEpoch, isGranted, runningPlan } from "./group.js";
 import type { SiteVerdict } from "./observation.js";
 import type { GroupState, Plan } from "./state.js";
 
+/** What reports say about a check that is not probed. */
+export const IDLE_TEXT = "not expected to pass here";
+
 /** Those of one site, or of all. */
 export function primaryChecks({ id, sites }: GroupConfig, only?: SiteId | null): readonly TargetKey[] {
   return sites

@@ -7,6 +7,7 @@
 import type { GroupReport, StatusFilter, StatusReport } from "./admin.js";
 import type { ClientStatus } from "./clients.js";
 import { lookup } from "./group.js";
+import { isNotUp } from "./observation.js";
 import type { GroupState } from "./state.js";
 
 /** For callers that ask only about the witness. Within a process only: on the wire an empty list is no filter. */
@@ -95,7 +96,7 @@ export function hasProblem({ group, sites, standing, readiness, failsafe, client
     failsafe?.state === "waiting" ||
     readiness?.state === "not_ready" ||
     (readiness?.warnings.length ?? 0) > 0 ||
-    sites.some(({ verdict, targets }) => verdict !== "up" || targets.some((one) => one.verdict !== "up"))
+    sites.some(({ verdict, targets }) => verdict !== "up" || targets.some(isNotUp))
   );
 }
 
@@ -112,7 +113,7 @@ function briefReport(report: GroupReport): GroupReport {
     sites: sites.map((site) => ({
       ...site,
       targets: site.targets
-        .filter(({ verdict }) => verdict !== "up")
+        .filter(isNotUp)
         .map((target) => ({ ...target, up: [], down: [], unknown: [], reasons: [] })),
     })),
     fence,

@@ -20,7 +20,8 @@ export function outcomeWithService(
     return { ...outcome, message: `the service passes its checks at ${plan.to}; ${outcome.message}` };
   const allowedMs = deadlineMs(group, step);
   if (nowMs < (begunAtMs ?? 0) + allowedMs) return null;
-  const why = open.reasons[0]?.text ?? "no majority has a result";
+  const [first] = open.reasons;
+  const why = first === undefined ? "no majority has a result" : `first failure: ${first.text}`;
   return {
     kind: "failed",
     code: open.verdict === "down" ? "target_down" : "target_unknown",

@@ -1,5 +1,6 @@
 /** Formats evidence: each witness's opinion of each target, worded the same in status, audit records and notes. */
 import type { SiteVerdict, TargetVerdict } from "../model/observation.js";
+import { IDLE_TEXT } from "../model/primary-checks.js";
 
 /** Formats a duration: `850 ms`, `12.3 s`, `4 min 10 s`, `3 h 12 min`. */
 export function duration(ms: number): string {
@@ -25,7 +26,7 @@ export function siteEvidence(verdict: SiteVerdict, nowMs: number): string[] {
 
 /** One line: the verdict on a target, its age, and each witness's opinion. */
 function targetLine(target: TargetVerdict, nowMs: number): string {
-  if (target.isIdle) return `${target.target} (only at the primary): not expected to pass here`;
+  if (target.isIdle) return `${target.target} (only at the primary): ${IDLE_TEXT}`;
   const since = target.sinceMs === null ? "" : ` for ${duration(nowMs - target.sinceMs)}`;
   const optional = target.required
     ? isNewText(target)

@@ -4,6 +4,8 @@
  */
 import { keepsMoves, MOVES_MAX, readMove, writeMove } from "../model/move.js";
 import type { GroupState, State } from "../model/state.js";
+import { primaryChecks } from "../model/primary-checks.js";
+import { findGroup } from "../model/config.js";
 
 /** The group with its plan added to its moves, if the plan has ended. `wallMs`: now. */
 export function withMove(state: State, group: GroupState, wallMs: number): GroupState {
@@ -14,8 +16,10 @@ export function withMove(state: State, group: GroupState, wallMs: number): Group
   const last = readMove(moves.at(-1) ?? "");
   const known = last?.epoch === plan.epoch ? last : null;
   const endedWallMs = known?.endedWallMs ?? wallMs;
+  const config = state.config === null ? undefined : findGroup(state.config, group.id);
   const move = writeMove({
     ...plan,
+    coldStart: config !== undefined && primaryChecks(config, plan.to).length > 0,
     status: plan.status,
     endReason: plan.status === "done" ? null : plan.endReason,
     endedAtMs: plan.endedAtMs,

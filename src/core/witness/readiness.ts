@@ -11,6 +11,7 @@ import type { Hearing } from "../model/failsafe-status.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { TargetVerdict } from "../model/observation.js";
+import { primaryChecks } from "../model/primary-checks.js";
 import {
   currentFaults,
   type Fault,
@@ -59,7 +60,7 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
   const partners = input.partners ?? [];
   const failsafe = failsafeReadiness(state, input, hearing);
   const monitors = monitorReadiness(input, primary, to);
-  const cautions = [...failsafe.cautions, ...monitors.cautions];
+  const cautions = [...failsafe.cautions, ...monitors.cautions, ...coldStandby(input, to)];
   const unnoticed = whyUnnoticed(state, input, primary, left);
   // Witnesses that restart know nothing for a moment. The leader notes it if it lasts (readiness-notes.ts).
   const isBrief =
@@ -115,6 +116,13 @@ function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Rea
     obstacles: [{ ...obstacle, witnesses: [] }],
     warnings: [],
   };
+}
+
+function coldStandby({ group, state }: PolicyInput, to: SiteId | null): Obstacle[] {
+  if (to === null || primaryChecks(group, to).length === 0) return [];
+  const past = state.failedServices?.includes(to) ? ", where it failed last time" : "";
+  const message = `no check can show that the service would start at ${to}${past}: try it with \`pointsman drill ${group.id}\``;
+  return [{ code: "cold_standby", message, witnesses: [] }];
 }
 
 function lasting(code: string, message: string): Found {

@@ -336,11 +336,15 @@ function Steps({ move }: { readonly move: MoveView }): VNode {
 }
 
 function Sightings({ group: { sites, witnesses } }: { readonly group: GroupView }): VNode {
-  const isAgreed = sites.every(({ targets }) =>
+  const probed = sites.map(({ site, targets }) => ({
+    site,
+    targets: targets.filter(({ opinions }) => !opinions.includes("not probed")),
+  }));
+  const isAgreed = probed.every(({ targets }) =>
     targets.every(({ opinions }) => opinions.every((one) => one === "up")),
   );
   if (isAgreed && !page.query.has("targets")) {
-    const points = sites.map(({ site, targets }) => ({
+    const points = probed.map(({ site, targets }) => ({
       tone: "fine" as const,
       text: `${site}: ${listed(targets.map(({ name }) => name))} ${targets.length === 1 ? "is" : "are"} up`,
       notes: [`according to ${listed(witnesses)}`],

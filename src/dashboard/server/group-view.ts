@@ -5,6 +5,7 @@ import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import type { FailsafeStatus } from "../../core/model/failsafe-status.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
+import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
 import type { GroupState, State } from "../../core/model/state.js";
 import { previewSteps } from "../../core/plan/preview.js";
 import { standing } from "../../core/policy/policy.js";
@@ -168,6 +169,7 @@ function siteView(
     addressesAt(config, site),
     health,
     failing.length === 0 ? "" : `${listed(failing)} ${failing.length === 1 ? "fails" : "fail"}`,
+    ...targets.map(({ target, isIdle }) => (isIdle ? `${shortTarget(target)} is ${IDLE_TEXT}` : "")),
     primaryOf(report) === site ? `epoch ${ticket.epoch}` : "",
     isReached && primaryOf(report) !== site ? "clients are still sent here" : "",
   ];
@@ -177,10 +179,16 @@ function siteView(
     track,
     badge,
     text: facts.filter((fact) => fact !== "").join("; "),
-    targets: targets.map(({ target }) => ({
+    targets: targets.map(({ target, isIdle }) => ({
       name: shortTarget(target),
       opinions: Object.values(state.witnesses).map(({ stale, abstaining, observations }) =>
-        stale ? "no contact" : abstaining ? "abstains" : (lookup(observations, target)?.opinion ?? "unknown"),
+        isIdle
+          ? "not probed"
+          : stale
+            ? "no contact"
+            : abstaining
+              ? "abstains"
+              : (lookup(observations, target)?.opinion ?? "unknown"),
       ),
     })),
   };
@@ -358,7 +366,8 @@ function actionsOf(
 }
 
 function moveEffect(config: GroupConfig, state: GroupState, { readiness }: GroupReport): string {
-  const steps = plannedSteps(config, state).filter(({ step }) => step !== "verify" && step !== "announce");
+  const isCold = primaryChecks(config).length > 0;
+  const steps = plannedSteps(config, state).filter(({ step }) => (step !== "verify" || isCold) && step !== "announce");
   const first = steps.findIndex(({ step }) => INTERRUPTING.has(step));
   // As in `outageOf`: from the end of the drain, or else from the decision.
   const counted = steps.slice(steps.findIndex(({ step }) => step === "drain") + 1);

@@ -5,9 +5,15 @@
  * replicated state and changes only with the log version; a test parses what the state machine writes.
  */
 import { logIndex, siteId } from "../../core/base/ids.js";
-import { judgeGroup } from "../../core/health/verdict.js";
-import { type ClusterConfig, type GroupConfig, targetKey } from "../../core/model/config.js";
+import { judgeGroup, judgeTarget } from "../../core/health/verdict.js";
+import {
+  type ClusterConfig,
+  type GroupConfig,
+  isRequiredOfPrimary,
+  targetKey,
+} from "../../core/model/config.js";
 import type { Opinion } from "../../core/model/observation.js";
+import { primaryChecks } from "../../core/model/primary-checks.js";
 import {
   type AuditRecord,
   HISTORY_MAX,
@@ -57,8 +63,17 @@ export function healthHistory(state: State, config: ClusterConfig, group: GroupC
   const changes = records.flatMap((record) => changeOf(record) ?? []);
   const witnesses = before(state, group, changes, since !== null);
   const verdicts = new Map<string, VerdictChange[]>(group.sites.map(({ site }) => [site, []]));
+  // A check with `required: primary` counts from when it passes until nobody probes it any more.
+  const counting = new Set<string>();
+  const hasFailed = (key: string): boolean => {
+    const { verdict, up, down } = judgeTarget(config, key, { required: false }, witnesses);
+    if (verdict === "up") counting.add(key);
+    else if (up.length + down.length === 0) counting.delete(key);
+    return verdict === "down" && counting.has(key);
+  };
   const evaluate = ({ atMs, wallMs }: AuditRecord): void => {
-    for (const { site, verdict } of judgeGroup(config, group, witnesses)) {
+    for (const { site, verdict: ofHost } of judgeGroup(config, group, witnesses)) {
+      const verdict = primaryChecks(group, site).map(hasFailed).includes(true) ? "down" : ofHost;
       const known = verdicts.get(site);
       if (known?.at(-1)?.verdict !== verdict) known?.push({ atMs, wallMs, verdict });
     }
@@ -148,7 +163,7 @@ export function firstFailure(
 ): number | null {
   if (verdicts.get(site)?.findLast((change) => change.atMs <= atMs)?.verdict !== "down") return null;
   const targets = group.sites.find((one) => one.site === site)?.targets ?? [];
-  const optional = targets.filter(({ required }) => !required).map(({ id }) => id);
+  const optional = targets.filter((one) => !isRequiredOfPrimary(one)).map(({ id }) => id);
   const latest = new Map<string, Sighting>();
   for (const one of sightings) {
     if (one.site === site && one.atMs <= atMs && !optional.includes(one.target))

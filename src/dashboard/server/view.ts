@@ -189,7 +189,7 @@ export interface SiteView {
   /** For each target, each witness's opinion, in the order of `GroupView.witnesses`. */
   readonly targets: readonly {
     readonly name: string;
-    readonly opinions: readonly (Opinion | "no contact" | "abstains")[];
+    readonly opinions: readonly (Opinion | "no contact" | "abstains" | "not probed")[];
   }[];
 }
 

@@ -179,6 +179,7 @@ const move = message<Move>({
   endedAtMs: millis,
   startedWallMs: millis,
   endedWallMs: millis,
+  coldStart: optional(flag),
   steps: list(
     message<MoveStep>({
       step: stepName,

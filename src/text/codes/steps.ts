@@ -67,7 +67,7 @@ export const STEPS: readonly CodeTable[] = [
       ],
       [
         ["target_down", "target_unknown"],
-        "the majority does not see the new site as up, or it gave a planned move no fresh answer",
+        "the majority does not see the new site as up, its service did not start, or it gave a planned move no fresh answer",
         "`pointsman explain GROUP`",
       ],
       [

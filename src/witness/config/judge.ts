@@ -45,22 +45,16 @@ export function itemsOf(state: State, config: ClusterConfig, results: TrialResul
     const check = checks.get(subject);
     if (check === undefined || failed === 0) return { subject, blocks: failed > 0, results: found };
     const isPrimary = lookup(state.groups, check.group.id)?.ticket.site === check.site;
-    if (check.target.atPrimary && !isPrimary) return { subject, blocks: false, results: found.map(excused) };
+    if (check.target.atPrimary && !isPrimary && found.every(({ outcome }) => outcome !== "forbidden")) {
+      const excused = found.map((one) => ({ ...one, outcome: "passed" as const }));
+      return { subject: `${subject} (not expected to pass at a standby)`, blocks: false, results: excused };
+    }
     const isNeeded = isRequiredOfPrimary(check.target) || (check.target.forPromotion === true && !isPrimary);
     return { subject, blocks: isNeeded && tried - failed < majority(config), results: found };
   });
   const rank = ({ blocks, results: found }: TrialItem): number =>
     blocks ? 0 : found.some(({ outcome }) => outcome !== "passed") ? 1 : 2;
   return items.sort((one, other) => rank(one) - rank(other));
-}
-
-function excused(result: TrialItem["results"][number]): TrialItem["results"][number] {
-  if (result.outcome !== "failed") return result;
-  return {
-    ...result,
-    outcome: "passed",
-    text: `not expected to pass until the site is primary (${result.text})`,
-  };
 }
 
 /** Null: nothing blocks. */

@@ -58,7 +58,7 @@ export const OUTSIDERS: readonly Mutant[] = [
     edits: [
       witness(
         "views",
-        "(whole || record.observations[seen.target]?.opinion !== seen.opinion)",
+        "(whole || !isSameOpinion(record.observations[seen.target], seen))",
         "(whole || record.observations[seen.target]?.evidence.text !== seen.evidence.text)",
       ),
       witness("views", "if (old !== undefined && isSameContent(old, view))", "if (false)"),
