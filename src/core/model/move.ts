@@ -8,7 +8,7 @@
 import type { Epoch, SiteId } from "../base/ids.js";
 import { planKind, wallMs as wallTime } from "./command-shape.js";
 import { logVersionOf } from "./log-version.js";
-import { count, integer, list, oneOf, optional, orNull, text, tuple, flag } from "./shape.js";
+import { count, flag, integer, list, oneOf, optional, orNull, text, tuple } from "./shape.js";
 import type { GroupState, Plan, PlanKind, State, StepRecord } from "./state.js";
 import { STEP_ORDER } from "./step.js";
 
@@ -66,7 +66,10 @@ export function outageOf({ status, startedAtMs, steps, coldStart }: Move): numbe
   const endOf = (...names: readonly string[]): number | null =>
     steps.findLast(({ step }) => names.includes(step))?.finishedAtMs ?? null;
   const fromMs = endOf("drain") ?? startedAtMs;
-  return Math.max(0, (endOf("precheck", "fence", "promote", "route", ...(coldStart ? ["verify"] : [])) ?? fromMs) - fromMs);
+  return Math.max(
+    0,
+    (endOf("precheck", "fence", "promote", "route", ...(coldStart ? ["verify"] : [])) ?? fromMs) - fromMs,
+  );
 }
 
 /** Step statuses, encoded in the text by their index here, as steps are by their index in `STEP_ORDER`. */

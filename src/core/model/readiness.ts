@@ -218,6 +218,8 @@ export const READINESS_CODES = {
     "a witness's disk is full, stalled or read-only, so that witness does not count towards the majority for a failover",
   standby_unseen: "without the primary's site, too few witnesses would see the standby up",
   standby_changes: "a preferred standby is about to become stable, so either of two sites might take over",
+  cold_standby:
+    "a caution: the service runs only at the primary, so no check can show that it would start at the standby",
   promise_unheard:
     "the primary may serve on the promise of agents that are all silent, so a failover could not rule that out",
   failsafe_unavailable:

@@ -2,10 +2,11 @@
  * Each group keeps its own latest moves, so that no other group can push them out, and recording one costs the same
  * however many groups there are. Nothing is kept before log version 3: an older release would reach a different state.
  */
-import { keepsMoves, MOVES_MAX, readMove, writeMove } from "../model/move.js";
-import type { GroupState, State } from "../model/state.js";
-import { primaryChecks } from "../model/primary-checks.js";
+
 import { findGroup } from "../model/config.js";
+import { keepsMoves, MOVES_MAX, readMove, writeMove } from "../model/move.js";
+import { primaryChecks } from "../model/primary-checks.js";
+import type { GroupState, State } from "../model/state.js";
 
 /** The group with its plan added to its moves, if the plan has ended. `wallMs`: now. */
 export function withMove(state: State, group: GroupState, wallMs: number): GroupState {

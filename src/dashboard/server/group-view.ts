@@ -367,7 +367,9 @@ function actionsOf(
 
 function moveEffect(config: GroupConfig, state: GroupState, { readiness }: GroupReport): string {
   const isCold = primaryChecks(config).length > 0;
-  const steps = plannedSteps(config, state).filter(({ step }) => (step !== "verify" || isCold) && step !== "announce");
+  const steps = plannedSteps(config, state).filter(
+    ({ step }) => (step !== "verify" || isCold) && step !== "announce",
+  );
   const first = steps.findIndex(({ step }) => INTERRUPTING.has(step));
   // As in `outageOf`: from the end of the drain, or else from the decision.
   const counted = steps.slice(steps.findIndex(({ step }) => step === "drain") + 1);
