@@ -4,6 +4,7 @@
  */
 import { targetKey } from "../src/core/model/config.js";
 import { allAgents } from "../src/core/model/lease.js";
+import { hasOnlyOutsiderFaults } from "./checks/hostile-outsiders.js";
 import { STOPS_MS } from "./config-edits.js";
 import { Dice } from "./dice.js";
 import { BEATING, type ClusterShape, documentOf, OPTIONAL } from "./document.js";
@@ -19,6 +20,8 @@ export function drawPlan(seed: number): Plan {
 function withColdStandbys(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "cold standbys");
   if (plan.firstRelease === true || plan.cluster.groups > 3 || !dice.chance(0.1)) return plan;
+  // These plans demand quick switches, but a hostile service delays its own `verify`.
+  if (hasOnlyOutsiderFaults(plan)) return plan;
   const ending = plan.ending.kind === "heal" ? { ...plan.ending, sharedCause: false } : plan.ending;
   return { ...plan, ending, cluster: { ...plan.cluster, cold: dice.pick(["refused", "silent"] as const) } };
 }

@@ -4,8 +4,11 @@
  *
  * Times are those of the witness's own ticks, so the rate of its clock does not matter.
  */
+
+import { siteId } from "../../src/core/base/ids.js";
 import { allTargets, type TargetConfig, type TargetKey } from "../../src/core/model/config.js";
 import type { Observation } from "../../src/core/model/observation.js";
+import { probedUnder } from "../../src/core/model/primary-checks.js";
 import type { Input } from "../../src/core/witness/contract.js";
 import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
@@ -74,6 +77,8 @@ class ProbeWatch {
   >();
   #nowMs = 0;
   #lastConfig: unknown;
+  /** A check with `required: primary` starts afresh whenever this changes. */
+  readonly #epochs = new Map<TargetKey, number | null>();
   /** When it last saw a refusal, heard of one, or was reset: each may have caused an early probe. */
   #alertedMs = 0;
 
@@ -139,6 +144,13 @@ class ProbeWatch {
     // A new configuration may have different checks.
     if (witness?.state.config !== this.#lastConfig) this.#forget();
     this.#lastConfig = witness?.state.config;
+    for (const [target, { atPrimary }] of this.#configs) {
+      if (!atPrimary) continue;
+      const [group = "", site = ""] = target.split("/");
+      const epoch = probedUnder(witness?.state.groups[group], siteId(site));
+      if (epoch !== this.#epochs.get(target)) this.#targets.delete(target);
+      this.#epochs.set(target, epoch);
+    }
     for (const [target, { owed }] of this.#targets)
       if (owed?.isDue === true)
         throw new Violation("S4 ProbedAgain", `${id} does not probe ${target}, although ${owed.why}`);

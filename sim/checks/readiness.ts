@@ -115,12 +115,16 @@ export function checkSaid(steady: Steady, readiness: Readiness): void {
     readiness.state === "not_ready" ? undefined : KNOWN.find((code) => holds(steady, readiness, code));
   if (missed !== undefined)
     throw new Violation(READY_IS_TRUE, `${group.id} is ${readiness.state}, and ${missed} holds`);
+  const isProbed = ({ site }: GroupSite, { atPrimary }: TargetConfig): boolean =>
+    !atPrimary || site === state.groups[group.id]?.ticket.site;
   const named = [...readiness.obstacles, ...readiness.warnings];
   for (const id of running(steady)) {
     const expected = [
       ...faultsAt(steady, id).map(({ code }) => code),
       ...(hosts.all.some(({ isUnable }) => isUnable) ? ["no_interface"] : []),
-      ...(group.sites.some((at) => at.targets.some((one) => !givesVerdict(steady, at, one, id)))
+      ...(group.sites.some((at) =>
+        at.targets.some((one) => isProbed(at, one) && !givesVerdict(steady, at, one, id)),
+      )
         ? ["no_verdict"]
         : []),
     ];
