@@ -7,7 +7,7 @@
  */
 import { siteId } from "../src/core/base/ids.js";
 import { PRIMARY_SILENT } from "../src/core/model/failsafe.js";
-import { agentTarget } from "../src/core/model/lease.js";
+import { agentTarget, SERVICES_RETRY_MS } from "../src/core/model/lease.js";
 import { LOG_VERSION, logVersionOf } from "../src/core/model/log-version.js";
 import type { GroupState, State } from "../src/core/model/state.js";
 import { setOf } from "../src/core/model/together.js";
@@ -115,6 +115,9 @@ function heal(
       clients.asked.every(({ wish, answeredAtMs }) => !wish.patient || answeredAtMs !== null),
   );
   world.runUntil(isAllAnswered, GRACE_MS);
+  // Until an agent has repeated a failed stop, it may still put its group on hold.
+  if (hosts.all.some(({ services }) => [...services.values()].some(({ state }) => state === "stuck")))
+    world.run(2 * SERVICES_RETRY_MS);
   if (replaced.length === 0 && isWhole(world))
     demand(world, "S9 UpgradeEnds", UPGRADED_WITHIN_MS, "the log has the version that all can read", () =>
       world.processes.every(({ witness }) => witness !== null && logVersionOf(witness.state) === LOG_VERSION),

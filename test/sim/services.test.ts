@@ -144,10 +144,12 @@ for (const remedy of ["healthy again", "powered off", "unmounted"])
     at(scene, "a").failing.add("stop");
     scene.world.outside.set("shop/a/web", "refused");
     untilHold(scene, /stop_failed.*a-1: the disk is still mounted/);
+    scene.resume();
+    untilHold(scene, /epoch 3.*stop_failed/);
     if (remedy === "healthy again") scene.world.outside.set("shop/a/web", "up");
     else if (remedy === "powered off") scene.host("a-1").powerOff();
     else at(scene, "a").failing.clear();
-    scene.world.run(4500);
+    if (remedy === "healthy again") scene.world.run(3 * LEASE_MS);
     scene.resume();
     runsAt(scene, remedy === "healthy again" ? "a" : "b");
   });

@@ -9,7 +9,7 @@
  * - they count as stopped only when the host has confirmed it, and no deadline has been set since.
  */
 import type { AgentGroupReport, OrderOutcome } from "../model/agent.js";
-import { shortStopFault } from "../model/lease.js";
+import { SERVICES_RETRY_MS, shortStopFault } from "../model/lease.js";
 import { cutFaultText, type HostFault } from "../model/readiness.js";
 import type { HolderContext } from "./holder-context.js";
 
@@ -28,8 +28,6 @@ export interface Standing {
 }
 
 const PAST = Number.NEGATIVE_INFINITY;
-/** Delay before a failed start or stop is repeated. */
-const RETRY_MS = 3000;
 
 export class Services {
   private readonly group: string;
@@ -136,7 +134,7 @@ export class Services {
   }
 
   private mayRepeat(verb: "start" | "stop", monoMs: number): boolean {
-    return this.failure?.verb !== verb || monoMs - this.failure.atMonoMs >= RETRY_MS;
+    return this.failure?.verb !== verb || monoMs - this.failure.atMonoMs >= SERVICES_RETRY_MS;
   }
 
   private setDeadline(untilMonoMs: number): void {

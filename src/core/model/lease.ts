@@ -55,6 +55,9 @@ export function grantorWaitMs({ leaseMs, maxClockDrift }: Omit<LeaseTerms, "rene
   return Math.ceil(leaseMs * (1 + maxClockDrift));
 }
 
+/** Delay before an agent repeats a failed start or stop of its services. */
+export const SERVICES_RETRY_MS = 3000;
+
 /** The group's `stop`: how long its agents' services may outlast a lease. Unit: ms. */
 export function stopMsOf(group: GroupConfig | undefined): number {
   return group?.fence.kind === "agent" ? (group.fence.stopMs ?? 0) : 0;

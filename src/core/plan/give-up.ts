@@ -25,9 +25,7 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
     outcome?.code === "stop_failed" &&
     (isForcedFailover(plan, partners) || failureOf(group, plan, step) !== "rollback")
   ) {
-    return failed(
-      `${how}: ${told} Stop it by hand, or power that host off and wait for the group's \`stop\`. Then resume or switch over`,
-    );
+    return failed(`${how}: ${told} Stop it by hand, or power that host off. Then resume or switch over`);
   }
   if (plan.kind === "rollback") {
     // No other site was promoted: policy fails over, or finishes the job when the site returns.

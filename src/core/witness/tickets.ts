@@ -23,7 +23,14 @@ import type {
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { hasUnknownPanels } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
-import { agentsAt, LEASE_DEFAULTS, type LeaseTerms, leaseTerms, stopWaitMs } from "../model/lease.js";
+import {
+  agentsAt,
+  LEASE_DEFAULTS,
+  type LeaseTerms,
+  leaseTerms,
+  SERVICES_RETRY_MS,
+  stopWaitMs,
+} from "../model/lease.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../model/state.js";
 import type { AgentsJudge } from "../plan/plan.js";
 import { groupsOf, hardwareOfHolders, mayHold, replyTo } from "./agent-reply.js";
@@ -92,6 +99,8 @@ export class Tickets {
   private readonly context: Context;
   private readonly agents = new Map<string, AgentRecord>();
   private readonly leases = new Map<string, readonly GivenLease[]>();
+  /** By group: from when a failed stop fails the fence of the plan with that epoch. */
+  private readonly stopsDue = new Map<string, { readonly epoch: number; readonly atMonoMs: number }>();
   /** Null: this witness does not lead. */
   leadingSinceMonoMs: number | null = null;
   private roundCount = 0;
@@ -374,7 +383,7 @@ export class Tickets {
    */
   judge(group: GroupConfig, state: GroupState, plan: Plan, isPanelRunning: () => boolean): AgentsJudge {
     return {
-      fenced: () => this.fenced(group, state, isPanelRunning),
+      fenced: () => this.fenced(group, state, plan, isPanelRunning),
       done: (key) => agentsOutcome(group, state, plan, key, (agent, id) => this.reportOf(agent, id)),
     };
   }
@@ -383,7 +392,12 @@ export class Tickets {
    * A revoked ticket is free when every agent that could hold it has said that it holds nothing and never will, or when
    * every lease that was ever granted has expired and every panel has ended.
    */
-  private fenced(group: GroupConfig, state: GroupState, isPanelRunning: () => boolean): StepOutcome | null {
+  private fenced(
+    group: GroupConfig,
+    state: GroupState,
+    plan: Plan,
+    isPanelRunning: () => boolean,
+  ): StepOutcome | null {
     const { id, ticket } = state;
     const monoMs = this.context.awakeMs;
     const { lease, epoch, site } = ticket;
@@ -408,7 +422,13 @@ export class Tickets {
       );
     const unstopped = lease === undefined ? [] : this.unstopped(id, lease);
     const stuck = unstopped.find(({ failure }) => failure !== undefined);
-    if (stuck !== undefined) {
+    if (lease !== undefined && this.stopsDue.get(id)?.epoch !== plan.epoch) {
+      // After an earlier plan the operator may just have removed the cause, so the agent gets another attempt.
+      const isRepeat = plan.epoch > epoch + 1 && unstopped.some(({ failure }) => failure !== undefined);
+      const atMonoMs = monoMs + (isRepeat ? SERVICES_RETRY_MS + this.waitMs(lease) : 0);
+      this.stopsDue.set(id, { epoch: plan.epoch, atMonoMs });
+    }
+    if (stuck !== undefined && monoMs >= (this.stopsDue.get(id)?.atMonoMs ?? 0)) {
       const message = `agent ${stuck.agent}: ${stuck.failure}`;
       return { kind: "failed", code: "stop_failed", message, retriable: false, detail: "" };
     }

@@ -155,4 +155,11 @@ export const SERVICES: readonly Mutant[] = [
     "a renamed group",
     witness("panel-ends", "hasLeftovers(agent) === false", "true"),
   ),
+  bug(
+    "X20",
+    "a resumed failover fails on the report of an earlier stop",
+    "a failover ends",
+    "holds a failover",
+    witness("tickets", "plan.epoch > epoch + 1", "false"),
+  ),
 ];
