@@ -6,7 +6,6 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import { judgeGroup } from "../../core/health/health.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
@@ -14,6 +13,7 @@ import type { Fault, RouteFinding } from "../../core/model/readiness.js";
 import type { GroupState, State } from "../../core/model/state.js";
 import { isSettled } from "../../core/witness/preflights.js";
 import { Deadline } from "../../io/net/deadline.js";
+import { pause } from "../../io/net/pause.js";
 import { describeFailure } from "../../kinds/hook.js";
 import { repeatMove, verifyMove } from "../../kinds/routes/exec/driver.js";
 import { type Reading, readValue } from "../../kinds/routes/exec/read.js";
@@ -126,7 +126,7 @@ export class RouteWatch {
       await this.#check(route, watch).catch((err: unknown) =>
         this.#warn({ err }, "reading a route ended with an internal error: please report it"),
       );
-      await pause(next.leftMs, watch);
+      await pause(next.leftMs, watch.signal);
     }
   }
 
@@ -135,7 +135,7 @@ export class RouteWatch {
     const [known, primary] = [watch.findings.get(route), watch.state.ticket.site];
     let reading = await read();
     if (reading.kind === "failed" && known?.code !== "route_unreadable")
-      reading = await pause(CONFIRM_MS, watch).then(read);
+      reading = await pause(CONFIRM_MS, watch.signal).then(read);
     if (reading.kind === "failed")
       return this.#note(route, watch, { code: "route_unreadable", message: reading.text });
     if (reading.site === primary) return this.#note(route, watch, known?.until?.leftMs ? known : null);
@@ -149,7 +149,7 @@ export class RouteWatch {
   }
 
   /** Returns why the route is still wrong; null if it is repaired, or no longer this watch's concern. */
-  async #repair(route: ReadableRoute, watch: Watch, { site, text }: Reading): Promise<string | null> {
+  async #repair(route: ReadableRoute, watch: Watch, { site }: Reading): Promise<string | null> {
     const { group, findings, contestedUntil } = watch;
     // After the read, which may have taken long: another leader may have made this change.
     const nowMs = await watch.leadership.confirm();
@@ -161,7 +161,7 @@ export class RouteWatch {
     const advice = isContested
       ? ". This keeps happening: find out what else moves it, or put the group on hold"
       : "";
-    const message = `the leader has repeated the move to site ${last.plan.to}, after this: ${text}${advice}`;
+    const message = `the route pointed to site ${site}, so the leader ran ${route.command[0]} to move it back to ${last.plan.to}${advice}`;
     // A repair that keeps failing is one finding, not two in turn.
     if (!findings.has(route)) this.#note(route, watch, { code: "route_repeated", message });
     const context = { ...last, plan: { ...last.plan, from: site }, deadlineMs: route.timeoutMs };
@@ -210,8 +210,4 @@ function switchToRepeat(watch: Watch, nowMs: number): StepContext | string {
   const ageMs = Math.max(nowMs, startedAtMs + Date.now() - startedWallMs) - (endedAtMs ?? 0);
   const mayBeOutdated = kind !== "initial" && ageMs <= REPAIR_WITHIN_MS;
   return group.fence.kind === "agent" || mayBeOutdated ? last : "a person may have moved it";
-}
-
-function pause(ms: number, { signal }: Watch): Promise<null> {
-  return sleep(ms, null, { signal }).catch(() => null);
 }

@@ -3,11 +3,13 @@
  *
  * With `read`, the move is also verified. Only a wrong value fails a step: a `read` that fails proves nothing.
  */
+
 import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
+import { routeMs } from "../../../core/model/route.js";
 import type { StepOutcome } from "../../../core/model/state.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { Deadline } from "../../../io/net/deadline.js";
+import { pause } from "../../../io/net/pause.js";
 import { done, failed, unknown } from "../../../io/outcome.js";
 import { runHook } from "../../hook.js";
 import { describeStep, type StepContext, targetSite } from "../../step-context.js";
@@ -44,12 +46,20 @@ async function moveUnlessThere(route: ReadableRoute, context: StepContext): Prom
   );
   // A short `steps.route.deadline` must leave time for the command.
   const patienceMs = Math.min(READ_PATIENCE_MS, context.deadlineMs / 2);
-  const outcome = (await withDeadline(skipped, patienceMs, null)) ?? (await move(route, context));
-  // A slow read may still explain a refusal.
-  const late =
-    outcome.kind === "failed" ? await withDeadline(skipped, patienceMs * context.key.attempt, null) : null;
-  ended.abort();
-  return late ?? outcome;
+  const deadline = Deadline.in(Math.min(routeMs(route), context.deadlineMs));
+  try {
+    const early = await withDeadline(skipped, patienceMs, null);
+    if (early !== null) return early;
+    // After a freeze, the next leader may have stopped waiting for this attempt.
+    const deadlineMs = Math.floor(deadline.leftMs);
+    if (deadlineMs === 0) return failed("deadline", "no time was left to run the command", true);
+    const outcome = await move(route, { ...context, deadlineMs });
+    if (outcome.kind !== "failed") return outcome;
+    // A slow read may still explain a refusal.
+    return (await withDeadline(skipped, patienceMs * context.key.attempt, null)) ?? outcome;
+  } finally {
+    ended.abort();
+  }
 }
 
 /** Runs the command of a finished route step again, under a new key: it would ignore one that it has seen. */
@@ -80,7 +90,7 @@ export async function verifyMove(
       return done(`not verified: ${reading.text}`);
     if (wrong !== null && isOver)
       return failed("route_mismatch", `the route has not moved to site ${plan.to}: ${wrong.text}`, true);
-    await sleep(pauseMs, null, { signal }).catch(() => null);
+    await pause(pauseMs, signal);
   }
   return unknown("cancelled", "the step was stopped before the route was verified");
 }
