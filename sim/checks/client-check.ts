@@ -7,7 +7,7 @@
  * - The results never reach the records from which verdicts are made, and their failure starts no failover.
  */
 import { clientKey, isClientKey } from "../../src/core/model/clients.js";
-import { majority } from "../../src/core/model/config.js";
+import { cacheSeconds, majority } from "../../src/core/model/config.js";
 import type { GroupState } from "../../src/core/model/state.js";
 import type { Input } from "../../src/core/witness/contract.js";
 import { demand } from "../demand.js";
@@ -53,8 +53,11 @@ export class ClientChecks {
     const { outside, network, processes } = world;
     const key = clientKey(GROUP);
     const group = (): GroupState | undefined => processes.find(leads)?.witness?.state.groups[GROUP];
+    // Operators may have raised the TTL, and a failure is not reported before it has passed.
+    const config = processes.find(leads)?.witness?.state.config ?? world.options.config;
+    const ttlMs = 1000 * Math.max(...config.groups.map((one) => cacheSeconds(config, one)));
     const eventually = (what: string, holds: () => boolean): void =>
-      demand(world, TOLD, TOLD_WITHIN_MS, `${what} is reported`, holds);
+      demand(world, TOLD, TOLD_WITHIN_MS + ttlMs, `${what} is reported`, holds);
     const isServed = (): boolean => group() !== undefined && group()?.notServed === undefined;
     const passes = (one: Process): boolean =>
       one.witness !== null && !this.#failingSince.has(`${one.id} ${key}`);

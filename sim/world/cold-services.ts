@@ -31,6 +31,9 @@ export class ColdServices {
       onState: ({ witness }) => {
         if (witness === null || witness.state.appliedIndex <= appliedIndex) return;
         appliedIndex = witness.state.appliedIndex;
+        // A later configuration may add such checks.
+        for (const check of allTargets(witness.state.config ?? world.options.config))
+          if (check.target.atPrimary) places.set(check.key, check);
         for (const group of Object.values(witness.state.groups)) this.#follow(group);
       },
     });
