@@ -27,16 +27,24 @@ test("a live address is kept, moved, repaired and reported", { timeout: 280_000 
         return (stdout + stderr).replaceAll(/\s+/g, " ");
       };
       const group = async () => (await cluster.status("w-c")).groups[0];
-      const noted = (code?: string) =>
-        until(`the log has ${code ?? "ready"}`, async () => (await cluster.group("w-c")).notReady === code);
+      const noted = (text = "ready for a failover again") =>
+        until(`the history says: ${text}`, async () => {
+          const messages = (await cluster.history("w-c")).map(({ message }) => message);
+          assert.match(
+            messages.findLast((one) => one.includes("ready for a failover")) ?? "",
+            new RegExp(text),
+          );
+          return true;
+        });
 
       await until("the group waits", async () => (await group())?.standing.code === "initial_unclear");
       set("read", "");
       await cluster.settled("w-c", "b");
 
       set("value", "eni-a");
-      await noted("route_mismatch");
-      assert.deepEqual(calls("move"), []);
+      await noted("a person may have moved it");
+      assert.equal(value(), "eni-a");
+      assert.doesNotMatch(calls("move").join(), /eni-a/);
       for (const words of [["status"], ["explain", GROUP], ["plan", GROUP, "--to", "a"]])
         assert.match(await run(...words), /does not point to the primary, b/);
 
@@ -55,7 +63,7 @@ test("a live address is kept, moved, repaired and reported", { timeout: 280_000 
 
       set("value", "eni-x");
       set("read", "exit 1");
-      await noted("route_unreadable");
+      await noted("cannot be read");
       await cluster.kill("b/web");
       await cluster.settled("w-c", "a");
       assert.equal(value(), "eni-a");
@@ -64,7 +72,7 @@ test("a live address is kept, moved, repaired and reported", { timeout: 280_000 
       await noted();
 
       set("value", "42");
-      await noted("route_repeated");
+      await noted("to move it back to a");
       assert.equal(value(), "eni-a");
       await noted();
 
