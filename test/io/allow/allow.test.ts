@@ -136,6 +136,7 @@ test("programs are started, and secrets read, only where the guard stands", () =
     "io/exec/run-command.ts",
   ]);
   assert.deepEqual(having(/configured: (?:null|.*\? null)/), [
+    "agent/host/systemctl.ts",
     "agent/host/tools.ts",
     // It runs only `nginx` and `ipvsadm`, with what the agent's own file names, and lists nginx's sockets.
     "kinds/balancers/tools.ts",

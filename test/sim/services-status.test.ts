@@ -1,0 +1,46 @@
+/** What an operator is told about a group with services. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { withStop } from "../../sim/config-edits.js";
+import { failoverBound } from "../../src/config/failover-bound.js";
+import type { GroupReport } from "../../src/core/model/admin.js";
+import { groupFacts } from "../../src/dashboard/server/group-facts.js";
+import { Scene } from "./failsafe-fixture.js";
+
+const STOP_MS = 6000;
+const start = () => new Scene(1, { stopMs: STOP_MS, tickMs: 50 }).begin();
+
+function reportOf(scene: Scene): GroupReport {
+  const answer = scene.ask({ kind: "status", linearizable: false });
+  return (answer.kind === "status" && answer.status.groups[0]) || assert.fail();
+}
+
+test("the wait for a silent site's services is in the estimates, and is explained while it lasts", () => {
+  const scene = start();
+  const [group = assert.fail()] = scene.config.groups;
+  const bound = failoverBound(scene.config, group);
+  assert.ok(bound.totalMs - failoverBound(scene.config, withStop(group, 0)).totalMs >= STOP_MS);
+  scene.world.run(10_000);
+  const { siteMs, serviceMs } = reportOf(scene).readiness?.outage ?? assert.fail();
+  assert.ok(siteMs > STOP_MS && serviceMs < STOP_MS);
+
+  const fromMs = scene.world.agenda.nowMs;
+  scene.host("a-1").kill();
+  scene.untilFence();
+  const report = reportOf(scene);
+  for (const text of [report.standing.message, groupFacts(report, [], scene.state.clusterTimeMs).detail])
+    assert.match(text ?? "", /services of site a have to stop first, which is assumed 6(\.0)? s after/);
+  scene.movesTo("b");
+  assert.ok(scene.world.agenda.nowMs - fromMs <= bound.totalMs);
+});
+
+test("a site whose agent lists no services draws a warning", () => {
+  const scene = start();
+  const warnings = () =>
+    reportOf(scene).readiness?.warnings.filter(({ code }) => code === "services_missing");
+  assert.deepEqual(warnings(), []);
+  scene.host("b-1").services.clear();
+  scene.crash("b-1");
+  scene.world.run(10_000);
+  assert.match(warnings()?.[0]?.message ?? "", /no agent of site b lists `services`/);
+});
