@@ -40,7 +40,7 @@ const ROUTE_FINDINGS = ["route_mismatch", "route_unreadable", "route_repeated", 
 export type RouteFinding = (typeof ROUTE_FINDINGS)[number];
 
 /** What the leader found when it read a route back. The group is not ready, although no switch is stopped. */
-export function isRouteFinding({ code }: Fault): boolean {
+export function isRouteFinding({ code }: Pick<Fault, "code">): boolean {
   return ROUTE_FINDINGS.some((one) => one === code);
 }
 

@@ -69,10 +69,12 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
     logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;
   const found: Found[] = [
     ...(unnoticed === null ? [] : [{ ...unnoticed, witnesses: [], passes: isBrief }]),
+    // Only the first obstacle is sent to people, and a wrong route is likeliest while a lost site is still down.
+    ...preflight.obstacles.filter(isRouteFinding),
     ...(current.mode === "hold" ? [onHold(input)] : []),
     ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [] }]),
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
-    ...preflight.obstacles,
+    ...preflight.obstacles.filter((one) => !isRouteFinding(one)),
     ...partners.flatMap((partner) =>
       evaluatePreflights(state, partner, to, able).obstacles.map((one) => ({
         ...one,

@@ -70,6 +70,11 @@ test("an Elastic IP stays with the primary", { skip: skipWithoutNetns() || skipW
       await assign("b");
       await eventually("it is reported", async () => (await readiness()).includes(interfaces.b));
       assert.match(await pointsman("status"), new RegExp(interfaces.b));
+      await eventually("the hold does not hide it from the history", async () =>
+        (await cluster.history("w-c")).some(({ message }) =>
+          /does not point to the primary.*on hold/.test(message),
+        ),
+      );
       assert.ok(await isAt("b"));
     });
     await act(t, "once the address is back, the group is ready", async () => {
