@@ -16,6 +16,7 @@ import type { ClusterConfig, GroupConfig, TargetConfig } from "../core/model/con
 import * as model from "../core/model/config.js";
 import { beatLimitMs } from "../core/model/heartbeat.js";
 import { grantorWaitMs, leaseTerms, stopField, stopMsOf, stopWaitMs } from "../core/model/lease.js";
+import { primaryChecks } from "../core/model/primary-checks.js";
 import { isZoneRoute, routeMs as routeTimeMs } from "../core/model/route.js";
 import { comesAfter, setOf } from "../core/model/together.js";
 import type { ExecHook } from "../kinds/routes/spec.js";
@@ -46,6 +47,8 @@ export interface FailoverBound {
   readonly openMs: number;
   /** The slowest route; routes run side by side, the servers of one are tried in turn. */
   readonly routeMs: number;
+  /** With `required: primary`: how long `verify` waits for the service to start. */
+  readonly startMs?: number;
   /** Where there are other groups: waiting for them, at the witnesses, at busy servers, and by `after`. */
   readonly waitMs?: number;
   /** The longest time to live of the group's records: until then caches may hold the old answer. */
@@ -113,7 +116,8 @@ function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
   const sharesZone = zonesOf(group).some((zone) => (zoneUsers.get(zone) ?? 0) > 1);
   // The last lease runs out; then the witnesses wait for another one (core/health/agent-watch.ts), and for a report.
   const detectShutMs = terms.leaseMs + grantorWaitMs(terms) + 3 * terms.renewEveryMs;
-  const totalMs = detectMs + agreeMs + fenceMs + promoteMs + openMs + waitMs + routeMs;
+  const startMs = primaryChecks(group).length > 0 ? group.verify.timeoutMs : 0;
+  const totalMs = detectMs + agreeMs + fenceMs + promoteMs + openMs + waitMs + routeMs + startMs;
   return {
     detectMs,
     detectKilledMs,
@@ -124,6 +128,7 @@ function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
     promoteMs,
     openMs,
     routeMs,
+    ...(startMs > 0 ? { startMs } : {}),
     ...(waitMs > 0 ? { waitMs } : {}),
     cacheMs: cacheSeconds(config, group) * 1000,
     totalMs,
@@ -169,7 +174,7 @@ function zonesOf({ route }: GroupConfig): string[] {
 
 /** Until one witness has settled on down, whichever required target it is that fails. */
 function slowest(group: GroupConfig, ms: (target: TargetConfig) => number): number {
-  const required = group.sites.flatMap((at) => at.targets.filter((target) => target.required));
+  const required = group.sites.flatMap((at) => at.targets.filter(model.isRequiredOfPrimary));
   return Math.max(0, ...required.map(ms));
 }
 

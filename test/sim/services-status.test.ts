@@ -1,10 +1,13 @@
 /** What an operator is told about a group with services. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { withStop } from "../../sim/config-edits.js";
+import { parseConfig } from "../../src/config/config.js";
 import { failoverBound } from "../../src/config/failover-bound.js";
 import type { GroupReport } from "../../src/core/model/admin.js";
 import { groupFacts } from "../../src/dashboard/server/group-facts.js";
+import { goldenFile } from "../golden/built.js";
 import { Scene } from "./failsafe-fixture.js";
 
 const STOP_MS = 6000;
@@ -43,4 +46,20 @@ test("a site whose agent lists no services draws a warning", () => {
   scene.crash("b-1");
   scene.world.run(10_000);
   assert.match(warnings()?.[0]?.message ?? "", /no agent of site b lists `services`/);
+});
+
+test("the bound of a cold standby covers its own check and its start", () => {
+  const sample = readFileSync(goldenFile("every-kind.yaml"), "utf8")
+    .split("\ndns:")[0]
+    ?.replace(/, dns: \S+/, "");
+  const boundWith = (required: string) => {
+    const site = `{ targets: { host: { tcp: "192.0.2.1:22" }, app: { tcp: "192.0.2.1:80", interval: 20s, required: ${required} } } }`;
+    const file = parseConfig(
+      `${sample}\ngroups: { shop: { fence: agent, sites: { a: ${site}, b: ${site} } } }`,
+      "c.yaml",
+    );
+    assert.ok(file.kind === "accepted", JSON.stringify(file));
+    return failoverBound(file.config, file.config.groups[0] ?? assert.fail());
+  };
+  assert.equal(boundWith("primary").totalMs, boundWith("true").totalMs + 30_000);
 });

@@ -108,6 +108,7 @@ function boundLines(group: string, bound: FailoverBound): string[] {
     ...(bound.openMs > 0 ? [`open ${span(bound.openMs)}`] : []),
     ...(bound.waitMs === undefined ? [] : [`other groups ${span(bound.waitMs)}`]),
     ...(bound.routeMs > 0 || bound.openMs === 0 ? [`route ${span(bound.routeMs)}`] : []),
+    ...(bound.startMs === undefined ? [] : [`start ${span(bound.startMs)}`]),
   ];
   const caches =
     bound.cacheMs > 0 ? `; afterwards caches may give the old address for ${span(bound.cacheMs)}` : "";

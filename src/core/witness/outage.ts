@@ -2,7 +2,7 @@
 import type { SiteId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import { expectedSilenceMs } from "../health/health.js";
-import { type ClusterConfig, cacheSeconds, type GroupConfig } from "../model/config.js";
+import { type ClusterConfig, cacheSeconds, type GroupConfig, isRequiredOfPrimary } from "../model/config.js";
 import { outageOf, readMove } from "../model/move.js";
 import type { Outage } from "../model/readiness.js";
 import type { GroupState } from "../model/state.js";
@@ -34,7 +34,7 @@ export function expectedOutage(
   primary: SiteId,
 ): Outage {
   const required =
-    group.sites.find(({ site }) => site === primary)?.targets.filter((one) => one.required) ?? [];
+    group.sites.find(({ site }) => site === primary)?.targets.filter(isRequiredOfPrimary) ?? [];
   // On average a failure occurs halfway between two probes. Any one service may fail; for a dead site, the first to be
   // detected counts.
   const refusedMs = Math.max(
