@@ -123,7 +123,7 @@ export class HostedServices {
     if (unit !== undefined)
       throw new Error(
         unit.Id.endsWith(".mount")
-          ? `unit ${unit.Id} is still mounted: end what uses it (\`fuser -vm\` lists that)`
+          ? `unit ${unit.Id} is still mounted: end what uses it (\`fuser -vm ${unit.Where}\` lists that)`
           : `unit ${unit.Id} has not stopped: see \`systemctl status ${unit.Id}\``,
       );
     if (this.#failure !== null && (this.deadline.read() ?? 0) > performance.now()) throw this.#failure;

@@ -5,7 +5,7 @@ import { oneLine } from "../../io/log/printable.js";
 import { HostError } from "./host-error.js";
 
 const PROPERTIES = [
-  ...["Id", "LoadState", "ActiveState", "Job", "Result", "ControlGroup"],
+  ...["Id", "LoadState", "ActiveState", "Job", "Result", "ControlGroup", "Where"],
   ...["BindsTo", "After", "Triggers", "RequiredBy", "BoundBy", "ConsistsOf"],
   ...["Type", "RemainAfterExit", "KillMode", "SendSIGKILL", "TimeoutStopUSec", "ExecStop", "ExecStopPost"],
 ] as const;

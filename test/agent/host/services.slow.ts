@@ -246,7 +246,7 @@ onHost("a busy mount fails the stop, and follows the next lease", async (host) =
   await host.tie([MOUNT]);
   await host.order(HOUR, "start");
   await host.occupy();
-  await assert.rejects(host.order("stop"), /Error: unit .* is still mounted/);
+  await assert.rejects(host.order("stop"), /Error: unit .* is still mounted.*fuser -vm \/srv\/shop-data/);
   await host.order(HOUR, "start");
   // Otherwise systemd would keep trying to unmount it.
   await host.run("systemctl is-active pointsman-lease@my-shop.web");
