@@ -205,6 +205,11 @@ export class Runtime {
     return this.witness.state.history;
   }
 
+  /** Until then there is no state to read. */
+  get hasStarted(): boolean {
+    return this.clock !== null;
+  }
+
   /** The replicated state as it is applied here. */
   state(): State {
     return this.witness.state;

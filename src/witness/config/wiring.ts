@@ -43,7 +43,7 @@ export function acceptConfigChanges(
   installGuard(rules);
   const timer = setInterval(() => {
     void rules.refresh();
-    void protectSecretsOf(runtime.state().config ?? started.config);
+    if (runtime.hasStarted) void protectSecretsOf(runtime.state().config ?? started.config);
   }, READ_EVERY_MS).unref();
   closers.push(() => clearInterval(timer));
   const send = (to: WitnessId, message: ConfigMessage): void => transport.send(to, message, { urgent: true });
