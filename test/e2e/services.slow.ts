@@ -1,0 +1,278 @@
+/**
+ * A worker and a mount under the lease: three witnesses, and two agents under real systemd.
+ * Where they run is read from the kernel's control groups and mount tables, not from Pointsman or systemd.
+ */
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { parse, stringify } from "yaml";
+import { always, until } from "../support/until.js";
+import { THIS } from "../upgrade/packages.js";
+import { act } from "./act.js";
+import { type Deployment, PLACE, PLACES, withDeployment } from "./tickets/deployment.js";
+import { HOSTS, type HostName } from "./tickets/network.js";
+import { GROUP, skipTickets } from "./tickets/scene.js";
+import { INSTALLED, type Systemd, skipWithoutSystemd } from "./tickets/systemd.js";
+import { clockMs, HTTP_PORT, PORT } from "./tickets/watched.js";
+
+const DISK = "/srv/shop";
+/** Leaves a grace period of 4 s. */
+const STOP_MS = 10_000;
+/** An agent must restart within a lease, even on a busy machine. */
+const LEASE_MS = { usual: 3000, long: 10_000 } as const;
+const SERVICES = [
+  { unit: "srv-shop.mount", stop: "1s" },
+  { unit: "worker.service", stop: "3s" },
+  { unit: "web.service", stop: "1s" },
+];
+/** It takes a second to stop, and ignores SIGTERM if /run/deaf exists. */
+const WORKER = `[Service]
+WorkingDirectory=${DISK}
+ExecStart=/bin/sh -c 'trap "[ -e /run/deaf ] || { sleep 1; exit 0; }" TERM; while :; do sleep 1000 & wait; done'`;
+const OCCUPY = `systemd-run -u user -p Type=forking sh -c 'cd ${DISK}; sleep infinity &'`;
+
+class Sites {
+  readonly on: Deployment;
+  primary: HostName = "b";
+  overlaps = 0;
+  private readonly t: TestContext;
+  /** When anything last ran at each host, and when nothing did. */
+  private readonly busyMs = { a: 0, b: 0 };
+  private readonly idleMs = { a: 0, b: 0 };
+
+  constructor(t: TestContext, on: Deployment) {
+    this.t = t;
+    this.on = on;
+  }
+
+  get standby(): HostName {
+    return this.primary === "a" ? "b" : "a";
+  }
+
+  sample(): void {
+    const isBusy = (host: HostName): boolean => {
+      const isAny = this.running(host).includes(true);
+      (isAny ? this.busyMs : this.idleMs)[host] = clockMs();
+      return isAny;
+    };
+    // A move may fall between two reads, but not two moves between three.
+    if ([isBusy("a"), isBusy("b"), isBusy("a")].every(Boolean)) this.overlaps += 1;
+  }
+
+  async settled(): Promise<void> {
+    await until(`all runs at ${this.primary}`, () => this.running(this.primary).every(Boolean));
+    assert.equal(this.overlaps, 0);
+    assert.equal((await this.on.ready()).group.ticket.site, this.primary);
+    await this.on.report("the failsafe is available", ({ failsafe }) => failsafe?.state === "available");
+  }
+
+  /** After `fault`, the services must move to the standby. */
+  moves(name: string, fault: Action, repair?: Action): Promise<void> {
+    return act(this.t, name, async () => {
+      const { primary: from, standby: to, on } = this;
+      const fromMs = clockMs();
+      await fault(on.systemd(from), from);
+      await on.served(to);
+      const [stopMs, gapMs] = [this.busyMs[from] - fromMs, this.idleMs[to] - this.busyMs[from]].map(
+        Math.round,
+      );
+      this.t.diagnostic(`${name}: stopped after ${stopMs} ms, and began to start ${gapMs} ms later`);
+      this.primary = to;
+      await repair?.(on.systemd(from), from);
+      await this.settled();
+    });
+  }
+
+  /** `event` must restart nothing, even after the deadline of that moment has passed. */
+  stays(name: string, event: Action, repair?: Action): Promise<void> {
+    return act(this.t, name, async () => {
+      const host = this.on.systemd(this.primary);
+      const before = await invocations(host);
+      await event(host, this.primary);
+      await always("all runs", LEASE_MS.long + STOP_MS, async () =>
+        this.running(this.primary).every(Boolean),
+      );
+      await repair?.(host, this.primary);
+      await this.settled();
+      assert.equal(await invocations(host), before);
+    });
+  }
+
+  async type(...words: string[]): Promise<string> {
+    const { stdout, stderr } = await this.on.command("c", words);
+    return stdout + stderr;
+  }
+
+  switchover(): Promise<string> {
+    return this.type("switchover", GROUP, "--to", this.standby, "--reason", "test", "--wait");
+  }
+
+  private running(name: HostName): readonly boolean[] {
+    const host = this.on.systemd(name);
+    return [host.isMounted(DISK), host.hasProcesses("worker.service"), host.hasProcesses("web.service")];
+  }
+}
+
+type Action = (host: Systemd, name: HostName) => unknown;
+
+/** Changes whenever one of the units starts. */
+function invocations(host: Systemd): Promise<string> {
+  return host.run("systemctl show -p InvocationID srv-shop.mount worker web");
+}
+
+/** The services run at b before Pointsman first starts. Site a is a cold standby, and comes first in priority. */
+function scene(name: string, leaseMs: number, body: (sites: Sites, t: TestContext) => Promise<void>): void {
+  test(name, { skip: skipTickets() || skipWithoutSystemd(), timeout: 900_000 }, async (t) => {
+    let before = "";
+    await withDeployment(
+      {
+        root: THIS,
+        edit: (document, { lab }) => {
+          const { groups } = document;
+          document.timings = { lease: `${leaseMs}ms` };
+          const targets = (address: string): object => ({
+            host: { icmp: address },
+            web: { http: `http://${address}:${HTTP_PORT}/`, required: "primary" },
+          });
+          groups[GROUP] = {
+            ...groups[GROUP],
+            sites: Object.fromEntries(
+              HOSTS.map((host) => [host, { targets: targets(lab.address(PLACE[host])) }]),
+            ),
+            fence: { agent: { stop: `${STOP_MS}ms` } },
+            stability: "1s",
+            holdDown: "1s",
+          };
+        },
+        underSystemd: async (on, site) => {
+          const host = on.systemd(site);
+          const file = on.host(site).outside("/etc/pointsman/agent.yaml");
+          const document = parse(readFileSync(file, "utf8"));
+          document.groups[GROUP].services = SERVICES;
+          writeFileSync(file, stringify(document));
+          await host.run(`echo 'tmpfs ${DISK} tmpfs noauto' > /etc/fstab`);
+          await host.addUnits({
+            "worker.service": WORKER,
+            "web.service": `[Service]\nExecStart=node ${INSTALLED}/dist/test/e2e/tickets/service.js ${site} ${PORT} ${HTTP_PORT}`,
+          });
+          if (site === "b") {
+            await host.run("systemctl start srv-shop.mount worker web");
+            before = await invocations(host);
+          }
+          await host.run("pointsman agent units");
+        },
+      },
+      async (on) => {
+        const sites = new Sites(t, on);
+        const sampler = setInterval(() => sites.sample(), 10);
+        try {
+          await act(t, "running services make their site the first primary, and keep running", async () => {
+            await sites.settled();
+            assert.equal(await invocations(on.systemd("b")), before);
+          });
+          await body(sites, t);
+        } finally {
+          clearInterval(sampler);
+        }
+      },
+    );
+  });
+}
+
+scene("services never run at both sites when the primary falls silent", LEASE_MS.usual, async (sites) => {
+  const { lab } = sites.on.network;
+  await sites.moves(
+    "the primary is cut off",
+    (_, name) => lab.isolate(PLACE[name]),
+    () => lab.heal(),
+  );
+  await sites.moves(
+    "its agent is frozen",
+    (host) => host.run("systemctl kill -s STOP pointsman-agent"),
+    (host) => host.run("systemctl kill -s CONT pointsman-agent"),
+  );
+  await sites.moves(
+    "its agent is killed, and the worker ignores SIGTERM",
+    async (host) => {
+      await host.addUnits({ "pointsman-agent.service.d/once.conf": "[Service]\nRestart=no" });
+      await host.run("touch /run/deaf; systemctl kill -s KILL pointsman-agent");
+    },
+    (host) => host.run("rm /run/deaf; systemctl start pointsman-agent"),
+  );
+  await sites.moves(
+    "it reboots, and another service is slow to stop",
+    async (host) => {
+      await host.run("systemctl add-wants multi-user.target worker.service");
+      await host.run(`systemd-run -p 'ExecStop=/bin/sleep ${(2 * STOP_MS) / 1000}' sleep infinity`);
+      await host.shutDown();
+    },
+    (host) => host.boot(),
+  );
+});
+
+scene("a switch waits for the stop at a reachable site", LEASE_MS.usual, async (sites, t) => {
+  const { on } = sites;
+  await sites.moves(
+    "a planned move",
+    () => sites.switchover(),
+    // The agent's sandbox has a copy of each mount.
+    (host) => host.run(`! cat /proc/[0-9]*/mounts | grep ${DISK}`),
+  );
+  await sites.moves(
+    "a planned move, and the worker ignores SIGTERM",
+    (host) => host.run("touch /run/deaf").then(() => sites.switchover()),
+    (host) => host.run("rm /run/deaf"),
+  );
+  await act(t, "a busy mount rolls a planned move back", async () => {
+    await on.systemd(sites.primary).run(OCCUPY);
+    assert.match(await sites.switchover(), /srv-shop.mount is still mounted/);
+    await sites.settled();
+  });
+  await act(t, "a busy mount puts a failover on hold, until it is freed", async () => {
+    const host = on.systemd(sites.primary);
+    await host.run("systemctl kill -s KILL worker");
+    await on.report("the failover has failed", ({ group }) => group.plan?.status === "failed");
+    await always("the standby waits", 1.5 * STOP_MS, async () => sites.overlaps === 0);
+    assert.match(await sites.type("explain", GROUP), /srv-shop.mount is still mounted/);
+    await host.run("systemctl stop user");
+    await sites.type("resume", GROUP);
+    // The old site counts as up again, now that nothing has to run there.
+    await sites.settled();
+  });
+  await sites.moves("a planned move, once the mount is free", () => sites.switchover());
+  await act(
+    t,
+    "without a watchdog, a busy mount at a cut-off site overlaps, and this test sees it",
+    async () => {
+      await on.systemd(sites.primary).run(OCCUPY);
+      on.network.lab.isolate(PLACE[sites.primary]);
+      await until("both have it mounted", () => sites.overlaps > 0);
+    },
+  );
+});
+
+scene("services stay at a healthy primary", LEASE_MS.long, async (sites, t) => {
+  const { on } = sites;
+  await sites.stays("the agent is reloaded", (host) => host.run("systemctl reload pointsman-agent"));
+  await sites.stays("the agent is restarted", (host) => host.run("systemctl restart pointsman-agent"));
+  await sites.stays(
+    "all witnesses are lost, and then the agent is reloaded",
+    async (host) => {
+      await Promise.all(PLACES.map((place) => on.witness(place).powerOff()));
+      await host.run("systemctl reload pointsman-agent");
+    },
+    () => Promise.all(PLACES.map((place) => on.witness(place).start())),
+  );
+  await act(t, "they start again after a power cut, while the group is on hold", async () => {
+    await sites.type("hold", GROUP, "--reason", "test");
+    on.systemd(sites.primary).powerOff();
+    await on.systemd(sites.primary).boot();
+    await on.served(sites.primary);
+    assert.equal(sites.overlaps, 0);
+  });
+});
+
+scene("a cold standby takes over", LEASE_MS.usual, async (sites) => {
+  await sites.moves("the primary's service dies", (host) => host.run("systemctl kill -s KILL web"));
+  await sites.moves("the primary's service hangs", (host) => host.run("systemctl kill -s STOP web"));
+});
