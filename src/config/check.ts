@@ -358,7 +358,7 @@ function checkAgents({ groups }: Draft, find: Find): void {
         find(
           "contradiction",
           path,
-          "allows an agent to be absent, but the switch waits for the hooks of every agent",
+          "allows an agent to be absent, but the switch waits for the hooks and services of every agent",
           remedy,
         );
       }
