@@ -65,7 +65,7 @@ const REFUSED: readonly (readonly [Readonly<Record<string, object>>, RegExp])[] 
         sites: { a: { ...SITES.a, agents: { any: ["a-1", "a-2"] } }, b: SITES.b },
       },
     },
-    /waits for the hooks of every agent/,
+    /waits for the hooks and services of every agent/,
   ],
 ];
 for (const [groups, says] of REFUSED)
