@@ -41,7 +41,10 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
       standby: missingStandby(report),
     };
   const tookMs = plan.endedAtMs - plan.startedAtMs;
-  return { group: id, what: `${verb} ${plan.to}`, tookMs, standby: missingStandby(report) };
+  // A failover that takes the ticket from nobody gives it back to the site that had it.
+  const what =
+    plan.kind === "failover" && plan.from === null ? `came back at ${plan.to}` : `${verb} ${plan.to}`;
+  return { group: id, what, tookMs, standby: missingStandby(report) };
 }
 
 /** "No standby until a returns", if all other sites are down; else null. */

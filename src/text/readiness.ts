@@ -11,7 +11,15 @@ function formatReadiness({ state, to, needsApproval, outage, obstacles: [worst] 
     return `${state === "pending" ? "not ready yet" : "NOT READY"}: ${formatObstacle(worst)}`;
   if (hasUnrecognized(state)) return `readiness: ${state}`;
   if (needsApproval || outage === null) return `ready: ${to}, after your approval`;
-  return `ready: ${to} in about ${roughly(outage.serviceMs)}`;
+  return `ready: ${to} ${formatExpected(outage)}`;
+}
+
+/** The loss of a site is named if it takes this much longer, as it does with `stop`. Unit: ms. */
+const MUCH_LONGER_MS = 8000;
+
+export function formatExpected({ serviceMs, siteMs }: Outage): string {
+  const site = siteMs - serviceMs < MUCH_LONGER_MS ? "" : `, or ${roughly(siteMs)} if the whole site is lost`;
+  return `in about ${roughly(serviceMs)}${site}`;
 }
 
 /** A short form, which many groups can share. */

@@ -76,9 +76,12 @@ export function unservedLines(status: StatusReport): string[] {
 }
 
 /** "served (http https://www.example.com/)"; null without a `client` check. */
-export function formatClients({ clients }: GroupReport): string | null {
+export function formatClients({ clients, group: { ticket } }: GroupReport): string | null {
   if (clients === undefined) return null;
   const { state, forMs, check, message } = clients;
+  // The check is slow to raise an alarm, but agents let nobody in without a ticket.
+  if (state === "served" && ticket.status === "revoked" && ticket.lease !== undefined)
+    return "probably not served: no site is primary";
   if (state === "served") return `served (${check})`;
   if (state !== "not_served") return `${state}: ${message}`;
   return `NOT SERVED${forMs === null ? "" : ` for at least ${span(forMs)}`} (${check})`;

@@ -122,7 +122,7 @@ export function groupWarnings(report: GroupReport, nowMs: number | null = null):
   const { routed, ticket } = group;
   if (ticket.status === "held" && routed !== null && routed.site !== ticket.site) {
     warnings.push(
-      `the names were last pointed to ${routed.site} (epoch ${routed.epoch}), not to the primary ${ticket.site}`,
+      `traffic was last sent to ${routed.site} (epoch ${routed.epoch}), not to the primary ${ticket.site}`,
     );
   }
   const problem = group.outdated?.problem;

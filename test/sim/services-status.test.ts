@@ -7,6 +7,8 @@ import { parseConfig } from "../../src/config/config.js";
 import { failoverBound } from "../../src/config/failover-bound.js";
 import type { GroupReport } from "../../src/core/model/admin.js";
 import { groupFacts } from "../../src/dashboard/server/group-facts.js";
+import { formatExpected } from "../../src/text/readiness.js";
+import { formatClients } from "../../src/text/service.js";
 import { goldenFile } from "../golden/built.js";
 import { Scene } from "./failsafe-fixture.js";
 
@@ -27,12 +29,17 @@ test("the wait for a silent site's services is in the estimates, and is explaine
   const { siteMs, serviceMs } = reportOf(scene).readiness?.outage ?? assert.fail();
   assert.ok(siteMs > STOP_MS && serviceMs < STOP_MS);
 
+  const outage = { serviceMs: 6000, siteMs: 15_000, switchMs: 0, measuredMoves: 0, cacheMs: 0 };
+  assert.equal(formatExpected(outage), "in about 6 s, or 15 s if the whole site is lost");
+
   const fromMs = scene.world.agenda.nowMs;
   scene.host("a-1").kill();
   scene.untilFence();
   const report = reportOf(scene);
   for (const text of [report.standing.message, groupFacts(report, [], scene.state.clusterTimeMs).detail])
     assert.match(text ?? "", /services of site a have to stop first, which is assumed 6(\.0)? s after/);
+  const clients = { state: "served", forMs: null, check: "tcp", message: "" } as never;
+  assert.equal(formatClients({ ...report, clients }), "probably not served: no site is primary");
   scene.movesTo("b");
   assert.ok(scene.world.agenda.nowMs - fromMs <= bound.totalMs);
 });
@@ -62,4 +69,11 @@ test("the bound of a cold standby covers its own check and its start", () => {
     return failoverBound(file.config, file.config.groups[0] ?? assert.fail());
   };
   assert.equal(boundWith("primary").totalMs, boundWith("true").totalMs + 30_000);
+});
+
+test("a failover names what the agent has reported", () => {
+  const scene = start();
+  scene.host("a-1").setProcess("ended");
+  scene.movesTo("b");
+  assert.match(scene.group()?.plan?.reason ?? "", /agent a-1 is seen down by .* \(the process has ended\)/);
 });

@@ -17,7 +17,10 @@ export function outcomeWithService(
   if (checks.length === 0) return outcome;
   const open = checks.find(({ verdict }) => verdict !== "up");
   if (open === undefined)
-    return { ...outcome, message: `the service passes its checks at ${plan.to}; ${outcome.message}` };
+    return {
+      ...outcome,
+      message: `the service passes its checks at ${plan.to}; ${outcome.message.replace("nothing to verify: ", "")}`,
+    };
   const allowedMs = deadlineMs(group, step);
   if (nowMs < (begunAtMs ?? 0) + allowedMs) return null;
   const [first] = open.reasons;

@@ -1,4 +1,5 @@
 /** Formats evidence: each witness's opinion of each target, worded the same in status, audit records and notes. */
+import { agentTarget } from "../model/lease.js";
 import type { SiteVerdict, TargetVerdict } from "../model/observation.js";
 import { IDLE_TEXT } from "../model/primary-checks.js";
 
@@ -53,12 +54,20 @@ export function siteBecause(verdict: SiteVerdict): string {
   return verdict.verdict === "up" || telling.length === 0 ? verdict.verdict : targetsBecause(telling);
 }
 
+/** An agent that reports itself down is not what has failed, so its name alone would mislead. */
+function agentsWord({ target, answer }: TargetVerdict): string {
+  return answer !== undefined && target.includes(`/${agentTarget("")}`) ? ` (${answer})` : "";
+}
+
 /** The same for individual targets, none of which is up. */
 export function targetsBecause(targets: readonly TargetVerdict[]): string {
   const said = targets.map((target) => ({
     id: `${target.target.split("/").at(-1) ?? target.target}${isNewText(target)}`,
     isDown: target.verdict === "down",
-    by: target.verdict === "down" ? `seen down by ${names(target.down)}` : formatSplitOpinions(target),
+    by:
+      target.verdict === "down"
+        ? `seen down by ${names(target.down)}${agentsWord(target)}`
+        : formatSplitOpinions(target),
   }));
   // Group the targets that have the same opinions: a silent witness is silent on all of them.
   const ways = [...new Set(said.map(({ by }) => by))];

@@ -418,7 +418,7 @@ export class Tickets {
     if (holders.every(isReleased))
       return done(
         "released",
-        `the agents of ${site ?? "nobody"} no longer let traffic in under epoch ${epoch}`,
+        `the agents of ${site ?? "nobody"} no longer let traffic in under epoch ${epoch}${lease?.stopMs ? ", and their services have stopped" : ""}`,
       );
     const unstopped = lease === undefined ? [] : this.unstopped(id, lease);
     const stuck = unstopped.find(({ failure }) => failure !== undefined);

@@ -21,7 +21,7 @@ import {
   type Outcome,
   outcomeOf,
 } from "../../text/outcome.js";
-import { roughly } from "../../text/readiness.js";
+import { formatExpected } from "../../text/readiness.js";
 import { failedClientCheck, type Unserved } from "../../text/service.js";
 import { formatPolicyStatus } from "../../text/status.js";
 import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
@@ -338,7 +338,7 @@ function powerOffAdvice(group: string, to: string): string {
 /** ", after about 14 s without service", as far as that is known. */
 function expected({ readiness }: GroupReport): string {
   if (readiness?.needsApproval === true) return " once you approve";
-  return readiness?.outage == null ? "" : ` in about ${roughly(readiness.outage.serviceMs)}`;
+  return readiness?.outage == null ? "" : ` ${formatExpected(readiness.outage)}`;
 }
 
 function readinessOf(report: GroupReport): Row["readiness"] {
