@@ -1,4 +1,5 @@
 /** Asks systemd about units, and gives it orders. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { baseEnvironment, type CommandResult, runCommand } from "../../io/exec/run-command.js";
 import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
 import { oneLine } from "../../io/log/printable.js";
@@ -9,6 +10,9 @@ const PROPERTIES = [
   ...["BindsTo", "After", "Triggers", "RequiredBy", "BoundBy", "ConsistsOf"],
   ...["Type", "RemainAfterExit", "KillMode", "SendSIGKILL", "TimeoutStopUSec", "ExecStop", "ExecStopPost"],
 ] as const;
+
+/** systemd does not answer while it reloads or is upgraded, and that must not count as a failed start or stop. */
+const SHOW = { timeoutMs: 30_000, retryMs: 1000 } as const;
 
 /** A property that occurs several times has a line for each; one that the unit lacks is empty. */
 export type Unit = Readonly<Record<(typeof PROPERTIES)[number], string>>;
@@ -43,7 +47,9 @@ export async function mustSucceed(args: readonly string[], timeoutMs = TOOL_MS_M
 /** In the order of the names. Rejects with `hands_tool_failed`. */
 export async function showUnits(names: readonly string[]): Promise<readonly Unit[]> {
   if (names.length === 0) return [];
-  const output = await mustSucceed(["show", `--property=${PROPERTIES.join()}`, "--", ...names]);
+  const show = (): Promise<string> =>
+    mustSucceed(["show", `--property=${PROPERTIES.join()}`, "--", ...names], SHOW.timeoutMs);
+  const output = await show().catch(() => sleep(SHOW.retryMs).then(show));
   const blocks = output.split("\n\n");
   return names.map((_, at) => {
     const lines = blocks[at]?.split("\n") ?? [];
