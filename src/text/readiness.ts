@@ -69,6 +69,6 @@ export function renderOutage({
 }
 
 /** Whole seconds: the estimate is no better than that. */
-export function roughly(ms: number): string {
+function roughly(ms: number): string {
   return ms < 60_000 ? `${Math.max(1, Math.round(ms / 1000))} s` : span(ms);
 }

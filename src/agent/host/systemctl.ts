@@ -1,5 +1,4 @@
 /** Asks systemd about units, and gives it orders. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { baseEnvironment, type CommandResult, runCommand } from "../../io/exec/run-command.js";
 import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
 import { oneLine } from "../../io/log/printable.js";
@@ -49,7 +48,9 @@ export async function showUnits(names: readonly string[]): Promise<readonly Unit
   if (names.length === 0) return [];
   const show = (): Promise<string> =>
     mustSucceed(["show", `--property=${PROPERTIES.join()}`, "--", ...names], SHOW.timeoutMs);
-  const output = await show().catch(() => sleep(SHOW.retryMs).then(show));
+  const output = await show().catch(() =>
+    new Promise((resolve) => setTimeout(resolve, SHOW.retryMs)).then(show),
+  );
   const blocks = output.split("\n\n");
   return names.map((_, at) => {
     const lines = blocks[at]?.split("\n") ?? [];

@@ -292,7 +292,7 @@ describe("warnings", () => {
     [
       "names that point elsewhere",
       { routed: { site: PARIS, epoch: epoch(4) } },
-      /last pointed to paris \(epoch 4\), not to the primary lyon/,
+      /last sent to paris \(epoch 4\), not to the primary lyon/,
     ],
     [
       "failed sites",

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { directoryOf, script } from "../../witness/steps/fixture.js";
 
-const PROGRAM = `cd "$(dirname "$0")"
+const PROGRAM = `cd "\${0%/*}"
 echo "$POINTSMAN_WITNESS $POINTSMAN_VALUE $POINTSMAN_IDEMPOTENCY_KEY" >> "$1.calls"
 . "./$1"
 case $1 in
