@@ -12,7 +12,7 @@ export interface Outcome {
   readonly group: string;
   /** "failed over to b". */
   readonly what: string;
-  /** Null after a takeover, whose plan is only the last moment of a long outage. */
+  /** Null if the plan was only the last moment of a long outage. */
   readonly tookMs: number | null;
   /** As `missingStandby` returns it. */
   readonly standby: string | null;
@@ -40,11 +40,16 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
       tookMs: null,
       standby: missingStandby(report),
     };
+  // The site had the ticket last, so this only ends an earlier switch that failed.
+  if (plan.kind === "failover" && plan.from === null)
+    return {
+      group: id,
+      what: `resumed service at ${plan.to}`,
+      tookMs: null,
+      standby: missingStandby(report),
+    };
   const tookMs = plan.endedAtMs - plan.startedAtMs;
-  // A failover that takes the ticket from nobody gives it back to the site that had it.
-  const what =
-    plan.kind === "failover" && plan.from === null ? `came back at ${plan.to}` : `${verb} ${plan.to}`;
-  return { group: id, what, tookMs, standby: missingStandby(report) };
+  return { group: id, what: `${verb} ${plan.to}`, tookMs, standby: missingStandby(report) };
 }
 
 /** "No standby until a returns", if all other sites are down; else null. */

@@ -320,7 +320,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await button("Resume…").click();
     await sees(/^This would begin at once: failover to b/);
     await button("Resume mail").click();
-    await headline(/mail (failed over to|is served from) b/);
+    await headline(/mail (resumed service at|is served from) b/);
     await open("/groups/mail/moves/2");
     await sees(/^Clients were without service for .* in move 3\.$/);
     await cluster.startService("a/api");
