@@ -26,7 +26,7 @@ import { lookup } from "../model/group.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../model/lease.js";
 import type { Observation, Opinion, OwnProbe, SiteVerdict, TargetVerdict } from "../model/observation.js";
 import { isServiceExpected, probedUnder } from "../model/primary-checks.js";
-import { type Fault, stopsFailover, stopsPlanned } from "../model/readiness.js";
+import { currentFaults, type Fault, stopsFailover, stopsPlanned } from "../model/readiness.js";
 import type { GroupState, State } from "../model/state.js";
 
 type Records = State["witnesses"];
@@ -174,7 +174,8 @@ export function judgeGroup(
   const verdicts = group.sites.map(({ site }) => judgeSite(config, group, site, witnesses, current));
   const reports = config.witnesses.flatMap(({ id }) => {
     const { stale = true, preflights = {} } = witnesses[id] ?? {};
-    return stale ? [] : [lookup(preflights, group.id)?.faults ?? []];
+    const report = lookup(preflights, group.id);
+    return stale ? [] : [current === undefined ? (report?.faults ?? []) : currentFaults(report, current)];
   });
   if (reports.every((faults) => faults.length === 0)) return verdicts;
   return verdicts.map((verdict) => ({ ...verdict, ...faultsAt(group, verdict.site, reports) }));
