@@ -33,7 +33,7 @@ test("a member is revoked only by force, and `tls check` then names it", () =>
     const inUse = join(cluster.tlsFolder, basename(name), "witness.crt");
     for (const address of cluster.adminAddresses) {
       const revoke = ["access", "revoke", name, "--identity", cluster.identityFile, "--address", address];
-      assert.match((await command(revoke)).stderr, /could not vote .*\[invalid\]/);
+      assert.match((await command(revoke)).stderr, /newer certificate, and it could not vote .*\[usage\]/);
       assert.equal((await command([...revoke, "--older-than", inUse])).exit, 0);
     }
     assert.equal((await run("tls check")).exit, 0);
