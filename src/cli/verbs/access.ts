@@ -115,7 +115,7 @@ function asUsageError(error: Error): never {
 /** The log version of release 0.2.0, whose witnesses revoke whatever they are asked to. */
 const UNGUARDED_VERSION = 9;
 
-/** Points out a misspelt name, and stands in for the witness's guard while any member may lack it. */
+/** Points out a misspelt name, and does the witness's check itself while any member may lack it. */
 async function checkMachine(
   name: string,
   kept: X509Certificate | null,

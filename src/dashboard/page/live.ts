@@ -216,7 +216,7 @@ async function poll(): Promise<void> {
   if (isRefused(answer)) {
     if (!["no_identity", "tls_required", "not_allowed"].includes(answer.code)) return;
     link.stream?.close();
-    // Nobody stands at a wall display to log in again. The next poll uses the new session.
+    // A wall display is unattended, so it logs in again by itself. The next poll uses the new session.
     const token = isWall ? stored("wall") : "";
     if (token !== "") {
       const login = await ask<object>("session", { method: "POST", body: { token } });

@@ -27,7 +27,7 @@ export class People {
       const stored: readonly Identity[] = JSON.parse(await readFile(path, "utf8"));
       for (const one of stored.filter(isIntact)) people.#known.set(one.name, one);
     } catch {
-      // The next login writes the file anew.
+      // The next login rewrites the file.
     }
     return people;
   }
