@@ -19,12 +19,14 @@ import type {
   Timings,
   WitnessConfig,
 } from "../core/model/config.js";
+import type { DataConfig } from "../core/model/data.js";
 import type { RetryConfig, StepConfig, StepsConfig } from "../core/model/step.js";
 import { normalHostName } from "../io/net/host-port.js";
 import type { ExecHook } from "../kinds/routes/spec.js";
 import { DEFAULTS, PROFILES, type Profile } from "../schema/defaults.js";
 import { type Finding, type Path, showValue } from "../schema/problem.js";
 import { dnsName } from "../schema/values.js";
+import { buildData, checkData } from "./data.js";
 import type { GroupSection, RecordsSection, RetrySection } from "./group-schema.js";
 import { buildProbe, buildSentProbe, buildVerifyProbe } from "./probe-build.js";
 import { buildRoute } from "./route-schema.js";
@@ -81,6 +83,8 @@ export function buildGroup(
   const { failback, failsafe, fence, powerOff, verify } = section;
   const own = buildRetry(section.retry ?? {}, DEFAULTS.retry);
   findings.push(...checkFailsafe(section, path));
+  const data = section.data && buildData(section.data);
+  if (data) findings.push(...checkData(buildFence(fence).kind, section.steps?.drain?.onFailure, path));
   return {
     id,
     mode: section.mode,
@@ -102,7 +106,8 @@ export function buildGroup(
       ? {}
       : { budget: { switches: section.budget.switches, withinMs: section.budget.within } }),
     failback: buildFailback(failback),
-    fence: buildFence(fence),
+    fence: withDataSteps(buildFence(fence), data),
+    ...(data && { data }),
     ...(failsafe === undefined || failsafe === "standbys" ? {} : { failsafe }),
     ...(powerOff === undefined ? {} : { powerOff: buildHook(powerOff) }),
     drain: section.drain === undefined ? null : buildHook(section.drain),
@@ -181,6 +186,13 @@ function buildFence(fence: GroupSection["fence"]): FenceConfig {
   const { drain: drainMs = null, promote: promoteMs = null, stop: stopMs } = agent ?? {};
   if (stopMs === undefined) return { kind: "agent", drainMs, promoteMs };
   return { kind: "agent", drainMs, promoteMs: promoteMs ?? DEFAULTS.agent.servicesStartMs, stopMs };
+}
+
+/** The agents always drain and promote a database, and either may wait for the standby to apply its log. */
+function withDataSteps(fence: FenceConfig, data: DataConfig | undefined): FenceConfig {
+  if (data === undefined || fence.kind !== "agent") return fence;
+  const stepMs = DEFAULTS.data.stepMs + data.applyMs;
+  return { ...fence, drainMs: fence.drainMs ?? stepMs, promoteMs: fence.promoteMs ?? stepMs };
 }
 
 /** Unset values come from `usual`; the maximum pause grows to match a longer initial one. */

@@ -20,6 +20,7 @@ import {
   text,
   word,
 } from "../schema/values.js";
+import { dataSchema } from "./data.js";
 import { probeKinds } from "./probe-schema.js";
 import { routeSchema } from "./route-schema.js";
 import {
@@ -168,6 +169,10 @@ export const groupSchema = z.strictObject({
     fenceSchema.optional(),
     "Keeps the old site from serving, with [agents](agents.md) or a [hook](configuration.md#hooks-fence-drain-promote). With `none` the group is `unfenced`: an isolated site keeps serving.",
     { default: "none" },
+  ),
+  data: describe(
+    dataSchema.optional(),
+    "With `fence: agent`: the agents manage the group's [database](postgresql.md).",
   ),
   failsafe: describe(
     word(["standbys", "always", "off"]).optional(),

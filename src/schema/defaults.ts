@@ -75,6 +75,8 @@ export const DEFAULTS = {
   retry: { limit: 5, backoffMs: 500, backoffMaxMs: 10_000 },
   dns: { maxStalenessMs: 30_000, ttlSeconds: 5, negativeTtlSeconds: 5 },
   http: { method: "GET", expectStatus: [[200, 299]] },
+  /** `stepMs`: the time limit of `drain` and `promote`, on top of `apply`. */
+  data: { applyMs: 10_000, stepMs: 50_000 },
   agent: {
     dataDir: "/var/lib/pointsman-agent",
     refuse: "drop",

@@ -240,6 +240,21 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "raise `fence.agent.stop` in the witnesses' configuration, or lower `stop` in the agent's file",
       ],
       [
+        "data_missing",
+        "only one of the group's `data` and the agent's `database` is configured",
+        "add the other one",
+      ],
+      [
+        "data_job_failed",
+        "an agent could not promote, drain, stop, start or rebuild its database",
+        "the message says why; also see `pointsman agent check` and the database's log on that host",
+      ],
+      [
+        "rejoin_waits",
+        "a former primary has data that the present one lacks, and stays as it is",
+        "save what you need, then run `pointsman rejoin GROUP --site SITE --discard`",
+      ],
+      [
         "demote_failed",
         "the `demote` hook failed or was interrupted, and is not run again",
         "the gate is shut, so this host serves nobody; stop or demote the service here by hand",

@@ -16,9 +16,10 @@ import { lookup } from "../model/group.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/lease.js";
 import { cutFaultText, FAULTS_MAX, type HostFault } from "../model/readiness.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
+import { Database } from "./database.js";
 import { Gate } from "./gate.js";
 import { HolderContext } from "./holder-context.js";
-import type { HandoverNote, NotedReply, PromisesNote } from "./note.js";
+import { type HandoverNote, type NotedReply, type PromisesNote, withoutReading } from "./note.js";
 import { Orders } from "./orders.js";
 import { PanelExchange, type PanelGroup } from "./panel-exchange.js";
 import { Promises } from "./promises.js";
@@ -58,6 +59,7 @@ interface HeldGroup extends PanelGroup {
   readonly orders: Orders;
   readonly watches: Watches;
   readonly services: Services | undefined;
+  readonly database: Database | undefined;
   memory: GroupMemory;
   /** The part of `memory` that is on disk. */
   durable: GroupMemory;
@@ -74,6 +76,8 @@ interface HeldGroup extends PanelGroup {
   /** What the last preflight check found. */
   faults: readonly HostFault[];
 }
+
+type Restored = Extract<AgentInput, { kind: "restored" }>;
 
 const NONE: Epoch = epoch(0);
 const NOTHING: GroupMemory = { seen: NONE, own: NONE };
@@ -109,9 +113,17 @@ export class Holder {
     this.exchange = new PanelExchange(options, this.context, [], 0);
   }
 
-  private heldGroup(id: string, memory: GroupMemory, untilMonoMs: number, note?: PromisesNote): HeldGroup {
-    const orders = new Orders(id, this.context);
-    const gate = new Gate(id, memory.own, this.context);
+  private heldGroup(id: string, restored: Restored, note?: PromisesNote): HeldGroup {
+    const { site, incarnation } = this.options;
+    const memory = lookup(restored.memory, id) ?? NOTHING;
+    const untilMonoMs = lookup(restored.deadlines ?? {}, id) ?? this.monoMs;
+    const writableUntil = lookup(restored.databases ?? {}, id);
+    const database =
+      writableUntil === undefined
+        ? undefined
+        : new Database({ group: id, site, incarnation }, writableUntil, this.context);
+    const orders = new Orders(id, this.context, () => database?.hookFacts(this.monoMs));
+    const gate = new Gate(id, memory.own, this.context, () => database?.blocksClients === true);
     const nothing = {
       isRefusing: false,
       isMisplaced: false,
@@ -125,7 +137,7 @@ export class Holder {
     const promises = new Promises(id, this.options.incarnation, this.monoMs, note);
     const needMs = lookup(this.options.services ?? {}, id);
     const services = needMs === undefined ? undefined : new Services(id, needMs, untilMonoMs, this.context);
-    return { id, gate, promises, orders, watches, services, memory, durable: memory, ...nothing };
+    return { id, gate, promises, orders, watches, services, database, memory, durable: memory, ...nothing };
   }
 
   /** The status of each group, for display. */
@@ -172,6 +184,12 @@ export class Holder {
         for (const { orders } of this.groups)
           if (orders.onHooked(input.run, input.outcome)) this.context.isReportDue = true;
         return;
+      case "data_read":
+        return this.groups.find(({ id }) => id === input.group)?.database?.onRead(input.facts, monoMs);
+      case "data_done":
+        for (const { database } of this.groups)
+          database?.onDone(input.run, input.outcome, input.facts, monoMs);
+        return;
       case "checked":
         return this.onChecked(input.group, input.faults);
       case "watched":
@@ -191,26 +209,14 @@ export class Holder {
   }
 
   /** Adopts the doors that are open, closes every other gate, and continues from the predecessor's note. */
-  private onRestored({
-    monoMs,
-    memory,
-    doors = {},
-    deadlines = {},
-    note,
-  }: Extract<AgentInput, { kind: "restored" }>): void {
+  private onRestored(restored: Restored): void {
+    const { monoMs, doors = {}, note } = restored;
     assert(this.groups.length === 0, "restored twice");
     this.monoMs = monoMs;
     this.heardIndex = note?.heardIndex ?? this.heardIndex;
     this.terms = note?.terms ?? this.terms;
     const noted = new Map(note?.groups.map((one) => [one.group, one]));
-    this.groups = this.options.groups.map((id) =>
-      this.heldGroup(
-        id,
-        lookup(memory, id) ?? NOTHING,
-        lookup(deadlines, id) ?? monoMs,
-        noted.get(id)?.promises,
-      ),
-    );
+    this.groups = this.options.groups.map((id) => this.heldGroup(id, restored, noted.get(id)?.promises));
     this.exchange = new PanelExchange(this.options, this.context, this.groups, monoMs);
     for (const group of this.groups) {
       const door = lookup(doors, group.id);
@@ -277,6 +283,7 @@ export class Holder {
   private onGroupReply(group: HeldGroup, reply: AgentGroupReply): void {
     const { renewed: _, orders, ...kept } = reply;
     group.reply = kept;
+    group.database?.onReply(kept, this.monoMs);
     if (group.promises.onReply(reply, this.monoMs)) this.context.isReportDue = true;
     const { seen, own } = group.memory;
     const isPast = reply.held !== null && reply.held < seen;
@@ -298,21 +305,41 @@ export class Holder {
    * undo; any other host undoes its last epoch before it does anything for the next one.
    */
   private runHooks(group: HeldGroup): void {
-    const { gate, orders, services, memory, durable } = group;
+    const { gate, orders, services, database, memory, durable } = group;
     if (group.ordered[0]?.key.step === "promote") group.ended = null;
     const { ended } = group;
-    if (ended !== null && gate.isShut && !orders.isBusy && services?.isStopped !== false) {
+    if (ended !== null && gate.isShut && !orders.isBusy && isStopped(group)) {
       group.ended = null;
       orders.demote(ended);
     }
     if (durable.seen < memory.seen) return;
-    // A hook may need to start one of the services.
-    if (group.ordered[0]?.key.step === "promote" && services?.mayRun === false) return;
+    // A hook may need to start one of the services, or to write to the database.
+    if (
+      group.ordered[0]?.key.step === "promote" &&
+      (services?.mayRun === false || database?.isReady === false)
+    )
+      return;
     const promoted = orders.onOrders(group.ended === null ? group.ordered : []);
     if (promoted !== null) gate.onPromoting(promoted);
   }
 
-  private runServices({ services, gate, orders, reply, memory }: HeldGroup): void {
+  /** The database is promoted before the hook runs, and drained after it. */
+  private runDatabase({ database, gate, orders, ordered: [order], memory }: HeldGroup): void {
+    if (database === undefined) return;
+    const { monoMs } = this;
+    const hasHookRun = orders.outcomes.some(
+      ({ key, outcome }) => key.epoch === order?.key.epoch && outcome.kind === "done",
+    );
+    database.update(monoMs, {
+      leaseEndMonoMs: gate.leaseEnd(monoMs),
+      own: memory.own,
+      serving: gate.serving(monoMs),
+      order: order?.key.step === "promote" || hasHookRun ? order : undefined,
+    });
+    gate.openGranted(monoMs);
+  }
+
+  private runServices({ services, database, gate, orders, reply, memory }: HeldGroup): void {
     if (services === undefined) return;
     const { monoMs } = this;
     const isBeforeTicket = reply?.over === NONE && reply.primary === null;
@@ -322,7 +349,7 @@ export class Holder {
       stopMs: reply === null ? null : (reply.stopMs ?? 0),
       // A deposed leader may not know of this host's epoch. In doubt the deadline decides, if there is one.
       isOver: isElsewhere && (reply.over >= memory.own || services.isOpenEnded),
-      mayServe: reply?.serve === true,
+      mayServe: reply?.serve === true && database?.blocksClients !== true,
       promotion: orders.promotion,
     });
   }
@@ -358,6 +385,7 @@ export class Holder {
     for (const group of this.groups) {
       group.gate.tick(monoMs, terms, group.durable.own);
       this.runHooks(group);
+      this.runDatabase(group);
       this.runServices(group);
       const isServing = group.gate.serving(monoMs) !== null && group.services?.isStarted !== false;
       if (group.watches.judge(monoMs, isServing)) this.context.isReportDue = true;
@@ -370,8 +398,11 @@ export class Holder {
     }
     // After the report, so that the leader also hears of an ask that needs no promise.
     this.exchange.open(monoMs);
-    // A lease on promises moves the deadline too.
-    for (const group of this.groups) this.runServices(group);
+    // A lease on promises moves the deadlines too.
+    for (const group of this.groups) {
+      this.runDatabase(group);
+      this.runServices(group);
+    }
     if (this.handingOverUntilMonoMs !== null) this.handOver(this.handingOverUntilMonoMs);
   }
 
@@ -411,33 +442,41 @@ export class Holder {
     watches,
     memory: { seen },
     services,
+    database,
+    ordered,
     reply,
     isRefusing,
     faults: checked,
   }: HeldGroup): AgentGroupReport {
-    const faults = [...(services?.faults ?? []), ...checked].slice(0, FAULTS_MAX);
+    const faults = [...(services?.faults ?? []), ...(database?.faults ?? []), ...checked].slice(
+      0,
+      FAULTS_MAX,
+    );
     const { promotion } = orders;
     // After the first epoch, anything left by an earlier incarnation is Pointsman's own.
     // Beside running services, `found` says that they have never had a lease. That must not depend on the disk.
     const isFound = services?.isStopped === false ? services.isOpenEnded : seen === NONE;
     const found = isFound ? lookup(this.options.found ?? {}, id) : undefined;
+    const outcomes =
+      services === undefined || promotion === undefined ? orders.outcomes : services.outcomesOf(promotion);
     return {
       ...(found === undefined ? {} : { found }),
       ...(faults.length === 0 ? {} : { faults }),
       ...services?.claim,
+      ...database?.claim(this.monoMs),
       group: id,
       seen,
       renew: gate.ask,
       serving: gate.serving(this.monoMs),
-      released: services?.isStopped === false ? NONE : gate.released,
+      released: isStopped({ services, database }) ? gate.released : NONE,
       trouble: isRefusing
         ? `it has seen epoch ${seen}, later than the ticket's`
         : (gate.trouble(this.monoMs) ??
           // A failed promotion is the plan's to report, and must not keep the site from another attempt.
           (reply?.serve === true ? services?.trouble : null) ??
+          database?.trouble ??
           watches.trouble),
-      outcomes:
-        services === undefined || promotion === undefined ? orders.outcomes : services.outcomesOf(promotion),
+      outcomes: database?.outcomesOf(ordered[0]?.key, outcomes) ?? outcomes,
     };
   }
 
@@ -449,7 +488,7 @@ export class Holder {
     this.isHalted = true;
     const groups = this.groups.map(({ id, reply, promises }) => ({
       group: id,
-      reply,
+      reply: reply === null ? null : withoutReading(reply),
       promises: promises.note(monoMs),
     }));
     const note: HandoverNote = { heardIndex, terms, groups };
@@ -470,4 +509,9 @@ export class Holder {
       : "stopped; any gate that could not be shut closes when its lease expires";
     this.context.emit({ kind: "halt", reason });
   }
+}
+
+/** Nothing that needs the lease runs behind the gate. */
+function isStopped({ services, database }: Pick<HeldGroup, "services" | "database">): boolean {
+  return services?.isStopped !== false && database?.isFenced !== false;
 }

@@ -15,9 +15,11 @@
  */
 import type { Epoch } from "../base/ids.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
+import type { DataFacts } from "../model/data.js";
 import type { PanelMessage } from "../model/failsafe.js";
 import type { HostFault } from "../model/readiness.js";
 import type { PlanKind, StepOutcome } from "../model/state.js";
+import type { DataJob } from "./data-job.js";
 import type { HandoverNote } from "./note.js";
 
 /** One of a gate's two slots. */
@@ -57,6 +59,11 @@ export type AgentInput =
       readonly note?: HandoverNote;
       /** By group: the services' deadline, on the clock of `monoMs`; infinite if they ran before any lease. */
       readonly deadlines?: Readonly<Record<string, number>>;
+      /**
+       * For each group that has a database here: its last `data_deadline`. In the past after a `stop` job or a reboot;
+       * infinite if it has never had either a deadline or a job.
+       */
+      readonly databases?: Readonly<Record<string, number>>;
     }
   /**
    * Time. `monoMs`: monotonic, excluding suspend. `asleepMs`: the total time that the machine has been suspended
@@ -73,6 +80,15 @@ export type AgentInput =
   | { readonly kind: "performed"; readonly op: number; readonly failure: string | null }
   | { readonly kind: "persisted"; readonly write: number }
   | { readonly kind: "hooked"; readonly run: number; readonly outcome: StepOutcome }
+  /** Several times a second. A reading that began before a job ended is never delivered after its `data_done`. */
+  | { readonly kind: "data_read"; readonly group: string; readonly facts: DataFacts }
+  /** A job has ended, even a cancelled one. `facts` were read after that. */
+  | {
+      readonly kind: "data_done";
+      readonly run: number;
+      readonly outcome: StepOutcome;
+      readonly facts: DataFacts;
+    }
   /** The latest result of the host's preflight check for the group. */
   | { readonly kind: "checked"; readonly group: string; readonly faults: readonly HostFault[] }
   /** A watched process of the group, by index. `absent`: why it is considered absent; null if it is running. */
@@ -116,6 +132,13 @@ export type AgentEffect =
   | { readonly kind: "start"; readonly op: number; readonly group: string; readonly refusal: string | null }
   /** End the deadline now, cancel any start, and stop the services. Succeeds only if none of them runs any more. */
   | { readonly kind: "stop"; readonly op: number; readonly group: string }
+  /**
+   * At that time the host stops the group's database by itself, whatever has happened to this process, and from then on
+   * refuses to promote it. Set at once. It ends when a `stop` job succeeds. Infinite: the host leaves it alone again.
+   */
+  | { readonly kind: "data_deadline"; readonly group: string; readonly untilMonoMs: number }
+  /** A `stop` cancels the running job, and is done only once that one can no longer undo it. */
+  | { readonly kind: "data_job"; readonly run: number; readonly group: string; readonly job: DataJob }
   /** Write the highest epochs durably, all groups at once; the newest write wins. */
   | { readonly kind: "persist"; readonly write: number; readonly memory: Memory }
   /** To every witness, over every connection; a newer report replaces one that still waits to be sent. */
@@ -127,7 +150,7 @@ export type AgentEffect =
   | { readonly kind: "send"; readonly message: PanelMessage; readonly address: string | null }
   /** Run the agent's hook of that name; if it has none, report success at once. */
   | { readonly kind: "hook"; readonly run: number; readonly hook: HookOrder }
-  /** Stop that hook if possible: it is no longer needed. */
+  /** Stop that hook or job if possible: it is no longer needed. */
   | { readonly kind: "cancel"; readonly run: number }
   | { readonly kind: "publish"; readonly event: AgentEvent }
   /**
@@ -151,6 +174,12 @@ export interface HookOrder {
     readonly reason: string;
   } | null;
   readonly deadlineMs: number;
+  /** Only for a group with a database here: the source's last reading, if any, and the synced sites. */
+  readonly data?: {
+    readonly position: number | null;
+    readonly ageMs: number | null;
+    readonly synced: readonly string[];
+  };
 }
 
 export type AgentEvent =

@@ -75,8 +75,11 @@ export class Gate {
    * The last epoch that this host served under, or may have before a restart; 0 once the leader said that it is over.
    */
   private served: Epoch;
+  /** What is behind the gate is not ready for clients. */
+  private readonly isBlocked: () => boolean;
 
-  constructor(group: string, served: Epoch, context: HolderContext) {
+  constructor(group: string, served: Epoch, context: HolderContext, isBlocked: () => boolean) {
+    this.isBlocked = isBlocked;
     this.group = group;
     this.served = served;
     this.context = context;
@@ -194,10 +197,11 @@ export class Gate {
   }
 
   /** An open gate stays open, even under a new epoch; a new holder waits until it is promoted. */
-  private openGranted(monoMs: number): void {
+  openGranted(monoMs: number): void {
     const { granted, group } = this;
     if (granted?.stage !== "granted" || (!this.serve && this.open === null)) return;
     if (monoMs >= endOf(granted)) return;
+    if (this.open === null && this.isBlocked()) return;
     const { slot, epoch } = granted;
     granted.stage = "opening";
     granted.op = this.context.nextOp();

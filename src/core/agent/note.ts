@@ -7,6 +7,7 @@
 import type { LogIndex } from "../base/ids.js";
 import type { AgentGroupReply } from "../model/agent.js";
 import { floor, panelMembers } from "../model/command-shape.js";
+import type { DataReply, DataSource, RejoinRequest } from "../model/data.js";
 import type { Floor } from "../model/failsafe.js";
 import type { LeaseTerms } from "../model/lease.js";
 import { amount, count, flag, list, optional, orNull, shape, text } from "../model/shape.js";
@@ -36,6 +37,21 @@ export interface PromisesNote {
   readonly sinceGrantMs: number;
 }
 
+/** A reading's age would not grow in a note. */
+export function withoutReading(reply: NotedReply): NotedReply {
+  if (reply.data === undefined) return reply;
+  const { reading: _, ...data } = reply.data;
+  return { ...reply, data };
+}
+
+const data = shape<Omit<DataReply, "reading">>({
+  isSynchronous: flag,
+  isLeaving: flag,
+  isOnHold: flag,
+  source: optional(shape<DataSource>({ site: text, epoch: count, synced: list(text), token: count })),
+  rejoin: optional(shape<RejoinRequest>({ site: text, index: count, discard: optional(text) })),
+});
+
 const note = shape<HandoverNote>({
   heardIndex: count,
   terms: shape<LeaseTerms>({ leaseMs: amount, renewEveryMs: amount, maxClockDrift: amount }),
@@ -53,6 +69,7 @@ const note = shape<HandoverNote>({
           floor: optional(floor),
           panel: optional(panelMembers),
           stopMs: optional(amount),
+          data: optional(data),
         }),
       ),
       promises: shape<PromisesNote>({ token: orNull(count), floor, isConfirmed: flag, sinceGrantMs: amount }),

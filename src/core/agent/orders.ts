@@ -29,8 +29,10 @@ export class Orders {
   /** That hook undoes a promotion. */
   private isUndoing = false;
   private ended: OrderOutcome | null = null;
+  private readonly dataFacts: () => HookOrder["data"];
 
-  constructor(group: string, context: HolderContext) {
+  constructor(group: string, context: HolderContext, dataFacts: () => HookOrder["data"]) {
+    this.dataFacts = dataFacts;
     this.group = group;
     this.context = context;
   }
@@ -132,7 +134,8 @@ export class Orders {
   private run(run: number, hook: HookOrder): void {
     this.hook = run;
     this.isUndoing = hook.name === "demote";
-    this.context.emit({ kind: "hook", run, hook });
+    const data = this.dataFacts();
+    this.context.emit({ kind: "hook", run, hook: { ...hook, ...(data && { data }) } });
   }
 }
 

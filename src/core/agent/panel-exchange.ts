@@ -3,6 +3,7 @@ import type { LogIndex } from "../base/ids.js";
 import type { AgentGroupReply } from "../model/agent.js";
 import { compareFloors, type FailsafeReport, type PanelAsk, type PanelMessage } from "../model/failsafe.js";
 import type { LeaseTerms } from "../model/lease.js";
+import type { Database } from "./database.js";
 import type { Gate } from "./gate.js";
 import type { HolderContext } from "./holder-context.js";
 import { Promises } from "./promises.js";
@@ -12,6 +13,7 @@ export interface PanelGroup {
   readonly id: string;
   readonly gate: Gate;
   readonly promises: Promises;
+  readonly database: Pick<Database, "reading" | "hear"> | undefined;
 }
 
 interface Identity {
@@ -67,6 +69,7 @@ export class PanelExchange {
   ): void {
     const last = this.answered.get(from);
     if (last?.incarnation === incarnation && seq <= last.seq) return;
+    for (const { group, reading } of asked) this.groups.get(group)?.database?.hear(reading, monoMs);
     const asks = asked.filter((ask) => {
       const promises = this.groups.get(ask.group)?.promises;
       if (promises === undefined) return false;
@@ -86,11 +89,12 @@ export class PanelExchange {
   /** Sends every pending lease request to its panel, in one message for each member. */
   ask(monoMs: number): void {
     const byMember = new Map<string, { address: string | null; readonly asks: PanelAsk[] }>();
-    for (const { gate, promises } of this.groups.values())
+    for (const { gate, promises, database } of this.groups.values())
       for (const { member, ask } of gate.ask === null ? [] : promises.asksFor(gate.ask.ask, monoMs)) {
         const batch = byMember.get(member.agent) ?? { address: null, asks: [] };
         batch.address ??= member.address ?? null;
-        batch.asks.push(ask);
+        const reading = database?.reading(monoMs);
+        batch.asks.push({ ...ask, ...(reading && { reading }) });
         byMember.set(member.agent, batch);
       }
     const { agent: from, incarnation } = this.self;

@@ -48,6 +48,7 @@ import type { HostFault } from "../model/readiness.js";
 import type { State } from "../model/state.js";
 import { AgentWatch } from "./agent-watch.js";
 import { ClientWatch } from "./client-watch.js";
+import { DataWatch } from "./data-watch.js";
 import { HeartbeatWatch } from "./heartbeat-watch.js";
 import { HostSilence } from "./host-silence.js";
 import { ProbePace } from "./probe-pace.js";
@@ -58,7 +59,7 @@ import { type Path, TargetWatch } from "./target-watch.js";
 import { unheardSites } from "./unheard.js";
 import * as verdict from "./verdict.js";
 
-export { ClientWatch, ProbePace };
+export { ClientWatch, DataWatch, ProbePace };
 
 /** The majority's verdict on one target (verdict.ts). */
 export const judgeTarget = verdict.judgeTarget;
@@ -101,6 +102,8 @@ export interface DetectorOptions {
   readonly incarnation: number;
   /** A longer gap between two inputs is a stall of this witness. */
   readonly stallMs: number;
+  /** Its opinions are part of the view. Absent: there are none. */
+  readonly data?: Pick<DataWatch, "judge" | "observationOf">;
 }
 
 /** A probe to start now. Its result comes back with the same `probe` number. */
@@ -275,6 +278,7 @@ export class Detector {
 
   #judgeAgents(nowMs: number): void {
     if (this.#agents.judge(this.#config, nowMs)) this.#changed = true;
+    if (this.#options.data?.judge()) this.#changed = true;
     if (this.#awaited.size > 0) for (const group of this.#groupsWithAgents) this.#noteHeard(group);
   }
 
@@ -372,6 +376,11 @@ export class Detector {
     return false;
   }
 
+  /** When the target's probes began to fail; null: they pass. */
+  failingSinceMs(target: TargetKey): number | null {
+    return this.#schedules.get(target)?.watch.times.failingSinceMs ?? null;
+  }
+
   /** See `TargetWatch.whyNoVerdict`. */
   whyNoVerdict(target: TargetKey): string | null {
     return this.#schedules.get(target)?.watch.whyNoVerdict ?? null;
@@ -452,7 +461,12 @@ export class Detector {
     return watchedOf(group).flatMap(({ key }) => {
       const watch = this.#schedules.get(key)?.watch;
       if (watch === undefined)
-        return this.#heartbeats.observationOf(key) ?? this.#agents.observationOf(key) ?? [];
+        return (
+          this.#heartbeats.observationOf(key) ??
+          this.#agents.observationOf(key) ??
+          this.#options.data?.observationOf(key) ??
+          []
+        );
       if (this.#unprobed.size > 0) return watch.abstention();
       return watch.observation(this.#ownNetworkHint());
     });

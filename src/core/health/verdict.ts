@@ -22,12 +22,14 @@ import {
   type TargetKey,
   targetKey,
 } from "../model/config.js";
+import { DATA_TARGET, isUnsynced } from "../model/data.js";
 import { lookup } from "../model/group.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../model/lease.js";
 import type { Observation, Opinion, OwnProbe, SiteVerdict, TargetVerdict } from "../model/observation.js";
 import { isServiceExpected, probedUnder } from "../model/primary-checks.js";
 import { currentFaults, type Fault, stopsFailover, stopsPlanned } from "../model/readiness.js";
 import type { GroupState, State } from "../model/state.js";
+import { UNSYNCED_TEXT } from "./data-fitness.js";
 
 type Records = State["witnesses"];
 
@@ -122,6 +124,7 @@ export function judgeSite(
   const targets = needsOneAgent(group, site)
     ? [...all.slice(0, configured.length), ...requireBest(all.slice(configured.length))]
     : all;
+  if (group.data !== undefined) targets.push(judgeData(config, group, site, witnesses, current));
   const isServing = current?.ticket.site === site;
   const required = targets.filter((target) => target.required && !(isServing && target.isNew === true));
   const down = required.filter((target) => target.verdict === "down");
@@ -130,6 +133,26 @@ export function judgeSite(
     return { site, verdict: "up", sinceMs: Math.max(...sinceOf(required)), targets };
   }
   return { site, verdict: "unknown", sinceMs: null, targets };
+}
+
+/** Opinions about an earlier source do not count, and the log knows first that a site is no longer synced. */
+function judgeData(
+  config: ClusterConfig,
+  group: GroupConfig,
+  site: SiteId,
+  witnesses: Records,
+  current?: GroupState,
+): TargetVerdict {
+  const key = targetKey(group.id, site, DATA_TARGET);
+  const seen = judgeTarget(
+    config,
+    key,
+    { required: false, forPromotion: true },
+    witnesses,
+    current?.source?.epoch ?? 0,
+  );
+  if (seen.verdict !== "up" || current === undefined || !isUnsynced(group, current, site)) return seen;
+  return { ...seen, verdict: "down", up: [], down: [...seen.up, ...seen.down], answer: UNSYNCED_TEXT };
 }
 
 /** The verdicts on a group's sites if this witness, with these observations, were the only one. */

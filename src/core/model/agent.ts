@@ -7,6 +7,7 @@
  * causes a delay, and duplicates are harmless. docs/protocol.md has the rules of both sides and their proof.
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
+import type { DataClaim, DataReply } from "./data.js";
 import type { FailsafeReport, Floor, PanelMember } from "./failsafe.js";
 import type { LeaseTerms } from "./lease.js";
 import type { HostFault } from "./readiness.js";
@@ -56,6 +57,8 @@ export interface AgentGroupReport {
   readonly running?: boolean;
   /** Why they could not be stopped; absent: no stop has failed. */
   readonly stopFailure?: string;
+  /** Absent: the group has no database here. */
+  readonly data?: DataClaim;
 }
 
 /** A request for a lease. The same request is repeated until it is answered or abandoned. */
@@ -113,6 +116,8 @@ export interface AgentGroupReply {
   readonly panel?: readonly PanelMember[];
   /** How long services may outlast a lease: for a holder, as the ticket records it. Absent: not at all. */
   readonly stopMs?: number;
+  /** Absent: the group has no `data`. */
+  readonly data?: DataReply;
 }
 
 /** One of the agent's own hooks that a plan waits for: `key.step` is `drain` or `promote`. */

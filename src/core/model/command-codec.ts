@@ -22,6 +22,8 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   stale: true,
   decide: true,
   decide_together: true,
+  synced: true,
+  rejoin: true,
   maintenance: true,
   propose: true,
   withdraw: true,

@@ -9,6 +9,7 @@ import { REFUSAL_CODE_LIST } from "./code.js";
 import type { Command, DecideCommand, Envelope } from "./command.js";
 import type { ConfigChange } from "./config-change.js";
 import { config, witness } from "./config-shape.js";
+import type { DataLoss } from "./data.js";
 import type { Floor, PanelMember } from "./failsafe.js";
 import type { CredentialWarning } from "./notify.js";
 import type { Evidence, Observation } from "./observation.js";
@@ -87,6 +88,7 @@ const decide = {
   by: text,
   approves: optional(count),
   leavesDownSite: since(9, optional(flag)),
+  acceptsLoss: since(11, optional(flag)),
   hostsOff: since(10, optional(list(text))),
 };
 
@@ -145,7 +147,14 @@ const command = union<Command>(
     panel: { group: text, epoch: count, after: floor, members: orNull(panelMembers) },
     panel_end: { group: text, numbers: list(floor), isPoweredOff: optional(flag) },
     hosts_off: { agents: list(text), by: text },
-    grant: { group: text, epoch: count, site: text },
+    synced: { group: text, epoch: count, after: count, token: count, synced: list(text) },
+    rejoin: { group: text, site: text, by: text, discard: optional(text) },
+    grant: {
+      group: text,
+      epoch: count,
+      site: text,
+      loss: since(11, optional(shape<DataLoss>({ behindBytes: orNull(count), unseenMs: orNull(amount) }))),
+    },
     close: {
       group: text,
       epoch: count,
@@ -203,6 +212,8 @@ const command = union<Command>(
     hosts_off: 10,
     hold_timer: 11,
     clients: 11,
+    synced: 11,
+    rejoin: 11,
   },
 );
 

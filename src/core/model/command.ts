@@ -10,6 +10,7 @@ import type { ClientsCommand } from "./clients.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
 import type { ConfigAdopt, ConfigChange } from "./config-change.js";
+import type { DataCommand, DataLoss } from "./data.js";
 import type { FailsafeCommand } from "./failsafe.js";
 import type { MaintenanceCommand } from "./maintenance.js";
 import type { MemberCommand } from "./members.js";
@@ -37,6 +38,7 @@ export interface DecideCommand {
   readonly approves?: LogIndex;
   /** As in the plan. */
   readonly leavesDownSite?: boolean;
+  readonly acceptsLoss?: boolean;
   /** As in the command `hosts_off`; absent: none. */
   readonly hostsOff?: readonly string[];
 }
@@ -47,6 +49,7 @@ export type Command =
   | AccessCommand
   | NotifyCommand
   | FailsafeCommand
+  | DataCommand
   | ConfigAdopt
   /** The leader's configuration, or one that a person applied, replaces an older version. */
   | {
@@ -130,7 +133,13 @@ export type Command =
       readonly agents: readonly string[];
     }
   /** The ticket of `epoch` goes to the plan's target. */
-  | { readonly kind: "grant"; readonly group: string; readonly epoch: Epoch; readonly site: SiteId }
+  | {
+      readonly kind: "grant";
+      readonly group: string;
+      readonly epoch: Epoch;
+      readonly site: SiteId;
+      readonly loss?: DataLoss;
+    }
   | {
       readonly kind: "close";
       readonly group: string;
@@ -206,6 +215,8 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "reject",
   "abort",
   "lease",
+  "synced",
+  "rejoin",
   "panel",
   "panel_end",
   "grant",

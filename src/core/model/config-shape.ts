@@ -23,6 +23,7 @@ import type {
   VerifyConfig,
   WitnessConfig,
 } from "./config.js";
+import type { DataConfig } from "./data.js";
 import { ALL_EVENTS, type ReceiverConfig } from "./notify.js";
 import {
   amount,
@@ -123,6 +124,7 @@ const group = shape<GroupConfig>({
     exec: { hook },
     agent: { drainMs: orNull(amount), promoteMs: orNull(amount), stopMs: since(11, optional(amount)) },
   }),
+  data: since(11, optional(shape<DataConfig>({ lossBytes: orNull(count), applyMs: amount }))),
   failsafe: since(10, optional(oneOf(["always", "off"]))),
   powerOff: since(10, optional(hook)),
   drain: orNull(hook),

@@ -14,6 +14,7 @@ import type { SiteId, WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { TlsConfig } from "./access.js";
 import type { ClientCheck } from "./clients.js";
+import type { DataConfig } from "./data.js";
 import type { ReceiverConfig } from "./notify.js";
 import { isZoneRoute, type RouteConfig } from "./route.js";
 import type { RetryConfig, StepsConfig } from "./step.js";
@@ -153,6 +154,8 @@ export interface GroupConfig {
         readonly within?: readonly string[];
       };
   readonly fence: FenceConfig;
+  /** Absent: its agents manage no database. */
+  readonly data?: DataConfig;
   /** With `fence: agent`: what keeps the primary serving without a leader. Absent: the agents of the other sites. */
   readonly failsafe?: "always" | "off";
   /** Powers off every host of the primary site, when its agents are silent and may be serving on the failsafe. */

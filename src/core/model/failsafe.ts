@@ -6,6 +6,7 @@
  * A fence must wait until every former panel has ended. docs/protocol.md has the rules (F1 to F9) and the proof.
  */
 import { type Epoch, epoch, type LogIndex, logIndex } from "../base/ids.js";
+import type { SourceReading } from "./data.js";
 import type { GroupState } from "./state.js";
 
 /** The log version that brought the failsafe. */
@@ -145,4 +146,6 @@ export interface PanelAsk {
   readonly token: number;
   /** The number of the holder's lease request. */
   readonly ask: number;
+  /** For the member to pass on: the witnesses may not hear what is written under this lease. */
+  readonly reading?: SourceReading;
 }

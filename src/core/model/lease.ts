@@ -8,6 +8,7 @@
 import type { SiteId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import { type ClusterConfig, type GroupConfig, type TargetKey, type Timings, targetKey } from "./config.js";
+import { DATA_STOP_MS, DATA_TARGET } from "./data.js";
 import type { HostFault } from "./readiness.js";
 import { balancerAgentsOf } from "./route.js";
 import type { StepName, Ticket, TicketLease } from "./state.js";
@@ -58,9 +59,10 @@ export function grantorWaitMs({ leaseMs, maxClockDrift }: Omit<LeaseTerms, "rene
 /** Delay before an agent repeats a failed start or stop of its services. */
 export const SERVICES_RETRY_MS = 3000;
 
-/** The group's `stop`: how long its agents' services may outlast a lease. Unit: ms. */
+/** The group's `stop`: how long its agents' services and database may outlast a lease. Unit: ms. */
 export function stopMsOf(group: GroupConfig | undefined): number {
-  return group?.fence.kind === "agent" ? (group.fence.stopMs ?? 0) : 0;
+  if (group?.fence.kind !== "agent") return 0;
+  return Math.max(group.fence.stopMs ?? 0, group.data === undefined ? 0 : DATA_STOP_MS);
 }
 
 /** How much longer the grantor waits for services. Their host counts all of `stopMs`, on a clock that may be slow. */
@@ -215,10 +217,14 @@ export interface Watched {
   readonly name: string;
 }
 
-/** Everything watched in one group, site by site: targets, then agents. */
+/** Everything watched in one group, site by site: targets, agents, then data. */
 export const watchedOf = memoize((group: GroupConfig): readonly Watched[] =>
   group.sites.flatMap(({ site, targets }) =>
-    [...targets.map(({ id }) => id), ...agentsAt(group, site).map(agentTarget)].map((name) => ({
+    [
+      ...targets.map(({ id }) => id),
+      ...agentsAt(group, site).map(agentTarget),
+      ...(group.data === undefined ? [] : [DATA_TARGET]),
+    ].map((name) => ({
       key: targetKey(group.id, site, name),
       group,
       site,

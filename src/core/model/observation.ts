@@ -28,7 +28,7 @@ export interface Evidence {
   readonly rttMs: number | null;
   /** Recent share of probes on this path that got no answer from a target that was alive, 0 to 1; null before any. */
   readonly loss: number | null;
-  /** Only with `required: primary`: the epoch under which it was probed (primary-checks.ts). */
+  /** With `required: primary`, the epoch under which it was probed; for a database, that of the source. */
   readonly epoch?: number;
 }
 

@@ -12,6 +12,7 @@ import type { NotServed } from "./clients.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { ConfigVersion } from "./config-change.js";
+import type { DataLoss, DataSource, RejoinRequest } from "./data.js";
 import type { Failsafe } from "./failsafe.js";
 import type { HoldTimes } from "./hold.js";
 import type { Maintenance } from "./maintenance.js";
@@ -198,6 +199,10 @@ export interface GroupState {
   readonly failsafe?: Failsafe;
   /** Absent: it is not waiting for a takeover to give it a primary. */
   readonly takeover?: GroupTakeover;
+  /** Absent: the group has no `data`, or no database has held its ticket yet. */
+  readonly source?: DataSource;
+  /** At most one for each site. Absent: none. */
+  readonly rejoins?: readonly RejoinRequest[];
 }
 
 /** A switch that policy wants and a person has to approve. It has no epoch yet: that is the plan's. */
@@ -245,6 +250,10 @@ export interface Plan {
   readonly steps: readonly StepRecord[];
   /** A switchover whose old site was down when it was decided: its steps tolerate what those of a failover do. */
   readonly leavesDownSite?: boolean;
+  /** An operator has taken responsibility for the new site's data. */
+  readonly acceptsLoss?: boolean;
+  /** Known from the grant on. Absent: the group has no `data`, or the ticket goes to its source. */
+  readonly loss?: DataLoss;
   /** Set when a person aborts it: no further step begins, and it ends once the running step has ended. */
   readonly aborted: { readonly by: string; readonly reason: string; readonly atMs: number } | null;
 }

@@ -1,6 +1,7 @@
 /** The part that agents play in a step, and how it affects the outcome. */
 
 import { targetKey } from "../model/config.js";
+import { hasAllWrites } from "../model/data.js";
 import { isLeased } from "../model/group.js";
 import { agentHookMs, agentTarget, holdersOf } from "../model/lease.js";
 import type { StepKey, StepName, StepOutcome, StepRecord } from "../model/state.js";
@@ -35,12 +36,14 @@ export function outcomeWithAgents(
     ? isLeased(input.state.ticket)
     : key.step === "route"
       ? group.fence.kind === "agent"
-      : agentHookMs(group, key.step) !== null;
+      : agentHookMs(group, key.step) !== null || (key.step === "verify" && group.data !== undefined);
   if (!isShared || outcome.kind !== "done") return outcome;
   const theirs = isFence ? agents.fenced() : (agents.done(key) ?? nobodyDrains(input, key.step));
   if (theirs === null && isFence) return null;
   if (theirs !== null)
-    return theirs.kind === "done" ? { ...outcome, message: `${outcome.message}; ${theirs.message}` } : theirs;
+    return theirs.kind === "done"
+      ? { ...outcome, message: `${outcome.message.replace("nothing to verify: ", "")}; ${theirs.message}` }
+      : theirs;
   const allowedMs = deadlineMs(group, key.step);
   return nowMs < (record.begunAtMs ?? 0) + allowedMs ? null : overdue(key.step, allowedMs);
 }
@@ -64,6 +67,15 @@ export function nobodyDrains({ group, state, verdicts }: AgentsInput, step: Step
     "down";
   if (!holders.every(isLost)) return null;
   const message = `no agent is left to drain ${site}: a majority hears nothing from ${holders.join(", ")}`;
+  const { plan } = state;
+  // A planned move loses nothing. If the site stays lost, a failover follows under its own rules.
+  if (
+    group.data !== undefined &&
+    plan !== null &&
+    plan.leavesDownSite !== true &&
+    !hasAllWrites(state, plan.to)
+  )
+    return { kind: "failed", code: "data_job_failed", message, retriable: false, detail: "" };
   return { kind: "done", code: "ok", message, retriable: true, detail: "" };
 }
 

@@ -28,6 +28,8 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
     return failed(`${how}: ${told} Stop it by hand, or power that host off. Then resume or switch over`);
   }
   if (plan.kind === "rollback") {
+    // The newest data could not be taken back, so policy continues from the site that has it.
+    if (step === "drain") return failed(null);
     // No other site was promoted: policy fails over, or finishes the job when the site returns.
     if (plan.from === null && outcome?.code === "target_down") return failed(null);
     return failed(

@@ -36,6 +36,7 @@ import { assert } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
 import type { PlanPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
+import { describeLoss } from "../model/data-text.js";
 import { hasUnknownPanels } from "../model/failsafe.js";
 import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
 import { leavesFailedSite, primaryChecks } from "../model/primary-checks.js";
@@ -95,7 +96,7 @@ export function planSteps(
  */
 export function rollbackSteps(
   group: GroupConfig,
-  { plan, ticket, routed }: GroupState,
+  { plan, ticket, routed, source }: GroupState,
   from: SiteId | null,
 ): readonly StepName[] {
   const isUntouched = plan?.steps.every(({ step, attempt }) => step === "precheck" || attempt === 0) ?? false;
@@ -104,7 +105,8 @@ export function rollbackSteps(
   const isRouted = routed?.site === ticket.site && routed?.epoch === grantEpoch(ticket);
   const isPromoted = group.route.length === 0 && ticket.unpromoted !== true;
   const isInPlace = from === null && (isRouted || isPromoted);
-  const steps = stepsOf(group, "rollback", from, ticket);
+  // A database that has acknowledged writes is left only as in a planned move, with a drain.
+  const steps = stepsOf(group, source?.site === from ? "switchover" : "rollback", from, ticket);
   // Checks with `required: primary` start afresh under the new epoch.
   const kept = ["precheck", "route", ...(primaryChecks(group).length > 0 ? ["verify"] : [])];
   return isUntouched && isInPlace ? steps.filter((step) => kept.includes(step)) : steps;
@@ -152,13 +154,13 @@ function ownAction(input: PlanInput, plan: Plan): PlanAction {
           untilMs: null,
           why: "another site may be serving on the failsafe of an earlier cluster",
         }
-      : { kind: "grant", epoch: plan.epoch, site: plan.to };
+      : grantAction(input, plan);
   const record = currentStep(plan);
   if (record === null) {
     return {
       kind: "close",
       status: "done",
-      reason: `all steps are finished; ${plan.to} is primary`,
+      reason: `all steps are finished; ${plan.to} is primary${plan.loss === undefined ? "" : `; ${describeLoss(plan.loss)}`}`,
       hold: null,
     };
   }
@@ -174,6 +176,14 @@ function ownAction(input: PlanInput, plan: Plan): PlanAction {
     case "skipped":
       assert(false, () => `${plan.group} epoch ${plan.epoch}: cursor stands at finished step ${record.step}`);
   }
+}
+
+/** The old primary may have gone on writing until its fence, so the lag is judged once more. */
+function grantAction(input: PlanInput, plan: Plan): PlanAction {
+  const { loss, excess = null } = input.judgeLoss?.() ?? {};
+  if (excess === null) return { kind: "grant", epoch: plan.epoch, site: plan.to, ...(loss && { loss }) };
+  const reason = `called off [target_unfit]: site ${plan.to} is not fit to take over (${excess})`;
+  return { kind: "close", status: "failed", reason, hold: null };
 }
 
 /**

@@ -3,6 +3,7 @@ import { isReadable } from "../../kinds/routes/exec/spec.js";
 import type { SiteId } from "../base/ids.js";
 import type { PlanPreview, StepPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
+import { DATA_STOP_MS } from "../model/data.js";
 import { takenFrom } from "../model/group.js";
 import { stopMsOf } from "../model/lease.js";
 import { movesOf } from "../model/move.js";
@@ -78,9 +79,9 @@ function describe(group: GroupConfig, step: StepName, from: SiteId | null, to: S
     case "fence":
       return fence.kind === "exec"
         ? `keep ${from} from serving: ${runs(fence.hook.command)}`
-        : `wait until the lease of ${from} has ended${stopMsOf(group) > 0 ? ", and its services have stopped" : ""}`;
+        : `wait until the lease of ${from} has ended${stopMsOf(group) > DATA_STOP_MS ? ", and its services have stopped" : ""}`;
     case "promote":
-      return `prepare ${to} to serve: ${runs(promote?.command) || "by its agents"}${stopMsOf(group) > 0 ? "; start its services" : ""}`;
+      return `prepare ${to} to serve: ${runs(promote?.command) || "by its agents"}${stopMsOf(group) > DATA_STOP_MS ? "; start its services" : ""}`;
     case "route": {
       const routes = group.route.map((route) => `${route.kind}${"zone" in route ? ` ${route.zone}` : ""}`);
       return `send traffic to ${to}: ${routes.join(", ") || "by its agents"}`;

@@ -47,6 +47,7 @@ export function stepsOf(
     verify:
       group.route.length + verify.servers.length + verify.resolvers.length > 0 ||
       verify.probe !== undefined ||
+      group.data !== undefined ||
       primaryChecks(group).length > 0,
     announce: group.announce.length > 0,
   };

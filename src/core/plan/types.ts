@@ -1,6 +1,7 @@
 /** The input of `nextAction`, and the actions that it returns to the leader. */
 import type { Epoch, SiteId, WitnessId } from "../base/ids.js";
 import type { ClusterConfig, GroupConfig, TargetKey } from "../model/config.js";
+import type { DataLoss } from "../model/data.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { GroupState, StepKey, StepOutcome } from "../model/state.js";
 import type { Partner } from "../model/together.js";
@@ -12,7 +13,7 @@ export type PlanAction =
   | { readonly kind: "run"; readonly key: StepKey; readonly deadlineMs: number }
   /** Stop the attempt with that key and wait for its outcome. Repeated like `run`. */
   | { readonly kind: "stop"; readonly key: StepKey }
-  | { readonly kind: "grant"; readonly epoch: Epoch; readonly site: SiteId }
+  | { readonly kind: "grant"; readonly epoch: Epoch; readonly site: SiteId; readonly loss?: DataLoss }
   /** Propose `finish`: the core itself knows the outcome. */
   | { readonly kind: "finish"; readonly key: StepKey; readonly outcome: StepOutcome; readonly next: boolean }
   | {
@@ -50,6 +51,8 @@ export interface PlanInput {
   readonly agents: AgentsJudge;
   /** Absent: the verdicts are all that is known. */
   readonly newSite?: NewSiteJudge;
+  /** What a grant would lose now, and why that is more than allowed. Null or absent: no data moves. */
+  readonly judgeLoss?: () => { readonly loss: DataLoss; readonly excess: string | null } | null;
 }
 
 /** What the leader knows about the plan's new site and the alternatives to it, beyond their verdicts. */

@@ -19,6 +19,8 @@ import { duration } from "./evidence-text.js";
 export interface Move extends Switch {
   readonly reason: string;
   readonly evidence: readonly string[];
+  /** As in the plan. */
+  readonly acceptsLoss?: boolean;
   /** The moves of the other groups that are decided with it. Absent: none. */
   readonly others?: readonly (Move & { readonly group: string })[];
 }

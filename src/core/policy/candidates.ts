@@ -7,6 +7,7 @@
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { type ClusterConfig, type GroupConfig, majority } from "../model/config.js";
+import { DATA_TARGET } from "../model/data.js";
 import { isUnderMaintenance, type Maintenance } from "../model/maintenance.js";
 import type { Look, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
 import { isServiceDown } from "../model/primary-checks.js";
@@ -75,6 +76,8 @@ export function whyUnfit(input: PolicyInput, site: SiteId): string | null {
   if (input.state.ticket.site === site) return null;
   const { targets } = verdictOn(input, site);
   const failed = targets.filter(({ forPromotion, verdict }) => forPromotion === true && verdict !== "up");
+  const data = failed.find(({ target }) => target.includes(`/${DATA_TARGET}`))?.answer;
+  if (data !== undefined) return `is not fit to take over (${data})`;
   return failed.length === 0 ? null : `fails its checks for promotion (${targetsBecause(failed)})`;
 }
 

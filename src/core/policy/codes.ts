@@ -29,6 +29,7 @@ export const POLICY_CODES = {
     "there is no primary yet; two sites seem to serve, or nobody can find out whether one does",
   initial_unknown:
     "there is no primary yet; no majority agrees on whether a preferred site is up, or on whether one serves already",
+  data_unclear: "there is no primary yet; no database is writable, or more than one may be",
   partner_moves: "a group that it moves together with is being switched",
   partner_blocks: "groups that move together should move, and one of them cannot",
   apart: "groups that move together have different primaries",
@@ -53,6 +54,7 @@ export const NOTEWORTHY: ReadonlySet<PolicyCode> = new Set<PolicyCode>([
   "no_candidate",
   "initial_unclear",
   "initial_unfit",
+  "data_unclear",
   "initial_unknown",
   "hold_blocks",
   "partner_blocks",

@@ -56,6 +56,14 @@ export function unplaced(
 ): Wanted {
   if (placement.kind === "waits")
     return stay(input, "initial_waits", `there is no primary yet; ${placement.message}`);
+  if (input.group.data !== undefined) {
+    const choice = `\`pointsman switchover ${input.group.id} --to SITE --despite-checks\``;
+    return stay(
+      input,
+      "data_unclear",
+      `there is no primary yet; ${placement.message}. Correct that, or name the site that has your data: ${choice}`,
+    );
+  }
   const remedy = `${placement.kind === "unknown" ? "if that persists, " : ""}check which site serves, and name it: \`pointsman switchover ${input.group.id} --to SITE\``;
   const code = placement.kind === "unknown" ? "initial_unknown" : "initial_unclear";
   return stay(input, code, `there is no primary yet; ${placement.message}; ${remedy}`);

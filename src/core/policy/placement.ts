@@ -2,9 +2,11 @@
  * Which site becomes the first primary. A site that already serves keeps serving: the one that the group's names point
  * to, whose agent found the group's address on its host, or that passes a primary-only check (`passesAt`). If two sites
  * appear to serve, an operator chooses. If none does, the highest-priority site that is up wins.
+ * In a group with `data`, only the databases decide.
  */
 import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
+import { DATA_TARGET } from "../model/data.js";
 import type { Opinion } from "../model/observation.js";
 import { type PolicyInput, verdictOn } from "./candidates.js";
 import { siteBecause, targetsBecause } from "./evidence-text.js";
@@ -28,6 +30,7 @@ export type Placement =
 export function placementOf(input: PolicyInput): Placement {
   const { group, heard } = input;
   const all = group.sites.map(({ site }) => site);
+  if (group.data !== undefined) return placementOfData(input, all);
   if (heard === undefined) return { kind: "order", sites: all, because: [] };
   // The names may have changed since a lost witness last read them.
   const recent = heard.filter(({ ageMs }) => ageMs < input.config.timings.viewTimeoutMs);
@@ -69,6 +72,32 @@ export function placementOf(input: PolicyInput): Placement {
   if (!isGone(input, only)) return { kind: "order", sites: serving, because, isServing: true };
   const gone = `site ${only}, where it served, is down (${siteBecause(verdictOn(input, only))})`;
   return { kind: "order", sites: all.filter((site) => site !== only), because: [gone] };
+}
+
+function placementOfData(input: PolicyInput, all: readonly SiteId[]): Placement {
+  const verdicts = all.map((site) =>
+    verdictOn(input, site).targets.find(({ target }) =>
+      target.includes(targetKey(input.group.id, site, DATA_TARGET)),
+    ),
+  );
+  const sites = all.filter((_, at) => verdicts[at]?.verdict === "up");
+  if (sites.length === 1)
+    return {
+      kind: "order",
+      sites,
+      because: [`only the database at ${sites[0]} is writable`],
+      isServing: true,
+    };
+  if (verdicts.every((one) => one?.verdict === "down"))
+    return { kind: "unclear", message: `exactly one database must be writable, but ${verdicts[0]?.answer}` };
+  const down = all.find((site) => verdictOn(input, site).verdict === "down");
+  const message = "not every site's agent has reported its database";
+  return down === undefined
+    ? { kind: "waits", message }
+    : {
+        kind: "unknown",
+        message: `${message}, and site ${down} is down (${siteBecause(verdictOn(input, down))})`,
+      };
 }
 
 /** A site where everything is down serves nobody, whatever the names say. */

@@ -41,6 +41,7 @@ export function judgeTakeover(input: PolicyInput, request: TakeoverRequest): Mov
       to,
       reason: `${TAKEOVER_REASON}${unfit === null ? "" : `, although site ${to} ${unfit}`}`,
       evidence: allEvidence(one),
+      ...(unfit !== null && { acceptsLoss: true }),
     };
   };
   return { ...moveOf(input), others: others.map((one) => ({ ...moveOf(one), group: one.group.id })) };

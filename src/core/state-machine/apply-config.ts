@@ -23,6 +23,7 @@ import { lookup, rollbackOwed, runningPlan, workingMode } from "../model/group.j
 import { allWatched, newAgentsAt } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
+import { withDataOf } from "./apply-data.js";
 import { withFirstPanels, withoutPanel } from "./apply-failsafe.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { configMembersRefusal, firstMembers, membersAfterConfig } from "./apply-members.js";
@@ -112,7 +113,7 @@ export function configure(
       old === undefined
         ? newGroup(group)
         : {
-            ...old,
+            ...withDataOf(group, old),
             ...working(group, old),
             ticket: ticketUnderConfig(config, group, old.ticket, state.config),
             routed: routedUnder(group, old, state.config),
@@ -132,7 +133,10 @@ export function configure(
     if (isGone(old.id) && (old.lastEpoch > 0 || failsafeOf(old).floor.index > 0))
       retired[old.id] = { ...withoutPanel(old, stamp), routed: routedUnder(undefined, old, state.config) };
   for (const [id, old] of Object.entries(retired))
-    retired[id] = { ...old, ticket: ticketOfRetiredGroup(config, old.ticket, state.config) };
+    retired[id] = {
+      ...withDataOf(undefined, old),
+      ticket: ticketOfRetiredGroup(config, old.ticket, state.config),
+    };
   const membership =
     state.config === null
       ? firstMembers(config.witnesses, command.disks ?? [], stamp.nowMs)
@@ -245,6 +249,10 @@ function groupRefusal(state: GroupState, next: GroupConfig | undefined): string 
   if (state.ticket.site !== null && !has(state.ticket.site)) {
     return `site ${state.ticket.site} has the ticket of ${state.id}: switch over to another site first`;
   }
+  if (state.source !== undefined && !has(state.source.site))
+    return `site ${state.source.site} has the newest data of ${state.id}: switch over to another site first`;
+  if (plan !== null && (state.source === undefined) !== (next.data === undefined) && plan.from !== null)
+    return `group ${state.id} has a plan under way (epoch ${plan.epoch}): change its \`data\` afterwards`;
   if (state.routed !== null && !has(state.routed.site)) {
     return `the names of ${state.id} point at site ${state.routed.site}: switch over to another site first`;
   }

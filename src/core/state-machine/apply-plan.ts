@@ -15,6 +15,8 @@
 import type { SiteId } from "../base/ids.js";
 import type { Command } from "../model/command.js";
 import { findGroup } from "../model/config.js";
+import { isUnsynced } from "../model/data.js";
+import { describeLoss } from "../model/data-text.js";
 import {
   currentStep,
   isExpired,
@@ -81,6 +83,9 @@ function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
   // Decided before the maintenance was known.
   if (isAutomatic && group.ticket.site !== command.to && isUnderMaintenance(state, command.to))
     return refused(`site ${command.to} is under maintenance`);
+  // Decided before the primary began to write alone. A rollback drains the source instead.
+  if (command.plan !== "rollback" && command.acceptsLoss !== true && isUnsynced(config, group, command.to))
+    return refused(`site ${command.to} is no longer synced`);
   const plan: Plan = {
     group: group.id,
     epoch: command.epoch,
@@ -99,6 +104,7 @@ function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
     cursor: 0,
     steps: command.steps.map(pendingStep),
     ...(command.leavesDownSite === true ? { leavesDownSite: true } : {}),
+    ...(command.acceptsLoss === true ? { acceptsLoss: true } : {}),
     aborted: null,
   };
   const after: GroupState = {
@@ -291,6 +297,7 @@ export function grant(state: State, stamp: Stamp, command: Of<"grant">): Change 
   }
   if (plan.aborted !== null) return refused(`${title(plan)} is being stopped by ${plan.aborted.by}`);
   const { ticket } = group;
+  const { loss } = command;
   // A leased ticket stays with its site through a plan that gives it back to that same site.
   const stays = isLeased(ticket) && ticket.site === plan.to;
   if (ticket.status === "held" && !stays)
@@ -316,8 +323,13 @@ export function grant(state: State, stamp: Stamp, command: Of<"grant">): Change 
   };
   return withGroup(
     state,
-    { ...group, ticket: granted },
-    planEvent(plan, "grant", `${plan.to} is primary of ${group.id}, epoch ${plan.epoch}`),
+    { ...group, ticket: granted, ...(loss && { plan: { ...plan, loss } }) },
+    planEvent(
+      plan,
+      "grant",
+      `${plan.to} is primary of ${group.id}, epoch ${plan.epoch}`,
+      loss && [describeLoss(loss)],
+    ),
   );
 }
 

@@ -16,6 +16,7 @@ import { type AuditRecord, HISTORY_MAX, type State, type WriteOutcome } from "..
 import { abort } from "./abort.js";
 import { changeAccess } from "./apply-access.js";
 import { configure } from "./apply-config.js";
+import { changeData } from "./apply-data.js";
 import { hostsOff, panel, panelEnd } from "./apply-failsafe.js";
 import { clients, note, readiness, resume } from "./apply-group.js";
 import { hold, holdTimer } from "./apply-hold.js";
@@ -146,6 +147,9 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return finish(state, stamp, command);
     case "lease":
       return lease(state, command);
+    case "synced":
+    case "rejoin":
+      return changeData(state, stamp, command);
     case "panel":
       return panel(state, stamp, command);
     case "panel_end":

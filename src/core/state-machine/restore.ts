@@ -201,6 +201,8 @@ function groupAfter(
     proposal: null,
     lastEpoch,
     plan,
+    // The old cluster may have let the primary write alone since.
+    ...(group.source && { source: { ...group.source, synced: [], token: 0 } }),
   };
   const held = hasAgents ? withRestoredPanels(onHold, { index }) : onHold;
   return {

@@ -7,6 +7,7 @@
 import { type Epoch, epoch } from "../base/ids.js";
 import type { AgentGroupReply, AgentReport, Order } from "../model/agent.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
+import type { DataReply } from "../model/data.js";
 import { hasUnknownPanels, involves } from "../model/failsafe.js";
 import { currentStep, isGranted, lookup, runningPlan } from "../model/group.js";
 import { agentHookMs, agentsAt, holdersOf, stopField, stopMsOf } from "../model/lease.js";
@@ -38,6 +39,20 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
     ...stopField(isHolder ? (ticket.lease?.stopMs ?? stopMsOf(config)) : stopMsOf(config)),
     ...floor,
     ...(isHolder && failsafe?.panel !== undefined ? { panel: failsafe.panel } : {}),
+    ...(config.data && { data: dataReply(current, config, agent) }),
+  };
+}
+
+function dataReply(state: GroupState, config: GroupConfig, agent: string): DataReply {
+  const { source, rejoins, ticket, mode } = state;
+  const plan = runningPlan(state);
+  const rejoin = rejoins?.find(({ site }) => agentsAt(config, site).includes(agent));
+  return {
+    isSynchronous: config.data?.lossBytes === null,
+    isLeaving: plan !== null && plan.to !== ticket.site,
+    isOnHold: mode === "hold",
+    ...(source && { source }),
+    ...(rejoin && { rejoin }),
   };
 }
 

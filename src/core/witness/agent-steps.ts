@@ -16,9 +16,18 @@ export function agentsOutcome(
   key: StepKey,
   reportOf: ReportOf,
 ): StepOutcome | null {
-  return key.step === "route"
-    ? servingOutcome(group, plan, reportOf)
-    : hookOutcome(agentsOf(state, group, plan, key.step), key, reportOf);
+  if (key.step === "route") return servingOutcome(group, plan, reportOf);
+  if (key.step === "verify") return testWriteOutcome(group, plan, reportOf);
+  const outcome = hookOutcome(agentsOf(state, group, plan, key.step), key, reportOf);
+  if (key.step !== "promote" || outcome?.kind !== "done") return outcome;
+  if (group.data === undefined || state.source?.site === plan.to) return outcome;
+  const message = `no agent at ${plan.to} has a \`database\` for ${group.id}: add it to the agent's file`;
+  return { kind: "failed", code: "data_missing", message, retriable: false, detail: "" };
+}
+
+function testWriteOutcome(group: GroupConfig, plan: Plan, reportOf: ReportOf): StepOutcome | null {
+  const writes = agentsAt(group, plan.to).map((agent) => reportOf(agent, group.id)?.data?.verified);
+  return writes.find((write) => write?.epoch === plan.epoch)?.outcome ?? null;
 }
 
 /** Every agent has run its hook: the worst outcome counts. */

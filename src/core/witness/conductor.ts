@@ -12,7 +12,7 @@
 import { assert } from "../base/assert.js";
 import type { Term, WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
-import { judgeGroup } from "../health/health.js";
+import { type DataWatch, judgeGroup } from "../health/health.js";
 import { type Command, groupOfCommand, isMemberCommand } from "../model/command.js";
 import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
@@ -60,6 +60,7 @@ interface Parts {
   readonly tickets: Pick<Tickets, "judge" | "asking">;
   readonly panels: Pick<Panels, "running" | "isSilent" | "mayLeave">;
   readonly newSite: Pick<NewSiteWatch, "judge">;
+  readonly data: Pick<DataWatch, "judgeGrant">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
   readonly upgrade: Pick<Upgrade, "waitsFor">;
   readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
@@ -430,6 +431,7 @@ export class Conductor {
     }
     const action = nextAction({
       ...seen,
+      judgeLoss: () => this.parts.data.judgeGrant(group, plan),
       hasLooked,
       turns,
       me: this.context.self,
@@ -457,7 +459,13 @@ export class Conductor {
         this.abandon(action.key);
         return propose({ kind: "finish", key: action.key, outcome: action.outcome, next: action.next });
       case "grant":
-        return propose({ kind: "grant", group: group.id, epoch: action.epoch, site: action.site });
+        return propose({
+          kind: "grant",
+          group: group.id,
+          epoch: action.epoch,
+          site: action.site,
+          ...(action.loss && { loss: action.loss }),
+        });
       case "close":
         return propose({
           kind: "close",

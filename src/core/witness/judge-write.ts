@@ -188,7 +188,7 @@ export function validateGroupWrite(
       const asked = write.reason === "" ? `asked for by ${by}` : `${write.reason} (asked for by ${by})`;
       const moveOf = ({ from, evidence, despite }: Omit<typeof judged, "kind">, why: string): Move => {
         const reason = despite === null ? why : `${why}, although site ${write.to} ${despite}`;
-        return { plan: "switchover", from, to: write.to, reason, evidence };
+        return { plan: "switchover", from, to: write.to, reason, evidence, acceptsLoss: despite !== null };
       };
       const others = (judged.others ?? []).map((one) => ({
         ...moveOf(one, `${asked}, together with ${group.id}`),

@@ -76,7 +76,7 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     !(step === "drain" && maySkipDrain && isDown(from));
   const decisionOf = (
     { group, state }: PolicyInput,
-    { plan, from, to, reason, evidence }: Move,
+    { plan, from, to, reason, evidence, acceptsLoss }: Move,
   ): DecideCommand => ({
     kind: "decide",
     group: group.id,
@@ -93,6 +93,7 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     by,
     ...(isApproval && state.proposal !== null ? { approves: state.proposal.index } : {}),
     ...(isDown(from) ? { leavesDownSite: true } : {}),
+    ...(acceptsLoss === true && group.data !== undefined ? { acceptsLoss } : {}),
   });
   const others = (input.partners ?? []).flatMap((partner) => {
     const own = move.others?.find(({ group }) => group === partner.group.id);

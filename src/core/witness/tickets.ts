@@ -21,6 +21,7 @@ import type {
   LeaseRequest,
 } from "../model/agent.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
+import { mayBeWritable, type SourceReading } from "../model/data.js";
 import { hasUnknownPanels } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
 import {
@@ -112,8 +113,10 @@ export class Tickets {
   private waiting = new Set<AgentRecord>();
   /** The state for which every agent has its reply. */
   private repliedFor: Pick<State, "groups" | "config"> | null = null;
+  private readonly readingOf: (group: string) => SourceReading | undefined;
 
-  constructor(context: Context) {
+  constructor(context: Context, readingOf: Tickets["readingOf"] = () => undefined) {
+    this.readingOf = readingOf;
     this.context = context;
   }
 
@@ -329,7 +332,12 @@ export class Tickets {
     const { agent, incarnation, seq } = record.report;
     const body = this.replyBody(record);
     record.lastReply = JSON.stringify(body);
-    const reply = { agent, incarnation, seq, index: this.context.state.appliedIndex, ...body };
+    // A reading ages all the time, which is no reason for another reply.
+    const groups = body.groups.map((one) => {
+      const reading = one.data && this.readingOf(one.group);
+      return one.data && reading ? { ...one, data: { ...one.data, reading } } : one;
+    });
+    const reply = { agent, incarnation, seq, index: this.context.state.appliedIndex, ...body, groups };
     for (const relay of relays) {
       if (relay === null) this.context.emit({ kind: "agent_reply", reply });
       else this.context.send(relay, { kind: "agent_reply", reply });
@@ -440,7 +448,7 @@ export class Tickets {
     return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out`);
   }
 
-  /** The holders that have lately said that their services may be running. Their word outweighs the clock. */
+  /** The holders that lately said that their services or database may run. Their word outweighs the clock. */
   private unstopped(
     group: string,
     lease: TicketLease,
@@ -449,7 +457,8 @@ export class Tickets {
     return lease.agents.flatMap((agent) => {
       const claim = this.reportOf(agent, group);
       const isRecent = (this.agents.get(agent)?.arrivedAtMonoMs ?? sinceMonoMs) > sinceMonoMs;
-      return isRecent && claim?.running === true ? [{ agent, failure: claim.stopFailure }] : [];
+      const mayWrite = claim?.data !== undefined && claim.released === 0 && mayBeWritable(claim.data.facts);
+      return isRecent && (claim?.running === true || mayWrite) ? [{ agent, failure: claim.stopFailure }] : [];
     });
   }
 }

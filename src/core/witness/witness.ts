@@ -11,7 +11,7 @@
 import { assert, assertNever } from "../base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type WitnessId } from "../base/ids.js";
 import { decodeUtf8 } from "../base/utf8.js";
-import { Detector, wasLastDown } from "../health/health.js";
+import { DataWatch, Detector, wasLastDown } from "../health/health.js";
 import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import { isClientKey } from "../model/clients.js";
@@ -51,6 +51,7 @@ import { ROLES, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
 import { RollCall } from "./roll-call.js";
 import { StorageWatch } from "./storage-watch.js";
+import { proposeSynced } from "./sync-requests.js";
 import { TakeoverHandler } from "./takeover.js";
 import { Tickets } from "./tickets.js";
 import { ViewExchange } from "./view-exchange.js";
@@ -70,6 +71,7 @@ export class Witness {
   private readonly conductor: Conductor;
   private readonly recordUpdates: RecordUpdates;
   private readonly detector: Detector;
+  private readonly data: DataWatch;
   private readonly discovery: PrimaryDiscovery;
   private readonly firstRefusals: FirstRefusals;
   private readonly beatRelay: BeatRelay;
@@ -123,7 +125,8 @@ export class Witness {
     this.bootstrap = new BootstrapDriver(context);
     this.leadershipTransfer = new LeadershipTransfer(context, this.requests);
     this.membership = new Membership(context, this.leadershipTransfer);
-    this.tickets = new Tickets(context);
+    this.data = new DataWatch(context, (target) => this.detector.failingSinceMs(target));
+    this.tickets = new Tickets(context, (group) => this.data.readingOf(group));
     this.panels = new Panels(context, this.tickets);
     this.holdTimers = new HoldTimers(context);
     this.powerOff = new PowerOff(context, this.panels);
@@ -134,11 +137,13 @@ export class Witness {
       incarnation: options.incarnation,
       // A gap between ticks that is longer than this is this witness's own stall.
       stallMs: Math.max(4 * timings.tickMs, timings.electionMinMs),
+      data: this.data,
     });
     this.conductor = new Conductor(context, {
       views,
       tickets: this.tickets,
       panels: this.panels,
+      data: this.data,
       newSite: new NewSiteWatch(context, this.detector, this.tickets),
       bootstrap: this.bootstrap,
       upgrade: this.membership.upgrade,
@@ -557,6 +562,7 @@ export class Witness {
         this.conductDue = false;
         const judged = this.conductor.conduct();
         this.panels.update();
+        proposeSynced(context, this.data);
         this.powerOff.update(judged);
         this.holdTimers.update();
         this.recordUpdates.update();
@@ -661,6 +667,7 @@ export class Witness {
   /** An agent's report, received directly (`from` is null) or relayed by another witness. */
   private onAgentReport(from: WitnessId | null, report: AgentReport): void {
     const { role, isLeader, monoMs } = this.context;
+    this.data.onReport(report);
     if (from === null) this.detector.onAgentReport(report, monoMs);
     this.leaderAlarm.onAgentReport(report);
     this.rollCall.onAgentReport(report);

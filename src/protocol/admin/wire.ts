@@ -147,7 +147,7 @@ const proposal = message<Proposal>({
   rejected: nullable(operatorDecision),
 });
 
-const plan = message<Omit<Plan, "startedWallMs" | "leavesDownSite">>({
+const plan = message<Omit<Plan, "acceptsLoss" | "loss" | "startedWallMs" | "leavesDownSite">>({
   group: string,
   epoch: epochCount,
   kind: planKind,
@@ -201,6 +201,8 @@ const outdatedRecords = message<Omit<OutdatedRecords, "former">>({
 const groupState = message<
   Omit<
     GroupState,
+    | "source"
+    | "rejoins"
     | "automaticAtMs"
     | "newChecks"
     | "failedServices"

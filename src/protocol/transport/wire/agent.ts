@@ -22,7 +22,7 @@ import type {
 } from "../../../core/model/failsafe.js";
 import type { LeaseTerms } from "../../../core/model/lease.js";
 import { FAULTS_MAX, type HostFault } from "../../../core/model/readiness.js";
-import type { StepKey, StepName, StepOutcome } from "../../../core/model/state.js";
+import type { StepKey, StepName } from "../../../core/model/state.js";
 import { AGENT_GROUPS_MAX, GROUP_ORDERS_MAX, PANEL_MEMBERS_MAX } from "../../../io/limits/peers.js";
 import {
   type Codec,
@@ -41,6 +41,7 @@ import {
   optional,
   real,
 } from "../../protobuf/codec.js";
+import { dataClaim, dataReply, sourceReading, stepOutcome } from "./data.js";
 import { incarnation, name, site, text } from "./text.js";
 
 /** No lease and no hook takes longer than a day. */
@@ -62,18 +63,7 @@ function inGroup<T extends { readonly key: StepKey }>(group: string, items: read
   return items.map((item) => ({ ...item, key: { ...item.key, group } }));
 }
 
-const outcome = message<OrderOutcome>({
-  key,
-  outcome: inline(
-    message<Omit<StepOutcome, "reached">>({
-      kind: oneOf(["done", "failed", "unknown"]),
-      code: text,
-      message: text,
-      retriable: flag,
-      detail: text,
-    }),
-  ),
-});
+const outcome = message<OrderOutcome>({ key, outcome: inline(stepOutcome) });
 
 /** Restricted, because it appears in the replicated log and in metric labels. */
 const faultCode = checked(text, (code) => (/^\w{1,64}$/.test(code) ? null : "is not a code"));
@@ -89,6 +79,7 @@ const claim = message<AgentGroupReport>({
   found: optional(text),
   running: optional(flag),
   stopFailure: optional(text),
+  data: optional(dataClaim),
   faults: missingIfEmpty(
     list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX),
   ),
@@ -162,6 +153,7 @@ const groupReply = message<AgentGroupReply>({
   floor: optional(floor),
   panel: optional(panel),
   stopMs: optional(millis),
+  data: optional(dataReply),
 });
 
 /** AgentReply. */
@@ -191,5 +183,14 @@ export const panelMessage: MessageCodec<PanelMessage> = message<PanelMessage>({
   to: name,
   incarnation,
   seq: count,
-  asks: list(message<PanelAsk>({ group: name, panel: floor, token: count, ask: count }), AGENT_GROUPS_MAX),
+  asks: list(
+    message<PanelAsk>({
+      group: name,
+      panel: floor,
+      token: count,
+      ask: count,
+      reading: optional(sourceReading),
+    }),
+    AGENT_GROUPS_MAX,
+  ),
 });

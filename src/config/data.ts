@@ -1,0 +1,77 @@
+/** A group's `data`: how much a failover of its database may lose. */
+import { z } from "zod";
+import type { DataConfig } from "../core/model/data.js";
+import { BYTE_UNITS } from "../core/model/data-text.js";
+import { DEFAULTS } from "../schema/defaults.js";
+import { describe, durationDefault } from "../schema/describe.js";
+import type { Finding, Path } from "../schema/problem.js";
+import { duration, leaf, Refused } from "../schema/values.js";
+
+const LOSS_MAX = 1024 ** 4;
+
+const loss = leaf(
+  "none, or an amount such as 16MB",
+  (value): number | "none" | Refused => {
+    const text = typeof value === "string" ? value.trim().toLowerCase() : "";
+    if (text === "none") return text;
+    const [, amount, prefix = ""] = /^(\d+(?:\.\d+)?) ?(?:([kmgt])i?)?b$/.exec(text) ?? [];
+    const bytes = Math.floor(
+      Number(amount) * 1024 ** BYTE_UNITS.findIndex((unit) => unit.toLowerCase() === `${prefix}b`),
+    );
+    if (value === 0 || bytes === 0)
+      return new Refused(
+        "cannot be kept by asynchronous replication",
+        "Write `none`: each commit then waits for the standby.",
+      );
+    if (Number.isNaN(bytes))
+      return new Refused(
+        "is not an amount of data",
+        "Write `none`, or a number with kB, MB or GB, such as 16MB.",
+      );
+    return bytes <= LOSS_MAX
+      ? bytes
+      : new Refused("is out of bounds", "Write at most 1TB.", { code: "out_of_range" });
+  },
+  { title: "none, or an amount such as 16MB", type: "string" },
+);
+
+export const dataSchema = z.strictObject({
+  loss: describe(
+    loss,
+    "`none`: each commit waits for the standby, and a failover loses nothing that was acknowledged. An amount: replication is asynchronous, and a standby that was further behind does not take over.",
+  ),
+  apply: describe(
+    duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
+    "A standby that needs longer to apply what it has received does not take over.",
+    durationDefault(DEFAULTS.data.applyMs),
+  ),
+});
+
+export function buildData(section: z.output<typeof dataSchema>): DataConfig {
+  return {
+    lossBytes: section.loss === "none" ? null : section.loss,
+    applyMs: section.apply ?? DEFAULTS.data.applyMs,
+  };
+}
+
+/** What in a group with `data` would let it lose data without a word. */
+export function checkData(fence: string, onDrainFailure: string | undefined, path: Path): Finding[] {
+  const findings: Finding[] = [];
+  if (fence !== "agent")
+    findings.push({
+      code: "contradiction",
+      path: [...path, "data"],
+      message: "needs agents, which manage the databases",
+      remedy: "Write `fence: agent`, or leave out `data`.",
+      value: null,
+    });
+  if (onDrainFailure === "skip")
+    findings.push({
+      code: "contradiction",
+      path: [...path, "steps", "drain", "onFailure"],
+      message: "would let a planned move lose data",
+      remedy: "Leave it out in a group with `data`.",
+      value: onDrainFailure,
+    });
+  return findings;
+}

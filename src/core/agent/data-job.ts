@@ -1,0 +1,34 @@
+/**
+ * What the agent's core asks of a group's database. One job runs at a time, except that `stop` replaces any other.
+ * Each may be repeated, also after a process was killed in the middle of it, so each first looks at what is done.
+ */
+import type { Epoch, SiteId } from "../base/ids.js";
+
+export type DataJob =
+  /**
+   * Make it writable, starting it if need be, and make every later start read-only. `holdCommits`: unless it is
+   * writable already, it acknowledges nothing until the next `sync`. Otherwise commits wait for the same sites as when
+   * it last ran. Fails for good if it is empty or half rebuilt.
+   */
+  | { readonly kind: "promote"; readonly holdCommits: boolean }
+  /** Done once every new commit waits for exactly these sites, also after a restart. */
+  | { readonly kind: "sync"; readonly sites: readonly SiteId[] }
+  /** Commit a transaction that changes no data, the way that a client would. */
+  | { readonly kind: "verify" }
+  /** Stop it, and confirm that `to` has stored all of its log. Touches nothing if `to` is not keeping up. */
+  | { readonly kind: "drain"; readonly to: SiteId }
+  /**
+   * Done once it is not writable and cannot become so, without acknowledging a waiting commit. A standby that is not
+   * being promoted keeps running. A clean stop, which sends the standbys the rest of the log, may take `graceMs`.
+   */
+  | { readonly kind: "stop"; readonly graceMs: number }
+  /** Start it read-only, with its data, log and settings as they are. */
+  | { readonly kind: "start" }
+  /**
+   * Make it a standby of `from`, by a rewind or a copy if need be. What only this site has is counted and kept first;
+   * more than `DISCARD_MAX` transactions need `discard` to be their `Diverged.id`. While `from` does not answer as a
+   * primary, it does no more than `start`, and fails. Cancelling it never interrupts a rewind.
+   */
+  | { readonly kind: "rejoin"; readonly from: SiteId; readonly epoch: Epoch; readonly discard: string | null }
+  /** The group no longer has `data`: commits wait for nobody, and a primary starts writable again. */
+  | { readonly kind: "release" };

@@ -1,0 +1,416 @@
+/**
+ * One group's database on this host: decides which job it needs next (docs/protocol.md, C2 to C5).
+ *
+ * Invariants:
+ * - it is promoted only under a running lease, and the host has a deadline for stopping it by then;
+ * - it counts as fenced only when a `stop` job has succeeded, and no deadline has been set since;
+ * - it is rebuilt only from the source, while the source holds the ticket;
+ * - nothing is done to it before the group has `data` and a primary.
+ */
+import type { Epoch, SiteId } from "../base/ids.js";
+import type { AgentGroupReport, OrderOutcome } from "../model/agent.js";
+import {
+  type DataClaim,
+  type DataFacts,
+  type DataReply,
+  mayBeWritable,
+  type SourceReading,
+} from "../model/data.js";
+import { describeWaiting } from "../model/data-text.js";
+import { LastReading } from "../model/last-reading.js";
+import { cutFaultText, type HostFault } from "../model/readiness.js";
+import type { StepKey, StepOutcome } from "../model/state.js";
+import type { HookOrder } from "./contract.js";
+import type { DataJob } from "./data-job.js";
+import { DataJobs } from "./data-jobs.js";
+import { Followers } from "./followers.js";
+import type { HolderContext } from "./holder-context.js";
+import type { NotedReply } from "./note.js";
+import { isSameSites, SyncedSites } from "./synced-sites.js";
+
+/** What the rest of the agent knows about the group. */
+export interface DataStanding {
+  /** When the running lease of the held epoch ends; null: there is none. */
+  readonly leaseEndMonoMs: number | null;
+  /** As in `GroupMemory`. */
+  readonly own: Epoch;
+  readonly serving: Epoch | null;
+  /** The step of a plan in which it is the database's turn. */
+  readonly order: { readonly key: StepKey; readonly to: SiteId } | undefined;
+}
+
+interface Identity {
+  readonly group: string;
+  readonly site: SiteId;
+  readonly incarnation: number;
+}
+
+const PAST = Number.NEGATIVE_INFINITY;
+const UNMANAGED = Number.POSITIVE_INFINITY;
+const UNREAD: DataFacts = { role: "unknown", timeline: "", position: 0, problem: "it has not been read yet" };
+/** Time for a restart, a reconnection or a failover to happen before the agent steps in. Unit: ms. */
+const PATIENCE_MS = 3000;
+/** Maximum time for a clean stop when the ticket is revoked. Unit: ms. */
+const GRACE_MS = 1000;
+
+export class Database {
+  private readonly self: Identity;
+  private readonly context: HolderContext;
+  private readonly jobs: DataJobs;
+  private readonly synced: SyncedSites;
+  private readonly last = new LastReading();
+  private reply: NotedReply | null = null;
+  private facts = UNREAD;
+  private readings = 0;
+  /** Null unless it is a primary. */
+  private followers: Followers | null = null;
+  private untilMonoMs: number;
+  /** It may be writable, or about to be. */
+  private needsStop: boolean;
+  /** A `promote` job has succeeded, and it has not been seen read-only since. */
+  private isPromoted = false;
+  /** Since when it has not been running; `isByOthers`: no job stopped it. */
+  private stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
+  private followed: { readonly site: SiteId; readonly atMonoMs: number } | null = null;
+  /** The attempt for which the latest `promote` or `drain` job ran; its outcome is null until it has ended. */
+  private step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
+  private verified: DataClaim["verified"];
+
+  constructor(self: Identity, untilMonoMs: number, context: HolderContext) {
+    this.self = self;
+    this.context = context;
+    this.untilMonoMs = untilMonoMs;
+    this.needsStop = untilMonoMs !== UNMANAGED;
+    this.jobs = new DataJobs(self.group, context);
+    this.synced = new SyncedSites(self.site, self.incarnation);
+  }
+
+  private get data(): DataReply | undefined {
+    return this.reply?.data;
+  }
+
+  private get isSource(): boolean {
+    return this.data?.source?.site === this.self.site;
+  }
+
+  get isFenced(): boolean {
+    return !this.needsStop;
+  }
+
+  /** Clients would find it read-only. One that the agent merely cannot read is not kept from them. */
+  get blocksClients(): boolean {
+    const { facts } = this;
+    if (this.data?.source === undefined) return false;
+    const isWritable = facts !== UNREAD && mayBeWritable(facts) && facts.holdsCommits !== true;
+    return !isWritable || !this.isSource || this.jobs.running?.kind === "stop";
+  }
+
+  /** Its part of a promotion is done. */
+  get isReady(): boolean {
+    return this.data === undefined || (this.isPromoted && this.isSource && !this.blocksClients);
+  }
+
+  /** It should be writable, and cannot be made so. */
+  get trouble(): string | null {
+    if (this.reply?.held == null || !this.reply.serve || !this.blocksClients) return null;
+    const failure = this.jobs.failureOf("promote") ?? this.jobs.failureOf("sync");
+    return failure === undefined ? null : `the database cannot be made writable: ${failure}`;
+  }
+
+  get faults(): readonly HostFault[] {
+    const { group, site } = this.self;
+    const { diverged } = this.facts;
+    const found = (code: string, message: string): readonly HostFault[] => [
+      { code, message: cutFaultText(message), blocks: false },
+    ];
+    if (this.reply !== null && this.data === undefined)
+      return found(
+        "data_missing",
+        `its database is not managed: add \`data: { loss: ... }\` to group ${group} in the witnesses' configuration`,
+      );
+    if (diverged?.isWaiting === true) return found("rejoin_waits", describeWaiting(diverged, group, site));
+    return (["stop", "rejoin", "sync", "start"] as const).flatMap((kind) => {
+      const failure = this.jobs.failureOf(kind);
+      return failure === undefined
+        ? []
+        : found("data_job_failed", `the database's ${kind} failed: ${failure}`);
+    });
+  }
+
+  reading(monoMs: number): SourceReading | undefined {
+    return this.last.of(this.data?.source, monoMs);
+  }
+
+  claim(monoMs: number): Pick<AgentGroupReport, "data" | "stopFailure"> {
+    const { facts, verified, jobs } = this;
+    const [reading, request] = [this.reading(monoMs), this.synced.request];
+    const [rejoinFailure, stopFailure] = [jobs.failureOf("rejoin"), jobs.failureOf("stop")];
+    return {
+      data: {
+        facts,
+        ...(reading && { reading }),
+        ...(request && { request }),
+        ...(rejoinFailure && { rejoinFailure }),
+        ...(verified && { verified }),
+      },
+      ...(stopFailure && { stopFailure }),
+    };
+  }
+
+  hookFacts(monoMs: number): NonNullable<HookOrder["data"]> {
+    const { position = null, ageMs = null } = this.reading(monoMs) ?? {};
+    return { position, ageMs, synced: this.data?.source?.synced ?? [] };
+  }
+
+  /** The outcome of the whole step, given that of the hook and the services; none until all parts have ended. */
+  outcomesOf(key: StepKey | undefined, others: readonly OrderOutcome[]): readonly OrderOutcome[] {
+    const [other] = others;
+    if (key === undefined || !this.hasPartIn(key) || (other && other.outcome.kind !== "done")) return others;
+    const outcome = isSameAttempt(this.step?.key, key) ? this.step?.outcome : null;
+    if (outcome == null) return [];
+    if (outcome.kind !== "done") return [{ key, outcome }];
+    if (other === undefined) return [];
+    return [
+      { ...other, outcome: { ...other.outcome, message: `${outcome.message}; ${other.outcome.message}` } },
+    ];
+  }
+
+  /** A database that never became the source has acknowledged nothing, so there is nothing to drain. */
+  private hasPartIn({ step }: StepKey): boolean {
+    const { data } = this;
+    if (data === undefined) return false;
+    return step === "promote" || this.isSource || (data.source === undefined && mayBeWritable(this.facts));
+  }
+
+  onReply(reply: NotedReply, monoMs: number): void {
+    const [before, after] = [this.data, reply.data];
+    if (before?.rejoin?.index !== after?.rejoin?.index || this.reply?.over !== reply.over)
+      this.jobs.forget("rejoin");
+    this.reply = reply;
+    this.hear(after?.reading, monoMs);
+  }
+
+  hear(reading: SourceReading | undefined, monoMs: number): void {
+    this.last.hear(reading, this.data?.source, monoMs);
+  }
+
+  onRead(facts: DataFacts, monoMs: number): void {
+    const { role, following, timeline, position } = facts;
+    const before = this.facts;
+    this.facts = facts;
+    if (role !== before.role || following !== before.following) this.context.isReportDue = true;
+    if (role === "unknown") return;
+    const isByOthers = before !== UNREAD && this.jobs.running === undefined;
+    const isRunning = role === "primary" || role === "standby";
+    this.stopped = isRunning ? null : (this.stopped ?? { atMonoMs: monoMs, isByOthers });
+    if (isRunning) this.jobs.forget("start");
+    if (following !== undefined) {
+      this.followed = { site: following, atMonoMs: monoMs };
+      if (following === this.data?.source?.site) this.jobs.forget("rejoin");
+    }
+    if (role !== "primary") return this.endPrimary();
+    this.followed = null;
+    if (this.untilMonoMs !== UNMANAGED) this.needsStop = true;
+    this.followers ??= new Followers(monoMs);
+    this.followers.onRead(facts, monoMs);
+    const source = this.data?.source;
+    if (source?.site !== this.self.site) return;
+    const stamp = { epoch: source.epoch, incarnation: this.self.incarnation, seq: ++this.readings };
+    this.hear(
+      { ...stamp, timeline, position, followers: this.followers.streaming, ageMs: 0, unreadMs: 0 },
+      monoMs,
+    );
+  }
+
+  private endPrimary(): void {
+    // A plan that is still waiting for the promotion needs another one.
+    if (this.step?.key.step === "promote" && this.step.outcome?.kind === "done") this.step = null;
+    this.isPromoted = false;
+    this.followers = null;
+    this.synced.reset();
+  }
+
+  onDone(run: number, reported: StepOutcome, facts: DataFacts, monoMs: number): void {
+    const job = this.jobs.jobOf(run);
+    if (job === undefined) return;
+    this.onRead(facts, monoMs);
+    const outcome = checkedOutcome(job, reported, facts);
+    this.jobs.end(job, outcome, monoMs);
+    if (this.step?.key.step === job.kind) this.step.outcome ??= outcome;
+    const epoch = this.reply?.held ?? null;
+    if (job.kind === "verify" && epoch !== null) this.verified = { epoch, outcome };
+    if (outcome.kind !== "done") return;
+    if (job.kind === "promote") this.isPromoted = true;
+    if (job.kind === "sync") this.synced.onSyncDone(facts);
+    if (job.kind === "stop") this.needsStop = false;
+    if (job.kind === "rejoin") this.followed = { site: job.from, atMonoMs: monoMs };
+    if (job.kind !== "release") return;
+    this.endPrimary();
+    this.setDeadline(UNMANAGED);
+  }
+
+  /** Does what is due after every input. */
+  update(monoMs: number, standing: DataStanding): void {
+    const { jobs } = this;
+    if (jobs.running?.kind === "stop") return;
+    if (this.isStopDue(monoMs, standing)) return this.stop(monoMs);
+    this.followLease(monoMs, standing);
+    if (jobs.running !== undefined) {
+      if (this.isObsolete(jobs.running, standing)) jobs.cancel();
+      return;
+    }
+    if (this.facts === UNREAD || this.obey(standing)) return;
+    const job = this.wanted(monoMs, standing).find(({ kind }) => jobs.mayTry(kind, monoMs));
+    if (job?.kind === "sync") this.synced.onSyncBegun();
+    if (job !== undefined) jobs.start(job);
+  }
+
+  private isStopDue(monoMs: number, { leaseEndMonoMs, own }: DataStanding): boolean {
+    const { reply, data, untilMonoMs } = this;
+    const isElsewhere = reply !== null && reply.primary !== this.self.site;
+    // In a group that has only just got its `data`, the ticket may be where the data is not.
+    if (untilMonoMs === UNMANAGED)
+      return (
+        isElsewhere &&
+        data !== undefined &&
+        reply.primary !== null &&
+        (data.source !== undefined || !reply.serve)
+      );
+    if (untilMonoMs === PAST)
+      return this.needsStop && leaseEndMonoMs === null && this.jobs.mayTry("stop", monoMs);
+    // A deposed leader may not know of this host's epoch. In doubt the deadline decides.
+    return monoMs >= untilMonoMs || (isElsewhere && reply.over >= own);
+  }
+
+  private stop(monoMs: number): void {
+    const graceMs = Math.max(0, Math.min(GRACE_MS, this.untilMonoMs - monoMs));
+    this.untilMonoMs = PAST;
+    this.needsStop = true;
+    if (this.stopped !== null) this.stopped.isByOthers = false;
+    if (this.step?.outcome === null) this.step = null;
+    this.endPrimary();
+    this.jobs.forget("promote", "sync", "verify");
+    this.jobs.start({ kind: "stop", graceMs });
+  }
+
+  private followLease(monoMs: number, { leaseEndMonoMs, order }: DataStanding): void {
+    const { data, facts, followers } = this;
+    const held = this.reply?.held ?? null;
+    if (leaseEndMonoMs === null || held === null) return;
+    const isOrdered = data !== undefined && order?.key.step === "promote";
+    // The host must not stop a database in the middle of its rebuild.
+    const mayPromote = (isOrdered || this.mayResume) && this.jobs.running?.kind !== "rejoin";
+    if (this.needsStop || mayPromote) this.setDeadline(leaseEndMonoMs);
+    if (this.isSource && facts !== UNREAD && mayBeWritable(facts)) this.last.onUnread(monoMs);
+    if (data === undefined || followers === null || !this.isPromoted || facts.role !== "primary") return;
+    if (this.synced.update(held, data, facts, followers)) this.context.isReportDue = true;
+  }
+
+  private setDeadline(untilMonoMs: number): void {
+    if (untilMonoMs === this.untilMonoMs) return;
+    this.untilMonoMs = untilMonoMs;
+    this.needsStop = untilMonoMs !== UNMANAGED;
+    this.jobs.forget("stop");
+    this.context.emit({ kind: "data_deadline", group: this.self.group, untilMonoMs });
+  }
+
+  /** Given a lease, it should be writable without a plan's order. */
+  private get mayResume(): boolean {
+    const { data } = this;
+    if (data === undefined || data.isLeaving || this.reply?.serve !== true) return false;
+    return data.source === undefined ? this.facts.role === "primary" : this.isSource;
+  }
+
+  /** The site that it should follow now; null: none. */
+  private upstream(own: Epoch): SiteId | null {
+    const { reply } = this;
+    if (reply === null || this.isSource || reply.primary !== this.data?.source?.site) return null;
+    // A deposed leader may name a source that this host has since replaced.
+    return Math.max(reply.over + 1, reply.coming ?? 0) >= own ? reply.primary : null;
+  }
+
+  private isObsolete(job: DataJob, { own, order }: DataStanding): boolean {
+    if (job.kind === "rejoin") return job.from !== this.upstream(own);
+    if (job.kind === "drain") return order?.key.step !== "drain";
+    return job.kind === "sync" && job.sites.some((site) => this.followers?.isLost(site) !== false);
+  }
+
+  /** Starts the job for an attempt that has had none yet. */
+  private obey({ order, leaseEndMonoMs }: DataStanding): boolean {
+    if (order === undefined || !this.hasPartIn(order.key) || isSameAttempt(this.step?.key, order.key))
+      return false;
+    const { key, to } = order;
+    if (key.step === "promote" && leaseEndMonoMs === null) return false;
+    this.step = { key, outcome: null };
+    this.jobs.start(
+      key.step === "drain" ? { kind: "drain", to } : { kind: "promote", holdCommits: !this.isSource },
+    );
+    return true;
+  }
+
+  /** The jobs that it needs, the most urgent first. */
+  private wanted(monoMs: number, { leaseEndMonoMs, serving, own }: DataStanding): readonly DataJob[] {
+    const { data, facts, stopped } = this;
+    if (this.untilMonoMs === UNMANAGED) return [];
+    if (data === undefined) {
+      // Only a lease shows that the reply is current. An outdated one does no harm to a standby that streams.
+      const isSafe = leaseEndMonoMs === null ? facts.following !== undefined : facts.role === "primary";
+      return this.reply !== null && isSafe ? [{ kind: "release" }] : [];
+    }
+    const isRecent = stopped !== null && monoMs - stopped.atMonoMs < PATIENCE_MS;
+    if (stopped?.isByOthers === true && (isRecent || data.isOnHold)) return [];
+    if (leaseEndMonoMs !== null && this.isPromoted) return this.wantedAsPrimary(data, serving);
+    if (leaseEndMonoMs !== null && this.mayResume) return [{ kind: "promote", holdCommits: !this.isSource }];
+    const from = this.upstream(own);
+    // Its site is no candidate while it is stopped, even if no other has the data. Clients must not find it read-only.
+    if (from === null)
+      return facts.role === "stopped" && !isRecent && serving === null ? [{ kind: "start" }] : [];
+    const isFollowing = this.followed?.site === from && monoMs - this.followed.atMonoMs < PATIENCE_MS;
+    if (isFollowing || this.needsStop || data.source === undefined) return [];
+    return [{ kind: "rejoin", from, epoch: data.source.epoch, discard: data.rejoin?.discard ?? null }];
+  }
+
+  private wantedAsPrimary(
+    { isSynchronous, isLeaving }: DataReply,
+    serving: Epoch | null,
+  ): readonly DataJob[] {
+    const { facts, followers, verified } = this;
+    if (followers === null || facts.role !== "primary") return [];
+    // Adding a site can take long, so it waits for the jobs that a plan needs.
+    const isTried = verified?.epoch === this.reply?.held;
+    const sites = this.synced.due(facts, followers, isSynchronous && isTried && !isLeaving);
+    const isVerifyDue =
+      serving === this.reply?.held && this.isReady && !(isTried && verified?.outcome.kind === "done");
+    return [
+      ...(sites === null ? [] : [{ kind: "sync", sites } as const]),
+      ...(isVerifyDue ? [{ kind: "verify" } as const] : []),
+    ];
+  }
+}
+
+function isSameAttempt(one: StepKey | undefined, other: StepKey): boolean {
+  return one?.epoch === other.epoch && one.step === other.step && one.attempt === other.attempt;
+}
+
+/** A success that the reading after it contradicts is a failure. */
+function checkedOutcome(job: DataJob, outcome: StepOutcome, facts: DataFacts): StepOutcome {
+  if (outcome.kind !== "done" || isBorneOut(job, facts)) return outcome;
+  const message = `it had no effect: ${facts.problem ?? "run `pointsman agent check` on that host"}`;
+  return { ...outcome, kind: "failed", code: "data_job_failed", message, retriable: true };
+}
+
+function isBorneOut(job: DataJob, { role, holdsCommits, waitsFor = [] }: DataFacts): boolean {
+  switch (job.kind) {
+    case "promote":
+      return role === "primary";
+    case "sync":
+      return role === "primary" && holdsCommits !== true && isSameSites(waitsFor, job.sites);
+    case "stop":
+    case "drain":
+      return role !== "primary";
+    case "start":
+      return role !== "stopped";
+    default:
+      return true;
+  }
+}

@@ -1,0 +1,72 @@
+/** How well the other sites keep up with this host's primary database, judged from its successive readings. */
+import type { SiteId } from "../base/ids.js";
+import type { DataFacts, Follower } from "../model/data.js";
+
+/** A dying primary loses its followers first, and that must not count against them. Unit: ms. */
+const ABSENT_MS = 1000;
+/** A database lists a follower behind a dead link for as long as a minute. Unit: ms. */
+const STALLED_MS = 3000;
+/** A follower is close if it has everything that was written until this long ago. Unit: ms. */
+const CLOSE_MS = 1000;
+
+interface Progress extends Follower {
+  readonly listedAtMonoMs: number;
+  /** When it last advanced, or had everything. */
+  readonly movedAtMonoMs: number;
+  /** A past position of the primary, which it has yet to reach. */
+  readonly goal: { readonly position: number; readonly atMonoMs: number };
+  /** It has everything that was written until then. */
+  readonly completeToMonoMs: number;
+}
+
+export class Followers {
+  private readonly sites = new Map<SiteId, Progress>();
+  private readonly sinceMonoMs: number;
+  private readAtMonoMs: number;
+
+  constructor(monoMs: number) {
+    this.sinceMonoMs = monoMs;
+    this.readAtMonoMs = monoMs;
+  }
+
+  onRead(primary: DataFacts, monoMs: number): void {
+    this.readAtMonoMs = monoMs;
+    const present = { position: primary.position, atMonoMs: monoMs };
+    for (const { site, position } of primary.followers ?? []) {
+      const last = this.sites.get(site);
+      const goal = last === undefined || position >= primary.position ? present : last.goal;
+      const hasReached = position >= goal.position;
+      this.sites.set(site, {
+        site,
+        position,
+        listedAtMonoMs: monoMs,
+        movedAtMonoMs:
+          last === undefined || hasReached || position > last.position ? monoMs : last.movedAtMonoMs,
+        goal: hasReached ? present : goal,
+        completeToMonoMs: hasReached ? goal.atMonoMs : (last?.completeToMonoMs ?? Number.NEGATIVE_INFINITY),
+      });
+    }
+    for (const { site, listedAtMonoMs } of this.sites.values())
+      if (monoMs - listedAtMonoMs > ABSENT_MS) this.sites.delete(site);
+  }
+
+  get streaming(): readonly Follower[] {
+    return [...this.sites.values()].map(({ site, position }) => ({ site, position }));
+  }
+
+  /** Commits that wait for it would hang. */
+  isLost(site: SiteId): boolean {
+    const last = this.sites.get(site);
+    return last === undefined
+      ? this.readAtMonoMs - this.sinceMonoMs > ABSENT_MS
+      : this.readAtMonoMs - last.movedAtMonoMs > STALLED_MS;
+  }
+
+  /** Commits could begin to wait for it without a long pause. */
+  isClose(site: SiteId): boolean {
+    const last = this.sites.get(site);
+    return (
+      last?.listedAtMonoMs === this.readAtMonoMs && this.readAtMonoMs - last.completeToMonoMs <= CLOSE_MS
+    );
+  }
+}

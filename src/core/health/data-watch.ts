@@ -1,0 +1,264 @@
+/**
+ * What one witness has heard about the groups' databases, and its opinion of each site's data (data-fitness.ts).
+ * Positions stay out of the log: only a change of opinion is written, as for any other check.
+ */
+import type { SiteId, WitnessId } from "../base/ids.js";
+import { memoize } from "../base/memoize.js";
+import type { AgentReport } from "../model/agent.js";
+import {
+  type ClusterConfig,
+  type GroupConfig,
+  isRequiredOfPrimary,
+  type TargetKey,
+  targetKey,
+} from "../model/config.js";
+import {
+  DATA_TARGET,
+  type DataClaim,
+  type DataLoss,
+  type DataStatus,
+  hasAllWrites,
+  mayBeWritable,
+  type SourceReading,
+} from "../model/data.js";
+import { lookup } from "../model/group.js";
+import { LastReading } from "../model/last-reading.js";
+import { agentsAt, LEASE_DEFAULTS, type LeaseTerms, leaseTerms } from "../model/lease.js";
+import { isSameOpinion, type Observation } from "../model/observation.js";
+import type { Plan, State } from "../model/state.js";
+import {
+  behindBytes,
+  type DataEvidence,
+  type Fitness,
+  fitnessOf,
+  type HeardData,
+  heardAt,
+  whyBeyondLoss,
+} from "./data-fitness.js";
+
+interface Surroundings {
+  readonly self: WitnessId;
+  readonly state: State;
+  readonly monoMs: number;
+}
+
+/** One agent's latest report on one group. */
+interface Heard extends Pick<AgentReport, "incarnation" | "seq"> {
+  readonly atMonoMs: number;
+  readonly claim: DataClaim | undefined;
+  /** When its database last answered it. */
+  readonly answeredAtMonoMs: number;
+  /** Since when it has said that its database is not writable; null: it does not. */
+  readonly readOnlySinceMonoMs: number | null;
+}
+
+/** An agent reads its database several times in this time, however often it renews. Unit: ms. */
+const SLACK_MIN_MS = 1000;
+
+const groupsWithData = memoize(({ groups }: ClusterConfig) =>
+  groups.filter(({ data }) => data !== undefined),
+);
+
+export class DataWatch {
+  private readonly around: Surroundings;
+  /** When this witness's probes of the target began to fail; null: they pass. */
+  private readonly failingSinceMs: (target: TargetKey) => number | null;
+  /** By agent and group. */
+  private readonly heard = new Map<string, Heard>();
+  private readonly readings = new Map<string, LastReading>();
+  private observations = new Map<TargetKey, Observation>();
+  private sinceMonoMs: number | null = null;
+
+  constructor(around: Surroundings, failingSinceMs: DataWatch["failingSinceMs"]) {
+    this.around = around;
+    this.failingSinceMs = failingSinceMs;
+  }
+
+  /** Those that have `data`. */
+  get groups(): readonly GroupConfig[] {
+    const { config } = this.around.state;
+    return config === null ? [] : groupsWithData(config);
+  }
+
+  private get terms(): LeaseTerms {
+    const { config } = this.around.state;
+    return config === null ? LEASE_DEFAULTS.wan : leaseTerms(config.timings);
+  }
+
+  /** A report has arrived, directly or not. */
+  onReport({ agent, incarnation, seq, groups }: AgentReport): void {
+    const { state, monoMs } = this.around;
+    for (const group of this.groups) {
+      const site = group.sites.find((at) => agentsAt(group, at.site).includes(agent))?.site;
+      const last = this.heard.get(`${agent} ${group.id}`);
+      if (site === undefined || (last?.incarnation === incarnation && seq <= last.seq)) continue;
+      const { data, serving = null } = groups.find((one) => one.group === group.id) ?? {};
+      const answeredAtMonoMs = data?.facts.role === "unknown" ? (last?.answeredAtMonoMs ?? monoMs) : monoMs;
+      // One slow answer, or an agent that has just restarted, changes no opinion.
+      const isBrief = data?.facts.role === "unknown" && monoMs - answeredAtMonoMs < this.terms.leaseMs;
+      const isReadOnly = data !== undefined && !mayBeWritable(data.facts);
+      this.heard.set(`${agent} ${group.id}`, {
+        incarnation,
+        seq,
+        atMonoMs: monoMs,
+        claim: isBrief ? { ...data, facts: last?.claim?.facts ?? data.facts } : data,
+        answeredAtMonoMs,
+        readOnlySinceMonoMs: isReadOnly ? (last?.readOnlySinceMonoMs ?? monoMs) : null,
+      });
+      const source = lookup(state.groups, group.id)?.source;
+      const reading = this.readings.get(group.id) ?? new LastReading();
+      this.readings.set(group.id, reading);
+      reading.hear(data?.reading, source, monoMs);
+      if (site === source?.site && serving !== null && this.managers(group, site).length === 0)
+        reading.onUnread(monoMs);
+    }
+  }
+
+  /** The reports of the site's agents that have a database. */
+  private managers(group: GroupConfig, site: SiteId): readonly Heard[] {
+    return agentsAt(group, site)
+      .flatMap((agent) => this.heard.get(`${agent} ${group.id}`) ?? [])
+      .filter(({ claim }) => claim !== undefined);
+  }
+
+  claimAt(group: GroupConfig, site: SiteId): DataClaim | undefined {
+    const heard = this.heardOf(group, site);
+    return "claim" in heard ? heard.claim : undefined;
+  }
+
+  private heardOf(group: GroupConfig, site: SiteId): HeardData | Fitness {
+    const { monoMs } = this.around;
+    const [first, second] = this.managers(group, site);
+    if (second !== undefined)
+      return { opinion: "down", text: `two agents at ${site} have a \`database\`: keep one` };
+    const isUnread =
+      first?.claim?.facts.role === "unknown" && monoMs - first.answeredAtMonoMs < this.terms.leaseMs;
+    if (first?.claim !== undefined && !isUnread)
+      return { claim: first.claim, ageMs: Math.round(monoMs - first.atMonoMs) };
+    return !isUnread && agentsAt(group, site).every((agent) => this.heard.has(`${agent} ${group.id}`))
+      ? {
+          opinion: "down",
+          text: `no agent at ${site} has a \`database\` for ${group.id}: add it to the agent's file`,
+        }
+      : { opinion: "unknown", text: `nothing is known about the database at ${site}` };
+  }
+
+  readingOf(group: string): SourceReading | undefined {
+    const { state, monoMs } = this.around;
+    return this.readings.get(group)?.of(lookup(state.groups, group)?.source, monoMs);
+  }
+
+  private evidenceOn(group: GroupConfig): DataEvidence | null {
+    const state = lookup(this.around.state.groups, group.id);
+    if (state === undefined || group.data === undefined) return null;
+    const reading = this.readingOf(group.id);
+    const readAtMonoMs = this.around.monoMs - (reading?.ageMs ?? 0);
+    const at = group.sites.find(({ site }) => site === state.source?.site);
+    // A database that hangs cannot be read, but then its checks show when it failed.
+    const workedMs = (at?.targets ?? []).filter(isRequiredOfPrimary).flatMap(({ id, intervalMs }) => {
+      const sinceMs = at === undefined ? null : this.failingSinceMs(targetKey(group.id, at.site, id));
+      return sinceMs === null ? [] : [sinceMs - intervalMs - readAtMonoMs];
+    });
+    return {
+      group,
+      limits: group.data,
+      state,
+      sites: new Map(group.sites.map(({ site }) => [site, this.heardOf(group, site)])),
+      reading,
+      unreadMs: Math.min(reading?.unreadMs ?? 0, ...workedMs),
+      slackMs: Math.max(SLACK_MIN_MS, 2 * this.terms.renewEveryMs),
+    };
+  }
+
+  /** Re-evaluates every site; returns true if an opinion has changed. */
+  judge(): boolean {
+    this.sinceMonoMs ??= this.around.monoMs;
+    const before = this.observations;
+    if (before.size === 0 && this.groups.length === 0) return false;
+    const all = this.groups.flatMap((group) => {
+      const evidence = this.evidenceOn(group);
+      return evidence === null ? [] : group.sites.map(({ site }) => this.observe(evidence, site));
+    });
+    this.observations = new Map(all.map((one) => [one.target, one]));
+    return all.some((one) => !isSameOpinion(before.get(one.target), one));
+  }
+
+  private observe(evidence: DataEvidence, site: SiteId): Observation {
+    const { self, state, monoMs } = this.around;
+    const target = targetKey(evidence.group.id, site, DATA_TARGET);
+    const epoch = evidence.state.source?.epoch ?? 0;
+    const logged = lookup(state.witnesses, self)?.observations[target];
+    // Before its restart, this witness may have heard a later reading than any that is still passed on.
+    const isSecondHand =
+      monoMs - (evidence.reading?.ageMs ?? Number.POSITIVE_INFINITY) < (this.sinceMonoMs ?? monoMs);
+    const wasUnfit = epoch > 0 && logged?.opinion === "down" && logged.evidence.epoch === epoch;
+    const { opinion, text }: Fitness =
+      wasUnfit && isSecondHand && !hasAllWrites(evidence.state, site)
+        ? { opinion: "down", text: logged.evidence.text }
+        : fitnessOf(evidence, site);
+    const kind = opinion === "up" ? "ok" : opinion === "down" ? "definite" : "start";
+    return {
+      target,
+      opinion,
+      evidence: { kind, text, count: 1, falseAlarm: null, rttMs: null, loss: null, epoch },
+    };
+  }
+
+  observationOf(target: TargetKey): Observation | undefined {
+    return this.observations.get(target);
+  }
+
+  /**
+   * What the plan loses if it gets the ticket now, and why that is more than allowed. Null: the data stays where it is.
+   */
+  judgeGrant(
+    group: GroupConfig,
+    plan: Plan,
+  ): { readonly loss: DataLoss; readonly excess: string | null } | null {
+    const evidence = this.evidenceOn(group);
+    const source = evidence?.state.source;
+    if (evidence === null || source === undefined || source.site === plan.to) return null;
+    const outcomeOf = (name: string) => plan.steps.find(({ step }) => step === name)?.outcome;
+    const isDrained =
+      outcomeOf("drain")?.kind === "done" && plan.from === source.site && plan.leavesDownSite !== true;
+    if (plan.acceptsLoss !== true && (isDrained || hasAllWrites(evidence.state, plan.to)))
+      return { loss: { behindBytes: 0, unseenMs: 0 }, excess: null };
+    const { monoMs } = this.around;
+    const { reading } = evidence;
+    // Only an agent that has released the ticket is known not to have started its database again.
+    const isReleased = outcomeOf("fence")?.code === "released" && plan.from === source.site;
+    const endMonoMs =
+      (isReleased ? this.managers(group, source.site)[0]?.readOnlySinceMonoMs : null) ?? monoMs;
+    const writtenMs = (reading?.ageMs ?? 0) - (monoMs - endMonoMs);
+    // One renewal allows for the reading's time in transit.
+    const unseenMs =
+      reading === undefined
+        ? null
+        : Math.ceil((writtenMs < 0 ? reading.ageMs : writtenMs) + this.terms.renewEveryMs);
+    const isChecked = plan.acceptsLoss !== true && plan.kind !== "rollback" && plan.from !== null;
+    return {
+      loss: { behindBytes: behindBytes(evidence, plan.to), unseenMs },
+      excess: isChecked ? whyBeyondLoss(evidence, plan.to) : null,
+    };
+  }
+
+  /** For people. Undefined: the group has no `data`. */
+  statusOf(group: GroupConfig): DataStatus | undefined {
+    const evidence = this.evidenceOn(group);
+    if (evidence === null) return undefined;
+    const sites = group.sites.map(({ site }) => {
+      const { claim, ageMs = null } = heardAt(evidence, site) ?? {};
+      const seen = this.observe(evidence, site);
+      return {
+        site,
+        facts: claim?.facts ?? null,
+        ageMs,
+        behindBytes: site === evidence.state.source?.site ? null : behindBytes(evidence, site),
+        isSynced: evidence.state.source?.synced.includes(site) === true,
+        unfit: seen.opinion === "up" ? null : seen.evidence.text,
+        ...(claim?.rejoinFailure && { rejoinFailure: claim.rejoinFailure }),
+      };
+    });
+    return { ...evidence.limits, sites };
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * What the core knows about a group's database: roles and positions, never a product.
+ *
+ * The *source* is the site whose database has every acknowledged write. A newly promoted database acknowledges nothing
+ * until the log names it as the source, so a switch that fails before then can go back without loss.
+ * docs/protocol.md has the rules (C1 to C6).
+ */
+import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
+import type { GroupConfig } from "./config.js";
+import type { GroupState, StepOutcome } from "./state.js";
+
+/** The name under which witnesses judge whether a site's data is fit, as a check for promotion. */
+export const DATA_TARGET = "database state";
+/** A rejoin discards up to this many transactions without asking. */
+export const DISCARD_MAX = 10;
+/** How long a host may take to stop its database after the lease has ended. Unit: ms. */
+export const DATA_STOP_MS = 250;
+
+export interface DataConfig {
+  /** How far behind a standby may be and still take over. Null: `loss: none`. */
+  readonly lossBytes: number | null;
+  /** How long it may need to apply what it has received. */
+  readonly applyMs: number;
+}
+
+/**
+ * `primary`: writable. `standby`: answers, read-only. `stopped`: has data and is certainly not writable, but does not
+ * answer; so also while it starts as a standby, or is being rebuilt. `unknown`: it may be writable.
+ */
+export const DATA_ROLES = ["primary", "standby", "stopped", "empty", "unknown"] as const;
+
+/** One reading of a database. Positions are bytes of log, and 0 if it does not answer. */
+export interface DataFacts {
+  readonly role: (typeof DATA_ROLES)[number];
+  /** The branch of history that it writes or has received; empty if it does not answer. */
+  readonly timeline: string;
+  /** The end of a primary's log, or of what a standby has received and stored. */
+  readonly position: number;
+  /** Why it does not answer; or why a standby could not be promoted, such as a paused replay. */
+  readonly problem?: string;
+  /** Stopped: it would be writable if somebody started it. */
+  readonly startsWritable?: boolean;
+  /** Primary: the sites that stream from it. Absent: none. */
+  readonly followers?: readonly Follower[];
+  /** Primary: the sites that each commit waits for. Absent: none. */
+  readonly waitsFor?: readonly SiteId[];
+  /** Primary: it acknowledges no commit until the next `sync` job. */
+  readonly holdsCommits?: boolean;
+  /** Primary: the log that it keeps for the other sites. */
+  readonly retainedBytes?: number;
+  /** Standby: the site that it streams from, with a history that is known to match. */
+  readonly following?: SiteId;
+  /** Standby: the estimated time to apply what it has received. */
+  readonly applyMs?: number;
+  /** What a running rejoin is doing, such as "copying: 1.2 GB of 8 GB". */
+  readonly progress?: string;
+  /** What the last rejoin found only here. It outlasts that rejoin and restarts, until the next promotion. */
+  readonly diverged?: Diverged;
+}
+
+export interface Follower {
+  readonly site: SiteId;
+  /** What it has confirmed as stored. */
+  readonly position: number;
+}
+
+/** Writes that the source does not have. */
+export interface Diverged {
+  /** Identifies exactly these writes, so that consent to discard them covers no others. */
+  readonly id: string;
+  /** Null: they cannot be counted, as in an unrelated database. */
+  readonly transactions: number | null;
+  /** The directory on that host in which they are kept. */
+  readonly keptIn: string;
+  /** Nothing is discarded until an operator agrees. */
+  readonly isWaiting: boolean;
+}
+
+/** The source's latest reading. Agents and witnesses pass it on, so that it outlives the source (last-reading.ts). */
+export interface SourceReading {
+  /** That of the `DataSource`. */
+  readonly epoch: Epoch;
+  /** The agent's process, and the number of the reading in it. */
+  readonly incarnation: number;
+  readonly seq: number;
+  readonly timeline: string;
+  readonly position: number;
+  readonly followers: readonly Follower[];
+  readonly ageMs: number;
+  /** For how long after it the source is known to have kept its lease without being read. */
+  readonly unreadMs: number;
+}
+
+/** The replicated record of where the data is. */
+export interface DataSource {
+  readonly site: SiteId;
+  /** The epoch under which it became the source. */
+  readonly epoch: Epoch;
+  /** The other sites that have every acknowledged write, because each commit waits for them. */
+  readonly synced: readonly SiteId[];
+  /** That of the request that wrote this record. */
+  readonly token: number;
+}
+
+/** The holder's request to be recorded as the source. It applies only while the record's token is `after` (0: none). */
+export interface SyncRequest {
+  readonly epoch: Epoch;
+  readonly after: number;
+  readonly token: number;
+  readonly synced: readonly SiteId[];
+}
+
+/** An operator's last `rejoin` for a site. */
+export interface RejoinRequest {
+  readonly site: SiteId;
+  readonly index: LogIndex;
+  /** The `Diverged.id` that may be discarded. */
+  readonly discard?: string;
+}
+
+export type DataCommand =
+  | ({ readonly kind: "synced"; readonly group: string } & SyncRequest)
+  | ({ readonly kind: "rejoin"; readonly group: string; readonly by: string } & Omit<RejoinRequest, "index">);
+
+/** What an agent reports about its database. */
+export interface DataClaim {
+  readonly facts: DataFacts;
+  readonly reading?: SourceReading;
+  readonly request?: SyncRequest;
+  /** Why the last rejoin failed, while the database does not follow the source. */
+  readonly rejoinFailure?: string;
+  /** The last test write. */
+  readonly verified?: { readonly epoch: Epoch; readonly outcome: StepOutcome };
+}
+
+/** What the leader tells the agents of a group that has `data`. */
+export interface DataReply {
+  /** `loss: none`. */
+  readonly isSynchronous: boolean;
+  /** A plan is taking the ticket elsewhere, so a stopped database must stay stopped. */
+  readonly isLeaving: boolean;
+  readonly isOnHold: boolean;
+  readonly source?: DataSource;
+  readonly reading?: SourceReading;
+  /** For the agent's own site. */
+  readonly rejoin?: RejoinRequest;
+}
+
+/** What a switch may have lost. Both 0: nothing. Null: unknown. */
+export interface DataLoss {
+  /** How far the new site was behind the source's last reading. */
+  readonly behindBytes: number | null;
+  /** For how long the source may have gone on writing after that reading. */
+  readonly unseenMs: number | null;
+}
+
+/** A group's data as one witness sees it, for people. */
+export interface DataStatus extends DataConfig {
+  readonly sites: readonly SiteData[];
+}
+
+export interface SiteData {
+  readonly site: SiteId;
+  /** Null: no agent there has reported a database. */
+  readonly facts: DataFacts | null;
+  /** The time since that report. */
+  readonly ageMs: number | null;
+  /** Null: unknown, or it is the source. */
+  readonly behindBytes: number | null;
+  readonly isSynced: boolean;
+  /** Why it could not take over; null: it could, or it is the source. */
+  readonly unfit: string | null;
+  readonly rejoinFailure?: string;
+}
+
+/** Whether the log vouches that `site` has every acknowledged write. */
+export function hasAllWrites({ source }: GroupState, site: SiteId): boolean {
+  return source !== undefined && (source.site === site || source.synced.includes(site));
+}
+
+/** Whether `loss: none` forbids promoting `site`. The ticket's site passed this test when it got the ticket. */
+export function isUnsynced({ data }: GroupConfig, state: GroupState, site: SiteId): boolean {
+  if (data?.lossBytes !== null || state.source === undefined) return false;
+  return !hasAllWrites(state, site) && state.ticket.site !== site;
+}
+
+export function mayBeWritable({ role }: DataFacts): boolean {
+  return role === "primary" || role === "unknown";
+}

@@ -1,0 +1,41 @@
+/** Keeps the newest reading of a group's source that a process has heard of, by whichever path. */
+import type { DataSource, SourceReading } from "./data.js";
+
+/** Ages leave out the time in transit, so they order two readings only if they differ by more. Unit: ms. */
+const TRANSIT_MS = 10_000;
+
+export class LastReading {
+  private kept: { readonly reading: SourceReading; readonly atMonoMs: number } | null = null;
+
+  /** With its present age; undefined if none is of that source. */
+  of(source: DataSource | undefined, monoMs: number): SourceReading | undefined {
+    const { kept } = this;
+    if (kept === null || kept.reading.epoch !== source?.epoch) return undefined;
+    return { ...kept.reading, ageMs: Math.max(0, Math.round(monoMs - kept.atMonoMs)) };
+  }
+
+  hear(reading: SourceReading | undefined, source: DataSource | undefined, monoMs: number): void {
+    if (reading === undefined || reading.epoch !== source?.epoch) return;
+    const known = this.of(source, monoMs);
+    if (known?.incarnation === reading.incarnation && known.seq === reading.seq) this.widen(reading.unreadMs);
+    else if (known === undefined || isNewer(reading, known))
+      this.kept = { reading, atMonoMs: monoMs - reading.ageMs };
+  }
+
+  /** The source has a lease, and may be writing now. */
+  onUnread(monoMs: number): void {
+    if (this.kept !== null) this.widen(Math.round(monoMs - this.kept.atMonoMs));
+  }
+
+  private widen(unreadMs: number): void {
+    const { kept } = this;
+    if (kept !== null && unreadMs > kept.reading.unreadMs)
+      this.kept = { ...kept, reading: { ...kept.reading, unreadMs } };
+  }
+}
+
+function isNewer(one: SourceReading, other: SourceReading): boolean {
+  if (one.incarnation === other.incarnation) return one.seq > other.seq;
+  const isByAge = one.position === other.position || Math.abs(one.ageMs - other.ageMs) > TRANSIT_MS;
+  return isByAge ? one.ageMs < other.ageMs : one.position > other.position;
+}

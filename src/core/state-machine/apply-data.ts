@@ -1,0 +1,73 @@
+/** `synced` and `rejoin`: where a group's data is, and what an operator allows a rejoin to discard. */
+import type { GroupConfig } from "../model/config.js";
+import { findGroup } from "../model/config.js";
+import { type DataCommand, hasAllWrites, type SyncRequest } from "../model/data.js";
+import { isGranted, lookup, runningPlan } from "../model/group.js";
+import type { GroupState, State } from "../model/state.js";
+import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+
+/** Why the holder's request cannot be applied now; null if it can. */
+export function syncRefusal(group: GroupState, { epoch, after, synced }: SyncRequest): string | null {
+  const { ticket, source } = group;
+  const plan = runningPlan(group);
+  if (ticket.status !== "held" || ticket.epoch !== epoch || ticket.unconfirmed === true)
+    return `the ticket is not held under epoch ${epoch}`;
+  if (after !== (source?.token ?? 0)) return "another request was applied first";
+  if (source?.site !== ticket.site) {
+    if (synced.length > 0) return "a new source begins alone";
+    // Whatever follows a failed promotion relies on the source being where it was.
+    const isWanted =
+      plan === null ? source === undefined && ticket.unpromoted !== true : isGranted(group, plan);
+    return isWanted ? null : "no plan is promoting that site";
+  }
+  const isDropped =
+    plan !== null && plan.to !== ticket.site && hasAllWrites(group, plan.to) && !synced.includes(plan.to);
+  return isDropped ? `site ${plan.to} is about to take over` : null;
+}
+
+export function changeData(state: State, stamp: Stamp, command: DataCommand): Change {
+  const group = lookup(state.groups, command.group);
+  const config = state.config === null ? undefined : findGroup(state.config, command.group);
+  if (group === undefined || config?.data === undefined) return refused(`group ${command.group} has no data`);
+  if (command.kind === "synced") return synced(state, group, command);
+  const { site, discard, by } = command;
+  if (!config.sites.some((at) => at.site === site)) return refused(`${group.id} has no site ${site}`);
+  const others = (group.rejoins ?? []).filter((one) => one.site !== site);
+  const request = { site, index: stamp.index, ...(discard === undefined ? {} : { discard }) };
+  const consent = discard === undefined ? "" : ", discarding the data that only it has";
+  const message = `${by} asks site ${site} of ${group.id} to rejoin${consent}`;
+  return withGroup(state, { ...group, rejoins: [...others, request] }, noteOn(group, message));
+}
+
+function synced(state: State, group: GroupState, request: SyncRequest): Change {
+  const { site } = group.ticket;
+  const refusal = syncRefusal(group, request);
+  if (refusal !== null || site === null) return refused(refusal ?? "no site holds the ticket");
+  const before = group.source?.site === site ? group.source : undefined;
+  const source = {
+    site,
+    epoch: before?.epoch ?? request.epoch,
+    synced: request.synced,
+    token: request.token,
+  };
+  // Consent to discard was given in favour of the source of that time.
+  const { rejoins: _, ...withoutConsent } = group;
+  if (before === undefined) return withGroup(state, { ...withoutConsent, source });
+  const sites = source.synced.join(", ");
+  const message = `commits of ${group.id} at ${site} ${sites === "" ? "no longer wait for any other site" : `wait for ${sites}`}`;
+  return withGroup(
+    state,
+    { ...group, source },
+    ...(sites === before.synced.join(", ") ? [] : [noteOn(group, message)]),
+  );
+}
+
+function noteOn({ id }: GroupState, message: string): AuditEvent {
+  return { kind: "note", group: id, epoch: null, step: null, message, detail: [] };
+}
+
+/** Without `data`, nothing keeps the record true. `config`: undefined if the group was removed. */
+export function withDataOf(config: GroupConfig | undefined, group: GroupState): GroupState {
+  const { source: _, rejoins: _rejoins, ...rest } = group;
+  return config?.data === undefined ? rest : group;
+}

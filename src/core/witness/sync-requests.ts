@@ -1,0 +1,20 @@
+/** The leader's part in `synced`: it writes to the log what the ticket's holder asks for. */
+import type { DataWatch } from "../health/health.js";
+import { lookup } from "../model/group.js";
+import { syncRefusal } from "../state-machine/apply-data.js";
+import type { WitnessContext } from "./witness-context.js";
+
+export function proposeSynced(
+  context: Pick<WitnessContext, "state" | "propose" | "isProposed">,
+  data: Pick<DataWatch, "groups" | "claimAt">,
+): void {
+  for (const group of data.groups) {
+    const current = lookup(context.state.groups, group.id);
+    const key = `synced ${group.id}`;
+    if (current?.ticket.site == null || context.isProposed(key)) continue;
+    const request = data.claimAt(group, current.ticket.site)?.request;
+    if (request === undefined || request.token === request.after || syncRefusal(current, request) !== null)
+      continue;
+    context.propose(key, { kind: "synced", group: group.id, ...request });
+  }
+}

@@ -1,0 +1,32 @@
+/** The interface between the agent and a kind of database on its host. */
+import type { DataJob } from "../../core/agent/data-job.js";
+import type { SiteId } from "../../core/base/ids.js";
+import type { DataFacts } from "../../core/model/data.js";
+import type { HostFault } from "../../core/model/readiness.js";
+import type { StepOutcome } from "../../core/model/state.js";
+
+/** What every kind is told besides its own settings. */
+export interface DatabasePlace {
+  readonly group: string;
+  readonly site: SiteId;
+  /** A directory for this database alone, inside the agent's data directory. It may not exist yet. */
+  readonly stateDir: string;
+  /** The group's virtual addresses on this host. */
+  readonly addresses: readonly string[];
+}
+
+/** Opening one changes nothing, and neither do `read` and `check`. No method rejects. */
+export interface Database {
+  /** Called several times a second, also during a job. Answers within a second. */
+  read(): Promise<DataFacts>;
+  /** Ends soon after `signal`, unless that would damage the data. */
+  run(job: DataJob, signal: AbortSignal): Promise<StepOutcome>;
+  /** What is missing, each with the line to add. `isSynchronous`: the group has `loss: none`; null if unknown. */
+  check(isSynchronous: boolean | null): Promise<readonly HostFault[]>;
+  /** A command that ends all writes at once. It is run as root when the lease ends, even if the agent is dead. */
+  readonly stopCommand: readonly string[];
+  /** The paths outside `stateDir` that jobs write to, for the sandbox of the agent's unit. */
+  readonly writablePaths: readonly string[];
+  /** Closes its connections, and leaves the server as it is. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,91 @@
+/** What agents and witnesses tell each other about a group's database. */
+import {
+  DATA_ROLES,
+  type DataClaim,
+  type DataFacts,
+  type DataReply,
+  type DataSource,
+  type Diverged,
+  type Follower,
+  type RejoinRequest,
+  type SourceReading,
+  type SyncRequest,
+} from "../../../core/model/data.js";
+import type { StepOutcome } from "../../../core/model/state.js";
+import { PANEL_MEMBERS_MAX } from "../../../io/limits/peers.js";
+import {
+  count,
+  epochCount,
+  flag,
+  indexCount,
+  inline,
+  list,
+  type MessageCodec,
+  message,
+  missingIfEmpty,
+  nullable,
+  oneOf,
+  optional,
+  real,
+} from "../../protobuf/codec.js";
+import { incarnation, site, text } from "./text.js";
+
+export const stepOutcome = message<Omit<StepOutcome, "reached">>({
+  kind: oneOf(["done", "failed", "unknown"]),
+  code: text,
+  message: text,
+  retriable: flag,
+  detail: text,
+});
+
+const sites = list(site, PANEL_MEMBERS_MAX);
+const followers = list(message<Follower>({ site, position: count }), PANEL_MEMBERS_MAX);
+const elapsed = real(0, Number.MAX_SAFE_INTEGER);
+
+const facts = message<DataFacts>({
+  role: oneOf(DATA_ROLES),
+  timeline: text,
+  position: count,
+  problem: optional(text),
+  startsWritable: optional(flag),
+  followers: missingIfEmpty(followers),
+  waitsFor: missingIfEmpty(sites),
+  holdsCommits: optional(flag),
+  retainedBytes: optional(count),
+  following: optional(site),
+  applyMs: optional(elapsed),
+  progress: optional(text),
+  diverged: optional(
+    message<Diverged>({ id: text, transactions: nullable(count), keptIn: text, isWaiting: flag }),
+  ),
+});
+
+export const sourceReading: MessageCodec<SourceReading> = message<SourceReading>({
+  epoch: epochCount,
+  incarnation,
+  seq: count,
+  timeline: text,
+  position: count,
+  followers,
+  ageMs: elapsed,
+  unreadMs: elapsed,
+});
+
+export const dataClaim: MessageCodec<DataClaim> = message<DataClaim>({
+  facts,
+  reading: optional(sourceReading),
+  request: optional(message<SyncRequest>({ epoch: epochCount, after: count, token: count, synced: sites })),
+  rejoinFailure: optional(text),
+  verified: optional(
+    message<NonNullable<DataClaim["verified"]>>({ epoch: epochCount, outcome: inline(stepOutcome) }),
+  ),
+});
+
+export const dataReply: MessageCodec<DataReply> = message<DataReply>({
+  isSynchronous: flag,
+  isLeaving: flag,
+  isOnHold: flag,
+  source: optional(message<DataSource>({ site, epoch: epochCount, synced: sites, token: count })),
+  reading: optional(sourceReading),
+  rejoin: optional(message<RejoinRequest>({ site, index: indexCount, discard: optional(text) })),
+});
