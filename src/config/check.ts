@@ -354,7 +354,9 @@ function checkAgents({ groups }: Draft, find: Find): void {
       }
       if (anyAgent === true && (agentHookMs(group, "drain") ?? agentHookMs(group, "promote")) !== null) {
         const remedy =
-          "Write `fence: agent`, and run hooks through the group's `drain` and `promote`, or through Keepalived's `notify`.";
+          group.data !== undefined
+            ? "List the agents without `any`: a group with `data` needs all of them."
+            : "Write `fence: agent`, and run hooks through the group's `drain` and `promote`, or through Keepalived's `notify`.";
         find(
           "contradiction",
           path,

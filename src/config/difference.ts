@@ -13,6 +13,7 @@ import {
   probeText,
   type TargetConfig,
 } from "../core/model/config.js";
+import { formatBytes } from "../core/model/data-text.js";
 import { isObject } from "../core/model/shape.js";
 
 export interface Difference {
@@ -73,6 +74,12 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
     client:
       probed === probes ? group.client : before.client && after.client && { ...group.client, probe: null },
     failsafe: group.failsafe ?? "standbys",
+    ...(group.data && {
+      data: {
+        loss: group.data.lossBytes === null ? "none" : formatBytes(group.data.lossBytes),
+        applyMs: group.data.applyMs,
+      },
+    }),
   });
   return [
     ...(was === is ? [] : [`order of the sites ${was} → ${is}${mayMove}`]),

@@ -1,0 +1,47 @@
+/** The group key `data`. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { differencesOf } from "../../src/config/difference.js";
+import { accept, changed, refuse } from "./fixture.js";
+
+const withKeys = (...lines: string[]): string =>
+  changed(["    route:", `${lines.map((line) => `    ${line}\n`).join("")}    route:`]);
+const withLoss = (loss: string): string => withKeys("fence: agent", `data: { loss: ${loss} }`);
+const paths = (text: string) => refuse(text).map(({ path }) => path);
+
+test("amounts are read as people write them", () => {
+  const bytesOf = (loss: string) => accept(withLoss(loss)).config.groups[0]?.data?.lossBytes;
+  assert.deepEqual(["none", "None", "16MB", "16 MiB", "16mb", "1.5kB", "100B"].map(bytesOf), [
+    null,
+    null,
+    2 ** 24,
+    2 ** 24,
+    2 ** 24,
+    1536,
+    100,
+  ]);
+});
+
+test("there is no default loss, and neither a time nor zero is an amount", () => {
+  for (const loss of ["0", "0MB", "16", "5s", "5m", "-1MB", "2TB", "true", "~", "[]"])
+    assert.deepEqual(paths(withLoss(loss)), ["groups.shop.data.loss"], loss);
+  assert.deepEqual(paths(withKeys("fence: agent", "data: { apply: 5s }")), ["groups.shop.data.loss"]);
+});
+
+test("it needs agents, and a drain that cannot be skipped", () => {
+  assert.deepEqual(paths(withKeys("data: { loss: none }")), ["groups.shop.data"]);
+  assert.deepEqual(
+    paths(withKeys("fence: agent", "data: { loss: none }", "steps: { drain: { onFailure: skip } }")),
+    ["groups.shop.steps.drain.onFailure"],
+  );
+});
+
+test("the agents drain and promote without further keys, within the user's limits if there are any", () => {
+  const { config } = accept(withKeys("fence: { agent: { drain: 5s } }", "data: { loss: none, apply: 1m }"));
+  assert.deepEqual(config.groups[0]?.fence, { kind: "agent", drainMs: 5000, promoteMs: 110_000 });
+});
+
+test("a change is named as the file has it", () => {
+  const changes = differencesOf(accept(withLoss("16MB")).config, accept(withLoss("none")).config);
+  assert.match(changes.map(({ text }) => text).join(), /loss 16 MB → none$/);
+});
