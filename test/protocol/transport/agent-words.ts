@@ -9,6 +9,7 @@ import type {
   AgentReply,
   AgentReport,
 } from "../../../src/core/model/agent.js";
+import { DATA_ROLES } from "../../../src/core/model/data.js";
 import type { FailsafeReport, PanelMessage } from "../../../src/core/model/failsafe.js";
 
 const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,12}$/);
@@ -27,6 +28,73 @@ const key = (group: string) =>
 const floor = fc.record({ epoch: at, index: count.map(logIndex) });
 const address = name.map((host) => `${host}:7404`);
 
+const flag = fc.boolean();
+const outcome = fc.record({
+  kind: fc.constantFrom("done", "failed", "unknown"),
+  code: text,
+  message: text,
+  retriable: flag,
+  detail: text,
+});
+const site = name.map(siteId);
+const sites = fc.array(site, { maxLength: 2 });
+const followers = fc.array(fc.record({ site, position: count }), { minLength: 1, maxLength: 2 });
+const reading = fc.record({
+  epoch: at,
+  incarnation: count,
+  seq: count,
+  timeline: text,
+  position: count,
+  followers,
+  ageMs: ms,
+  unreadMs: ms,
+});
+
+const facts = fc.record(
+  {
+    role: fc.constantFrom(...DATA_ROLES),
+    timeline: text,
+    position: count,
+    problem: text,
+    startsWritable: flag,
+    followers,
+    waitsFor: fc.tuple(site),
+    holdsCommits: flag,
+    retainedBytes: count,
+    following: site,
+    applyMs: ms,
+    progress: text,
+    diverged: fc.record({ id: text, transactions: fc.option(count), keptIn: text, isWaiting: flag }),
+  },
+  { requiredKeys: ["role", "timeline", "position"] },
+);
+
+const dataClaim = fc.record(
+  {
+    facts,
+    reading,
+    request: fc.record({ epoch: at, after: count, token: count, synced: sites }),
+    rejoinFailure: text,
+    verified: fc.record({ epoch: at, outcome }),
+  },
+  { requiredKeys: ["facts"] },
+);
+
+const dataReply = fc.record(
+  {
+    isSynchronous: flag,
+    isLeaving: flag,
+    isOnHold: flag,
+    source: fc.record({ site, epoch: at, synced: sites, token: count }),
+    reading,
+    rejoin: fc.record(
+      { site, index: count.map(logIndex), discard: text },
+      { requiredKeys: ["site", "index"] },
+    ),
+  },
+  { requiredKeys: ["isSynchronous", "isLeaving", "isOnHold"] },
+);
+
 const failsafe: fc.Arbitrary<FailsafeReport> = fc.record({
   group: name,
   floor,
@@ -44,31 +112,35 @@ export const panelMessage: fc.Arbitrary<PanelMessage> = fc.record({
   to: name,
   incarnation: count,
   seq: count,
-  asks: fc.array(fc.record({ group: name, panel: floor, token: count, ask: count }), { maxLength: 3 }),
+  asks: fc.array(
+    fc.record(
+      { group: name, panel: floor, token: count, ask: count, reading },
+      { requiredKeys: ["group", "panel", "token", "ask"] },
+    ),
+    { maxLength: 3 },
+  ),
 });
 
 const claim: fc.Arbitrary<AgentGroupReport> = name.chain((group) =>
-  fc.record({
-    group: fc.constant(group),
-    seen: at,
-    renew: fc.option(fc.record({ ask: count, epoch: at, leaseMs: ms })),
-    serving: fc.option(at),
-    released: at,
-    trouble: fc.option(text),
-    outcomes: fc.array(
-      fc.record({
-        key: key(group),
-        outcome: fc.record({
-          kind: fc.constantFrom("done", "failed", "unknown"),
-          code: text,
-          message: text,
-          retriable: fc.boolean(),
-          detail: text,
+  fc.record(
+    {
+      group: fc.constant(group),
+      seen: at,
+      renew: fc.option(fc.record({ ask: count, epoch: at, leaseMs: ms })),
+      serving: fc.option(at),
+      released: at,
+      trouble: fc.option(text),
+      outcomes: fc.array(
+        fc.record({
+          key: key(group),
+          outcome,
         }),
-      }),
-      { maxLength: 2 },
-    ),
-  }),
+        { maxLength: 2 },
+      ),
+      data: dataClaim,
+    },
+    { requiredKeys: ["group", "seen", "renew", "serving", "released", "trouble", "outcomes"] },
+  ),
 );
 
 export const agentReport: fc.Arbitrary<AgentReport> = fc.record(
@@ -106,6 +178,7 @@ const word: fc.Arbitrary<AgentGroupReply> = name.chain((group) =>
         { maxLength: 2 },
       ),
       floor,
+      data: dataReply,
       panel: fc.array(
         fc.record({ agent: name, token: count, address }, { requiredKeys: ["agent", "token"] }),
         { maxLength: 2 },
