@@ -36,6 +36,7 @@ const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
     reject: async () => (await import("./verbs/reject.js")).registerReject,
     hold: async () => (await import("./verbs/hold.js")).registerHold,
     resume: async () => (await import("./verbs/resume.js")).registerResume,
+    rejoin: async () => (await import("./verbs/rejoin.js")).registerRejoin,
   },
   "Manage the witnesses:": {
     members: async () => (await import("./verbs/members.js")).registerMembers,

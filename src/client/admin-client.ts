@@ -184,6 +184,11 @@ export class AdminClient {
     return this.#change("resume", {}, request);
   }
 
+  /** Retries the rejoin of a site's database. `discard` gives up the writes that only that site has. */
+  async rejoin(request: RequestOf<"rejoin">): Promise<AcceptedResponse> {
+    return this.#change("rejoin", {}, request);
+  }
+
   /** Starts (`active`) or ends maintenance of a site, during which no group is moved to it automatically. */
   async setMaintenance(request: RequestOf<"maintenance", "reason">): Promise<AcceptedResponse> {
     return this.#change("maintenance", { reason: "" }, request);

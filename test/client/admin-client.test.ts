@@ -44,6 +44,7 @@ test("each change reaches the witness with only its required fields", async () =
   await client.switchover({ group, to: "lyon" });
   await client.hold({ group, reason: "work", by: "ben" });
   await client.resume({ group });
+  await client.rejoin({ group, site: "a", discard: true });
   await client.approve({ group });
   await client.reject({ group, reason: "no" });
   await client.abort({ group });
@@ -60,6 +61,7 @@ test("each change reaches the witness with only its required fields", async () =
     switchover: "anna",
     hold: "ben",
     resume: "anna",
+    rejoin: "anna",
     approve: "anna",
     reject: "anna",
     abort: "anna",

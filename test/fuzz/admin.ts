@@ -35,6 +35,7 @@ const REQUESTS: readonly RequestMethod[] = [
   "Plan",
   "Approve",
   "Reject",
+  "Rejoin",
   "Abort",
   "TransferLeader",
   "Members",

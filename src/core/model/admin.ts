@@ -11,6 +11,7 @@ import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
 import type { ClientStatus } from "./clients.js";
 import type { RefusalCode } from "./code.js";
 import type { ConfigAdopt, ConfigApply } from "./config-change.js";
+import type { DataLoss, DataStatus } from "./data.js";
 import type { FailsafeStatus } from "./failsafe-status.js";
 import type { Maintenance, MaintenanceCommand } from "./maintenance.js";
 import type { Member } from "./members.js";
@@ -66,6 +67,14 @@ export type AdminRequest =
       readonly reason: string;
     } & OnGroup)
   | ({ readonly kind: "resume"; readonly group: string; readonly by: string } & OnGroup)
+  /** Retry the rejoin of a site's database now. `discard`: give up the writes that it is waiting with. */
+  | ({
+      readonly kind: "rejoin";
+      readonly group: string;
+      readonly site: SiteId;
+      readonly discard?: boolean;
+      readonly by: string;
+    } & OnGroup)
   /** Begin the proposed switch, after evaluating it again. `to`: only if it is to this site; null: any site. */
   | ({
       readonly kind: "approve";
@@ -206,6 +215,7 @@ export function isMemberWrite(write: WriteRequest): write is MemberWrite {
     case "switchover":
     case "hold":
     case "resume":
+    case "rejoin":
     case "approve":
     case "reject":
     case "abort":
@@ -395,6 +405,18 @@ export interface GroupReport {
   readonly ownProbes?: readonly OwnProbe[];
   /** The longest TTL of its records. Absent in a brief report, and from an older release. Unit: ms. */
   readonly cacheMs?: number;
+  /** Absent: the group has no `data`. */
+  readonly data?: DataReport;
+}
+
+/** A group's databases, as their agents last described them to the answering witness. */
+export interface DataReport extends DataStatus {
+  /** The site that has every acknowledged write; null before the first primary. */
+  readonly source: SiteId | null;
+  /** A site whose `ageMs` exceeds this may have changed since. */
+  readonly staleAfterMs: number;
+  /** The latest of the group's kept moves that may have lost data. */
+  readonly lastLoss?: DataLoss & { readonly epoch: Epoch };
 }
 
 /** Why a group moves or stays, at this moment. */

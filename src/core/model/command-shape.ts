@@ -76,6 +76,8 @@ export const planKind = oneOf(["initial", "failover", "failback", "switchover", 
 export const floor = shape<Floor>({ epoch: count, index: count });
 export const panelMembers = list(shape<PanelMember>({ agent: text, token: count, address: optional(text) }));
 
+export const dataLoss = shape<DataLoss>({ behindBytes: orNull(count), unseenMs: orNull(amount) });
+
 const decide = {
   group: text,
   epoch: count,
@@ -148,12 +150,12 @@ const command = union<Command>(
     panel_end: { group: text, numbers: list(floor), isPoweredOff: optional(flag) },
     hosts_off: { agents: list(text), by: text },
     synced: { group: text, epoch: count, after: count, token: count, synced: list(text) },
-    rejoin: { group: text, site: text, by: text, discard: optional(text) },
+    rejoin: { group: text, site: text, by: text, discard: optional(text), detail: optional(text) },
     grant: {
       group: text,
       epoch: count,
       site: text,
-      loss: since(11, optional(shape<DataLoss>({ behindBytes: orNull(count), unseenMs: orNull(amount) }))),
+      loss: since(11, optional(dataLoss)),
     },
     close: {
       group: text,

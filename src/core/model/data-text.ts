@@ -19,6 +19,10 @@ export function describeLoss({ behindBytes, unseenMs }: DataLoss): string {
   return `data may be lost: the last known lag was ${formatBytes(behindBytes)}, and up to ${Math.ceil(unseenMs / 100) / 10} s of later writes were not seen`;
 }
 
+export function describeDiverged({ transactions, keptIn }: Diverged): string {
+  return `${transactions ?? "uncounted"} transaction${transactions === 1 ? "" : "s"} (kept in ${keptIn})`;
+}
+
 /** Why a rejoin is waiting, with the command that lets it continue. */
 export function describeWaiting({ transactions, keptIn }: Diverged, group: string, site: string): string {
   const what = transactions === null ? "data that cannot be counted" : `${transactions} transactions`;

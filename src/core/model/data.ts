@@ -120,7 +120,13 @@ export interface RejoinRequest {
 
 export type DataCommand =
   | ({ readonly kind: "synced"; readonly group: string } & SyncRequest)
-  | ({ readonly kind: "rejoin"; readonly group: string; readonly by: string } & Omit<RejoinRequest, "index">);
+  | ({
+      readonly kind: "rejoin";
+      readonly group: string;
+      readonly by: string;
+      /** For the history: what only that site has. */
+      readonly detail?: string;
+    } & Omit<RejoinRequest, "index">);
 
 /** What an agent reports about its database. */
 export interface DataClaim {
@@ -182,6 +188,10 @@ export function hasAllWrites({ source }: GroupState, site: SiteId): boolean {
 export function isUnsynced({ data }: GroupConfig, state: GroupState, site: SiteId): boolean {
   if (data?.lossBytes !== null || state.source === undefined) return false;
   return !hasAllWrites(state, site) && state.ticket.site !== site;
+}
+
+export function mayHaveLost(loss: DataLoss | undefined): boolean {
+  return loss !== undefined && (loss.behindBytes !== 0 || loss.unseenMs !== 0);
 }
 
 export function mayBeWritable({ role }: DataFacts): boolean {

@@ -1,5 +1,7 @@
 /** What operators are told about a group's failsafe (failsafe.ts). No decision depends on any of this. */
+
 import type { ClientStatus } from "./clients.js";
+import type { DataStatus } from "./data.js";
 import type { FailsafeReport, MemberAnswer } from "./failsafe.js";
 import type { OwnProbe } from "./observation.js";
 
@@ -38,6 +40,8 @@ export interface Hearing {
   readonly agents: Readonly<Record<string, readonly AgentFailsafe[]>>;
   /** The witnesses whose release has no failsafe. */
   readonly olderWitnesses: readonly string[];
+  /** By group, for those that have `data`. */
+  readonly data?: Readonly<Record<string, DataStatus | undefined>>;
   /** By group: the results of probes that are not in the log. */
   readonly live?: Readonly<
     Record<string, { readonly clients?: ClientStatus; readonly ownProbes?: readonly OwnProbe[] }>

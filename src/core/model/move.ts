@@ -6,7 +6,8 @@
  * limits change only with the log version.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
-import { planKind, wallMs as wallTime } from "./command-shape.js";
+import { dataLoss, planKind, wallMs as wallTime } from "./command-shape.js";
+import type { DataLoss } from "./data.js";
 import { logVersionOf } from "./log-version.js";
 import { count, flag, integer, list, oneOf, optional, orNull, text, tuple } from "./shape.js";
 import type { GroupState, Plan, PlanKind, State, StepRecord } from "./state.js";
@@ -37,6 +38,8 @@ export interface Move {
   readonly steps: readonly MoveStep[];
   /** `verify` waited for the service to start (primary-checks.ts). */
   readonly coldStart?: boolean;
+  /** As in the plan. */
+  readonly loss?: DataLoss;
 }
 
 /** The times are those of the last attempt. */
@@ -100,6 +103,7 @@ type MoveRow = readonly [
   tookWallMs: number,
   steps: readonly StepRow[],
   coldStart?: boolean,
+  loss?: DataLoss,
 ];
 
 const stepRow = tuple<StepRow>([count, count, count, orNull(integer), orNull(integer), optional(text)]);
@@ -119,6 +123,7 @@ const moveRow = tuple<MoveRow>([
   wallTime,
   list(stepRow),
   optional(flag),
+  optional(dataLoss),
 ]);
 
 function isMoveRow(value: unknown): value is MoveRow {
@@ -155,7 +160,11 @@ export function writeMove(move: Move): string {
     startedWallMs,
     Math.round(move.endedWallMs) - startedWallMs,
     steps,
-    ...(move.coldStart ? ([true] as const) : ([] as const)),
+    ...(move.loss
+      ? ([move.coldStart === true, move.loss] as const)
+      : move.coldStart
+        ? ([true] as const)
+        : ([] as const)),
   ];
   // Joined, it is one piece of memory; `JSON.stringify` leaves several, which take half as much again.
   return ["[", row.map((field) => JSON.stringify(field)).join(), "]"].join("");
@@ -180,6 +189,7 @@ export function readMove(text: string): Move | null {
     tookWallMs,
     rows,
     coldStart,
+    loss,
   ] = row;
   const at = (ms: number | null): number | null => (ms === null ? null : startedAtMs + ms);
   const steps: MoveStep[] = [];
@@ -203,6 +213,7 @@ export function readMove(text: string): Move | null {
     endedWallMs: wallMs + tookWallMs,
     steps,
     ...(coldStart && { coldStart }),
+    ...(loss && { loss }),
   };
 }
 

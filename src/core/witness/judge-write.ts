@@ -21,7 +21,7 @@ import type { Command } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
 import { FAILSAFE_VERSION, hasUnknownPanels } from "../model/failsafe.js";
 import type { Hearing } from "../model/failsafe-status.js";
-import { currentStep, runningPlan } from "../model/group.js";
+import { currentStep, lookup, runningPlan } from "../model/group.js";
 import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, Plan, State } from "../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../model/together.js";
@@ -37,6 +37,7 @@ import { abortRefusal } from "../state-machine/abort.js";
 import { newConfigRefusal } from "../state-machine/apply-config.js";
 import { isResumable } from "../state-machine/apply-group.js";
 import { adoptRefusal, changeRefusal } from "../state-machine/config-versions.js";
+import { judgeRejoin } from "./judge-rejoin.js";
 import type { Panels } from "./panels.js";
 import { decideCommand, leavesDownSite, type Present, policyInputOf } from "./policy-input.js";
 import { readinessOf } from "./readiness.js";
@@ -174,6 +175,8 @@ export function validateGroupWrite(
       return isResumable(current, group)
         ? { kind: "resume", group: group.id, by }
         : refuse("not_held", `group ${group.id} is not on hold`);
+    case "rejoin":
+      return judgeRejoin(current, lookup(known.hearing?.data ?? {}, group.id), write);
     case "switchover": {
       const members = [input, ...(input.partners ?? [])];
       const hostsOff = isOff

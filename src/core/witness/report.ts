@@ -3,10 +3,19 @@
  */
 import { assert } from "../base/assert.js";
 import type { NodeId, WitnessId } from "../base/ids.js";
-import type { Explanation, GroupReport, MovesReport, StatusFilter, StatusReport } from "../model/admin.js";
+import type {
+  DataReport,
+  Explanation,
+  GroupReport,
+  MovesReport,
+  StatusFilter,
+  StatusReport,
+} from "../model/admin.js";
 import { type ClusterConfig, cacheSeconds } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
+import { type DataStatus, mayHaveLost } from "../model/data.js";
 import { lookup } from "../model/group.js";
+import { leaseTerms } from "../model/lease.js";
 import { keepsMoves, movesOf } from "../model/move.js";
 import type { State } from "../model/state.js";
 import { type Candidate, filteredStatus, NO_GROUPS } from "../model/status-filter.js";
@@ -28,6 +37,7 @@ function groupReport(state: State, input: PolicyInput, { hearing }: Present): Gr
   const failsafe = failsafeStatusOf(state, input, hearing);
   const { config, group, verdicts } = input;
   const { moves: _, ...withoutMoves } = input.state;
+  const data = lookup(hearing?.data ?? {}, group.id);
   return {
     group: withoutMoves,
     sites: verdicts.map(({ plannedFault: _, ...verdict }) => verdict),
@@ -36,8 +46,19 @@ function groupReport(state: State, input: PolicyInput, { hearing }: Present): Gr
     cacheMs: 1000 * cacheSeconds(config, group),
     readiness: readinessOf(state, input, hearing),
     ...lookup(hearing?.live ?? {}, group.id),
+    ...(data && { data: dataReport(input, data) }),
     ...(failsafe === undefined ? {} : { failsafe }),
     ...(input.partners === undefined ? {} : { together: setOf(config, group.id).map(({ id }) => id) }),
+  };
+}
+
+function dataReport({ config, state }: PolicyInput, data: DataStatus): DataReport {
+  const last = [...movesOf(state), state.plan].findLast((move) => mayHaveLost(move?.loss));
+  return {
+    ...data,
+    source: state.source?.site ?? null,
+    staleAfterMs: leaseTerms(config.timings).leaseMs,
+    ...(last?.loss && { lastLoss: { ...last.loss, epoch: last.epoch } }),
   };
 }
 

@@ -159,6 +159,11 @@ export class RequestHandler {
             id,
             refuse("no_leader", `no leader is known${formatQuorumHint(state)}; nothing was done`),
           );
+        // No group has `data` yet, so this is a refusal, which an older leader could not give.
+        if (request.kind === "rejoin" && logVersionOf(state) < 11) {
+          const judged = validateGroupWrite(state, {}, moment.nowMs, request);
+          if (judged.kind === "refused") return this.context.reply(id, judged);
+        }
         // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
         const command = isConfigWrite(request)
           ? commandOfConfigWrite(request)
@@ -285,9 +290,10 @@ export class RequestHandler {
         ? refuse("busy", "another change of the configuration is being decided; nothing was done, try again")
         : (configWriteRefusal(state, write) ?? commandOfConfigWrite(write));
     const known = { witnesses: this.knowledge.currentRecords(), heard: this.knowledge.heard() };
+    const hearing = write.kind === "rejoin" ? this.knowledge.hearing() : undefined;
     return validateGroupWrite(
       state,
-      { ...known, openWindows: this.context.openWindows, panels: this.knowledge.panels },
+      { ...known, hearing, openWindows: this.context.openWindows, panels: this.knowledge.panels },
       moment.nowMs,
       write,
     );

@@ -227,6 +227,7 @@ export class Witness {
       agents,
       olderWitnesses: this.membership.upgrade.olderThan(FAILSAFE_VERSION),
       live: this.clientStatuses.live(),
+      data: Object.fromEntries(this.data.groups.map((group) => [group.id, this.data.statusOf(group)])),
     };
   }
 

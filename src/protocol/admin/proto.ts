@@ -23,6 +23,7 @@ export type AdminMethodName =
   | "Hold"
   | "HoldFor"
   | "Resume"
+  | "Rejoin"
   | "SetMaintenance"
   | "Plan"
   | "Approve"

@@ -211,6 +211,7 @@ const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fi
   ],
   hold: ["Hold", write("hold")],
   resume: ["Resume", write("resume")],
+  rejoin: ["Rejoin", write("rejoin")],
   approve: ["Approve", write("approve")],
   reject: ["Reject", write("reject")],
   abort: ["Abort", write("abort")],

@@ -21,7 +21,7 @@ import {
 import { openEnum } from "./open-sets.js";
 
 /** A word from a list that may grow, so it is sent as text. */
-function word<T extends string>(): Codec<T> {
+export function word<T extends string>(): Codec<T> {
   return branded((text: string) => text as T, string);
 }
 

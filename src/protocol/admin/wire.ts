@@ -58,6 +58,7 @@ import {
 } from "../protobuf/codec.js";
 import { openEnum, openUnion, type StreamCodec } from "./open-sets.js";
 import { accessReport, tlsReport } from "./wire-access.js";
+import { dataLoss, dataReport } from "./wire-data.js";
 import { memberReport, membersReport } from "./wire-members.js";
 import { receiverReports } from "./wire-notify.js";
 import { planPreview } from "./wire-plan.js";
@@ -147,7 +148,7 @@ const proposal = message<Proposal>({
   rejected: nullable(operatorDecision),
 });
 
-const plan = message<Omit<Plan, "acceptsLoss" | "loss" | "startedWallMs" | "leavesDownSite">>({
+const plan = message<Omit<Plan, "acceptsLoss" | "startedWallMs" | "leavesDownSite">>({
   group: string,
   epoch: epochCount,
   kind: planKind,
@@ -164,6 +165,7 @@ const plan = message<Omit<Plan, "acceptsLoss" | "loss" | "startedWallMs" | "leav
   cursor: count,
   steps: list(stepRecord),
   aborted: nullable(operatorDecision),
+  loss: optional(dataLoss),
 });
 
 const move = message<Move>({
@@ -180,6 +182,7 @@ const move = message<Move>({
   startedWallMs: millis,
   endedWallMs: millis,
   coldStart: optional(flag),
+  loss: optional(dataLoss),
   steps: list(
     message<MoveStep>({
       step: stepName,
@@ -272,6 +275,7 @@ const groupReport = message<GroupReport>({
   together: missingIfEmpty(list(string)),
   failsafe: optional(failsafeStatus),
   clients: optional(clientStatus),
+  data: optional(dataReport),
   cacheMs: optional(millis),
   ownProbes: missingIfEmpty(list(message<OwnProbe>({ site, opinion, text: string }))),
 });

@@ -86,6 +86,7 @@ export function writeTables(fields: WriteFields): WriteTables {
     },
     hold: { group, by, reason: requiredReason, forMs: optional(holdMs), ifEpoch },
     resume: { group, by, ifEpoch },
+    rejoin: { group, site, discard: option, by, ifEpoch },
     approve: { group, to: nullable(site), by, reason, ifEpoch },
     reject: { group, to: optional(site), by, reason: requiredReason, ifEpoch },
     abort: { group, by, reason, ifEpoch },

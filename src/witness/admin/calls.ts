@@ -138,6 +138,7 @@ export class AdminCalls {
       Hold: this.request("Hold"),
       HoldFor: this.request("HoldFor"),
       Resume: this.request("Resume"),
+      Rejoin: this.request("Rejoin"),
       SetMaintenance: this.request("SetMaintenance"),
       Plan: this.request("Plan"),
       Approve: this.request("Approve"),

@@ -21,6 +21,7 @@ const NEEDED: Readonly<Record<AdminMethodName, CallerRole>> = {
   Hold: "operator",
   HoldFor: "operator",
   Resume: "operator",
+  Rejoin: "operator",
   SetMaintenance: "operator",
   Approve: "operator",
   Reject: "operator",

@@ -193,6 +193,7 @@ test("every call of the proto file is tried with every role", async (t) => {
     "Resume",
     "Approve",
     "Reject",
+    "Rejoin",
     "Abort",
     "TransferLeader",
     "SetMaintenance",

@@ -47,6 +47,7 @@ const unnamedWrite = union<WriteRequest>("write", {
   switchover: message(tables.switchover),
   hold: message(tables.hold),
   resume: message(tables.resume),
+  rejoin: message(tables.rejoin),
   approve: message(tables.approve),
   reject: message(tables.reject),
   abort: message(tables.abort),

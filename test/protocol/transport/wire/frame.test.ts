@@ -137,6 +137,13 @@ const unnamed: fc.Arbitrary<WriteRequest> = fc.oneof(
     reason: text,
   }),
   fc.record({ kind: fc.constant("resume"), group: text, by: text }),
+  fc.record({
+    kind: fc.constant("rejoin"),
+    group: text,
+    site: text.map(siteId),
+    discard: fc.constant(true),
+    by: text,
+  }),
   fc.record({ kind: fc.constant("transfer"), to: text.map(witnessId) }),
   fc.record({
     kind: fc.constant("member_add"),

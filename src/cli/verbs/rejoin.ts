@@ -1,0 +1,23 @@
+/** `pointsman rejoin GROUP --site SITE`: make a site's database a standby of the primary again. */
+import type { Command } from "commander";
+import { siteId } from "../../core/base/ids.js";
+import type { Cli } from "../../text/terminal.js";
+import { printAccepted } from "../render/accepted.js";
+import { groupArgument, parseName, type WriteOptions, withBy, withWriteOptions } from "../request/options.js";
+import { askWrite } from "../request/write.js";
+
+export function registerRejoin(program: Command, cli: Cli, user: string): void {
+  const command = program
+    .command("rejoin")
+    .description("retry making a site's database a standby; `status` shows the progress")
+    .addArgument(groupArgument())
+    .requiredOption("--site <site>", "the site whose database should follow the primary", parseName)
+    .option("--discard", "discard the writes that only this site has; a copy stays on its host", false);
+  withWriteOptions(withBy(command, user)).action(
+    async (group: string, options: WriteOptions & { by: string; site: string; discard: boolean }) => {
+      const { by, discard } = options;
+      const request = { kind: "rejoin", group, site: siteId(options.site), discard, by } as const;
+      printAccepted(await askWrite(request, options, cli), options, cli);
+    },
+  );
+}

@@ -1,0 +1,67 @@
+/** A group's databases, as messages in proto/pointsman/v1/admin.proto. */
+import { siteId } from "../../core/base/ids.js";
+import type { DataReport } from "../../core/model/admin.js";
+import type { DataLoss, Diverged, SiteData } from "../../core/model/data.js";
+import {
+  branded,
+  count,
+  epochCount,
+  flag,
+  list,
+  type MessageCodec,
+  message,
+  millis,
+  missingIfEmpty,
+  nullable,
+  optional,
+  string,
+} from "../protobuf/codec.js";
+import { word } from "./wire-readiness.js";
+
+const site = branded(siteId, string);
+
+export const dataLoss: MessageCodec<DataLoss> = message<DataLoss>({
+  behindBytes: nullable(count),
+  unseenMs: nullable(millis),
+});
+
+const facts = message<Omit<NonNullable<SiteData["facts"]>, "followers" | "startsWritable">>({
+  role: word(),
+  timeline: string,
+  position: count,
+  problem: optional(string),
+  waitsFor: missingIfEmpty(list(site)),
+  holdsCommits: optional(flag),
+  retainedBytes: optional(count),
+  following: optional(site),
+  applyMs: optional(millis),
+  progress: optional(string),
+  diverged: optional(
+    message<Diverged>({ id: string, transactions: nullable(count), keptIn: string, isWaiting: flag }),
+  ),
+});
+
+export const dataReport: MessageCodec<DataReport> = message<DataReport>({
+  lossBytes: nullable(count),
+  applyMs: millis,
+  source: nullable(site),
+  sites: list(
+    message<SiteData>({
+      site,
+      facts: nullable(facts),
+      ageMs: nullable(millis),
+      behindBytes: nullable(count),
+      isSynced: flag,
+      unfit: nullable(string),
+      rejoinFailure: optional(string),
+    }),
+  ),
+  staleAfterMs: millis,
+  lastLoss: optional(
+    message<NonNullable<DataReport["lastLoss"]>>({
+      epoch: epochCount,
+      behindBytes: nullable(count),
+      unseenMs: nullable(millis),
+    }),
+  ),
+});
