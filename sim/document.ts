@@ -50,6 +50,8 @@ export interface ClusterShape {
   readonly powerOff?: boolean;
   /** The groups' `stop`; the agents then have services. */
   readonly stopMs?: number;
+  /** The first group has a database, with this `data.loss` in bytes. */
+  readonly dataLoss?: number | "none";
   /** Agents reach each other only through witnesses. */
   readonly relayedOnly?: boolean;
   /** The `confirm` of all targets; `web` is then an HTTP check, whose connection stays open. */
@@ -196,6 +198,8 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
   const hook = { command: ["/bin/true"], timeoutMs: 1000 };
   const agentHookMs = shape.fence && shape.anyAgent !== true ? 1000 : null;
   const services = shape.stopMs === undefined ? {} : { promoteMs: 3000, stopMs: shape.stopMs };
+  const loss = at === 0 ? shape.dataLoss : undefined;
+  const dataSteps = loss === undefined ? {} : { drainMs: 4000, promoteMs: 4000 };
   return {
     id,
     mode: shape.approve ? "approve" : "automatic",
@@ -222,10 +226,11 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
           },
     fence:
       agents > 0
-        ? { kind: "agent", drainMs: agentHookMs, promoteMs: agentHookMs, ...services }
+        ? { kind: "agent", drainMs: agentHookMs, promoteMs: agentHookMs, ...services, ...dataSteps }
         : shape.fence
           ? { kind: "exec", hook }
           : { kind: "none" },
+    ...(loss === undefined ? {} : { data: { lossBytes: loss === "none" ? null : loss, applyMs: 1000 } }),
     ...(shape.failsafe === undefined ? {} : { failsafe: shape.failsafe }),
     ...(shape.powerOff === true ? { powerOff: hook } : {}),
     drain: hook,

@@ -66,6 +66,7 @@ const CLUSTER: Shape = {
   failsafe: optional(oneOf("always", "off")),
   powerOff: optional(isFlag),
   stopMs: optional(isTime),
+  dataLoss: optional((value) => value === "none" || isNumber(value)),
   relayedOnly: optional(isFlag),
   confirmMs: optional(isTime),
   heartbeats: optional(isFlag),

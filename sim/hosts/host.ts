@@ -13,6 +13,9 @@ import type { PanelMessage } from "../../src/core/model/failsafe.js";
 import { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import { MachineClock } from "../world/clock.js";
+import type { Network } from "../world/network.js";
+import { Database } from "./database.js";
+import { DatabaseJobs } from "./database-jobs.js";
 import { KernelGate } from "./kernel.js";
 import { olderReply, olderReport } from "./older-agent.js";
 import { SERVICES_STOP_MS, ServiceManager } from "./service-manager.js";
@@ -22,15 +25,21 @@ type Order = Extract<AgentEffect, { kind: "arm" | "open" | "close" }>;
 /** How long the watched process of a host may be absent. Unit: ms. */
 export const PROCESS_CONFIRM_MS = 200;
 export const PROCESS_ENDED = "the process has ended";
+/** The time between two readings of a database. Unit: ms. */
+const READ_EVERY_MS = 200;
 
 /** A host's environment. */
 export interface Surroundings {
   readonly agenda: Agenda;
+  readonly network: Network;
   readonly seed: number;
   readonly tickMs: number;
   readonly maxClockDrift: number;
   /** The group's first `stop`; 0: it has no services. */
   stopMsOf(group: string): number;
+  /** The site whose database is writable at first; null: this host has no database for the group. */
+  dataSiteOf(group: string): SiteId | null;
+  databasesOf(group: string): readonly Database[];
   /** The agent reports to every witness. */
   report(host: Host, report: AgentReport): void;
   /** The agent sends to another one, over every path. */
@@ -47,6 +56,7 @@ export class Host {
   readonly clock: MachineClock;
   readonly gates: ReadonlyMap<string, KernelGate>;
   readonly services = new Map<string, ServiceManager>();
+  readonly databases = new Map<string, DatabaseJobs>();
   /** The groups in the agent's file, which each process reads when it starts. */
   groups: readonly string[];
   /** What is on disk: the highest epochs. */
@@ -122,7 +132,35 @@ export class Host {
       });
       this.services.set(group, manager);
     }
+    for (const group of groups) this.#addDatabase(group);
     this.start();
+  }
+
+  #addDatabase(group: string): void {
+    const around = this.#around;
+    const primary = around.dataSiteOf(group);
+    if (primary === null) return;
+    const database = new Database(this.site, {
+      agenda: around.agenda,
+      network: around.network,
+      clock: this.clock,
+      dice: new Dice(around.seed, `database ${this.agent} ${group}`),
+      isAsleep: () => this.#isAsleep,
+      peers: () => around.databasesOf(group),
+    });
+    database.setUp(primary);
+    this.databases.set(group, new DatabaseJobs(database));
+  }
+
+  #readDatabase(incarnation: number, group: string, jobs: DatabaseJobs): void {
+    this.#around.agenda.in(jobs.database.machine.dice.between(READ_EVERY_MS / 2, READ_EVERY_MS), () => {
+      if (this.#incarnation !== incarnation) return;
+      const facts = jobs.read();
+      this.#when(() => {
+        this.#input(incarnation, { kind: "data_read", group, facts });
+        this.#readDatabase(incarnation, group, jobs);
+      });
+    });
   }
 
   get isRunning(): boolean {
@@ -142,6 +180,8 @@ export class Host {
   /** Nothing keeps the agent from its work. */
   get isSound(): boolean {
     for (const { hasFailedStart } of this.services.values()) if (hasFailedStart) return false;
+    for (const { database, faults } of this.databases.values())
+      if (!database.isAnswering || faults.size > 0) return false;
     return (
       this.isRunning && !this.#isStopped && !this.#isAsleep && this.canOpen && this.processEndedAtMs === null
     );
@@ -224,8 +264,15 @@ export class Host {
       memory: this.memory,
       doors: Object.fromEntries(doors),
       deadlines: Object.fromEntries([...this.services].map(([group, one]) => [group, one.untilMonoMs])),
+      databases: Object.fromEntries(
+        [...this.databases].map(([group, { database }]) => [
+          group,
+          this.#monoMs + Math.max(0, database.leftMs),
+        ]),
+      ),
       ...note,
     });
+    for (const [group, jobs] of this.databases) this.#readDatabase(incarnation, group, jobs);
     if (this.#isUnable) this.#check(incarnation);
     if (this.processEndedAtMs !== null) this.#watch(incarnation);
     this.#tick(incarnation);
@@ -241,6 +288,10 @@ export class Host {
   powerOff(): void {
     this.kill();
     for (const manager of this.services.values()) manager.powerOff();
+    for (const { database } of this.databases.values()) {
+      database.kill();
+      if (Number.isFinite(database.leftMs)) database.leftMs = Number.NEGATIVE_INFINITY;
+    }
     for (const gate of this.gates.values()) gate.close();
     this.#note = null;
   }
@@ -257,6 +308,7 @@ export class Host {
     this.#ending = null;
     this.#isStopped = false;
     this.#held = [];
+    for (const jobs of this.databases.values()) jobs.abandon();
     this.#midStep = null;
     for (const order of this.#orders.splice(0, this.#dice.between(0, this.#orders.length))) this.#do(order);
     this.#orders = [];
@@ -286,7 +338,7 @@ export class Host {
     this.#isStopped = true;
   }
 
-  /** SIGSTOP, just before it next writes the services' deadline. */
+  /** SIGSTOP, just before it next writes a deadline. */
   freezeBeforeDeadline(): void {
     this.#midStep ??= "due";
   }
@@ -372,7 +424,7 @@ export class Host {
     if (this.#midStep === "frozen") return void this.#held.push(() => this.#input(incarnation, input));
     const effects = this.#holder?.step(input) ?? [];
     this.#around.stepped(this, input, effects);
-    const at = this.#midStep === "due" ? effects.findIndex(({ kind }) => kind === "deadline") : -1;
+    const at = this.#midStep === "due" ? effects.findIndex(({ kind }) => kind.endsWith("deadline")) : -1;
     for (const effect of at < 0 ? effects : effects.slice(0, at)) this.#perform(incarnation, effect);
     if (at < 0) return;
     this.freeze();
@@ -402,6 +454,9 @@ export class Host {
           this.#when(() => this.#input(incarnation, { kind: "performed", op: effect.op, failure }));
         return effect.kind === "start" ? manager?.start(effect.refusal, done) : manager?.stop(done);
       }
+      case "data_deadline":
+      case "data_job":
+        return this.#onDatabase(incarnation, effect);
       case "persist":
         this.#writes.push(effect);
         if (this.#writes.length === 1) this.#write(incarnation);
@@ -426,9 +481,22 @@ export class Host {
         return again ? this.start() : undefined;
       }
       case "cancel":
+        for (const jobs of this.databases.values()) jobs.cancel(effect.run);
+        return;
       case "publish":
         return;
     }
+  }
+
+  #onDatabase(incarnation: number, effect: Extract<AgentEffect, { kind: `data_${string}` }>): void {
+    const jobs = this.databases.get(effect.group);
+    if (jobs === undefined) return;
+    if (effect.kind === "data_deadline") jobs.database.leftMs = effect.untilMonoMs - this.#monoMs;
+    else
+      jobs.run(effect.run, effect.job, (outcome) => {
+        const facts = jobs.read();
+        this.#when(() => this.#input(incarnation, { kind: "data_done", run: effect.run, outcome, facts }));
+      });
   }
 
   /** One write at a time, and the newest supersedes all earlier ones, as in the real agent. */

@@ -4,8 +4,9 @@ import type { SiteId } from "../../src/core/base/ids.js";
 import { findGroup } from "../../src/core/model/config.js";
 import type { PanelMessage } from "../../src/core/model/failsafe.js";
 import { FAILSAFE_VERSION } from "../../src/core/model/failsafe.js";
-import { agentsAt, leaseTerms, stopMsOf } from "../../src/core/model/lease.js";
+import { agentsAt, leaseTerms } from "../../src/core/model/lease.js";
 import type { Process, World } from "../world.js";
+import type { Database } from "./database.js";
 import { Host, type Surroundings } from "./host.js";
 import { olderReply, olderReport } from "./older-agent.js";
 import { runPowerOffHooks } from "./power.js";
@@ -48,7 +49,17 @@ export class Hosts {
           seed,
           tickMs: config.timings.tickMs,
           maxClockDrift,
-          stopMsOf: (group) => stopMsOf(findGroup(config, group)),
+          network: world.network,
+          stopMsOf: (group) => {
+            const fence = findGroup(config, group)?.fence;
+            return fence?.kind === "agent" ? (fence.stopMs ?? 0) : 0;
+          },
+          dataSiteOf: (id) => {
+            const group = findGroup(config, id);
+            if (group?.data === undefined || agentsAt(group, site)[0] !== agent) return null;
+            return world.outside.name(id)?.site ?? group.sites[0]?.site ?? null;
+          },
+          databasesOf: (group) => this.databases(group),
           changed: (host, effect) => this.onChange(host, effect),
           stepped: (host, input, effects) => this.onStep(host, input, effects),
           send: (host, message) => this.#send(world, host, message),
@@ -117,6 +128,11 @@ export class Hosts {
     const found = this.all.find((host) => host.agent === agent);
     if (found === undefined) throw new Error(`no agent ${agent}`);
     return found;
+  }
+
+  /** One for each site, on the host of its first agent; none if the group has no `data`. */
+  databases(group: string): readonly Database[] {
+    return this.all.flatMap(({ databases }) => databases.get(group)?.database ?? []);
   }
 
   /** Whether agents gate the group's traffic. */

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { watchData } from "../../sim/checks/data.js";
 import { watchOnePrimary } from "../../sim/checks/one-primary.js";
 import { watchServices } from "../../sim/checks/services.js";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
@@ -85,6 +86,7 @@ export class Scene {
       this.#rules.filter((rule) => rule(packet, deliver)).length > 0;
     watchOnePrimary(this.world, this.hosts);
     watchServices(this.world, this.hosts);
+    watchData(this.world, this.hosts);
   }
 
   /** Runs until site a serves every group, and its agents have heard of the panel. */

@@ -48,8 +48,8 @@ export const FAILSAFE: readonly Mutant[] = [
     edits: [
       stateMachine(
         "apply-plan",
-        "{ ...group, ticket: granted }",
-        "{ ...withPanelsEnded(group, stamp), ticket: granted }",
+        "{ ...group, ticket: granted,",
+        "{ ...withPanelsEnded(group, stamp), ticket: granted,",
       ),
     ],
   },

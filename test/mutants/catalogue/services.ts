@@ -18,7 +18,7 @@ export const SERVICES: readonly Mutant[] = [
     "the agent releases before its services have stopped",
     FENCED,
     "a planned move waits",
-    agent("agent", "services?.isStopped === false ? NONE : gate.released", "gate.released"),
+    agent("agent", "isStopped({ services, database }) ? gate.released : NONE", "gate.released"),
   ),
   bug(
     "X2",
@@ -65,7 +65,7 @@ export const SERVICES: readonly Mutant[] = [
     "an agent's restart stops the services",
     NEEDLESS,
     "restarts of the agent",
-    agent("agent", "lookup(deadlines, id) ?? monoMs", "monoMs"),
+    agent("agent", "lookup(restored.deadlines ?? {}, id) ?? this.monoMs", "this.monoMs"),
   ),
   bug(
     "X9",

@@ -1,0 +1,148 @@
+/**
+ * No data is lost without a word (S12). The log's claims, the source, the synced sites and each plan's loss, are
+ * compared with what the simulated databases have really acknowledged and stored.
+ */
+import type { AgentEffect, AgentInput } from "../../src/core/agent/contract.js";
+import { findGroup, type GroupConfig } from "../../src/core/model/config.js";
+import { DISCARD_MAX } from "../../src/core/model/data.js";
+import { leaseTerms } from "../../src/core/model/lease.js";
+import type { GroupState, Plan, State } from "../../src/core/model/state.js";
+import { type Database, WRITE_BYTES, type Write } from "../hosts/database.js";
+import type { Host } from "../hosts/host.js";
+import type { Hosts } from "../hosts/hosts.js";
+import { Violation } from "../violation.js";
+import type { World } from "../world.js";
+
+/** A primary may write unseen for a lease and this long: its stop, and the slack of a reading. Unit: ms. */
+const UNSEEN_MS = 2000;
+
+export function watchData(world: World, hosts: Hosts): void {
+  for (const group of new Set(hosts.all.flatMap(({ databases }) => [...databases.keys()]))) {
+    const check = new DataCheck(group, hosts);
+    world.watch({ onState: ({ witness }) => void (witness && check.onState(witness.state)) });
+    const { onStep } = hosts;
+    hosts.onStep = (host, input, effects) => {
+      onStep(host, input, effects);
+      if (host.databases.has(group)) check.onStep(host, input, effects);
+    };
+  }
+}
+
+class DataCheck {
+  readonly #id: string;
+  readonly #databases: readonly Database[];
+  /** Without those whose loss was allowed. */
+  #acknowledged: Write[] = [];
+  #index = 0;
+  #leaseMs = 0;
+  #group: GroupState | undefined;
+  /** After a restore or a takeover, the log's claims rest on an operator's word. */
+  #isLogBroken = false;
+  /** The sites that an operator has chosen despite their checks, since the source last changed. */
+  readonly #forced = new Set<string>();
+  readonly #consents = new Set<string>();
+  /** By database: its `wipes` when it last had every acknowledged write. */
+  readonly #wipes = new Map<Database, number>();
+  /** The hosts whose agents last found that clients could not write. */
+  readonly #readOnly = new Set<Host>();
+
+  constructor(id: string, hosts: Hosts) {
+    this.#id = id;
+    this.#databases = hosts.databases(id);
+    for (const jobs of hosts.all.flatMap(({ databases }) => databases.get(id) ?? [])) {
+      const { database } = jobs;
+      database.onAcknowledged = (write) => this.#onAcknowledged(database, write);
+      database.onDiscarded = (writes) => this.#onDiscarded(database, writes);
+      database.onDeadline = () => {
+        if (jobs.isRebuilding)
+          this.#fail("RebuildIsSpared", `a deadline ends the rebuild at ${database.site}`);
+      };
+    }
+  }
+
+  #fail(name: string, what: string): never {
+    throw new Violation(`S12 ${name}`, `${this.#id}: ${what}`);
+  }
+
+  #onAcknowledged(database: Database, write: Write): void {
+    const { site } = database;
+    const other = this.#databases.find((one) => one !== database && one.mayAcknowledge);
+    // Nothing fences a database that no agent has managed yet.
+    if (other !== undefined && Math.max(other.leftMs, database.leftMs) < Number.POSITIVE_INFINITY)
+      this.#fail("OneWriter", `${site} and ${other.site} both acknowledge writes`);
+    const source = this.#group?.source?.site ?? site;
+    if (this.#isLogBroken || (source !== site && database.leftMs === Number.POSITIVE_INFINITY)) return;
+    if (this.#group?.source !== undefined && !database.has(this.#acknowledged.at(-1)))
+      this.#fail("NothingLost", `${site} takes writes, and lacks some that were acknowledged`);
+    this.#acknowledged.push(write);
+    this.#checkSynced();
+  }
+
+  #checkSynced(): void {
+    const { site, synced = [] } = this.#group?.source ?? {};
+    for (const one of this.#databases) {
+      const isVouchedFor = one.site === site || synced.includes(one.site);
+      if (one.has(this.#acknowledged.at(-1))) this.#wipes.set(one, one.wipes);
+      else if (isVouchedFor && one.wipes === (this.#wipes.get(one) ?? 0))
+        this.#fail("SyncedHasAll", `the log vouches for ${one.site}, which lacks acknowledged writes`);
+    }
+  }
+
+  #onDiscarded({ site, diverged }: Database, writes: readonly Write[]): void {
+    if (writes.length > DISCARD_MAX && !this.#consents.has(`${site} ${diverged?.id}`))
+      this.#fail("DiscardNeedsConsent", `${site} discards ${writes.length} writes`);
+    if (!this.#isLogBroken && writes.some((write) => this.#acknowledged.includes(write)))
+      this.#fail("NothingLost", `${site} discards acknowledged writes that no plan has given up`);
+  }
+
+  onState({ groups, config, appliedIndex }: State): void {
+    const group = groups[this.#id];
+    const settings = config === null ? undefined : findGroup(config, this.#id);
+    if (group === undefined || config === null || settings === undefined) return;
+    for (const { site, discard } of group.rejoins ?? []) this.#consents.add(`${site} ${discard}`);
+    this.#isLogBroken ||= group.ticket.unconfirmed === true || group.takeover !== undefined;
+    if (this.#isLogBroken || appliedIndex <= this.#index) return;
+    const before = this.#group?.source?.site;
+    this.#index = appliedIndex;
+    this.#group = group;
+    this.#leaseMs = Math.max(this.#leaseMs, leaseTerms(config.timings).leaseMs);
+    const { plan, source } = group;
+    if (plan?.acceptsLoss === true) this.#forced.add(plan.to);
+    const database = this.#databases.find(({ site }) => site === source?.site);
+    if (plan !== null && database !== undefined && database.site !== before) {
+      const lost = this.#acknowledged.filter((write) => !database.has(write));
+      if (lost.length > 0) this.#checkLoss(settings, plan, before, lost);
+      this.#acknowledged = this.#acknowledged.filter((write) => database.has(write));
+      this.#forced.clear();
+    }
+    this.#checkSynced();
+  }
+
+  #checkLoss({ data, failsafe }: GroupConfig, plan: Plan, from: string | undefined, lost: Write[]): void {
+    const what = `the ${plan.kind} to ${plan.to} (epoch ${plan.epoch}) loses ${lost.length} acknowledged writes`;
+    const bytesBefore = (ms: number): number =>
+      WRITE_BYTES * lost.filter(({ atMs }) => atMs <= (lost.at(-1)?.atMs ?? 0) - ms).length;
+    const isForced = this.#forced.has(plan.to);
+    if (from === undefined) return isForced ? undefined : this.#fail("FirstIsWhereDataIs", what);
+    const isPlanned = plan.kind !== "failover" && plan.leavesDownSite !== true && plan.from === from;
+    if (!isForced && (isPlanned || data?.lossBytes === null)) this.#fail("NothingLost", what);
+    const { behindBytes, unseenMs } = plan.loss ?? { behindBytes: 0, unseenMs: 0 };
+    if (behindBytes !== null && unseenMs !== null && bytesBefore(unseenMs) > behindBytes)
+      this.#fail("LossIsTold", `${what}, and says ${JSON.stringify(plan.loss)}`);
+    // With `failsafe: always`, a primary that nobody hears writes on until it is powered off.
+    const knownBytes = failsafe === "always" ? 0 : bytesBefore(this.#leaseMs + UNSEEN_MS);
+    if (!isForced && knownBytes > (data?.lossBytes ?? 0)) this.#fail("LossIsBounded", what);
+  }
+
+  onStep(host: Host, input: AgentInput, effects: readonly AgentEffect[]): void {
+    const database = host.databases.get(this.#id)?.database;
+    if (database?.state === "primary" && !database.holdsCommits) this.#readOnly.delete(host);
+    else if (input.kind === "data_read" && input.group === this.#id) {
+      if (input.facts.role === "unknown" || input.facts.holdsCommits === false) this.#readOnly.delete(host);
+      else this.#readOnly.add(host);
+    } else if (input.kind === "data_done") this.#readOnly.delete(host);
+    if (!this.#readOnly.has(host) || this.#group?.source === undefined) return;
+    if (effects.some((effect) => effect.kind === "open" && effect.group === this.#id && effect.fresh))
+      this.#fail("OpensWritable", `${host.agent} opens its gate to a database that takes no writes`);
+  }
+}

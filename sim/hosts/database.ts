@@ -1,0 +1,262 @@
+/**
+ * One group's database server on a host: its log, the commits that wait, and its stream from another site.
+ * Its writers are local, so no gate keeps them out. database-jobs.ts is what the agent does to it.
+ */
+import type { SiteId } from "../../src/core/base/ids.js";
+import { DATA_STOP_MS, type DataFacts, type Diverged } from "../../src/core/model/data.js";
+import type { Dice } from "../dice.js";
+import type { Agenda } from "../world/agenda.js";
+import type { MachineClock } from "../world/clock.js";
+import type { Network } from "../world/network.js";
+
+export const WRITE_BYTES = 100;
+/** It writes, streams and looks at its deadline this often. Unit: ms. */
+const PULSE_MS = 50;
+/** For how long both ends believe in a stream that has fallen silent. Unit: ms. */
+const SILENT_MS = 10_000;
+const PAST = Number.NEGATIVE_INFINITY;
+
+/** Two logs that share a write share all before it. */
+export interface Write {
+  /** Its index in the log. */
+  readonly number: number;
+  readonly timeline: string;
+  readonly atMs: number;
+}
+
+/**
+ * `hung`: it does nothing until it is killed. `unreadable`: it works, but does not answer the agent. `paused`: it
+ * applies nothing. `idle`: nobody writes. The rest describe its stream; only a `broken` one is closed.
+ */
+export const AILMENTS = ["hung", "unreadable", "paused", "idle", "slow", "stalled", "broken"] as const;
+export type Ailment = (typeof AILMENTS)[number];
+
+export interface DatabaseMachine {
+  readonly agenda: Agenda;
+  readonly network: Network;
+  readonly clock: MachineClock;
+  readonly dice: Dice;
+  isAsleep(): boolean;
+  /** The group's databases, including this one. */
+  peers(): readonly Database[];
+}
+
+const FIRST: Write = { number: 0, timeline: "1", atMs: 0 };
+
+export class Database {
+  readonly site: SiteId;
+  readonly machine: DatabaseMachine;
+  readonly ailments = new Set<Ailment>();
+  state: "primary" | "standby" | "stopped" = "standby";
+  log: Write[] = [FIRST];
+  upstream: SiteId | null = null;
+  waitsFor: readonly SiteId[] = [];
+  holdsCommits = false;
+  startsWritable = false;
+  /** A rewind or a copy has begun and not ended. */
+  isHalfBuilt = false;
+  diverged: Diverged | undefined;
+  /** When the promotion that is under way takes effect, whatever becomes of its job. */
+  promotesAtMs: number | null = null;
+  /** Counts its stops. */
+  stops = 0;
+  /** Counts the losses of its directory. */
+  wipes = 0;
+  onAcknowledged: (write: Write) => void = () => undefined;
+  onDiscarded: (writes: readonly Write[]) => void = () => undefined;
+  onDeadline: () => void = () => undefined;
+  #untilUptimeMs = Number.POSITIVE_INFINITY;
+  readonly #stopMs: number;
+  readonly #writers: number;
+  #waiting: Write[] = [];
+  /** By follower: the length of log that it has confirmed, and when. */
+  readonly #confirmed = new Map<SiteId, { readonly length: number; readonly atMs: number }>();
+  #receivedAtMs = PAST;
+
+  constructor(site: SiteId, machine: DatabaseMachine) {
+    this.site = site;
+    this.machine = machine;
+    this.#stopMs = machine.dice.pick([0, DATA_STOP_MS - 2 * PULSE_MS]);
+    this.#writers = machine.dice.pick([2, 4, 14]);
+    machine.agenda.in(machine.dice.between(1, PULSE_MS), () => this.#pulse());
+  }
+
+  /** As an operator has set it up, before any agent. */
+  setUp(primary: string): void {
+    this.startsWritable = primary === this.site;
+    this.state = this.startsWritable ? "primary" : "standby";
+    this.upstream = this.startsWritable ? null : (primary as SiteId);
+  }
+
+  get isWorking(): boolean {
+    return this.state !== "stopped" && !this.ailments.has("hung") && !this.machine.isAsleep();
+  }
+
+  get isAnswering(): boolean {
+    return this.isWorking && !this.ailments.has("unreadable");
+  }
+
+  get mayAcknowledge(): boolean {
+    return this.state === "primary" && !this.holdsCommits && this.isWorking && !this.#isOverdue;
+  }
+
+  get following(): SiteId | null {
+    return this.machine.agenda.nowMs - this.#receivedAtMs < SILENT_MS ? this.upstream : null;
+  }
+
+  /** The time until its deadline. */
+  get leftMs(): number {
+    return this.#untilUptimeMs - this.machine.clock.uptimeMs(this.machine.agenda.nowMs);
+  }
+
+  set leftMs(ms: number) {
+    this.#untilUptimeMs = this.machine.clock.uptimeMs(this.machine.agenda.nowMs) + ms;
+  }
+
+  get #isOverdue(): boolean {
+    return this.#untilUptimeMs !== PAST && this.leftMs <= -this.#stopMs;
+  }
+
+  has(write: Write | undefined): boolean {
+    return write === undefined || this.log[write.number] === write;
+  }
+
+  peer(site: SiteId | null): Database | undefined {
+    return this.machine.peers().find((one) => one.site === site);
+  }
+
+  reaches(other: Database): boolean {
+    return other.isWorking && !this.machine.network.isBlocked(`site ${this.site}`, `site ${other.site}`);
+  }
+
+  /** Every site that commits wait for has stored that much of the log. */
+  isStored(length: number): boolean {
+    return this.waitsFor.every((site) => (this.#confirmed.get(site)?.length ?? 0) >= length);
+  }
+
+  read(): DataFacts {
+    const { state, log, diverged, following } = this;
+    const silent = { timeline: "", position: 0, ...(diverged && { diverged }) };
+    if (log.length === 0) return { ...silent, role: "empty" };
+    if (state === "stopped") return { ...silent, role: state, startsWritable: this.startsWritable };
+    if (!this.isAnswering) return { ...silent, role: "unknown", problem: "no answer" };
+    const end = { timeline: log.at(-1)?.timeline ?? "", position: log.length * WRITE_BYTES };
+    const facts = { ...silent, ...end, role: state };
+    const problem = this.ailments.has("paused") ? { problem: "its replay is paused" } : {};
+    if (state === "standby") return { ...facts, ...problem, ...(following && { following }) };
+    const followers = [...this.#confirmed]
+      .filter(([, { atMs }]) => this.machine.agenda.nowMs - atMs < SILENT_MS)
+      .map(([site, { length }]) => ({ site, position: length * WRITE_BYTES }));
+    return { ...facts, followers, waitsFor: this.waitsFor, holdsCommits: this.holdsCommits };
+  }
+
+  start(): void {
+    if (this.state !== "stopped" || this.log.length === 0 || this.isHalfBuilt) return;
+    this.state = this.startsWritable ? "primary" : "standby";
+  }
+
+  kill(): void {
+    for (const peer of this.machine.peers())
+      if (peer === this || (peer.upstream === this.site && this.reaches(peer))) peer.#disconnect();
+    this.state = "stopped";
+    this.stops++;
+    this.promotesAtMs = null;
+    this.ailments.delete("hung");
+    this.#waiting = [];
+    this.#confirmed.clear();
+  }
+
+  /** Sends the rest of the log to the standbys that can take it, and stops. */
+  shutDown(): void {
+    for (const peer of this.machine.peers()) {
+      const isQuick = !peer.ailments.has("slow") && !peer.ailments.has("stalled");
+      if (isQuick && this.isWorking && this.reaches(peer) && peer.#canFollow(this)) peer.log = [...this.log];
+    }
+    this.kill();
+  }
+
+  /** Its directory is lost. */
+  wipe(): void {
+    this.kill();
+    this.wipes++;
+    this.log = [];
+    this.isHalfBuilt = false;
+    this.diverged = undefined;
+  }
+
+  #pulse(): void {
+    const { agenda, isAsleep } = this.machine;
+    agenda.in(PULSE_MS, () => this.#pulse());
+    if (isAsleep()) return;
+    if (this.#isOverdue) {
+      this.#untilUptimeMs = PAST;
+      this.onDeadline();
+      this.kill();
+    }
+    if (!this.isWorking) return;
+    if (this.promotesAtMs !== null && this.promotesAtMs <= agenda.nowMs) this.#promote();
+    if (this.state === "standby") return this.#stream();
+    if (this.#waiting.length < this.#writers && !this.ailments.has("idle"))
+      this.#waiting.push(this.#append(this.log.at(-1)?.timeline ?? ""));
+    this.#acknowledge();
+  }
+
+  #promote(): void {
+    this.#disconnect();
+    this.state = "primary";
+    this.promotesAtMs = null;
+    this.upstream = null;
+    this.diverged = undefined;
+    this.#append(`${this.site}${this.machine.agenda.nowMs}`);
+  }
+
+  #append(timeline: string): Write {
+    const write = { number: this.log.length, timeline, atMs: this.machine.agenda.nowMs };
+    this.log.push(write);
+    return write;
+  }
+
+  #acknowledge(): void {
+    if (!this.mayAcknowledge) return;
+    const stored = this.#waiting.filter(({ number }) => this.isStored(number + 1));
+    for (const write of this.#waiting.splice(0, stored.length)) this.onAcknowledged(write);
+  }
+
+  #canFollow(from: Database): boolean {
+    const isSet = this.state === "standby" && this.upstream === from.site;
+    return isSet && !this.ailments.has("broken") && from.has(this.log.at(-1));
+  }
+
+  #disconnect(): void {
+    const from = this.peer(this.upstream);
+    this.#receivedAtMs = PAST;
+    if (from !== undefined && this.reaches(from)) from.#confirmed.delete(this.site);
+  }
+
+  /** One round trip. A standby also streams from another standby. */
+  #stream(): void {
+    const { agenda, network, dice } = this.machine;
+    const from = this.peer(this.upstream);
+    if (from?.isWorking !== true || this.ailments.has("stalled")) return;
+    if (!this.#canFollow(from)) return this.#disconnect();
+    const most = this.ailments.has("slow") ? Number(dice.chance(0.3)) : 12;
+    const length = Math.min(from.log.length, this.log.length + most);
+    const stops = this.stops + from.stops;
+    const send = (sender: Database, receiver: Database, arrive: () => void): void => {
+      const ms = network.travelMs(`site ${sender.site}`, `site ${receiver.site}`);
+      if (ms === null) return;
+      agenda.in(ms, () => {
+        if (stops === this.stops + from.stops && receiver.isWorking && this.#canFollow(from)) arrive();
+      });
+    };
+    send(from, this, () => {
+      this.log.push(...from.log.slice(this.log.length, length));
+      this.#receivedAtMs = agenda.nowMs;
+      send(this, from, () => {
+        const known = from.#confirmed.get(this.site)?.length ?? 0;
+        from.#confirmed.set(this.site, { length: Math.max(known, length), atMs: agenda.nowMs });
+        from.#acknowledge();
+      });
+    });
+  }
+}
