@@ -2,6 +2,7 @@
 
 import type { DnsErrorCode } from "../../io/dns/error.js";
 import { BALANCER_CODES } from "../../kinds/balancers/contract.js";
+import { DATABASE_CODES } from "../../kinds/databases/error.js";
 import { type CodeTable, MAYBE, MEANING, REMEDY, rowsOf } from "./table.js";
 
 /** Whether an update that was sent may have happened, and what the code means. */
@@ -263,6 +264,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
     columns: [MEANING],
     rows: rowsOf(BALANCER_CODES),
   },
+  { heading: "Databases", isSub: true, columns: [MEANING], rows: rowsOf(DATABASE_CODES) },
   {
     heading: "APIs of providers (PowerDNS, Cloudflare, Route 53)",
     isSub: true,

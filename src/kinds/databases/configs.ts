@@ -1,0 +1,7 @@
+/** How each kind of database is read. */
+import type { DatabaseKindConfig } from "./config.js";
+import type { DatabaseKinds } from "./drivers.js";
+import { postgresql } from "./postgresql/config.js";
+
+export const DATABASE_CONFIGS: { readonly [K in keyof DatabaseKinds]: DatabaseKindConfig<DatabaseKinds[K]> } =
+  { postgresql };

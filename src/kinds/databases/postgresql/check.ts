@@ -1,0 +1,243 @@
+/** Finds what the server lacks for a failover and a rejoin. Each host tries its own logins at all the others. */
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
+import type { SiteId } from "../../../core/base/ids.js";
+import type { HostFault } from "../../../core/model/readiness.js";
+import { exists } from "../../../io/files.js";
+import { Kept, usedBytes } from "./kept.js";
+import { readPidFile } from "./processes.js";
+import type { Server } from "./server.js";
+import type { Session } from "./session.js";
+import type { Settings } from "./settings.js";
+
+const FUNCTIONS = [
+  "pg_ls_dir(text,boolean,boolean)",
+  "pg_stat_file(text,boolean)",
+  "pg_read_binary_file(text)",
+  "pg_read_binary_file(text,bigint,bigint,boolean)",
+];
+/** A standby stops if it has less of one of these than its primary. */
+const LIMITS = [
+  "max_connections",
+  "max_worker_processes",
+  "max_wal_senders",
+  "max_prepared_transactions",
+  "max_locks_per_transaction",
+];
+const SETTINGS = "SELECT json_object_agg(name, setting) FROM pg_settings";
+
+type Add = (message: string, blocks?: boolean) => void;
+
+/** `sql`: a connection that no job can hold up. */
+export async function check(
+  server: Server,
+  sql: Session,
+  isSynchronous: boolean | null,
+): Promise<HostFault[]> {
+  const faults: HostFault[] = [];
+  const add: Add = (message, blocks = false) => {
+    if (!faults.some((one) => one.message === message))
+      faults.push({ code: "database_setup", message, blocks });
+  };
+  const signal = AbortSignal.timeout(8000);
+  try {
+    await checkFiles(server, add, signal);
+    const ask = (): Promise<Settings> => sql.run(SETTINGS).then(JSON.parse);
+    const settings = await ask()
+      .catch(ask)
+      .catch(async (error: Error) => {
+        const { name } = await server.owner();
+        // A server that is down shows in its readings.
+        if (
+          (await server.isListening(await readPidFile(server), signal)) &&
+          (await server.postmaster()) !== null
+        )
+          await ask().catch(() =>
+            add(
+              `the agent cannot log in as superuser ${name} (${error.message}): begin pg_hba.conf with \`local postgres ${name} peer\`, and reload`,
+              true,
+            ),
+          );
+        else if ((await readPidFile(server)).status === "standby")
+          add("hot_standby is off: add `hot_standby = on` to postgresql.conf, and restart", true);
+        return null;
+      });
+    if (settings !== null) {
+      checkSettings(server, settings, isSynchronous === true, add);
+      await checkCatalog(server, sql, isSynchronous === true, add).catch(() => {});
+    }
+    await Promise.all(server.others.map((site) => checkLogin(server, site, settings, add, signal)));
+  } catch (error) {
+    add((error as Error).message, true);
+  }
+  return faults.sort((one, other) => Number(other.blocks) - Number(one.blocks));
+}
+
+async function passFileOf(server: Server): Promise<string> {
+  return server.config.passFile ?? join((await server.owner()).home, ".pgpass");
+}
+
+async function checkFiles(server: Server, add: Add, signal: AbortSignal): Promise<void> {
+  const { name, uid } = await server.owner();
+  await server.contents();
+  const version = await server.version();
+  if (version !== "" && Number(version) < 15)
+    throw new Error(`the database has version ${version}: upgrade it to PostgreSQL 15 or later`);
+  for (const program of ["psql", "pg_ctl", "pg_isready"]) await server.program(program);
+  for (const program of ["pg_waldump", "pg_rewind", "pg_basebackup"])
+    await server.program(program).catch((error: Error) => add(error.message));
+  const passFile = await passFileOf(server);
+  const found = await stat(passFile).catch(() => null);
+  if (found !== null && (found.uid !== uid || (found.mode & 0o077) !== 0))
+    add(`PostgreSQL cannot use ${passFile}: run \`chown ${name} ${passFile}; chmod 600 ${passFile}\``);
+  const { directory } = new Kept(server);
+  if ((await exists(directory)) && (await usedBytes([directory], signal).catch(() => 0)) > 2 ** 31)
+    add(`rejoins have kept more than 2 GB in ${directory}: delete what you no longer need`);
+}
+
+function checkSettings(server: Server, settings: Settings, isSynchronous: boolean, add: Add): void {
+  const need = (
+    name: string,
+    isFine: (value: string) => boolean,
+    wanted: string | number,
+    harm: string,
+    then = "restart",
+  ): void => {
+    const value = settings[name] ?? "";
+    if (!isFine(value))
+      add(
+        `${name} is ${value || "empty"}, so ${harm}: add \`${name} = ${wanted}\` to postgresql.conf, and ${then}`,
+      );
+  };
+  const isOn = (value: string): boolean => value === "on";
+  const sites = server.others.length;
+  const own = server.config.hosts[server.place.site] ?? "";
+  const listens = (value: string): boolean => {
+    const hosts = value.split(/\s*,\s*/);
+    const isLocal = (host: string): boolean => /^(localhost|127\.|\[?::1\b|$)/.test(host);
+    // It cannot bind a virtual address that arrives after its start.
+    return (
+      hosts.some((host) => ["*", "0.0.0.0", "::"].includes(host)) ||
+      (server.place.addresses.every((one) => hosts.includes(one.split("/")[0] ?? "")) &&
+        (isLocal(own) || !hosts.every(isLocal)))
+    );
+  };
+  need("listen_addresses", listens, "'*'", "other sites or clients cannot connect");
+  need("wal_level", (value) => value !== "minimal", "replica", "no standby can follow");
+  need("hot_standby", isOn, "on", "the agent cannot read a standby");
+  need(
+    "max_wal_senders",
+    (value) => Number(value) >= 2 * sites,
+    10 + sites,
+    "other sites cannot copy or stream",
+  );
+  need("max_replication_slots", (value) => Number(value) >= sites, 10 + sites, "other sites get no slot");
+  need("recovery_target_timeline", (value) => value === "latest", "latest", "it cannot follow a new primary");
+  need(
+    "wal_log_hints",
+    (value) => isOn(value) || settings["data_checksums"] === "on",
+    "on",
+    "a former primary needs a full copy",
+  );
+  need("full_page_writes", isOn, "on", "a former primary needs a full copy", "reload");
+  need(
+    "max_slot_wal_keep_size",
+    (value) => value !== "-1",
+    "10GB",
+    "a dead standby fills the primary's disk",
+    "reload",
+  );
+  if (!isSynchronous) return;
+  need(
+    "synchronous_commit",
+    (value) => isOn(value) || value === "remote_apply",
+    "on",
+    "`loss: none` cannot be kept",
+    "reload",
+  );
+  need("fsync", isOn, "on", "`loss: none` cannot be kept", "reload");
+}
+
+async function checkCatalog(server: Server, sql: Session, isSynchronous: boolean, add: Add): Promise<void> {
+  await checkRole(server.config.user, sql, add);
+  const texts = async (select: string): Promise<string[]> =>
+    (await sql.rows<{ text: string }>(select)).map(({ text }) => text);
+  const place = "sourcefile || ' line ' || sourceline AS text FROM pg_file_settings";
+  // Only these errors make a reload apply nothing.
+  for (const line of await texts(`${place} WHERE error ~ '^(syntax|unrecognized)'`))
+    add(`${line} has an error, so PostgreSQL cannot reload or start: correct it`, true);
+  for (const line of await texts(
+    `${place} WHERE name = 'synchronous_standby_names' AND setting !~ '^$|pointsman_'`,
+  ))
+    add(
+      `${line} sets synchronous_standby_names, which the agent overrides according to \`data.loss\`: remove that line`,
+    );
+  for (const name of await texts(
+    "name AS text FROM pg_settings WHERE source = 'command line' AND name ~ '^primary_|^synchronous_standby_names'",
+  ))
+    add(
+      `${name} is set on PostgreSQL's command line, where the agent cannot change it: remove it there, and restart`,
+      true,
+    );
+  if (!isSynchronous) return;
+  const owners = `CASE WHEN setrole = 0 THEN 'ALL' ELSE setrole::regrole::text END || coalesce(' IN DATABASE ' || quote_ident(datname), '') AS text
+    FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase WHERE setconfig::text ~* 'synchronous_commit=(of|local|remote_write|f|n|0)'`;
+  for (const owner of await texts(owners))
+    add(
+      `some commits do not wait for the standby, despite \`loss: none\`: run \`ALTER ROLE ${owner} RESET synchronous_commit\``,
+    );
+}
+
+async function checkRole(user: string, session: Session, add: Add): Promise<void> {
+  const [role] = await session.rows<Record<"replicates" | "checkpoints" | "reads", boolean>>(
+    `rolcanlogin AND (rolreplication OR rolsuper) AS replicates, pg_has_role(oid, 'pg_checkpoint', 'USAGE') AS checkpoints,
+    ${FUNCTIONS.map((name) => `has_function_privilege(oid, '${name}', 'EXECUTE')`).join(" AND ")} AS reads FROM pg_roles WHERE rolname = '${user}'`,
+  );
+  const lacks = (what: string, sql: string): void =>
+    add(`role ${user} ${what}: on the primary, in database postgres, run \`${sql}\``);
+  if (role === undefined)
+    lacks("does not exist", `CREATE ROLE ${user} LOGIN REPLICATION PASSWORD '...' IN ROLE pg_checkpoint`);
+  if (role?.replicates === false) lacks("may not replicate", `ALTER ROLE ${user} LOGIN REPLICATION`);
+  if (role?.checkpoints === false)
+    lacks("may not request the checkpoint for a rewind", `GRANT pg_checkpoint TO ${user}`);
+  if (!role?.reads)
+    lacks(
+      "may not read the log for a rejoin",
+      `GRANT EXECUTE ON FUNCTION ${FUNCTIONS.join(", ")} TO ${user}`,
+    );
+}
+
+async function checkLogin(
+  server: Server,
+  site: SiteId,
+  ours: Settings | null,
+  add: Add,
+  signal: AbortSignal,
+): Promise<void> {
+  const [address, { user }] = [server.address(site), server.config];
+  const logIn = async (): Promise<void> => {
+    await server.remote(address, async (session) => {
+      const theirs: Settings = JSON.parse(await session.run(SETTINGS, signal));
+      if (ours === null) return checkRole(user, session, add);
+      for (const name of LIMITS.filter((one) => Number(ours[one]) < Number(theirs[one])))
+        add(
+          `${name} is ${ours[name]}, too low for a standby of site ${site}: add \`${name} = ${theirs[name]}\` to postgresql.conf, and restart`,
+        );
+    });
+    await server.remote(address, (session) => session.run("IDENTIFY_SYSTEM", signal), "replication=true");
+  };
+  // That another site is down, or was just starting, is no fault of this host.
+  const error = await logIn().catch(async () =>
+    (await server.isListening(address, signal)) ? logIn().catch((again: Error) => again) : undefined,
+  );
+  if (error === undefined || signal.aborted) return;
+  const client = /pg_hba\.conf.*?([\da-f]*[.:][\da-f.:]*[.:][\da-f]+)/.exec(error.message)?.[1];
+  if (client !== undefined)
+    add(
+      `site ${site} refuses this host: add \`host postgres,replication ${user} ${client}/${client.includes(":") ? 128 : 32} scram-sha-256\` to pg_hba.conf there, and reload`,
+    );
+  else
+    add(
+      `${user} cannot log in at site ${site} (${error.message})${/passw/i.test(error.message) ? `: add \`*:*:*:${user}:PASSWORD\` to ${await passFileOf(server)}` : ""}`,
+    );
+}

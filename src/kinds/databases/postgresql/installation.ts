@@ -1,0 +1,231 @@
+/**
+ * PostgreSQL's files and programs on this host.
+ *
+ * The data directory's owner could plant links in it, so only programs that run as that owner write there.
+ */
+import { constants } from "node:fs";
+import { open, readdir, readFile, stat } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { baseEnvironment, type CommandOptions, runCommand } from "../../../io/exec/run-command.js";
+import { oneLine } from "../../../io/log/printable.js";
+import { DatabaseError } from "../error.js";
+
+export interface PostgresqlConfig {
+  readonly kind: "postgresql";
+  readonly data: string;
+  /** By site: `host:port`. */
+  readonly hosts: Readonly<Record<string, string>>;
+  readonly unit: string | null;
+  readonly bin: string | null;
+  readonly user: string;
+  readonly passFile: string | null;
+}
+
+interface Owner {
+  readonly name: string;
+  readonly uid: number;
+  readonly home: string;
+  /** Put before a command, it runs that command as the owner. */
+  readonly prefix: readonly string[];
+}
+
+/** The start of pg_control, which is the same in all versions. */
+interface Control {
+  readonly system: string;
+  readonly isInRecovery: boolean;
+  /** It ended as a primary, with a checkpoint. */
+  readonly isShutDown: boolean;
+  readonly checkpoint: number;
+}
+
+type RunOptions = Partial<Pick<CommandOptions, "signal" | "stdinText" | "timeoutMs">>;
+
+/** Begins PG_VERSION during a rewind or copy. The server then refuses to start, and pg_rewind skips that file. */
+export const HALF_REBUILT = "half rebuilt by Pointsman:";
+/** What a directory without a database may hold. */
+const NOT_DATA = /\.(conf|crt|key|pem|log|opts)$|^(conf\.d|lost\+found|pgsql_tmp.*|\..*)$/;
+
+/** Resolves with the standard output. There is no time limit by default: recovery and copies can take days. */
+export async function run(
+  what: string,
+  command: readonly string[],
+  options: RunOptions = {},
+): Promise<string> {
+  const { exitCode, stdout, output, spawnError, timedOut } = await runCommand({
+    command,
+    configured: null,
+    env: baseEnvironment({ LC_ALL: "C" }),
+    timeoutMs: 2 ** 31 - 1,
+    outputLimit: 65_536,
+    ...options,
+  });
+  if (exitCode === 0) return stdout.trim();
+  const why = timedOut ? "timed out" : (spawnError?.message ?? output.trim().split("\n").slice(-3).join(" "));
+  throw new DatabaseError(`${what} failed: ${oneLine(why, 300)}`);
+}
+
+/** For `catch`. Any other error must not pass for a missing file. */
+function nullIfMissing(error: NodeJS.ErrnoException): null {
+  if (error.code === "ENOENT") return null;
+  throw error;
+}
+
+export async function list(directory: string): Promise<string[]> {
+  return ((await readdir(directory).catch(nullIfMissing)) ?? []).sort();
+}
+
+export class Installation {
+  readonly config: PostgresqlConfig;
+  #owner: Owner | null = null;
+
+  constructor(config: PostgresqlConfig) {
+    this.config = config;
+  }
+
+  path(...names: string[]): string {
+    return join(this.config.data, ...names);
+  }
+
+  async owner(): Promise<Owner> {
+    const { data } = this.config;
+    const { uid = 0 } = (await stat(data).catch(() => stat(dirname(data)).catch(nullIfMissing))) ?? {};
+    if (uid === 0)
+      throw new DatabaseError(
+        `\`data\` is ${data}, which is missing or belongs to root: correct it, or run \`install -d -o postgres -g postgres -m 700 ${data}\``,
+        "database_setup",
+      );
+    if (this.#owner?.uid === uid) return this.#owner;
+    const entry = await run(`looking up user ${uid}`, ["getent", "passwd", `${uid}`], { timeoutMs: 5000 });
+    const [name = "", , , gid, , home = "/"] = entry.split(":");
+    // Debian's server reads its TLS key through a supplementary group.
+    const become =
+      uid === process.getuid?.() ? [] : ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--init-groups"];
+    this.#owner = { name, uid, home, prefix: [...become, "env", "-C", "/", `HOME=${home}`] };
+    return this.#owner;
+  }
+
+  /** Runs a script as the owner, in the data directory. */
+  async shell(
+    what: string,
+    script: string,
+    args: readonly string[] = [],
+    options: RunOptions = {},
+  ): Promise<string> {
+    const { prefix } = await this.owner();
+    return run(
+      what,
+      [...prefix, "sh", "-ec", `umask 027; cd "$0"; ${script}`, this.config.data, ...args],
+      options,
+    );
+  }
+
+  async bytes(name: string): Promise<Buffer | null> {
+    const file = await open(
+      this.path(name),
+      constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
+    ).catch(nullIfMissing);
+    return file === null ? null : file.readFile().finally(() => file.close());
+  }
+
+  async text(name: string): Promise<string | null> {
+    return (await this.bytes(name))?.toString() ?? null;
+  }
+
+  /** Atomic and durable. Null removes the file. */
+  async write(name: string, text: string | null): Promise<void> {
+    if ((await this.text(name)) === text) return;
+    // Base backups and rewinds skip names that begin with pgsql_tmp.
+    const replace = 'dd of="pgsql_tmp.$1" conv=fsync status=none; mv -f "pgsql_tmp.$1" "$1"';
+    await this.shell(
+      `writing ${this.path(name)}`,
+      `${text === null ? 'rm -f "$1"' : replace}; exec sync .`,
+      [name],
+      { stdinText: text ?? "" },
+    );
+  }
+
+  async contents(): Promise<"database" | "half rebuilt" | "empty"> {
+    const version = await this.text("PG_VERSION");
+    if (version !== null) return version.startsWith(HALF_REBUILT) ? "half rebuilt" : "database";
+    const other = (await list(this.config.data)).find((name) => !NOT_DATA.test(name));
+    if (other === undefined) return "empty";
+    throw new DatabaseError(
+      `\`data\` is ${this.config.data}, which has ${other} but no PG_VERSION: write what \`SHOW data_directory\` prints, or an empty directory`,
+      "database_setup",
+      false,
+    );
+  }
+
+  /** Empty if there is no database. */
+  async version(): Promise<string> {
+    return /\d+/.exec((await this.text("PG_VERSION")) ?? "")?.[0] ?? "";
+  }
+
+  async control(): Promise<Control> {
+    const bytes = await this.bytes("global/pg_control");
+    if (bytes === null || bytes.length < 40)
+      throw new DatabaseError(
+        `${this.path("global/pg_control")} is missing or damaged: empty the data directory to get a new copy`,
+      );
+    const state = bytes.readUInt32LE(16);
+    return {
+      system: `${bytes.readBigInt64LE(0)}`,
+      // A base backup has its source's state until it is first started.
+      isInRecovery: state === 2 || state === 5 || (await this.text("backup_label")) !== null,
+      isShutDown: state === 1,
+      checkpoint: Number(bytes.readBigUInt64LE(32)),
+    };
+  }
+
+  /** The program and arguments of the last start. */
+  async #lastStart(): Promise<string[]> {
+    return ((await this.text("postmaster.opts")) ?? "").trim().replace(/"$/, "").split(/"? "/);
+  }
+
+  async program(name: string, wanted?: string): Promise<string> {
+    const { bin } = this.config;
+    const version = wanted ?? (await this.version());
+    const installed = async (): Promise<string[]> =>
+      [...(await list("/usr/lib/postgresql")), ...(await list("/usr"))].flatMap(
+        (one) => /^(?:pgsql-)?(\d\d)$/.exec(one)?.[1] ?? [],
+      );
+    const candidates =
+      bin !== null
+        ? [bin]
+        : [
+            dirname((await this.#lastStart())[0] ?? ""),
+            ...(version === "" ? (await installed()).reverse() : [version]).flatMap((one) => [
+              `/usr/lib/postgresql/${one}/bin`,
+              `/usr/pgsql-${one}/bin`,
+            ]),
+            ...(process.env["PATH"] ?? "").split(":"),
+          ];
+    for (const directory of candidates.filter((one) => one.startsWith("/")))
+      if (await stat(join(directory, name)).catch(() => null)) return join(directory, name);
+    throw new DatabaseError(
+      `${name} was not found${bin === null ? "" : ` in ${bin}`}: install PostgreSQL${version && ` ${version}`}, or set \`bin\` to the directory of its programs`,
+      "database_setup",
+    );
+  }
+
+  /** The server's arguments: those of its last start, or else what finds its configuration. */
+  async serverArguments(): Promise<string[]> {
+    const { data } = this.config;
+    const isInside = (await list(data)).includes("postgresql.conf");
+    const last = (await this.#lastStart()).slice(1);
+    // `-D` may be relative, or name a directory that has been moved or that only holds the configuration.
+    const kept = last.filter((word, at) => word !== "-D" && last[at - 1] !== "-D");
+    if (isInside || kept.some((word) => /config.file=/.test(word))) return kept;
+    const directories = last.filter((_, at) => last[at - 1] === "-D");
+    for (const version of await list("/etc/postgresql"))
+      for (const name of await list(`/etc/postgresql/${version}`).catch(() => []))
+        directories.push(`/etc/postgresql/${version}/${name}`);
+    for (const file of directories.map((directory) => join(directory, "postgresql.conf"))) {
+      const named = /^\s*data_directory\s*=?\s*'(.*?)'/m.exec(
+        await readFile(file, "utf8").catch(() => ""),
+      )?.[1];
+      if (named !== undefined && resolve(named) === data) return [...kept, "-c", `config_file=${file}`];
+    }
+    return kept;
+  }
+}

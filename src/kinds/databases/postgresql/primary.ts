@@ -1,0 +1,197 @@
+/** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
+import type { SiteId } from "../../../core/base/ids.js";
+import { DatabaseError } from "../error.js";
+import { isRunning, PROMOTING } from "./processes.js";
+import { RECEIVED, STREAMS } from "./reading.js";
+import { poll, type Server, SIGNAL } from "./server.js";
+import type { Session } from "./session.js";
+import { DETACHED, HOLD, IS_DURABLE, slotOf, standbyNames, storeSettings } from "./settings.js";
+import { Log } from "./wal.js";
+
+/** A transaction that writes no log would not wait for standbys. */
+const WRITE = "SELECT pg_logical_emit_message(true, 'pointsman', '')";
+/** A job that waited for a dead standby would hold up the `sync` that ends the wait. */
+const LOCAL_WRITE = `BEGIN; SET LOCAL synchronous_commit = local; ${WRITE}; COMMIT`;
+const NAMES = "SHOW synchronous_standby_names";
+const CATCH_UP_MS = 4000;
+
+/** Creates the sites' slots, and replaces those whose log is gone. */
+export async function createSlots(
+  session: Session,
+  sites: readonly SiteId[],
+  signal: AbortSignal,
+): Promise<void> {
+  const names = `'{${sites.map(slotOf).join()}}'::name[]`;
+  await session.run(
+    `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = ANY (${names}) AND restart_lsn IS NULL AND NOT active;
+    SELECT pg_create_physical_replication_slot(n, true) FROM unnest(${names}) n WHERE n NOT IN (SELECT slot_name FROM pg_replication_slots)`,
+    signal,
+  );
+}
+
+export async function dropIdleSlots(server: Server, signal: AbortSignal): Promise<void> {
+  await server.sql.run(
+    "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name ~ '^pointsman_' AND slot_type = 'physical' AND NOT active",
+    signal,
+  );
+}
+
+/**
+ * Commits wait only once the checkpointer has loaded the setting, which it does between checkpoints. The first of the
+ * two may have overtaken the reload's signal.
+ */
+async function proveWait(server: Server, signal: AbortSignal): Promise<void> {
+  await server.sql.run("CHECKPOINT; CHECKPOINT", signal, 0);
+}
+
+export async function promote(server: Server, holdCommits: boolean, signal: AbortSignal): Promise<string> {
+  await server.requireDatabase();
+  const { sql } = server;
+  const settings = { ...DETACHED, ...(holdCommits ? { synchronous_standby_names: HOLD } : {}) };
+  const role = await server.settle(signal);
+  // Without slots a rejoin may need a copy, which is no reason to stay down.
+  const keepLog = (): Promise<void> => createSlots(sql, server.others, signal).catch(() => {});
+  if (
+    role !== "primary" &&
+    (await server.wasPrimary()) &&
+    (role === null || (await sql.run("SHOW primary_conninfo", signal)) === "")
+  ) {
+    // It resumes its own timeline: the next number may have been taken by a promotion that nobody saw.
+    if (role !== null) await server.halt(1000, signal);
+    await storeSettings(server, settings);
+    await server.write(SIGNAL, null);
+    await server.launch(signal);
+  } else if (role !== "primary") {
+    if (role === null) {
+      await storeSettings(server, settings);
+      await server.startReadOnly(signal);
+    }
+    const wasHeld = (await sql.run(NAMES, signal)) === HOLD;
+    await server.apply(settings, signal);
+    if (holdCommits && !wasHeld) await proveWait(server, signal);
+    await Promise.all([server.write(SIGNAL, PROMOTING), keepLog()]);
+    await sql.run("SELECT pg_promote(false) WHERE pg_is_in_recovery()", signal);
+    await poll(() => server.wake(signal).then(() => sql.holds("NOT pg_is_in_recovery()", signal)), signal);
+  }
+  // A restart after a backend's crash uses the loaded settings.
+  await server.apply(DETACHED, signal);
+  await Promise.all([server.seal(true), keepLog()]);
+  return role === "primary" ? "PostgreSQL is writable already" : "PostgreSQL is writable";
+}
+
+export async function sync(server: Server, sites: readonly SiteId[], signal: AbortSignal): Promise<string> {
+  const { sql } = server;
+  if ((await server.role(signal)) !== "primary")
+    throw new DatabaseError("PostgreSQL does not answer as a primary");
+  for (const site of sites) server.address(site);
+  if (sites.length > 0 && !(await sql.holds(IS_DURABLE, signal)))
+    throw new DatabaseError(
+      "`loss: none` needs `synchronous_commit = on` and `fsync = on` in postgresql.conf",
+      "database_setup",
+    );
+  const before = await sql.run(NAMES, signal);
+  server.isWaitProven = sites.length > 0 && (before === HOLD || (before !== "" && server.isWaitProven));
+  // No commit can be released during the checkpoints below, so the long one comes before they begin to wait.
+  if (sites.length > 0 && before === "") await sql.run("CHECKPOINT", signal, 0);
+  await server.apply({ synchronous_standby_names: standbyNames(sites) }, signal);
+  if (sites.length === 0) {
+    // It returns once the checkpointer has released the commits.
+    await sql.run(WRITE, signal, 0);
+    return "commits wait for no other site";
+  }
+  if (!server.isWaitProven) await proveWait(server, signal);
+  server.isWaitProven = true;
+  const isListed = `application_name = ANY ('{${sites.map(slotOf).join()}}')`;
+  await poll(
+    () => sql.holds(`NOT EXISTS (SELECT FROM ${STREAMS} AND (sync_priority > 0) <> (${isListed}))`, signal),
+    signal,
+    1000,
+  );
+  // Waiting commits are only looked at when a standby replies, so give it something to reply to.
+  await sql.run(LOCAL_WRITE, signal);
+  return `commits wait for ${sites.join(" and ")}`;
+}
+
+export async function verify(server: Server, signal: AbortSignal): Promise<string> {
+  if ((await server.role(signal)) !== "primary")
+    throw new DatabaseError("PostgreSQL does not answer as a primary");
+  if ((await server.sql.run(NAMES, signal)) === HOLD)
+    throw new DatabaseError("PostgreSQL still holds its commits");
+  const locally = (why: string): Promise<string> =>
+    server.sql.run(LOCAL_WRITE, signal).then(() => `a test write was committed locally${why}`);
+  const host = server.place.addresses[0]?.split("/")[0];
+  if (host === undefined) return locally("");
+  const started = "SELECT extract(epoch FROM pg_postmaster_start_time())";
+  const address = { host, port: Number(await server.sql.run("SHOW port", signal)) };
+  return server.remote(address, async (session) => {
+    const answer = await session.run(started, signal).catch((error: Error) => error);
+    if (answer instanceof Error) {
+      if (!(await server.isListening(address, signal))) throw answer;
+      return locally(
+        `, because the server answers at ${host} but refuses the login of ${server.config.user} there`,
+      );
+    }
+    if (answer !== (await server.sql.run(started, signal)))
+      throw new DatabaseError(`another PostgreSQL server answers at ${host}`);
+    await session.run(LOCAL_WRITE, signal);
+    return `a test write through ${host} was committed`;
+  });
+}
+
+export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<string> {
+  const { sql } = server;
+  return server.remote(server.address(to), async (standby) => {
+    const isWritable = (await server.role(signal)) === "primary";
+    if (isWritable) {
+      const behind = (why: string): DatabaseError =>
+        new DatabaseError(`site ${to} ${why}, so the primary was not stopped`, "database_behind");
+      if (
+        !(await sql.holds(`EXISTS (SELECT FROM ${STREAMS} AND application_name = '${slotOf(to)}')`, signal))
+      )
+        throw behind("is not streaming");
+      // The checkpoint shortens the one of the shutdown, during which nobody can write.
+      await Promise.all([standby.run("SELECT", signal), sql.run("CHECKPOINT", signal, 0)]);
+      const hasApplied = `pg_last_wal_replay_lsn() >= '${await sql.run("SELECT pg_current_wal_flush_lsn()", signal)}'`;
+      if (!(await poll(() => standby.holds(hasApplied, signal), signal, CATCH_UP_MS)))
+        throw behind(`needs more than ${CATCH_UP_MS / 1000} s to apply the log`);
+      await server.seal(true);
+    }
+    try {
+      await server.shutDown();
+      // A dead replica or a slow archive can delay the exit long after the last record is written.
+      await poll(
+        async () => (await server.control()).isShutDown || (await server.postmaster()) === null,
+        signal,
+      );
+      if (!(await server.control()).isShutDown) await server.halt(0, signal);
+      const log = await Log.open(server, signal);
+      const end = await log.end();
+      const hasAll =
+        end !== null &&
+        (await poll(() => standby.holds(`${RECEIVED} >= ${end}`, signal), signal, CATCH_UP_MS));
+      if (!hasAll || (!isWritable && (await log.matches(standby, log.history, end)) === false))
+        throw new Error("it lacks the end of the log");
+    } catch (error) {
+      throw new DatabaseError(
+        `PostgreSQL was stopped, but site ${to} did not confirm every write: ${(error as Error).message}`,
+        "database_behind",
+        false,
+      );
+    } finally {
+      await poll(async () => !(await isRunning(server)), signal, 1000);
+      await server.stop(0, signal);
+    }
+    return `PostgreSQL is stopped, and site ${to} has all of its log`;
+  });
+}
+
+/** Only a running primary loses standby.signal: any other server would become a second primary. */
+export async function release(server: Server, signal: AbortSignal): Promise<string> {
+  if ((await server.contents()) !== "database") return "there is no database";
+  const role = await server.role(signal);
+  const settings = { synchronous_standby_names: "" };
+  await (role === null ? storeSettings(server, settings) : server.apply(settings, signal));
+  if (role !== "primary") return "PostgreSQL stays read-only";
+  await server.write(SIGNAL, null);
+  return "commits wait for no other site, and PostgreSQL starts writable";
+}

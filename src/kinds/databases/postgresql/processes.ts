@@ -1,0 +1,73 @@
+/**
+ * Finds and ends a server's processes. They are known by their working directory, not by the pid file: that may be
+ * stale, and the backends of a killed postmaster can still commit. Each script is one line, to fit into a unit.
+ */
+import { readFile } from "node:fs/promises";
+import { exists } from "../../../io/files.js";
+import type { Installation } from "./installation.js";
+
+/** The text of standby.signal once a promotion may have been requested. PostgreSQL only asks whether it exists. */
+export const PROMOTING = "promoting";
+
+function finder(names: string): string {
+  return `scan() { found=; for p in /proc/[0-9]*; do if [ $p/cwd -ef . ] && read -r name < $p/comm; then case $name in ${names}) found="$found \${p#/proc/}";; esac; fi; done 2>/dev/null; [ -n "$found" ]; }`;
+}
+
+const SERVER = "postgres|postmaster";
+
+/** SIGQUIT is PostgreSQL's immediate shutdown. SIGKILL follows for processes that are frozen. */
+export function killScript(names = SERVER): string {
+  return `${finder(names)}; n=0; signal=QUIT; while scan; do kill -$signal $found 2>/dev/null || :; n=$((n+1)); [ $n -lt 5 ] || signal=KILL; [ $n -lt 300 ] || { echo "processes$found do not end"; exit 1; }; sleep 0.01; done`;
+}
+
+/** Spares a standby. The second kill is for a server that was started before standby.signal was there. */
+export function stopCommand(data: string): string[] {
+  const isStandby = `[ -e standby.signal ] && [ ! -e promote ] && [ $(od -An -j16 -N4 -tu4 global/pg_control) = 5 ] && ! grep -q ${PROMOTING} standby.signal`;
+  const stop = `cd "$0" || exit; if ${isStandby}; then exit 0; fi; end() { ${killScript()}; }; end; if [ -e PG_VERSION ] && [ ! -e standby.signal ]; then touch standby.signal; end; sync .; fi`;
+  const asOwner = `[ -d "$0" ] || exit 0; u=$(stat -Lc %u "$0"); [ $u = $(id -u) ] || set -- setpriv --reuid=$u --regid=$(id -g $u) --init-groups "$@"; exec "$@" "$0"`;
+  return ["/bin/sh", "-c", asOwner, data, "/bin/sh", "-c", stop];
+}
+
+export async function findProcesses(files: Installation, names = SERVER): Promise<number[]> {
+  const found = await files.shell("listing processes", `${finder(names)}; scan || :; echo $found`);
+  return (found.match(/\d+/g) ?? []).map(Number);
+}
+
+export interface PidFile {
+  readonly pid: number;
+  readonly port: number;
+  /** The directory of its socket, or else an address. */
+  readonly host: string;
+  readonly status: string;
+  /** The key and id of its shared memory. */
+  readonly memory: readonly number[];
+}
+
+export async function readPidFile(files: Installation): Promise<PidFile> {
+  const lines = ((await files.text("postmaster.pid")) ?? "").split("\n").map((line) => line.trim());
+  const [pid, , , port, socket, address = "", memory = "", status = ""] = lines;
+  const host = socket || address.replace("*", "localhost");
+  return {
+    pid: Number(pid),
+    port: Number(port),
+    host: host.startsWith(".") ? files.path(host) : host,
+    status,
+    memory: memory.split(/\s+/).map(Number),
+  };
+}
+
+/** Shared memory is PostgreSQL's own test. It needs no program, and also shows processes that /proc hides. */
+export async function isRunning(files: Installation): Promise<boolean> {
+  const [key = 0, id] = (await readPidFile(files)).memory;
+  const segments = await readFile("/proc/sysvipc/shm", "utf8").catch(() => "");
+  const isAttached = new RegExp(`^ *${key | 0} +${id}( +\\d+){4} +[1-9]`, "m").test(segments);
+  return isAttached || (await findProcesses(files)).length > 0;
+}
+
+/** PostgreSQL does not start while the pid in its lock files exists, even as a zombie or as another program. */
+export async function removeStaleLocks(files: Installation): Promise<void> {
+  const { pid, host, port } = await readPidFile(files);
+  if (!(await exists(`/proc/${pid}`))) return;
+  const script = `${finder(SERVER)}; scan || for f; do [ "$(head -n 2 "$f")" != "$(head -n 2 postmaster.pid)" ] || rm -f "$f" || :; done`;
+  await files.shell("removing lock files", script, [`${host}/.s.PGSQL.${port}.lock`, "postmaster.pid"]);
+}

@@ -1,0 +1,162 @@
+/** Reads the server's role and positions, on a connection of its own. */
+import type { SiteId } from "../../../core/base/ids.js";
+import type { DataFacts } from "../../../core/model/data.js";
+import { isRunning, readPidFile } from "./processes.js";
+import { type Server, SIGNAL } from "./server.js";
+import type { Session } from "./session.js";
+import { HOLD, IS_DURABLE, slotOf, standbyNames } from "./settings.js";
+
+/** SQL. After a restart, the first of the two falls back to the start of a segment. */
+export const RECEIVED = "(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0')";
+/** SQL, on a primary. */
+export const TIMELINE = "('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int";
+/** SQL: the standbys that stream. A diverged one does so for instants, but has replayed more than it was sent. */
+export const STREAMS = "pg_stat_replication WHERE state = 'streaming' AND replay_lsn <= sent_lsn";
+
+function newest(pattern: string): string {
+  return `(SELECT ('x' || left(max(f), 8))::bit(32)::int FROM pg_ls_dir('pg_wal') f WHERE f ~ '^[0-9A-F]{8}${pattern}$')`;
+}
+
+/**
+ * SQL: it streams the newest timeline that it has heard of, and the log fits. A record that does not fit ends the
+ * receiver at once, so a young receiver counts only when all is replayed.
+ */
+export const FOLLOWS = `EXISTS (SELECT FROM pg_stat_wal_receiver r JOIN pg_stat_activity a USING (pid)
+  WHERE status = 'streaming' AND slot_name = current_setting('primary_slot_name')
+  AND starts_with(current_setting('primary_conninfo'), format('host=%s port=%s ', sender_host, sender_port))
+  AND received_tli >= coalesce(${newest(".history")}, 1)
+  AND pg_last_wal_replay_lsn() <= greatest(latest_end_lsn, pg_last_wal_receive_lsn())
+  AND (greatest(latest_end_lsn, flushed_lsn) <= pg_last_wal_replay_lsn() OR abs(extract(epoch FROM now() - backend_start)) > 0.3))`;
+
+interface Primary {
+  readonly timeline: number;
+  readonly position: number;
+  readonly streams: Readonly<Record<string, number>> | null;
+  readonly names: string;
+  readonly durable: boolean;
+  readonly served: boolean;
+  readonly retained: number;
+}
+
+interface Standby {
+  readonly timeline: number;
+  readonly position: number;
+  readonly replayed: number;
+  readonly idle: boolean;
+  readonly paused: boolean;
+  readonly upstream: string | null;
+}
+
+const QUERY = `SELECT pg_is_in_recovery() AS standby \\gset
+\\if :standby
+SELECT json_build_object('timeline', ${newest("[0-9A-F]{16}")},
+  'replayed', pg_last_wal_replay_lsn() - '0/0', 'position', ${RECEIVED},
+  'idle', EXISTS (SELECT FROM pg_stat_activity WHERE wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval')),
+  'paused', pg_is_in_recovery() AND pg_is_wal_replay_paused(),
+  'upstream', CASE WHEN ${FOLLOWS} THEN current_setting('primary_conninfo') END);
+\\else
+SELECT json_build_object('timeline', ${TIMELINE},
+  'streams', (SELECT json_object_agg(application_name, flush_lsn - '0/0') FROM ${STREAMS}),
+  'position', pg_current_wal_flush_lsn() - '0/0',
+  'names', current_setting('synchronous_standby_names'), 'durable', ${IS_DURABLE},
+  'served', EXISTS (SELECT FROM pg_stat_replication WHERE sync_priority > 0),
+  'retained', (SELECT greatest(0, max(pg_current_wal_lsn() - restart_lsn)) FROM pg_replication_slots WHERE slot_name ~ '^pointsman_'));
+\\endif
+`;
+
+/** The speed of replay until it has been measured. Unit: bytes per ms. */
+const ASSUMED_SPEED = 32_000;
+
+export function silent(role: DataFacts["role"], problem: string): DataFacts {
+  return { role, timeline: "", position: 0, problem };
+}
+
+export class Reader {
+  readonly session: Session;
+  readonly #server: Server;
+  /** The reading since which replay has been behind. */
+  #behind: (Standby & { readonly atMs: number }) | null = null;
+
+  constructor(server: Server) {
+    this.#server = server;
+    this.session = server.local();
+  }
+
+  async read(isJobRunning: boolean): Promise<DataFacts> {
+    const server = this.#server;
+    if ((await readPidFile(server)).status === "stopping") {
+      // A smart shutdown waits for every connection.
+      this.session.close();
+      server.sql.close();
+    }
+    const wasOpen = this.session.isOpen;
+    const row = await this.session.run(QUERY).then(
+      (text): Primary | Standby => JSON.parse(text),
+      (error: Error) => error,
+    );
+    if (row instanceof Error) return wasOpen ? this.read(isJobRunning) : this.#withoutAnswer(row.message);
+    // Jobs get their connection before they need it: by then the server may be full.
+    if (!wasOpen && !isJobRunning) void server.role(new AbortController().signal);
+    if ("names" in row) return this.#primary(row);
+    if (!isJobRunning && (await server.isPromoting()))
+      return silent("unknown", "PostgreSQL is being promoted");
+    const following = server.others.find(
+      (site) => server.upstream(site)["primary_conninfo"] === row.upstream,
+    );
+    return {
+      role: "standby",
+      timeline: `${row.timeline}`,
+      position: row.position,
+      applyMs: Math.round(Math.min(this.#applyMs(row), 86_400_000)),
+      ...(following === undefined ? {} : { following }),
+      ...(row.paused ? { problem: "replay is paused: run SELECT pg_wal_replay_resume()" } : {}),
+    };
+  }
+
+  #primary({ timeline, position, streams, names, durable, served, retained }: Primary): DataFacts {
+    const { others } = this.#server;
+    const named = others.filter((site: SiteId) => names.split(/\W+/).includes(slotOf(site)));
+    const isOurs = names === standbyNames(named);
+    return {
+      role: "primary",
+      timeline: `${timeline}`,
+      position,
+      followers: others
+        .map((site) => ({ site, position: streams?.[slotOf(site)] ?? 0 }))
+        .filter((one) => one.position > 0),
+      waitsFor: isOurs && durable ? named : [],
+      // The user's own setting matches nobody once their standby has been adopted under our name.
+      holdsCommits: names === HOLD || (names !== "" && !(isOurs && durable) && !served),
+      retainedBytes: retained,
+    };
+  }
+
+  #applyMs(row: Standby): number {
+    const atMs = performance.now();
+    if (
+      this.#behind === null ||
+      row.idle ||
+      row.replayed >= this.#behind.position ||
+      row.replayed < this.#behind.replayed
+    )
+      this.#behind = { ...row, atMs };
+    const left = row.idle ? 0 : row.position - row.replayed;
+    const [tookMs, bytes] = [atMs - this.#behind.atMs, row.replayed - this.#behind.replayed];
+    return tookMs < 1000 || bytes === 0 ? Math.max(tookMs, left / ASSUMED_SPEED) : (left * tookMs) / bytes;
+  }
+
+  async #withoutAnswer(problem: string): Promise<DataFacts> {
+    const server = this.#server;
+    const contents = await server.contents();
+    if (contents === "empty") return silent("empty", `${server.config.data} is empty`);
+    if (contents === "half rebuilt") return silent("stopped", "a rewind or copy has not finished");
+    const startsWritable = (await server.text(SIGNAL)) === null;
+    if (!(await isRunning(server)))
+      return { ...silent("stopped", "PostgreSQL is not running"), startsWritable };
+    const { pid, status } = await readPidFile(server);
+    // A negative pid is that of single-user mode, which precedes a rewind.
+    const isReadOnly =
+      pid < 0 || (await server.staysReadOnly()) || (!startsWritable && status === "starting");
+    return silent(isReadOnly ? "stopped" : "unknown", problem);
+  }
+}

@@ -1,0 +1,168 @@
+/** Makes this server a standby of the source: compare, keep what only it has, rebuild if need be, and follow. */
+import type { DataJob } from "../../../core/agent/data-job.js";
+import type { SiteId } from "../../../core/base/ids.js";
+import { DISCARD_MAX } from "../../../core/model/data.js";
+import { DatabaseError } from "../error.js";
+import { compare, type Source, type Verdict } from "./compare.js";
+import { list } from "./installation.js";
+import { Kept } from "./kept.js";
+import { createSlots, dropIdleSlots } from "./primary.js";
+import { FOLLOWS, RECEIVED, TIMELINE } from "./reading.js";
+import { Rebuild } from "./rebuild.js";
+import { poll, type Server, SIGNAL } from "./server.js";
+import type { Session } from "./session.js";
+import { DETACHED, HOLD, slotOf, storeSettings } from "./settings.js";
+import { historyFile } from "./wal.js";
+
+/** For how long a standby may neither stream nor replay before the attempt fails. */
+const STALL_MS = 8000;
+
+export function rejoin(
+  server: Server,
+  { from, discard }: Extract<DataJob, { kind: "rejoin" }>,
+  signal: AbortSignal,
+  report: (progress: string) => void,
+): Promise<string> {
+  return server.remote(server.address(from), async (session) => {
+    const hasDatabase = (await server.contents()) === "database";
+    const startAndFail = async (error: Error): Promise<never> => {
+      if (hasDatabase) await server.startReadOnly(signal).catch(() => {});
+      throw error;
+    };
+    const source = await readSource(server, from, session, signal).catch(startAndFail);
+    const { way, surplus }: Verdict = hasDatabase ? await judge(server, source, signal) : { way: "copy" };
+
+    const kept = new Kept(server);
+    const last = await kept.last();
+    let keep: Parameters<Rebuild["copy"]>[0] = null;
+    if (surplus !== undefined) {
+      const { id } = surplus;
+      // The server may have recycled the log since it was counted and kept.
+      const transactions = surplus.transactions ?? (last?.id === id ? last.transactions : null);
+      const keptIn = transactions === null ? server.config.data : await kept.keepLog(surplus, signal);
+      const isWaiting = (transactions ?? Infinity) > DISCARD_MAX && discard !== id;
+      await kept.record({ id, transactions, keptIn, isWaiting });
+      if (isWaiting) {
+        const what =
+          transactions === null
+            ? `this database is unrelated to that of site ${from}, or its log does not show what only it has`
+            : `${transactions} transactions are only here, and are kept in ${keptIn}`;
+        const { group, site } = server.place;
+        await startAndFail(
+          new DatabaseError(
+            `${what}: to go on, run \`pointsman rejoin ${group} --site ${site} --discard\``,
+            "database_diverged",
+            false,
+          ),
+        );
+      }
+      if (transactions === null)
+        keep = async (names) =>
+          kept.record({ id, transactions, isWaiting, keptIn: await kept.keepDirectory(id, names, signal) });
+    } else if (last?.isWaiting) await kept.record(null);
+
+    await createSlots(session, [server.place.site], signal);
+    const rebuild = new Rebuild(server, from, source, signal, report);
+    const failure = way === "rewind" ? await rebuild.rewind() : null;
+    if (way === "copy" || failure !== null) await rebuild.copy(keep);
+    if (way !== "follow") report("replaying the log");
+    await follow(server, from, source, signal);
+    return `PostgreSQL follows site ${from}${way === "follow" ? "" : failure === null ? `, after a ${way}` : `, after a copy (${failure})`}`;
+  });
+}
+
+async function readSource(
+  server: Server,
+  from: SiteId,
+  session: Session,
+  signal: AbortSignal,
+): Promise<Source> {
+  if (await session.holds("pg_is_in_recovery()", signal))
+    throw new DatabaseError(`PostgreSQL at site ${from} is not a primary`);
+  const { started, ...facts } = await session.row<
+    Pick<Source, "system" | "version" | "timeline"> & { started: string }
+  >(
+    `system_identifier::text AS system, left(current_setting('server_version_num'), 2) AS version, ${TIMELINE} AS timeline,
+    extract(epoch FROM pg_postmaster_start_time())::text AS started FROM pg_control_system()`,
+    signal,
+  );
+  if (
+    (await server.role(signal)) === "primary" &&
+    started === (await server.sql.run("SELECT extract(epoch FROM pg_postmaster_start_time())", signal))
+  )
+    throw new DatabaseError(
+      `\`hosts.${from}\` leads to this host's own server: correct it in the agent's file`,
+      "database_setup",
+    );
+  const { history } = await session.row<Pick<Source, "history">>(
+    `encode(pg_read_binary_file('${historyFile(facts.timeline)}', 0, 1000000, true), 'escape') AS history`,
+    signal,
+  );
+  return { ...facts, history, session, conninfo: server.conninfo(server.address(from)) };
+}
+
+/** Unless the server can simply follow, its log no longer changes afterwards. */
+async function judge(server: Server, source: Source, signal: AbortSignal): Promise<Verdict> {
+  // Not cleanly: a checkpoint would recycle the log that is to be counted.
+  await server.stop(0, signal);
+  const verdict = await compare(server, source, signal);
+  if (verdict.way === "follow") return verdict;
+  if ((await server.role(signal)) === null) {
+    await server.halt(0, signal);
+    await storeSettings(server, DETACHED);
+  } else {
+    await server.apply(DETACHED, signal);
+    await poll(() => server.sql.holds("NOT EXISTS (SELECT FROM pg_stat_wal_receiver)", signal), signal);
+  }
+  return compare(server, source, signal);
+}
+
+async function follow(server: Server, from: SiteId, source: Source, signal: AbortSignal): Promise<void> {
+  const { sql } = server;
+  // The history of an abandoned promotion would lead it onto a timeline that the source does not have.
+  const newest = historyFile(source.timeline);
+  const isOther = source.history !== (await server.text(newest));
+  const stale = (await list(server.path("pg_wal")))
+    .map((name) => `pg_wal/${name}`)
+    .filter((name) => name.endsWith(".history") && (name > newest || (name === newest && isOther)));
+  if (stale.length > 0) {
+    await server.halt(0, signal);
+    await server.shell("removing a history file", 'rm "$@"', stale);
+  }
+  // Commits are held from now on, so that a promotion need not wait for that.
+  const settings = { ...server.upstream(from), synchronous_standby_names: HOLD };
+  await server.write(SIGNAL, "");
+  if ((await server.role(signal)) === null) {
+    await storeSettings(server, settings);
+    // It may need the source's log before it can answer.
+    const pid = await server.postmaster();
+    if (pid !== null) process.kill(pid, "SIGHUP");
+    if ((await server.settle(signal)) === null) await server.launch(signal);
+  }
+  await server.apply(settings, signal);
+
+  const follows = `${FOLLOWS} AND (SELECT received_tli = ${source.timeline} FROM pg_stat_wal_receiver)`;
+  if (!(await sql.holds("EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')", signal))) {
+    // After a cut, the old connection holds the slot until wal_sender_timeout.
+    const isOld = "backend_start < now() - interval '2 s'";
+    await source.session.run(
+      `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = user AND application_name = '${slotOf(server.place.site)}' AND ${isOld}`,
+      signal,
+    );
+  }
+  let [position, movedAtMs] = ["", 0];
+  while (!(await server.wake(signal).then(() => poll(() => sql.holds(follows, signal), signal, 300)))) {
+    const now = await sql.run(`SELECT ${RECEIVED}, pg_last_wal_replay_lsn()`, signal);
+    if (now !== position) [position, movedAtMs] = [now, performance.now()];
+    if (performance.now() - movedAtMs < STALL_MS) continue;
+    await server.remote(
+      server.address(from),
+      (session) => session.run("IDENTIFY_SYSTEM", signal),
+      "replication=true",
+    );
+    throw new DatabaseError(
+      `PostgreSQL does not stream from site ${from}: see its log, or empty ${server.config.data} to get a new copy`,
+    );
+  }
+  await dropIdleSlots(server, signal);
+}

@@ -1,0 +1,327 @@
+/**
+ * The server on this host: its connections, its start and its stop.
+ *
+ * A primary also has standby.signal, so that every start is read-only. The file's text then names the site, which may
+ * resume its own timeline; a standby's file is empty.
+ */
+import { getPriority } from "node:os";
+import { type SiteId, siteId } from "../../../core/base/ids.js";
+import { exists } from "../../../io/files.js";
+import { oneLine } from "../../../io/log/printable.js";
+import { type HostPort, splitHostPort } from "../../../io/net/host-port.js";
+import { pause } from "../../../io/net/pause.js";
+import type { DatabasePlace } from "../contract.js";
+import { DatabaseError } from "../error.js";
+import { Installation, run } from "./installation.js";
+import {
+  findProcesses,
+  isRunning,
+  killScript,
+  PROMOTING,
+  readPidFile,
+  removeStaleLocks,
+} from "./processes.js";
+import { Session } from "./session.js";
+import { DETACHED, quoted, type Settings, slotOf, storeSettings } from "./settings.js";
+
+export const SIGNAL = "standby.signal";
+const LOG = "server.log";
+
+/** Asks often at first, and less often the longer it takes. False: the time is over. Rejects on the signal. */
+export async function poll(
+  holds: () => Promise<boolean>,
+  signal: AbortSignal,
+  timeoutMs = Infinity,
+): Promise<boolean> {
+  for (const startMs = performance.now(); ; ) {
+    signal.throwIfAborted();
+    if (await holds()) return true;
+    const waitedMs = performance.now() - startMs;
+    if (waitedMs >= timeoutMs) return false;
+    await pause(Math.min(200, 3 + waitedMs / 20), signal);
+  }
+}
+
+export class Server extends Installation {
+  readonly place: DatabasePlace;
+  readonly others: readonly SiteId[];
+  /** The connection of jobs. */
+  readonly sql: Session = this.local();
+  /** The checkpointer is known to have told the backends that commits wait. */
+  isWaitProven = false;
+  #unitStopped: Promise<unknown> = Promise.resolve();
+
+  constructor(config: Installation["config"], place: DatabasePlace) {
+    super(config);
+    this.place = place;
+    this.others = Object.keys(config.hosts)
+      .map(siteId)
+      .filter((site) => site !== place.site);
+  }
+
+  local(): Session {
+    return new Session("PostgreSQL", this, async () => {
+      const { pid, host, port, status } = await readPidFile(this);
+      if (status !== "ready")
+        throw new DatabaseError(
+          `PostgreSQL is ${status === "standby" ? "running without hot_standby" : status || "not running"}`,
+        );
+      return {
+        conninfo: `host=${quoted(host)} port=${port} dbname=postgres connect_timeout=3`,
+        // A stale pid file may lead to another server. \gset fails unless there is one row.
+        first: `SET log_statement = none; SET log_min_duration_statement = -1; SELECT 1 AS ours WHERE split_part(pg_read_file('postmaster.pid'), chr(10), 1) = '${pid}' \\gset\n`,
+      };
+    });
+  }
+
+  address(site: SiteId): HostPort {
+    const address = splitHostPort(this.config.hosts[site] ?? "");
+    if (typeof address !== "string") return address;
+    throw new DatabaseError(
+      `\`hosts\` lacks site ${site}: add its address in the agent's file`,
+      "database_setup",
+      false,
+    );
+  }
+
+  conninfo({ host, port }: HostPort): string {
+    const { user, passFile } = this.config;
+    const limits =
+      "connect_timeout=3 keepalives_idle=5 keepalives_interval=2 keepalives_count=5 tcp_user_timeout=15000";
+    return `host=${host} port=${port} user=${user} dbname=postgres ${limits}${passFile === null ? "" : ` passfile=${quoted(passFile)}`}`;
+  }
+
+  /** The settings of a standby of `site`. */
+  upstream(site: SiteId): Settings {
+    const slot = slotOf(this.place.site);
+    return {
+      primary_conninfo: `${this.conninfo(this.address(site))} application_name=${slot}`,
+      primary_slot_name: slot,
+    };
+  }
+
+  async remote<T>(address: HostPort, work: (session: Session) => Promise<T>, more = ""): Promise<T> {
+    const session = new Session(`PostgreSQL at ${address.host} port ${address.port}`, this, async () => ({
+      conninfo: `${this.conninfo(address)} ${more}`,
+    }));
+    return work(session).finally(() => session.end());
+  }
+
+  /** Whether a server there accepts connections, whatever it thinks of our login. */
+  async isListening(address: HostPort, signal: AbortSignal): Promise<boolean> {
+    const command = [
+      ...(await this.owner()).prefix,
+      await this.program("pg_isready"),
+      "-d",
+      this.conninfo(address),
+    ];
+    return run("pg_isready", command, { signal }).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Null: it does not answer. */
+  async role(signal: AbortSignal): Promise<"primary" | "standby" | null> {
+    // An open connection may be left from before a restart.
+    for (let tries = this.sql.isOpen ? 2 : 1; tries > 0; tries--) {
+      const isStandby = await this.sql.holds("pg_is_in_recovery()", signal).catch(() => null);
+      signal.throwIfAborted();
+      if (isStandby !== null) return isStandby ? "standby" : "primary";
+    }
+    return null;
+  }
+
+  /** Stores the settings, and waits until the running server has loaded them. */
+  async apply(settings: Settings, signal: AbortSignal): Promise<void> {
+    await storeSettings(this, settings);
+    const isLoaded = Object.entries(settings)
+      .map(([name, value]) => `current_setting('${name}') = E${quoted(value)}`)
+      .join(" AND ");
+    if (await this.sql.holds(isLoaded, signal)) return;
+    await this.sql.run("SELECT pg_reload_conf()", signal);
+    if (!(await poll(() => this.sql.holds(isLoaded, signal), signal, 5000)))
+      throw new DatabaseError(
+        `PostgreSQL does not load ${Object.keys(settings).join(", ")}: look for errors in pg_file_settings, and for these settings on its command line`,
+        "database_setup",
+      );
+  }
+
+  /** Ends a standby's sleep of wal_retrieve_retry_interval. */
+  async wake(signal: AbortSignal): Promise<void> {
+    await this.sql.run(
+      "SELECT pg_reload_conf() FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'",
+      signal,
+    );
+  }
+
+  get #label(): string {
+    return `Pointsman promotes this primary of site ${this.place.site} when the site has the ticket.\n`;
+  }
+
+  /** Whether this server wrote the end of its log itself. */
+  async wasPrimary(): Promise<boolean> {
+    return (
+      !(await this.control()).isInRecovery ||
+      ((await this.text(SIGNAL)) === this.#label && (await this.text("backup_label")) === null)
+    );
+  }
+
+  async isPromoting(): Promise<boolean> {
+    return (await this.text(SIGNAL)) === PROMOTING || (await this.text("promote")) !== null;
+  }
+
+  /** Makes the next start read-only. A former primary must not stream before its log has been compared. */
+  async seal(isPrimary?: boolean): Promise<void> {
+    const wasPrimary = isPrimary ?? (await this.wasPrimary());
+    if (wasPrimary) await storeSettings(this, DETACHED);
+    await this.write(SIGNAL, wasPrimary ? this.#label : "");
+  }
+
+  async requireDatabase(): Promise<void> {
+    const contents = await this.contents();
+    if (contents !== "database")
+      throw new DatabaseError(
+        `${this.config.data} is ${contents}: it needs a rejoin from a running primary`,
+        "database_failed",
+        false,
+      );
+  }
+
+  /** Null: there is none, although its backends may live. */
+  async postmaster(): Promise<number | null> {
+    const { pid } = await readPidFile(this);
+    return pid > 0 && (await findProcesses(this)).includes(pid) ? pid : null;
+  }
+
+  /** Waits for a server that is starting or stopping. Null: none of its processes is left. */
+  async settle(signal: AbortSignal): Promise<"primary" | "standby" | null> {
+    const role = await this.role(signal);
+    if (role !== null) return role;
+    const isChanging = async (): Promise<boolean> =>
+      !["ready", "standby"].includes((await readPidFile(this)).status) && (await this.postmaster()) !== null;
+    await poll(async () => !(await isChanging()), signal);
+    if ((await this.postmaster()) === null) return this.halt(0, signal).then(() => null);
+    // After a backend's crash, the pid file says "ready" throughout recovery.
+    await poll(async () => (await this.role(signal)) !== null, signal, 3000);
+    return (await this.sql.holds("pg_is_in_recovery()", signal)) ? "standby" : "primary";
+  }
+
+  async startReadOnly(signal: AbortSignal): Promise<void> {
+    await this.requireDatabase();
+    if ((await this.settle(signal)) !== null) return;
+    await this.seal();
+    await this.launch(signal);
+  }
+
+  /** Starts the stopped server as its files say, and waits until it answers. */
+  async launch(signal: AbortSignal): Promise<void> {
+    await this.#unitStopped;
+    let ended: string | null = null;
+    // The starter only looks every 100 ms, so it is not waited for.
+    void run("its start", await this.#startCommand(), { signal })
+      .then(
+        () => "",
+        (error: Error) => error.message,
+      )
+      .then((text) => {
+        ended = text;
+      });
+    await poll(async () => ended !== null || (await this.role(signal)) !== null, signal);
+    if ((await this.settle(signal)) !== null) return;
+    const { unit } = this.config;
+    const logged =
+      unit !== null
+        ? ""
+        : await this.shell("reading its log", `tail -n 12 ${LOG} | grep -E 'FATAL|PANIC|DETAIL' | tail -n 2`);
+    throw new DatabaseError(
+      `PostgreSQL did not start; see ${unit === null ? this.path(LOG) : `\`journalctl -u ${unit}\``}: ${oneLine(logged || ended || "it ended at once", 300)}`,
+    );
+  }
+
+  async #startCommand(): Promise<string[]> {
+    const { unit, data } = this.config;
+    // A restart, because systemd may not have noticed the server's end yet.
+    if (unit !== null) return ["systemctl", "--no-ask-password", "restart", unit];
+    const options = (await this.serverArguments()).flatMap((word) => [
+      "-o",
+      `'${word.replaceAll("'", "'\\''")}'`,
+    ]);
+    const start = [
+      ...(await this.owner()).prefix,
+      await this.program("pg_ctl"),
+      "start",
+      "-s",
+      "-t",
+      "1000000",
+      "-D",
+      data,
+      "-l",
+      this.path(LOG),
+      ...options,
+    ];
+    if (process.env["INVOCATION_ID"] === undefined || !(await exists("/run/systemd/system")))
+      return [
+        "sh",
+        "-c",
+        'echo 0 2>/dev/null >/proc/self/oom_score_adj; exec nice -n "$0" "$@"',
+        `${Math.max(0, -getPriority())}`,
+        ...start,
+      ];
+    // Otherwise it would end with the agent's unit.
+    const properties = [
+      "Type=forking",
+      "KillMode=mixed",
+      "KillSignal=SIGINT",
+      "OOMPolicy=continue",
+      "TimeoutSec=infinity",
+    ];
+    return ["systemd-run", "--quiet", "--collect", ...properties.flatMap((one) => ["-p", one]), ...start];
+  }
+
+  /** Begins a fast shutdown, which disconnects a waiting commit without acknowledging it. */
+  async shutDown(): Promise<void> {
+    const pid = await this.postmaster();
+    if (pid !== null) process.kill(pid, "SIGINT");
+  }
+
+  /** Ends every process of the server, cleanly if `graceMs` is enough. */
+  async halt(graceMs: number, signal: AbortSignal): Promise<void> {
+    this.sql.close();
+    if (graceMs > 0 && (await this.postmaster()) !== null) {
+      await this.shutDown().catch(() => {});
+      await poll(async () => !(await isRunning(this)), signal, graceMs);
+    }
+    await this.shell("stopping PostgreSQL", killScript());
+    const { unit } = this.config;
+    // Keeps `Restart=` from starting it, and the unit from counting as failed.
+    if (unit !== null)
+      this.#unitStopped = run(
+        "systemctl",
+        ["sh", "-c", 'systemctl stop "$0"; systemctl reset-failed "$0"', unit],
+        { timeoutMs: 5000 },
+      ).catch(() => {});
+    if (!(await poll(async () => !(await isRunning(this)), signal, 3000)))
+      throw new DatabaseError(
+        "PostgreSQL still runs: it must run with the user and the primary group of its data directory's owner",
+      );
+    await removeStaleLocks(this);
+  }
+
+  async stop(graceMs: number, signal: AbortSignal): Promise<string> {
+    const contents = await this.contents().catch(() => null);
+    if (!(await exists(this.config.data))) return "there is no database";
+    // A damaged directory must not keep a server from being stopped.
+    if (await this.staysReadOnly().catch(() => false)) return "PostgreSQL is read-only";
+    await this.halt(graceMs, signal);
+    if (contents === "database") await this.seal();
+    return "PostgreSQL is stopped";
+  }
+
+  /** By its files. The order matters: a primary gets standby.signal only after it has left recovery. */
+  async staysReadOnly(): Promise<boolean> {
+    return (
+      !(await this.isPromoting()) && (await this.text(SIGNAL)) !== null && (await this.control()).isInRecovery
+    );
+  }
+}

@@ -1,0 +1,126 @@
+/** A connection that stays open, through a psql process. Any error ends it, and the next query connects again. */
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { baseEnvironment } from "../../../io/exec/run-command.js";
+import { oneLine } from "../../../io/log/printable.js";
+import { DatabaseError } from "../error.js";
+import type { Installation } from "./installation.js";
+
+const END = "end of answer";
+/** The defaults of a database or role must not cut the session off, or make it run their functions. */
+const OPTIONS =
+  "-c search_path=pg_catalog -c statement_timeout=0 -c idle_session_timeout=0 -c default_transaction_read_only=off -c default_transaction_isolation=read\\ committed -c client_min_messages=error -c jit=off";
+
+interface Login {
+  readonly conninfo: string;
+  /** Statements that begin each connection, and print nothing. */
+  readonly first?: string;
+}
+
+export class Session {
+  readonly #name: string;
+  readonly #files: Installation;
+  readonly #login: () => Promise<Login>;
+  #child: ChildProcessWithoutNullStreams | null = null;
+  #hasEnded = false;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(name: string, files: Installation, login: () => Promise<Login>) {
+    this.#name = name;
+    this.#files = files;
+    this.#login = login;
+  }
+
+  get isOpen(): boolean {
+    return this.#child !== null;
+  }
+
+  /** A `timeoutMs` of 0 waits until the signal. */
+  run(sql: string, signal?: AbortSignal, timeoutMs = 10_000): Promise<string> {
+    const answer = this.#queue.then(() => this.#ask(sql, signal, timeoutMs));
+    this.#queue = answer.catch(() => {});
+    return answer;
+  }
+
+  /** `select`: what follows SELECT. */
+  async rows<Row>(select: string, signal?: AbortSignal): Promise<Row[]> {
+    return JSON.parse(
+      (await this.run(`SELECT json_agg(answer) FROM (SELECT ${select}) answer`, signal)) || "[]",
+    );
+  }
+
+  async row<Row>(select: string, signal?: AbortSignal): Promise<Row> {
+    return (await this.rows<Row>(select, signal))[0] as Row;
+  }
+
+  async holds(condition: string, signal?: AbortSignal): Promise<boolean> {
+    return (await this.run(`SELECT ${condition}`, signal)) === "t";
+  }
+
+  close(): void {
+    this.#child?.kill("SIGKILL");
+    this.#child = null;
+  }
+
+  /** Closes it for good, also if it is just connecting. */
+  end(): void {
+    this.#hasEnded = true;
+    this.close();
+  }
+
+  async #open(): Promise<ChildProcessWithoutNullStreams> {
+    const { conninfo, first = "" } = await this.#login();
+    const [program = "", ...args] = [
+      ...(await this.#files.owner()).prefix,
+      await this.#files.program("psql"),
+    ];
+    if (this.#hasEnded) throw new DatabaseError(`${this.#name}: the connection is closed`);
+    const env = baseEnvironment({
+      LC_ALL: "C",
+      PGOPTIONS: OPTIONS,
+      PGCLIENTENCODING: "UTF8",
+      PGAPPNAME: "pointsman",
+    });
+    const child = spawn(program, [...args, "-XAtqw", "-v", "ON_ERROR_STOP=1", "-d", conninfo], { env });
+    const forget = (): void => {
+      if (this.#child === child) this.#child = null;
+    };
+    child.on("error", forget).on("exit", forget);
+    child.stdin.on("error", () => {}).write(first);
+    this.#child = child;
+    return child;
+  }
+
+  async #ask(sql: string, signal: AbortSignal | undefined, timeoutMs: number): Promise<string> {
+    const child = this.#child ?? (await this.#open());
+    signal?.throwIfAborted();
+    return new Promise((resolve, reject) => {
+      let [output, errors] = ["", ""];
+      const finish = (): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", fail);
+        child.off("close", fail);
+        for (const stream of [child.stdout, child.stderr]) stream.removeAllListeners("data");
+      };
+      const fail = (): void => {
+        finish();
+        this.close();
+        const why = errors.replace(/^psql: error: (connection to .*? failed: )?/, "").split("\n")[0];
+        reject(new DatabaseError(`${this.#name}: ${oneLine(why || "no answer")}`));
+      };
+      const timer = timeoutMs === 0 ? undefined : setTimeout(fail, timeoutMs);
+      signal?.addEventListener("abort", fail);
+      child.on("close", fail);
+      child.stderr.on("data", (chunk: Buffer) => {
+        errors = `${errors}${chunk}`.slice(0, 4096);
+      });
+      child.stdout.setEncoding("utf8").on("data", (chunk: string) => {
+        output += chunk;
+        if (output.length > 2 ** 22) return fail();
+        if (!output.endsWith(`${END}\n`)) return;
+        finish();
+        resolve(output.slice(0, -END.length - 1).trim());
+      });
+      child.stdin.write(`${sql};\n\\echo ${END}\n`);
+    });
+  }
+}

@@ -1,0 +1,183 @@
+/**
+ * Reads this server's write-ahead log, and compares it with another's.
+ *
+ * Equal timelines prove nothing: two promotions can take the same number at the same position, and a copy can be
+ * started as a primary without any. So the bytes before the supposed fork are compared too.
+ */
+import { stat } from "node:fs/promises";
+import { type Installation, list } from "./installation.js";
+import type { Session } from "./session.js";
+
+/** The part of the log that one timeline wrote. The last one has an infinite end. */
+export interface Span {
+  readonly timeline: number;
+  readonly begin: number;
+  readonly end: number;
+}
+
+/** Prints the number of commits, and the position and length of the last record. */
+const SUMMARY = `/^rmgr: Transaction.*desc: (COMMIT|PREPARE)/ { n++ } /^rmgr: / { last = $0 } END { print n + 0, substr(last, 1, 150) }`;
+
+function hex(value: number): string {
+  return value.toString(16).toUpperCase().padStart(8, "0");
+}
+
+export function formatLsn(position: number): string {
+  return `${Math.floor(position / 2 ** 32)
+    .toString(16)
+    .toUpperCase()}/${hex(position % 2 ** 32)}`;
+}
+
+function parseLsn(text: string): number {
+  return text.split("/").reduce((sum, half) => sum * 2 ** 32 + Number.parseInt(half, 16), 0);
+}
+
+export function historyFile(timeline: number): string {
+  return `pg_wal/${hex(timeline)}.history`;
+}
+
+export function parseHistory(text: string | null, timeline: number): Span[] {
+  const ended = [...(text ?? "").matchAll(/^\s*(\d+)\s+(\w+\/\w+)/gm)].map(([, number, lsn = ""]) => ({
+    timeline: Number(number),
+    end: parseLsn(lsn),
+  }));
+  return [...ended, { timeline, end: Infinity }].map((span, at) => ({
+    ...span,
+    begin: ended[at - 1]?.end ?? 0,
+  }));
+}
+
+export class Log {
+  readonly history: readonly Span[];
+  readonly timeline: number;
+  readonly segmentBytes: number;
+  readonly #files: Installation;
+  readonly #segments: ReadonlySet<string>;
+  readonly #signal: AbortSignal;
+
+  private constructor(
+    files: Installation,
+    segments: readonly string[],
+    segmentBytes: number,
+    history: readonly Span[],
+    signal: AbortSignal,
+  ) {
+    this.history = history;
+    this.timeline = history.at(-1)?.timeline ?? 1;
+    this.segmentBytes = segmentBytes;
+    this.#files = files;
+    this.#segments = new Set(segments);
+    this.#signal = signal;
+  }
+
+  static async open(files: Installation, signal: AbortSignal): Promise<Log> {
+    const segments = (await list(files.path("pg_wal"))).filter((name) => /^[0-9A-F]{24}$/.test(name));
+    const last = segments.at(-1);
+    // pg_control learns of a new timeline only at the next checkpoint.
+    const timeline = Number.parseInt(last?.slice(0, 8) ?? "1", 16);
+    const size = last === undefined ? 0 : (await stat(files.path("pg_wal", last))).size;
+    return new Log(
+      files,
+      segments,
+      size || 2 ** 24,
+      parseHistory(await files.text(historyFile(timeline)), timeline),
+      signal,
+    );
+  }
+
+  #start(position: number): number {
+    return position - (position % this.segmentBytes);
+  }
+
+  #name(timeline: number, position: number): string {
+    return `${hex(timeline)}${hex(Math.floor(position / 2 ** 32))}${hex(Math.floor((position % 2 ** 32) / this.segmentBytes))}`;
+  }
+
+  /** The file that holds a position. A timeline's first segment begins with a copy of its parent's last. */
+  segment(history: readonly Span[], position: number): string {
+    return this.#name(
+      history.findLast(({ begin }) => this.#start(begin) <= position)?.timeline ?? 1,
+      position,
+    );
+  }
+
+  segmentsBetween(from: number, to: number): string[] {
+    const [first, last] = [this.#name(0, from).slice(8), this.#name(0, to).slice(8)];
+    return [...this.#segments].filter((name) => name.slice(8) >= first && name.slice(8) <= last);
+  }
+
+  /** Reads one timeline until its end or a gap. Null: there is no record. */
+  async #scan(
+    { timeline, begin, end }: Span,
+    position: number,
+  ): Promise<{ commits: number; end: number } | null> {
+    const from = Math.max(begin, position);
+    // Without a limit, pg_waldump waits five seconds for a missing segment.
+    let limit = this.#start(from);
+    while (this.#segments.has(this.#name(timeline, limit))) limit += this.segmentBytes;
+    limit = Math.min(limit, end);
+    if (limit <= from) return null;
+    const args = [
+      await this.#files.program("pg_waldump"),
+      "-p",
+      "pg_wal",
+      "-t",
+      `${timeline}`,
+      "-s",
+      formatLsn(from),
+      "-e",
+      formatLsn(limit),
+    ];
+    // It exits with 1 at the end of the log, so only a higher status is a failure.
+    const text = await this.#files.shell(
+      "pg_waldump",
+      `{ "$@" || [ $? = 1 ] || kill $$; } | awk '${SUMMARY}'`,
+      args,
+      { signal: this.#signal },
+    );
+    const [, commits, length, lsn] = /^(\d+) .*?\d+\/ *(\d+),.*?lsn: (\w+\/\w+)/.exec(text) ?? [];
+    return lsn === undefined ? null : { commits: Number(commits), end: parseLsn(lsn) + Number(length) };
+  }
+
+  /** The end of the last whole record, without padding and page headers. Null: the log is missing. */
+  async end(): Promise<number | null> {
+    const { checkpoint } = await this.#files.control();
+    for (const span of this.history.toReversed()) {
+      const found = await this.#scan(span, checkpoint);
+      if (found !== null) return found.end;
+    }
+    return null;
+  }
+
+  /** Null: some of that log is missing. */
+  async commitsBetween(from: number, to: number): Promise<number | null> {
+    let commits = 0;
+    for (const span of this.history.filter(({ begin, end }) => end > from && begin < to)) {
+      const found = await this.#scan(span, from);
+      if (
+        found === null ||
+        (span.end < to ? this.#start(found.end - 1) < this.#start(span.end - 1) : found.end < to)
+      )
+        return null;
+      commits += found.commits;
+    }
+    return commits;
+  }
+
+  /** Whether both servers have the same bytes in the segment that leads up to `end`. Null: one of them lacks it. */
+  async matches(other: Session, history: readonly Span[], end: number): Promise<boolean | null> {
+    const name = this.segment(this.history, end - 1);
+    if (!this.#segments.has(name)) return null;
+    const length = end - this.#start(end - 1);
+    const [ours, theirs] = await Promise.all([
+      this.#files.shell("reading the log", `head -c ${length} pg_wal/${name} | sha256sum`, [], {
+        signal: this.#signal,
+      }),
+      other.run(
+        `SELECT encode(sha256(pg_read_binary_file('pg_wal/${this.segment(history, end - 1)}', 0, ${length}, true)), 'hex')`,
+        this.#signal,
+      ),
+    ]);
+    return theirs === "" ? null : ours.startsWith(theirs);
+  }
+}
