@@ -24,6 +24,7 @@ import { openAgentTls, watchFiles } from "../runtime/tls.js";
 import { formatProblem } from "../schema/problem.js";
 import { claimName } from "./agent-name.js";
 import { Balancers } from "./balancers.js";
+import { forgetRemovedDatabases, HostedDatabase, openDatabases } from "./databases.js";
 import { EpochFile, epochPath, type OpenedEpochs } from "./epoch-file.js";
 import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
@@ -112,10 +113,11 @@ export async function startAgent(
   let links: Links | null = null;
   try {
     const { memory } = await EpochFile.read(dataDir, { cluster, agent });
-    const [found, tls] = await Promise.all([
+    const [found, tls, opened] = await Promise.all([
       // After a group's first epoch nobody asks.
       addressesFound(groups.filter(({ group }) => !lookup(memory, group)?.seen)),
       openAgentTls(config, log),
+      openDatabases(config),
     ]);
     const pins = await TlsPins.open(dataDir, (message) => log.error({ code: "tls_files" }, message));
     const incarnation = randomInt(2 ** 47);
@@ -127,6 +129,7 @@ export async function startAgent(
     }
     release ??= await claimName(`${cluster}/${agent}`, NAME_MS);
     isHostTaken = true;
+    forgetRemovedDatabases(config);
     const { turn, doors } = await host.start();
     const deadlines: Record<string, number> = {};
     for (const [group, services] of host.services) deadlines[group] = await services.adopt();
@@ -145,7 +148,10 @@ export async function startAgent(
       { site, groups: groups.map(({ group }) => group), data: config.dataDir },
       `agent ${agent} of site ${site} started${isResuming ? "; it continues where the previous process left off" : until}`,
     );
-    const parts = { host, balancers, epochs, release, found, tls, pins, links, incarnation };
+    const databases = new Map(
+      [...opened].map(([group, one]) => [group, new HostedDatabase(config, group, one, log)]),
+    );
+    const parts = { host, databases, balancers, epochs, release, found, tls, pins, links, incarnation };
     return run(config, log, { ...parts, doors, deadlines, note: saved?.note });
   } catch (thrown) {
     links?.transport.close();
@@ -158,6 +164,7 @@ export async function startAgent(
 
 interface Parts {
   readonly host: LinuxHost;
+  readonly databases: ReadonlyMap<string, HostedDatabase>;
   readonly balancers: Balancers;
   readonly epochs: OpenedEpochs;
   readonly release: () => void;
@@ -172,11 +179,9 @@ interface Parts {
   readonly note: HandoverNote | undefined;
 }
 
-function run(
-  config: AgentConfig,
-  log: Log,
-  { host, balancers, epochs, release, found, tls, pins, links, incarnation, doors, deadlines, note }: Parts,
-): RunningAgent {
+function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
+  const { host, databases, balancers, epochs, release, tls, pins, links } = parts;
+  const { found, incarnation, doors, deadlines, note } = parts;
   const { agent, site, groups } = config;
   const { transport } = links;
   const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
@@ -200,6 +205,7 @@ function run(
     ...config,
     epochFile: epochPath(config.dataDir),
     services: host.services,
+    databases,
     hostFaults: () => host.faults(),
     onChecked: (group, faults) => runtime.post({ kind: "checked", group, faults }),
     log,
@@ -223,6 +229,7 @@ function run(
     clearTimeout(headStart);
     preflight.stop();
     ending.abort();
+    const jobsEnded = Promise.all([...databases.values()].map((one) => one.close()));
     if (last === undefined) await transport.settle(LAST_REPORT_MS);
     else
       await Promise.all([
@@ -236,11 +243,14 @@ function run(
       await host.stop().catch((thrown: unknown) => logFailure(log, thrown));
     else await leave(config, host, runtime.isDurable ? last : null, log);
     await withDeadline(pins.saved, last === undefined ? LAST_REPORT_MS : HANDOVER_MS.report, null);
+    // A stop lets a rewind finish. A handover has waited for that already.
+    await (last === undefined ? jobsEnded : withDeadline(jobsEnded, HANDOVER_MS.report, null));
     release();
     end(code);
   };
   const runtime: AgentRuntime = new AgentRuntime(holder, {
     host,
+    databases,
     persist: (memory) => epochs.file.write(memory),
     onDiskFailed: (thrown) =>
       log.error(
@@ -273,6 +283,7 @@ function run(
     monoMs: monoMs(),
     memory: epochs.memory,
     deadlines,
+    databases: Object.fromEntries([...databases].map(([group, one]) => [group, one.adopt()])),
     doors: Object.fromEntries(
       [...doors].map(([group, { slot, untilMs }]) => [
         group,
@@ -282,6 +293,14 @@ function run(
     ...(note === undefined ? {} : { note }),
   });
   stopClock = runtime.startClock(TICK_MS, { monoMs, asleepMs: sleepClock() });
+  for (const [group, database] of databases) {
+    let role = "";
+    void database.watch((facts) => {
+      if (facts.role !== role) preflight.onDatabaseChanged();
+      role = facts.role;
+      runtime.post({ kind: "data_read", group, facts });
+    }, ending.signal);
+  }
   const headStart = setTimeout(
     () => {
       preflight.start();
@@ -296,7 +315,8 @@ function run(
       runtime.post({ kind: "stop" });
     },
     handOver: () => {
-      if (!runtime.handOver()) log.info({}, "the agent will hand over when its hooks have ended");
+      if (!runtime.handOver())
+        log.info({}, "the agent will hand over when its hooks and database jobs have ended");
     },
   };
 }

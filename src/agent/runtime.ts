@@ -6,15 +6,19 @@
  */
 import type { Holder } from "../core/agent/agent.js";
 import type { AgentEffect, AgentEvent, AgentInput, Memory } from "../core/agent/contract.js";
+import type { DataJob } from "../core/agent/data-job.js";
 import type { HandoverNote } from "../core/agent/note.js";
+import { assert } from "../core/base/assert.js";
 import type { AgentReport } from "../core/model/agent.js";
 import type { PanelMessage } from "../core/model/failsafe.js";
 import { EXIT_SOFTWARE } from "../runtime/failure.js";
+import type { HostedDatabase } from "./databases.js";
 import type { Host } from "./host/contract.js";
 
 /** What the effects need from the environment. */
 export interface AgentWorld {
   readonly host: Pick<Host, "arm" | "open" | "close" | "runServices" | "hook">;
+  readonly databases?: ReadonlyMap<string, Pick<HostedDatabase, "run" | "setDeadline">>;
   /** Rejects when the disk fails: then it is tried again. */
   persist(memory: Memory): Promise<void>;
   /** A write failed, and is tried again. */
@@ -34,19 +38,24 @@ export interface AgentClocks {
 
 /** Delay before a failed disk write is retried. Whatever is held stays held meanwhile. */
 const DISK_RETRY_MS = 1_000;
+/** A handover lets a rejoin run this long, and then cancels it, because a copy may take hours. Unit: ms. */
+const REJOIN_GRACE_MS = 5_000;
+
+type RunKind = "hook" | DataJob["kind"];
 
 export class AgentRuntime {
   private readonly holder: Holder;
   private readonly world: AgentWorld;
   private readonly waiting: AgentInput[] = [];
-  private readonly hooks = new Map<number, AbortController>();
+  /** Hooks and database jobs, by run. */
+  private readonly runs = new Map<number, { readonly kind: RunKind; readonly controller: AbortController }>();
   private readonly writes: Extract<AgentEffect, { kind: "persist" }>[] = [];
   private isWriting = false;
   private clock: { readonly tickMs: number; readonly clocks: AgentClocks; tickedAtMonoMs: number } | null =
     null;
   private isRunning = false;
   private isHalted = false;
-  /** A handover waits for the hooks. */
+  /** A handover waits for the runs. */
   private isHandoverDue = false;
 
   constructor(holder: Holder, world: AgentWorld) {
@@ -86,13 +95,15 @@ export class AgentRuntime {
   }
 
   /**
-   * Hands over as soon as no hook runs, and returns whether that is now. A promotion that was cut short would have to
-   * start again, and could meet its own remains.
+   * Hands over as soon as no hook or job runs, and returns whether that is now. A promotion that was cut short would
+   * have to start again, and could meet its own remains.
    */
   handOver(): boolean {
-    const isNow = this.hooks.size === 0;
+    const isNow = this.runs.size === 0;
     this.isHandoverDue = !isNow;
     if (isNow) this.post({ kind: "hand_over" });
+    for (const { kind, controller } of this.runs.values())
+      if (kind === "rejoin") setTimeout(() => controller.abort(), REJOIN_GRACE_MS).unref();
     return isNow;
   }
 
@@ -132,23 +143,42 @@ export class AgentRuntime {
       case "send":
         return world.send(effect.message, effect.address);
       case "hook": {
-        const { run } = effect;
-        const controller = new AbortController();
-        this.hooks.set(run, controller);
-        void world.host.hook(effect.hook, controller.signal).then((outcome) => {
-          this.hooks.delete(run);
-          this.post({ kind: "hooked", run, outcome });
-          if (this.isHandoverDue) this.handOver();
-        });
-        return;
+        const { run, hook } = effect;
+        return this.track(run, "hook", async (signal) => ({
+          kind: "hooked",
+          run,
+          outcome: await world.host.hook(hook, signal),
+        }));
+      }
+      case "data_deadline":
+        return world.databases?.get(effect.group)?.setDeadline(effect.untilMonoMs);
+      case "data_job": {
+        const { run, group, job } = effect;
+        const database = world.databases?.get(group);
+        assert(database !== undefined, "a job for a group without a database");
+        return this.track(run, job.kind, async (signal) => ({
+          kind: "data_done",
+          run,
+          ...(await database.run(job, signal)),
+        }));
       }
       case "cancel":
-        return this.hooks.get(effect.run)?.abort();
+        return this.runs.get(effect.run)?.controller.abort();
       case "publish":
         return world.publish(effect.event);
       case "halt":
         return this.halt(0, effect.reason, null, effect.note);
     }
+  }
+
+  private track(run: number, kind: RunKind, work: (signal: AbortSignal) => Promise<AgentInput>): void {
+    const controller = new AbortController();
+    this.runs.set(run, { kind, controller });
+    void work(controller.signal).then((input) => {
+      this.runs.delete(run);
+      this.post(input);
+      if (this.isHandoverDue) this.handOver();
+    });
   }
 
   private carryOut(op: number, work: Promise<string | null>): void {
@@ -176,7 +206,7 @@ export class AgentRuntime {
   private halt(code: number, reason: string, thrown: unknown, note?: HandoverNote): void {
     if (this.isHalted) return;
     this.isHalted = true;
-    for (const hook of this.hooks.values()) hook.abort();
+    for (const { kind, controller } of this.runs.values()) if (kind !== "stop") controller.abort();
     this.world.halt(code, reason, thrown, note);
   }
 }

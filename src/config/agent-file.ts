@@ -33,6 +33,7 @@ import {
   word,
 } from "../schema/values.js";
 import { isMapping } from "../schema/written-path.js";
+import { buildDatabase, checkDatabases, databaseSchema } from "./agent-database.js";
 import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
 import { AGENT_PORT, checkListen } from "./agent-listen.js";
 import { buildService, serviceSchema, watchOfService } from "./agent-services.js";
@@ -264,6 +265,10 @@ const groupSchema = z.strictObject({
     oneOrMore(routeSchema).optional(),
     "Host routes that are announced while the site is primary.",
   ),
+  database: describe(
+    databaseSchema.optional(),
+    "The [database](postgresql.md) on this host, which is writable only while the site is primary. The group needs `data` in the witnesses' configuration.",
+  ),
   services: describe(
     oneOrMore(serviceSchema).optional(),
     "[Units of systemd](services.md) that run only while the site is primary. They start in this order, and stop in reverse.",
@@ -358,6 +363,7 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
     if (written !== null) groups.push(buildGroup(name, written));
   }
   for (const finding of checkAgentGroups(groups)) findings.push(finding);
+  if (root !== null) findings.push(...checkDatabases(root.site, groups));
   if (root?.listen !== undefined) findings.push(...checkListen(root.listen, groups));
   if (root === null || findings.some((finding) => isError(finding, "start"))) return null;
   const witnesses = Object.entries(root.witnesses).map(([name, addresses]) => ({
@@ -392,6 +398,7 @@ function buildGroup(group: string, section: GroupSection): GroupResources {
     hooks: { drain: buildHook(drain), promote: buildHook(promote), demote: buildHook(demote) },
     ...(watches.length === 0 ? {} : { watches }),
     ...(services.length === 0 ? {} : { services: services.map(buildService) }),
+    ...(section.database && { database: buildDatabase(section.database) }),
   };
 }
 

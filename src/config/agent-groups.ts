@@ -56,7 +56,7 @@ function checkResources(resources: GroupResources): Finding[] {
   const findings = commandsOfAgent(resources).flatMap(({ command, path }) => checkCommand(command, path));
   const path = ["groups", group];
   const holds = addresses.length + (ports?.ports.length ?? 0) + routes.length + services.length > 0;
-  if (!holds && Object.values(hooks).every((one) => one === null)) {
+  if (!holds && resources.database === undefined && Object.values(hooks).every((one) => one === null)) {
     const remedy = "Write `addresses`, `ports` or `routes`: what belongs to whoever is primary.";
     findings.push({ code: "missing", path, message: "has nothing to hold", remedy, value: null });
   }

@@ -1,6 +1,7 @@
 /** What an agent's file says about its host: the addresses, ports, routes and hooks of each group. */
 import type { HookOrder } from "../core/agent/contract.js";
 import type { WatchRule } from "../core/agent/watches.js";
+import type { DatabaseConfig } from "../kinds/databases/drivers.js";
 import type { ExecHook } from "../kinds/routes/spec.js";
 
 /** An address that goes to whichever site is primary. */
@@ -74,6 +75,7 @@ export interface GroupResources {
   readonly watches?: readonly ProcessWatch[];
   /** In the order of their start; each also has a watch. Absent: none. */
   readonly services?: readonly ServiceConfig[];
+  readonly database?: DatabaseConfig;
 }
 
 /** The addresses that the agent itself adds and announces. The gate guards all of the group's. */

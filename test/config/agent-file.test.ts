@@ -268,3 +268,31 @@ test("what cannot follow the lease is refused", () => {
     assert.match(result.kind === "refused" ? result.errors.map(formatProblem).join() : "", says);
   }
 });
+
+describe("a database", () => {
+  const database = `    database: { postgresql: { data: /srv/pg, unit: pg, hosts: { a: 10.1.0.10:5432, b: 10.2.0.10:5432 } } }\n`;
+  const alone = `${GOOD.slice(0, GOOD.indexOf("    addresses"))}${database}`;
+
+  test("is enough for a group, and may have a fenced port that lets the other site in", () => {
+    assert.equal(accept(alone).groups[0]?.database?.data, "/srv/pg");
+    accept(`${alone}    ports: { tcp: 5432, allow: 10.2.0.0/16 }\n`);
+    accept(`${alone}    ports: { tcp: 443, udp: 5432 }\n`);
+  });
+
+  for (const [text, expected] of [
+    [alone.replace("{ a: 10", "{ c: 10"), "lacks this agent's site, a"],
+    [`${alone}  other:\n${database.replace("/srv/pg", "/srv/pg/")}`, "already belongs to group shop"],
+    [`${alone}    services: { unit: pg }\n`, "is also under `services`"],
+    [`${alone}    watch: { unit: pg.service }\n`, "is also under `watch`"],
+    [`${alone}    ports: { tcp: 5000-6000, allow: 10.1.0.0/16 }\n`, "is not allowed through the fence"],
+    [`${alone}    addresses: { address: 10.1.0.10/24, interface: eth0 }\n`, "moves with group shop"],
+  ] as const)
+    test(`is refused: ${expected}`, () => {
+      const result = parseAgentConfig(text, "agent.yaml", "start");
+      assert.ok(result.kind === "refused");
+      assert.deepEqual(
+        result.errors.map((one) => formatProblem(one).includes(expected) || one),
+        [true],
+      );
+    });
+});

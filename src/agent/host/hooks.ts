@@ -36,7 +36,7 @@ export function runWithFacts(
   order: HookOrder | Rehearsal,
   signal: AbortSignal,
 ): Promise<StepOutcome> {
-  const { plan } = order;
+  const { plan, data } = order;
   const facts = {
     cluster: config.cluster,
     group: order.group,
@@ -51,6 +51,7 @@ export function runWithFacts(
     agent: config.agent,
     site: config.site,
     reason: plan?.reason ?? null,
+    ...(data && { primaryPosition: data.position, primaryAgeMs: data.ageMs, synced: data.synced }),
   };
   return runHookProgram(hook, {
     facts,
@@ -66,6 +67,11 @@ export function runWithFacts(
       POINTSMAN_IDEMPOTENCY_KEY: facts.idempotencyKey,
       POINTSMAN_AGENT: facts.agent,
       POINTSMAN_SITE: facts.site,
+      ...(data && {
+        POINTSMAN_PRIMARY_POSITION: String(data.position ?? ""),
+        POINTSMAN_PRIMARY_AGE_MS: String(data.ageMs ?? ""),
+        POINTSMAN_SYNCED: data.synced.join(","),
+      }),
     },
     whose: `the host of agent ${config.agent}`,
     isAgentHook: true,

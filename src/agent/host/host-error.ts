@@ -23,8 +23,12 @@ export const HOST_CODES = {
     "correct `watch` in the agent's file, or repair `systemctl` or `docker`; `pointsman agent check` tries it",
   ],
   hands_unit_unfit: [
-    "systemd would not start or stop a unit of `services` with the lease",
+    "systemd would not start or stop a unit of `services` with the lease, or is not set up for the `database`",
     "do what the message says, then run `sudo pointsman agent units`",
+  ],
+  hands_unguarded: [
+    "the database has no lease, or nothing would stop it at the lease's end if the agent died; it is not promoted",
+    "run the agent as root, with room in /run and in its data directory",
   ],
   hands_gate_refused: [
     "nftables refused a change of the gate",

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { HostConfig } from "../../config/host-config.js";
+import { AGENT_UNIT, FENCE_UNIT, sandboxLines } from "./database-units.js";
 import { HostError } from "./host-error.js";
 import { type Binding, dropInOf, unfitFaults } from "./service-bindings.js";
 import { LEASE_TEMPLATE, leaseDropIn } from "./service-deadline.js";
@@ -16,7 +17,11 @@ const RELOAD_MS = 90_000;
 const AGENT_STOP_MS = 15_000;
 
 /** Calls `tell` with each change. Rejects with a `HostError`, or with the file system's error. */
-export async function installUnits(config: HostConfig, tell: (change: string) => void): Promise<void> {
+export async function installUnits(
+  config: HostConfig,
+  databasePaths: readonly string[],
+  tell: (change: string) => void,
+): Promise<void> {
   const groups = await Promise.all(
     [...servicesOf(config).values()].map(async (services) => ({
       services,
@@ -47,11 +52,13 @@ export async function installUnits(config: HostConfig, tell: (change: string) =>
     if (isNew && !hasTime()) deadline.write(Number.POSITIVE_INFINITY);
     if (hasTime()) await mustSucceed(["start", deadline.unit], RELOAD_MS);
   }
+  const agentLines = sandboxLines(databasePaths);
   // Such an agent stops the services before it disarms the watchdog, and killing it meanwhile would reset the host.
   if (config.watchdog !== null && groups.length > 0) {
     const stopMs = AGENT_STOP_MS + Math.max(...groups.map(({ services }) => services.stopMs));
-    add("pointsman-agent.service", `[Service]\nTimeoutStopSec=${stopMs}ms\n`);
+    agentLines.push(`TimeoutStopSec=${stopMs}ms`);
   }
+  if (agentLines.length > 0) add(AGENT_UNIT, `[Service]\n${agentLines.join("\n")}\n`);
   for (const [file, text] of dropIns) write(file, text, tell);
   for (const file of readdirSync(UNITS).map((entry) => join(UNITS, entry, name))) {
     if (dropIns.has(file) || !existsSync(file)) continue;
@@ -59,6 +66,8 @@ export async function installUnits(config: HostConfig, tell: (change: string) =>
     tell(`removed ${file}`);
   }
   await mustSucceed(["daemon-reload"], RELOAD_MS);
+  if (config.groups.some(({ database, ports }) => database && ports))
+    if ((await mustSucceed(["enable", FENCE_UNIT], RELOAD_MS)) !== "") tell(`enabled ${FENCE_UNIT}`);
   for (const { services } of groups)
     for (const { message } of await services.faults()) throw new HostError("hands_unit_unfit", message);
 }

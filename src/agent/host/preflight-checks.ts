@@ -37,6 +37,7 @@ import {
   writeFault,
   wrongToolFault,
 } from "./checks.js";
+import { unitFaults } from "./database-units.js";
 import { readInterfaces } from "./interface.js";
 import type { HostedServices } from "./services.js";
 
@@ -142,6 +143,32 @@ export function serviceChecks(
     const run = async (): Promise<GroupFault[]> =>
       (await services.faults()).map((fault) => ({ ...fault, group }));
     return [{ what: "the services", groups: [resources], run }];
+  });
+}
+
+export interface CheckedDatabase {
+  readonly database: { readonly writablePaths: readonly string[] };
+  faults(isSynchronous: boolean | null): Promise<readonly HostFault[]>;
+}
+
+export function databaseChecks(
+  groups: readonly GroupResources[],
+  holders: Holders,
+  databases?: ReadonlyMap<string, CheckedDatabase>,
+): Check[] {
+  return groups.flatMap((resources) => {
+    const { group } = resources;
+    const hosted = databases?.get(group);
+    if (hosted === undefined) return [];
+    return [
+      () => hosted.faults(holders.entryOf(group)?.data?.isSynchronous ?? null),
+      // systemd sets this variable, and an agent that it did not start has no sandbox.
+      async () => (process.env["INVOCATION_ID"] ? unitFaults(resources, hosted.database.writablePaths) : []),
+    ].map((look) => ({
+      what: "the database",
+      groups: [resources],
+      run: async () => (await look()).map((fault) => ({ ...fault, group })),
+    }));
   });
 }
 

@@ -14,6 +14,8 @@ import { hardwareAddresses } from "./interface.js";
 import {
   addressChecks,
   type Check,
+  type CheckedDatabase,
+  databaseChecks,
   type GroupFault,
   type Holders,
   hookChecks,
@@ -42,6 +44,7 @@ export interface PreflightOptions extends Omit<HostConfig, "watchdog"> {
   readonly dataDir: string;
   readonly epochFile: string;
   readonly services?: ReadonlyMap<string, HostedServices>;
+  readonly databases?: ReadonlyMap<string, CheckedDatabase>;
   /** What the running host has found itself; it concerns all groups. */
   readonly hostFaults: () => readonly HostFault[];
   /** The faults of a group have changed; those that block come first. Before the first call it has none. */
@@ -67,6 +70,7 @@ export class HostPreflight {
   readonly #queues: readonly Queue[];
   readonly #addresses: Queue;
   readonly #rehearsals: Queue;
+  readonly #databases: Queue;
   readonly #stopping = new AbortController();
   /** The faults of each check or watch that found any. */
   readonly #found = new Map<Source, readonly GroupFault[]>();
@@ -91,6 +95,7 @@ export class HostPreflight {
       QUICK_CHECKS,
       SLOW_MS,
     );
+    this.#databases = queue(databaseChecks(groups, this.#holders, options.databases), QUICK_CHECKS, SLOW_MS);
     this.#queues = [
       queue(hostChecks(groups, dataDir), QUICK_CHECKS, 0),
       queue(hookChecks(groups), QUICK_CHECKS, 0),
@@ -98,6 +103,7 @@ export class HostPreflight {
       queue(toolChecks(groups), QUICK_CHECKS, SLOW_MS),
       queue(writeChecks(groups, options.epochFile), QUICK_CHECKS, SLOW_MS),
       queue(serviceChecks(groups, options.services), QUICK_CHECKS, SLOW_MS),
+      this.#databases,
       this.#rehearsals,
       this.#addresses,
     ];
@@ -124,6 +130,11 @@ export class HostPreflight {
   /** A reply of the leader, which says which hosts are expected to answer for the addresses. */
   onReply(reply: AgentReply): void {
     if (this.#holders.take(reply)) this.#addresses.dueAt = 0;
+  }
+
+  /** What a database lacks depends on its role. */
+  onDatabaseChanged(): void {
+    this.#databases.dueAt = 0;
   }
 
   /** A watch that cannot tell is a warning: the end of its process would go unnoticed. */
@@ -166,7 +177,8 @@ export class HostPreflight {
       this.#keep(check, await check.run().catch(() => before));
     }
     queue.running = null;
-    if (checks.some((check) => this.#found.get(check)?.some(({ blocks }) => blocks)))
+    const isUrgent = ({ blocks }: HostFault): boolean => blocks || queue === this.#databases;
+    if (checks.some((check) => this.#found.get(check)?.some(isUrgent)))
       queue.dueAt = Math.min(queue.dueAt, startedAt + SLOW_BLOCKED_MS - QUICK_MS / 2);
   }
 

@@ -7,12 +7,17 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { uptime } from "node:os";
 
-const DIRECTORY = "/run/pointsman-lease";
+export const LEASE_DIRECTORY = "/run/pointsman-lease";
 /** Later than any uptime. */
 const OPEN_END = 10 ** 15;
 
-/** `$$` and `%%` are systemd's escapes. The added 1 keeps hundredths such as 08 from being read as octal. */
-const HAS_TIME_LEFT = `read -r end < ${DIRECTORY}/%i && read -r now _ < /proc/uptime && left=$$((end - $\${now%%.*} * 100 - 1$\${now#*.} + 100)) && [ $$left -gt 0 ]`;
+/** A shell condition that sets `left`. The added 1 keeps hundredths such as 08 from being read as octal. */
+export function hasTimeLeft(file: string): string {
+  return `read -r end < ${file} && read -r now _ < /proc/uptime && left=$((end - \${now%.*} * 100 - 1\${now#*.} + 100)) && [ $left -gt 0 ]`;
+}
+
+/** systemd needs `$` and `%` doubled, except in its own `%i`. */
+const HAS_TIME_LEFT = hasTimeLeft(`${LEASE_DIRECTORY}/%i`).replace(/\$|%(?!i)/g, "$&$&");
 
 export const LEASE_TEMPLATE = {
   name: "pointsman-lease@.service",
@@ -43,13 +48,11 @@ export function leaseDropIn(units: readonly string[], stopMs: number): string {
   return `[Service]\nExecStop=-/bin/sh -c '${script}' sh ${names}\nTimeoutStopSec=${stopMs}ms\n`;
 }
 
-export class ServiceDeadline {
-  readonly unit: string;
+export class DeadlineFile {
   readonly file: string;
 
-  constructor(cluster: string, group: string) {
-    this.unit = `pointsman-lease@${cluster}.${group}.service`;
-    this.file = `${DIRECTORY}/${cluster}.${group}`;
+  constructor(name: string) {
+    this.file = `${LEASE_DIRECTORY}/${name}`;
   }
 
   /** On the clock of `performance.now()`, and infinite if it is open. Null: none was written since the boot. */
@@ -67,9 +70,18 @@ export class ServiceDeadline {
   write(untilMonoMs: number): void {
     // The uptime is read first, so that a pause in between makes the deadline earlier, never later.
     const end = Math.floor(uptime() * 100 + (untilMonoMs - performance.now()) / 10);
-    mkdirSync(DIRECTORY, { recursive: true, mode: 0o755 });
+    mkdirSync(LEASE_DIRECTORY, { recursive: true, mode: 0o755 });
     const draft = `${this.file}.${process.pid}`;
     writeFileSync(draft, `${Math.min(Math.max(0, end), OPEN_END)}\n`, { mode: 0o644 });
     renameSync(draft, this.file);
+  }
+}
+
+export class ServiceDeadline extends DeadlineFile {
+  readonly unit: string;
+
+  constructor(cluster: string, group: string) {
+    super(`${cluster}.${group}`);
+    this.unit = `pointsman-lease@${cluster}.${group}.service`;
   }
 }

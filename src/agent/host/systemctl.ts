@@ -1,4 +1,5 @@
 /** Asks systemd about units, and gives it orders. */
+import { existsSync } from "node:fs";
 import { baseEnvironment, type CommandResult, runCommand } from "../../io/exec/run-command.js";
 import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
 import { oneLine } from "../../io/log/printable.js";
@@ -8,6 +9,7 @@ const PROPERTIES = [
   ...["Id", "LoadState", "ActiveState", "Job", "Result", "ControlGroup", "Where"],
   ...["BindsTo", "After", "Triggers", "RequiredBy", "BoundBy", "ConsistsOf"],
   ...["Type", "RemainAfterExit", "KillMode", "SendSIGKILL", "TimeoutStopUSec", "ExecStop", "ExecStopPost"],
+  ...["UnitFileState", "ProtectSystem", "ReadWritePaths"],
 ] as const;
 
 /** systemd does not answer while it reloads or is upgraded, and that must not count as a failed start or stop. */
@@ -15,6 +17,10 @@ const SHOW = { timeoutMs: 30_000, retryMs: 1000 } as const;
 
 /** A property that occurs several times has a line for each; one that the unit lacks is empty. */
 export type Unit = Readonly<Record<(typeof PROPERTIES)[number], string>>;
+
+export function hasSystemd(): boolean {
+  return existsSync("/run/systemd/system");
+}
 
 /** Never rejects. The exit code says little: a stop that fails also exits with 0. */
 export function systemctl(

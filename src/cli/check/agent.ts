@@ -20,6 +20,7 @@ import type { GroupStop } from "../../protocol/transport/wire/agent-stream.js";
 import { openAgentTls } from "../../runtime/tls.js";
 import type { ConfigProblem } from "../../schema/problem.js";
 import { pathExists } from "../path-exists.js";
+import { checkDatabases } from "./agent-databases.js";
 import { checkHost } from "./agent-host.js";
 import { checkListen } from "./agent-listen.js";
 import { checkServices } from "./agent-services.js";
@@ -65,7 +66,7 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
   const units = checkServices(config, witnesses.some(({ isUp }) => isUp) ? stops : null);
   const host = [
     ...found,
-    ...(await Promise.all([...balancers, ...watches, ...units])).flat(),
+    ...(await Promise.all([...balancers, ...watches, ...units, checkDatabases(config)])).flat(),
     ...checkCertificate(tls),
     ...listen,
   ];
@@ -152,7 +153,15 @@ async function askWitnesses(
   }
 }
 
-function holdings({ addresses, keepalived, ports, routes, services = [], hooks }: GroupResources): string[] {
+function holdings({
+  addresses,
+  keepalived,
+  ports,
+  routes,
+  services = [],
+  database,
+  hooks,
+}: GroupResources): string[] {
   const ranges = (ports?.ports ?? []).map(
     ({ protocol, from, to }) => `${protocol} ${from === to ? from : `${from}-${to}`}`,
   );
@@ -167,6 +176,7 @@ function holdings({ addresses, keepalived, ports, routes, services = [], hooks }
         ? `route by BIRD's protocol ${route.protocol}`
         : `route ${route.prefix} by ExaBGP`,
     ),
+    ...(database === undefined ? [] : [`${database.kind} in ${database.data}`]),
     ...services.map(({ unit }) => `unit ${unit}`),
     ...Object.entries(hooks).flatMap(([name, hook]) =>
       hook === null ? [] : [`hook ${name}: ${hook.command.join(" ")}`],

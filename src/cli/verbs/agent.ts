@@ -46,12 +46,16 @@ export function registerAgent(program: Command, cli: Cli): void {
 function registerUnits(agent: Command, file: () => string, cli: Cli): void {
   agent
     .command("units")
-    .description("tie the file's `services` to the lease, so that systemd stops them even without the agent")
+    .description(
+      "set up systemd: tie the file's `services` to the lease, and give the agent access to its `database`",
+    )
     .action(async () => {
       const { installUnits } = await import("../../agent/host/install-units.js");
       const { HostError } = await import("../../agent/host/host-error.js");
       const config = await loadFile(file(), cli);
-      await installUnits(config, (change) => cli.out(change)).catch((error: Error) => {
+      const { openDatabases } = await import("../../agent/databases.js");
+      const paths = [...(await openDatabases(config)).values()].flatMap((one) => one.writablePaths);
+      await installUnits(config, paths, (change) => cli.out(change)).catch((error: Error) => {
         if (error instanceof HostError) throw new CliError(EXIT.unavailable, error.code, error.message);
         if (!("syscall" in error)) throw error;
         throw new CliError(EXIT.unavailable, "hands_data_unwritable", `${error.message}: run this as root`);

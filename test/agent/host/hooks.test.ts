@@ -100,3 +100,16 @@ test("a watchdog that is not there, or that nobody reads, is refused with what t
   execFileSync("mkfifo", [fifo]);
   await assert.rejects(new Watchdog(fifo).start(), /ENXIO/);
 });
+
+test("a hook beside a database is told the primary's last reading, which is empty if unknown", async () => {
+  const config = configWith(
+    "promote",
+    'echo "$POINTSMAN_PRIMARY_POSITION/$POINTSMAN_PRIMARY_AGE_MS/$POINTSMAN_SYNCED"',
+  );
+  const told = async (data: NonNullable<HookOrder["data"]>): Promise<string> =>
+    (
+      await runAgentHook(config, { ...order("promote", PLAN), data }, new AbortController().signal)
+    ).detail.trim();
+  assert.equal(await told({ position: 4096, ageMs: 0, synced: ["eu", "ap"] }), "4096/0/eu,ap");
+  assert.equal(await told({ position: null, ageMs: null, synced: [] }), "//");
+});

@@ -1,0 +1,127 @@
+/**
+ * A shell outside the agent that stops a database at its deadline (service-deadline.ts), and then exits.
+ *
+ * Under systemd it is a transient unit, because everything in the agent's own unit dies with the agent. It reads the
+ * deadline and the command from files, so a successor takes it over by writing those. Without them it does nothing.
+ */
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { HostConfig } from "../config/host-config.js";
+import { baseEnvironment } from "../io/exec/run-command.js";
+import { oneLine } from "../io/log/printable.js";
+import { DeadlineFile, hasTimeLeft, LEASE_DIRECTORY } from "./host/service-deadline.js";
+import { hasSystemd } from "./host/systemctl.js";
+import { tryTool } from "./host/tools.js";
+
+/** `$1` is the deadline's file. Sleeps are short because they do not count while the machine is suspended. */
+const SCRIPT = `echo $$ > "$1.pid" || exit
+tries=0
+while [ $tries -lt 20 ] && read -r pid < "$1.pid" && [ "$pid" = $$ ]; do
+  if ${hasTimeLeft('"$1"')}; then
+    tries=0
+    [ $left -lt 25 ] || left=25
+    sleep 0.$((left / 10))$((left % 10))
+  elif [ -e "$1" ] && echo "The lease has ended: stopping the database" && ! /bin/sh "$1.stop"; then
+    tries=$((tries + 1))
+    sleep 0.1
+  else
+    ${hasTimeLeft('"$1"')} || exit 0
+  fi
+done
+`;
+/** Without default dependencies it also keeps watch during a shutdown. */
+const PROPERTIES =
+  "DefaultDependencies=no IgnoreOnIsolate=yes Restart=on-failure Nice=-10 OOMScoreAdjust=-1000";
+/** The wait for a new guard, which is also the pause before the next attempt. */
+const START = { tries: 300, pauseMs: 10 } as const;
+
+/** An agent's name is unique only within its network namespace. */
+function prefixOf({ cluster, agent }: HostConfig): string {
+  return `${cluster}.${agent}.${statSync("/proc/self/ns/net").ino}.`;
+}
+
+/** The groups for which any process of this agent has left a deadline. */
+export function guardedGroups(config: HostConfig): readonly string[] {
+  const prefix = prefixOf(config);
+  return (existsSync(LEASE_DIRECTORY) ? readdirSync(LEASE_DIRECTORY) : [])
+    .filter((name) => name.startsWith(prefix) && name.endsWith(".database"))
+    .map((name) => name.slice(prefix.length, -".database".length));
+}
+
+export class DatabaseGuard {
+  readonly deadline: DeadlineFile;
+  readonly #group: string;
+  #command = "";
+  #starting: Promise<void> | null = null;
+
+  constructor(config: HostConfig, group: string) {
+    this.#group = group;
+    this.deadline = new DeadlineFile(`${prefixOf(config)}${group}.database`);
+  }
+
+  /** Moves the deadline before it returns. Resolves when a guard is running, or rejects with the reason. */
+  async set(untilMonoMs: number, stopCommand: readonly string[]): Promise<void> {
+    const { file } = this.deadline;
+    this.deadline.write(untilMonoMs);
+    const command = `exec ${stopCommand.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ")}\n`;
+    const isRunning = this.#pid() !== null;
+    if (command !== this.#command || !isRunning) replace(`${file}.stop`, command);
+    this.#command = command;
+    if (isRunning) return;
+    this.#starting ??= this.#start().finally(() => {
+      this.#starting = null;
+    });
+    await this.#starting;
+  }
+
+  /** Also ends a stop command that is under way, which could otherwise hit the database once it is a standby. */
+  dismiss(): void {
+    const pid = this.#pid();
+    for (const suffix of ["", ".pid", ".stop", ".sh"]) rmSync(this.deadline.file + suffix, { force: true });
+    try {
+      if (pid !== null) process.kill(-pid, "SIGTERM");
+    } catch {
+      // It has just exited.
+    }
+  }
+
+  #pid(): number | null {
+    const { file } = this.deadline;
+    try {
+      const pid = Number(readFileSync(`${file}.pid`, "utf8"));
+      return readFileSync(`/proc/${pid}/cmdline`, "utf8").endsWith(`.sh\0${file}\0`) ? pid : null;
+    } catch {
+      return null;
+    }
+  }
+
+  async #start(): Promise<void> {
+    const { file } = this.deadline;
+    replace(`${file}.sh`, SCRIPT);
+    const args = [`${file}.sh`, file];
+    let why = "its guard did not start";
+    if (hasSystemd()) {
+      const { exitCode, output } = await tryTool("systemd-run", [
+        ...["--collect", "--no-ask-password", `--unit=pointsman-guard-${randomUUID().slice(0, 8)}`],
+        `--description=Pointsman's lease on the database of ${this.#group}`,
+        ...PROPERTIES.split(" ").map((property) => `--property=${property}`),
+        ...["/bin/sh", ...args],
+      ]);
+      if (exitCode !== 0) why = `systemd-run failed: ${oneLine(output, 80)}`;
+    } else
+      spawn("/bin/sh", args, { cwd: "/", env: baseEnvironment(), detached: true, stdio: "ignore" })
+        .on("error", () => undefined)
+        .unref();
+    for (let tries = 0; this.#pid() === null && (this.deadline.read() ?? 0) > performance.now(); tries++) {
+      if (tries === START.tries) throw new Error(why);
+      await sleep(START.pauseMs);
+    }
+  }
+}
+
+function replace(file: string, text: string): void {
+  writeFileSync(`${file}.new`, text, { mode: 0o600 });
+  renameSync(`${file}.new`, file);
+}

@@ -1,0 +1,214 @@
+/** Connects the agent's core to each group's database, whatever its kind: readings, jobs and the deadline. */
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { AgentConfig } from "../config/agent-file.js";
+import type { DataJob } from "../core/agent/data-job.js";
+import type { DataFacts } from "../core/model/data.js";
+import type { HostFault } from "../core/model/readiness.js";
+import type { StepOutcome } from "../core/model/state.js";
+import { replaceFile } from "../io/files.js";
+import type { Log } from "../io/log/log.js";
+import { failed } from "../io/outcome.js";
+import type { Database } from "../kinds/databases/contract.js";
+import { messageOf } from "../runtime/failure.js";
+import { DatabaseGuard, guardedGroups } from "./database-guard.js";
+
+const READ_EVERY_MS = 200;
+/** A job that keeps ending in the same way is logged once in this time. Unit: ms. */
+const REPEAT_MS = 60_000;
+/** With a group's name, a file in the data directory: that database has had a deadline or a job. */
+const MARK = "managed-";
+
+export interface JobResult {
+  readonly outcome: StepOutcome;
+  readonly facts: DataFacts;
+}
+
+/** By group, for those that have one. Changes nothing. */
+export async function openDatabases({
+  groups,
+  site,
+  dataDir,
+}: AgentConfig): Promise<ReadonlyMap<string, Database>> {
+  const opened = new Map<string, Database>();
+  for (const { group, database, addresses } of groups) {
+    if (database === undefined) continue;
+    // Other agents start sooner without the drivers.
+    const { openDatabase } = await import("../kinds/databases/drivers.js");
+    const place = {
+      group,
+      site,
+      stateDir: join(dataDir, "databases", group),
+      addresses: addresses.map(({ address }) => address),
+    };
+    opened.set(group, openDatabase(database, place));
+  }
+  return opened;
+}
+
+/** From now on, leaves alone the databases that the agent's file no longer names. */
+export function forgetRemovedDatabases(config: AgentConfig): void {
+  const { dataDir, groups } = config;
+  const isRemoved = (name: string): boolean =>
+    !groups.some(({ group, database }) => group === name && database);
+  for (const group of guardedGroups(config).filter(isRemoved)) new DatabaseGuard(config, group).dismiss();
+  for (const name of existsSync(dataDir) ? readdirSync(dataDir) : [])
+    if (name.startsWith(MARK) && isRemoved(name.slice(MARK.length)))
+      rmSync(join(dataDir, name), { force: true });
+}
+
+export class HostedDatabase {
+  readonly database: Database;
+  readonly #group: string;
+  readonly #log: Pick<Log, "info" | "warn">;
+  readonly #guard: DatabaseGuard;
+  readonly #markFile: string;
+  #marking: Promise<void> | null = null;
+  #untilMonoMs = 0;
+  /** Why the last deadline would not hold without the agent; null: it would. */
+  #unguarded: Promise<HostFault | null> = Promise.resolve(null);
+  #lastJob: Promise<unknown> = Promise.resolve();
+  #stopping = new AbortController();
+  #jobsEnded = 0;
+  /** When each recent line was logged. */
+  readonly #logged = new Map<string, number>();
+
+  constructor(config: AgentConfig, group: string, database: Database, log: Pick<Log, "info" | "warn">) {
+    this.database = database;
+    this.#group = group;
+    this.#log = log;
+    this.#guard = new DatabaseGuard(config, group);
+    this.#markFile = join(config.dataDir, MARK + group);
+  }
+
+  /** The deadline that a new process begins with. */
+  adopt(): number {
+    if (existsSync(this.#markFile)) this.#marking = Promise.resolve();
+    const written = this.#guard.deadline.read() ?? 0;
+    if (written > performance.now()) this.setDeadline(written);
+    else this.#untilMonoMs = this.#marking === null ? Number.POSITIVE_INFINITY : 0;
+    return this.#untilMonoMs;
+  }
+
+  setDeadline(untilMonoMs: number): void {
+    this.#untilMonoMs = untilMonoMs;
+    this.#unguarded = faultOf(
+      untilMonoMs === Number.POSITIVE_INFINITY
+        ? this.#leaveAlone()
+        : Promise.all([this.#guard.set(untilMonoMs, this.database.stopCommand), this.#mark()]),
+    );
+  }
+
+  /** Reads at once, and then until `signal`. */
+  async watch(onRead: (facts: DataFacts) => void, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const before = this.#jobsEnded;
+      const pause = sleep(READ_EVERY_MS);
+      const facts = await this.database.read();
+      if (before === this.#jobsEnded && !signal.aborted) onRead(facts);
+      await pause;
+    }
+  }
+
+  /** Jobs never overlap: a `stop` cancels the others, and waits for their end. Never rejects. */
+  run(job: DataJob, signal: AbortSignal): Promise<JobResult> {
+    if (job.kind === "stop") {
+      this.#stopping.abort();
+      this.#stopping = new AbortController();
+    }
+    const either = AbortSignal.any([signal, this.#stopping.signal]);
+    const result = this.#lastJob.then(async () => {
+      const name = describeJob(job);
+      this.#tell("info", `${name} begins`);
+      const outcome = await this.#carryOut(job, either);
+      if (outcome.kind === "done") this.#tell("info", `${name} is done: ${outcome.message}`);
+      else if (either.aborted) this.#tell("info", `${name} was cancelled`);
+      else
+        this.#tell("warn", `${name} failed: ${outcome.message}`, {
+          code: outcome.code,
+          detail: outcome.detail,
+        });
+      // After a success, whatever another job does is news again.
+      if (outcome.kind === "done")
+        for (const line of this.#logged.keys()) if (!line.startsWith(name)) this.#logged.delete(line);
+      const facts = await this.database.read();
+      this.#jobsEnded += 1;
+      return { outcome, facts };
+    });
+    this.#lastJob = result;
+    return result;
+  }
+
+  async faults(isSynchronous: boolean | null): Promise<readonly HostFault[]> {
+    const unguarded = await this.#unguarded;
+    return [...(unguarded === null ? [] : [unguarded]), ...(await this.database.check(isSynchronous))];
+  }
+
+  /** Waits for the running job. The server and its deadline stay as they are. */
+  async close(): Promise<void> {
+    await Promise.all([this.#lastJob, this.#unguarded]);
+    await this.database.close();
+  }
+
+  async #carryOut(job: DataJob, signal: AbortSignal): Promise<StepOutcome> {
+    if (job.kind === "release") return this.database.run(job, signal);
+    const unmarked = faultOf(this.#mark());
+    if (job.kind === "stop") {
+      const outcome = await this.database.run(job, signal);
+      if (outcome.kind !== "done") return outcome;
+      this.#untilMonoMs = 0;
+      this.#guard.dismiss();
+      this.#unguarded = Promise.resolve(null);
+      return outcome;
+    }
+    const fault = (await unmarked) ?? (job.kind === "promote" ? await this.#unguarded : null);
+    if (fault !== null) return failed(fault.code, fault.message, true);
+    if (job.kind === "promote" && this.#untilMonoMs <= performance.now())
+      return failed("hands_unguarded", "this host's lease has ended", true);
+    return this.database.run(job, signal);
+  }
+
+  #mark(): Promise<void> {
+    this.#marking ??= replaceFile(this.#markFile, "").catch((thrown: unknown) => {
+      this.#marking = null;
+      throw thrown;
+    });
+    return this.#marking;
+  }
+
+  async #leaveAlone(): Promise<void> {
+    this.#guard.dismiss();
+    await this.#marking;
+    this.#marking = null;
+    rmSync(this.#markFile, { force: true });
+  }
+
+  #tell(level: "info" | "warn", line: string, fields: object = {}): void {
+    const now = performance.now();
+    for (const [known, atMs] of this.#logged) if (now > atMs + REPEAT_MS) this.#logged.delete(known);
+    if (this.#logged.has(line)) return;
+    this.#logged.set(line, now);
+    this.#log[level](
+      { event: "database", group: this.#group, ...fields },
+      `${this.#group}: database: ${line}`,
+    );
+  }
+}
+
+function faultOf(work: Promise<unknown>): Promise<HostFault | null> {
+  return work.then(
+    () => null,
+    (thrown: unknown) => ({
+      code: "hands_unguarded",
+      message: `cannot tie the database to the lease (${messageOf(thrown)}): run the agent as root, with room in /run and its data directory`,
+      blocks: false,
+    }),
+  );
+}
+
+function describeJob(job: DataJob): string {
+  if (job.kind === "sync") return `sync with ${job.sites.join(", ") || "no site"}`;
+  if (job.kind === "drain") return `drain to ${job.to}`;
+  return job.kind === "rejoin" ? `rejoin from ${job.from}` : job.kind;
+}

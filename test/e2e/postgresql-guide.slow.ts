@@ -1,0 +1,258 @@
+/** Follows docs/postgresql.md with its own code blocks: real systemd, the supplied agent unit, and Debian's layout. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
+import { parse } from "yaml";
+import { always, until } from "../support/until.js";
+import { commandIn, THIS } from "../upgrade/packages.js";
+import { act } from "./act.js";
+import { type Deployment, PLACE, withDeployment } from "./tickets/deployment.js";
+import { HOSTS, type HostName, VIP } from "./tickets/network.js";
+import { GROUP, skipTickets } from "./tickets/scene.js";
+import { skipWithoutSystemd } from "./tickets/systemd.js";
+
+const TEMPLATE = "/lib/systemd/system/postgresql@.service";
+const AGENT_FILE = "/etc/pointsman/agent.yaml";
+/** An agent must restart within a lease, even on a busy machine. */
+const LEASE_MS = 8000;
+/** With the lab's addresses. */
+const GUIDE = readFileSync(join(THIS, "docs/postgresql.md"), "utf8")
+  .replace(/10\.(\d)\.0\.10/g, "10.0.$1.1")
+  .replaceAll("192.0.2.10", VIP)
+  .replaceAll("eth0", "lan0");
+const BLOCKS = [...GUIDE.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, text = ""]) => text);
+const [BOTH = "", AT_A = "", AT_B = "", INIT = "", DATA = "", DATABASE = "", ...REST] = BLOCKS;
+const [UNITS = "", CHECK = "", KILL = "", MOVE_BACK = "", DISCARD = "", ...UNTESTED] = REST;
+
+/** What installing the package leaves, and a way in for the test's client. */
+const INSTALL = `rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass
+pg_createcluster 15 main
+echo 'host postgres shop 10.60.0.0/24 trust' >> /etc/postgresql/15/main/pg_hba.conf
+systemctl enable --now postgresql@15-main`;
+
+class Operator {
+  readonly on: Deployment;
+  private rows = 0;
+
+  constructor(on: Deployment) {
+    this.on = on;
+  }
+
+  sql(host: HostName, query: string): Promise<string> {
+    return this.on.systemd(host).run(`cd /; timeout 20 runuser -u postgres -- psql -qAtc "${query}"`);
+  }
+
+  async type(line: string): Promise<string> {
+    const { exit, stdout, stderr } = await this.on.command("c", line.trim().split(" ").slice(1));
+    assert.equal(exit, 0, stdout + stderr);
+    return stdout;
+  }
+
+  /** Writes a row through the address that moves, and finds all rows so far at that host. */
+  async writes(primary: HostName): Promise<void> {
+    await until(
+      `${primary} is writable`,
+      async () => (await this.sql(primary, "select pg_is_in_recovery()")) === "f",
+      { everyMs: 500 },
+    );
+    const insert = `insert into orders values (${++this.rows}) on conflict do nothing`;
+    const line = `timeout 5 psql -h ${VIP} -U shop postgres -c '${insert}'`;
+    await until("a client writes", () => this.on.systemd(primary).run(line), { everyMs: 500 });
+    assert.equal(await this.sql(primary, "select count(*) from orders"), String(this.rows));
+  }
+
+  async settled(primary: HostName): Promise<void> {
+    await this.writes(primary);
+    const look = (): Promise<string> =>
+      this.sql(primary === "a" ? "b" : "a", "select pg_is_in_recovery(), count(*) from orders");
+    await until("the standby has the same rows", async () => (await look()) === `t|${this.rows}`, {
+      everyMs: 500,
+    });
+    await this.on.report(
+      "the group is ready",
+      ({ readiness, group }) =>
+        readiness?.state === "ready" && readiness.warnings.length === 0 && group.ticket.site === primary,
+    );
+  }
+
+  /** The server must outlast `event`, and the deadline of that moment. */
+  async survives(host: HostName, event: string): Promise<void> {
+    const look = (): Promise<string> => this.sql(host, "select pg_postmaster_start_time()");
+    const before = await look();
+    await this.on.systemd(host).run(event);
+    await always("the server runs", LEASE_MS + 1000, async () => (await look()) === before, 1000);
+  }
+
+  /** Reads the process list, because a query can also fail for other reasons. */
+  async stopped(host: HostName): Promise<void> {
+    await until(`the server at ${host} stops`, () => this.on.systemd(host).run("! pgrep -x postgres"), {
+      everyMs: 250,
+    });
+  }
+}
+
+function scene(
+  name: string,
+  files: { readonly data: string; readonly database: string },
+  body: (operator: Operator, t: TestContext) => Promise<void>,
+): void {
+  const isInstalled = existsSync(TEMPLATE) || process.env["CI"] === "true";
+  const skip = skipTickets() || skipWithoutSystemd() || (!isInstalled && "needs Debian's postgresql-15");
+  test(name, { skip, timeout: 900_000 }, async (t) => {
+    assert.deepEqual(UNTESTED, []);
+    const cwd = mkdtempSync(join(tmpdir(), "pointsman-guide-"));
+    t.after(() => rmSync(cwd, { recursive: true }));
+    await promisify(execFile)(
+      "sh",
+      ["-c", INIT.replace("pointsman", '"$0" "$1"'), process.execPath, commandIn(THIS)],
+      { cwd },
+    );
+    const written = (file: string): string => readFileSync(join(cwd, file), "utf8");
+    await withDeployment(
+      {
+        root: THIS,
+        edit: (document) => {
+          Object.assign(document, parse(written("pointsman.yaml") + files.data));
+          document.timings = { lease: `${LEASE_MS}ms` };
+          document.groups[GROUP] = { ...document.groups[GROUP], stability: "1s", holdDown: "1s" };
+        },
+        underSystemd: async (on, site) => {
+          const host = on.systemd(site);
+          await host.addUnits({
+            "postgresql@.service": readFileSync(TEMPLATE, "utf8"),
+            "pointsman-fence.service": on.host(site).unitFile("pointsman-fence.service"),
+          });
+          await host.run(INSTALL);
+          if (site === "a")
+            await new Operator(on).sql(
+              site,
+              "create user shop; create table orders (id int primary key); grant all on orders to shop",
+            );
+          await host.run(BOTH + (site === "a" ? AT_A : AT_B));
+          writeFileSync(on.host(site).outside(AGENT_FILE), written(`agent-${site}.yaml`) + files.database);
+          await host.run("systemctl enable --now pointsman-agent");
+          await until("the agent names its sandbox", () =>
+            /cannot write to \/var\/lib\/postgresql.*agent units/.test(readFileSync(host.log, "utf8")),
+          );
+          await host.run(UNITS);
+        },
+      },
+      async (on) => {
+        const operator = new Operator(on);
+        await act(t, "the empty host becomes a standby, and no setting is missing", async () => {
+          await operator.settled("a");
+          for (const host of HOSTS) assert.match(await on.systemd(host).run(CHECK), /ok +database of shop/);
+        });
+        await body(operator, t);
+      },
+    );
+  });
+}
+
+scene("the guide leads to a failover and back", { data: DATA, database: DATABASE }, async (operator, t) => {
+  const [a, b] = [operator.on.systemd("a"), operator.on.systemd("b")];
+  await act(t, "the server is killed, and rejoins", async () => {
+    await a.run(KILL);
+    await operator.settled("b");
+  });
+  await act(t, "the group moves back", async () => {
+    await operator.type(MOVE_BACK);
+    await operator.settled("a");
+  });
+  await act(t, "a reload and a restart of the agent stop nothing", () =>
+    operator.survives("a", "systemctl reload pointsman-agent; systemctl restart pointsman-agent"),
+  );
+  await act(t, "the primary stops although the agent's whole unit was killed", async () => {
+    await a.addUnits({ "pointsman-agent.service.d/once.conf": "[Service]\nRestart=no" });
+    await a.run("systemctl kill -s KILL pointsman-agent");
+    await operator.stopped("a");
+    await operator.writes("b");
+    await a.run("systemctl start pointsman-agent");
+    await operator.settled("b");
+  });
+  await act(t, "after a power cut, the old primary is read-only even before its agent starts", async () => {
+    await b.run("systemctl disable pointsman-agent");
+    b.powerOff();
+    await operator.writes("a");
+    await b.boot();
+    assert.equal(await until("it answers", () => operator.sql("b", "select pg_is_in_recovery()")), "t");
+    await b.run("systemctl start pointsman-agent");
+    await operator.settled("a");
+  });
+});
+
+scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }, async (operator, t) => {
+  const { on } = operator;
+  const a = on.systemd("a");
+  await act(t, "readiness and `agent check` name a missing setting until it is back", async () => {
+    const set = (size: string): Promise<string> =>
+      a.run(
+        `echo 'max_slot_wal_keep_size = ${size}' >> /etc/postgresql/15/main/postgresql.conf; systemctl reload postgresql@15-main`,
+      );
+    await set("-1");
+    assert.match(await a.run(CHECK).catch(String), /max_slot_wal_keep_size/);
+    await on.report("it is named", ({ readiness }) =>
+      JSON.stringify(readiness).includes("max_slot_wal_keep_size"),
+    );
+    await set("10GB");
+    await operator.settled("a");
+  });
+  await act(t, "a primary that is restarted on hold becomes writable again", async () => {
+    await operator.type("pointsman hold shop --reason test");
+    await a.run("systemctl restart postgresql@15-main");
+    await operator.writes("a");
+  });
+  await act(t, "a database that was taken back needs neither agent nor standby", async () => {
+    await operator.type("pointsman config adopt");
+    const file = join(on.host("c").directory, "changed.yaml");
+    writeFileSync(file, (await operator.type("pointsman config show")).replace(/ +data:\s+loss: none\n/, ""));
+    await operator.type(`pointsman config apply ${file} --reason test --yes`);
+    for (const host of HOSTS.map((name) => on.systemd(name))) {
+      await until("it is released", () => readFileSync(host.log, "utf8").includes("release is done"));
+      await host.run(`sed -i '/database:/,$d' ${AGENT_FILE}; ${UNITS}`);
+    }
+    on.systemd("b").powerOff();
+    await operator.survives("a", "systemctl stop pointsman-agent");
+    await a.run("systemctl restart postgresql@15-main");
+    await operator.sql("a", "insert into orders values (0)");
+  });
+  await act(t, "a fenced port needs the fence at boot", async () => {
+    appendFileSync(
+      on.host("a").outside(AGENT_FILE),
+      `${DATABASE}    ports: { tcp: 5432, allow: 10.0.0.0/16 }\n`,
+    );
+    await assert.rejects(a.run(CHECK), /cannot write to .*after a reboot/s);
+    await a.run("pointsman agent units; systemctl is-enabled pointsman-fence");
+    assert.doesNotMatch(await a.run(CHECK).catch(String), /agent units/);
+  });
+});
+
+const OTHER_CHOICES = { data: DATA.replace("none", "16MB"), database: DATABASE.replace(/.*unit:.*\n/, "") };
+
+scene("the guide with some loss, and without `unit`", OTHER_CHOICES, async (operator, t) => {
+  const { on } = operator;
+  await act(t, "a server that the agent has started outlives the agent's unit", async () => {
+    await operator.survives("b", "systemctl restart pointsman-agent");
+    await operator.settled("a");
+  });
+  await act(t, "what a cut-off site wrote waits for consent", async () => {
+    await on.network.lab.isolate(PLACE.a);
+    await operator.sql(
+      "a",
+      "do 'begin for n in 1..20 loop insert into orders values (-n); commit; end loop; end'",
+    );
+    await operator.writes("b");
+    await on.network.lab.heal();
+    await until(
+      "status names the command",
+      async () => (await on.command("c", ["status"])).stdout.replace(/\s+/g, " ").includes(DISCARD.trim()),
+      { everyMs: 1000 },
+    );
+    await operator.type(DISCARD);
+    await operator.settled("b");
+  });
+});
