@@ -35,6 +35,8 @@ export async function compare(server: Server, source: Source, signal: AbortSigna
     (await server.role(signal)) === "standby"
       ? Number(await server.sql.run(`SELECT ${RECEIVED}`, signal))
       : null;
+  const replayed =
+    received === null ? 0 : Number(await server.sql.run("SELECT pg_last_wal_replay_lsn() - '0/0'", signal));
   const log = await Log.open(server, signal);
   const theirs = parseHistory(source.history, source.timeline);
   const differs = log.history.findIndex(
@@ -84,6 +86,8 @@ export async function compare(server: Server, source: Source, signal: AbortSigna
   };
 
   const fork = await findFork();
+  // It has applied records that a later stream has overwritten.
+  if (replayed > fork && end <= fork) return uncounted;
   const isSame = await log.matches(session, theirs, Math.min(end, fork));
   const isSameNumber = log.timeline === source.timeline;
   if (isSame === false || (isSame === null && isSameNumber && differs < 0 && (await server.wasPrimary()))) {

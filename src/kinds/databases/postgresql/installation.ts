@@ -211,11 +211,10 @@ export class Installation {
   /** The server's arguments: those of its last start, or else what finds its configuration. */
   async serverArguments(): Promise<string[]> {
     const { data } = this.config;
-    const isInside = (await list(data)).includes("postgresql.conf");
     const last = (await this.#lastStart()).slice(1);
     // `-D` may be relative, or name a directory that has been moved or that only holds the configuration.
     const kept = last.filter((word, at) => word !== "-D" && last[at - 1] !== "-D");
-    if (isInside || kept.some((word) => /config.file=/.test(word))) return kept;
+    if (kept.some((word) => /config.file=/.test(word))) return kept;
     const directories = last.filter((_, at) => last[at - 1] === "-D");
     for (const version of await list("/etc/postgresql"))
       for (const name of await list(`/etc/postgresql/${version}`).catch(() => []))
@@ -224,7 +223,7 @@ export class Installation {
       const named = /^\s*data_directory\s*=?\s*'(.*?)'/m.exec(
         await readFile(file, "utf8").catch(() => ""),
       )?.[1];
-      if (named !== undefined && resolve(named) === data) return [...kept, "-c", `config_file=${file}`];
+      if (named !== undefined && resolve(named) === data) return [...kept, "-D", dirname(file)];
     }
     return kept;
   }

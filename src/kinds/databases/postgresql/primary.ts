@@ -1,7 +1,7 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
 import type { SiteId } from "../../../core/base/ids.js";
 import { DatabaseError } from "../error.js";
-import { isRunning, PROMOTING } from "./processes.js";
+import { isMemoryInUse, PROMOTING } from "./processes.js";
 import { RECEIVED, STREAMS } from "./reading.js";
 import { poll, type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
@@ -48,6 +48,13 @@ export async function promote(server: Server, holdCommits: boolean, signal: Abor
   await server.requireDatabase();
   const { sql } = server;
   const settings = { ...DETACHED, ...(holdCommits ? { synchronous_standby_names: HOLD } : {}) };
+  // A former primary that was started read-only may never accept connections.
+  if (
+    (await server.role(signal)) === null &&
+    (await server.isStartingReadOnly()) &&
+    (await server.wasPrimary())
+  )
+    await server.halt(0, signal);
   const role = await server.settle(signal);
   // Without slots a rejoin may need a copy, which is no reason to stay down.
   const keepLog = (): Promise<void> => createSlots(sql, server.others, signal).catch(() => {});
@@ -64,7 +71,7 @@ export async function promote(server: Server, holdCommits: boolean, signal: Abor
   } else if (role !== "primary") {
     if (role === null) {
       await storeSettings(server, settings);
-      await server.startReadOnly(signal);
+      await server.startReadOnly(signal, Infinity);
     }
     const wasHeld = (await sql.run(NAMES, signal)) === HOLD;
     await server.apply(settings, signal);
@@ -141,7 +148,7 @@ export async function verify(server: Server, signal: AbortSignal): Promise<strin
 export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<string> {
   const { sql } = server;
   return server.remote(server.address(to), async (standby) => {
-    const isWritable = (await server.role(signal)) === "primary";
+    const isWritable = (await server.settle(signal, CATCH_UP_MS)) === "primary";
     if (isWritable) {
       const behind = (why: string): DatabaseError =>
         new DatabaseError(`site ${to} ${why}, so the primary was not stopped`, "database_behind");
@@ -157,18 +164,17 @@ export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<
       await server.seal(true);
     }
     try {
-      await server.shutDown();
+      const isShutDown = async (): Promise<boolean> => (await server.control()).isShutDown;
       // A dead replica or a slow archive can delay the exit long after the last record is written.
       await poll(
-        async () => (await server.control()).isShutDown || (await server.postmaster()) === null,
+        async () => !(await server.shutDown().catch(() => false)) || poll(isShutDown, signal, 500),
         signal,
       );
-      if (!(await server.control()).isShutDown) await server.halt(0, signal);
+      if (!(await isShutDown())) await server.halt(0, signal);
       const log = await Log.open(server, signal);
       const end = await log.end();
-      const hasAll =
-        end !== null &&
-        (await poll(() => standby.holds(`${RECEIVED} >= ${end}`, signal), signal, CATCH_UP_MS));
+      if (end === null) throw new Error("the end of the log cannot be read here");
+      const hasAll = await poll(() => standby.holds(`${RECEIVED} >= ${end}`, signal), signal, CATCH_UP_MS);
       if (!hasAll || (!isWritable && (await log.matches(standby, log.history, end)) === false))
         throw new Error("it lacks the end of the log");
     } catch (error) {
@@ -178,7 +184,7 @@ export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<
         false,
       );
     } finally {
-      await poll(async () => !(await isRunning(server)), signal, 1000);
+      await poll(async () => !(await isMemoryInUse(server)), signal, 1000);
       await server.stop(0, signal);
     }
     return `PostgreSQL is stopped, and site ${to} has all of its log`;

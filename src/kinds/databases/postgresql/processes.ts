@@ -57,11 +57,14 @@ export async function readPidFile(files: Installation): Promise<PidFile> {
 }
 
 /** Shared memory is PostgreSQL's own test. It needs no program, and also shows processes that /proc hides. */
-export async function isRunning(files: Installation): Promise<boolean> {
+export async function isMemoryInUse(files: Installation): Promise<boolean> {
   const [key = 0, id] = (await readPidFile(files)).memory;
   const segments = await readFile("/proc/sysvipc/shm", "utf8").catch(() => "");
-  const isAttached = new RegExp(`^ *${key | 0} +${id}( +\\d+){4} +[1-9]`, "m").test(segments);
-  return isAttached || (await findProcesses(files)).length > 0;
+  return new RegExp(`^ *${key | 0} +${id}( +\\d+){4} +[1-9]`, "m").test(segments);
+}
+
+export async function isRunning(files: Installation): Promise<boolean> {
+  return (await isMemoryInUse(files)) || (await findProcesses(files)).length > 0;
 }
 
 /** PostgreSQL does not start while the pid in its lock files exists, even as a zombie or as another program. */

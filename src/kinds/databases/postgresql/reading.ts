@@ -19,13 +19,14 @@ function newest(pattern: string): string {
 
 /**
  * SQL: it streams the newest timeline that it has heard of, and the log fits. A record that does not fit ends the
- * receiver at once, so a young receiver counts only when all is replayed.
+ * receiver at once, so a young receiver counts only when all is replayed. The subquery reads the source's position
+ * after our own.
  */
 export const FOLLOWS = `EXISTS (SELECT FROM pg_stat_wal_receiver r JOIN pg_stat_activity a USING (pid)
   WHERE status = 'streaming' AND slot_name = current_setting('primary_slot_name')
   AND starts_with(current_setting('primary_conninfo'), format('host=%s port=%s ', sender_host, sender_port))
   AND received_tli >= coalesce(${newest(".history")}, 1)
-  AND pg_last_wal_replay_lsn() <= greatest(latest_end_lsn, pg_last_wal_receive_lsn())
+  AND pg_last_wal_replay_lsn() <= (SELECT greatest(latest_end_lsn, receive_start_lsn) FROM pg_stat_wal_receiver)
   AND (greatest(latest_end_lsn, flushed_lsn) <= pg_last_wal_replay_lsn() OR abs(extract(epoch FROM now() - backend_start)) > 0.3))`;
 
 interface Primary {
@@ -153,10 +154,9 @@ export class Reader {
     const startsWritable = (await server.text(SIGNAL)) === null;
     if (!(await isRunning(server)))
       return { ...silent("stopped", "PostgreSQL is not running"), startsWritable };
-    const { pid, status } = await readPidFile(server);
+    const { pid } = await readPidFile(server);
     // A negative pid is that of single-user mode, which precedes a rewind.
-    const isReadOnly =
-      pid < 0 || (await server.staysReadOnly()) || (!startsWritable && status === "starting");
+    const isReadOnly = pid < 0 || (await server.isStartingReadOnly());
     return silent(isReadOnly ? "stopped" : "unknown", problem);
   }
 }

@@ -11,7 +11,7 @@ import { DatabaseError } from "../error.js";
 import type { Source } from "./compare.js";
 import { HALF_REBUILT, list, run } from "./installation.js";
 import { requireRoom, sizeText, usedBytes } from "./kept.js";
-import { findProcesses, killScript } from "./processes.js";
+import { findProcesses, killScript, removeStaleLocks } from "./processes.js";
 import { poll, type Server, SIGNAL } from "./server.js";
 import { HOLD, type Settings, slotOf, storeSettings } from "./settings.js";
 
@@ -61,6 +61,7 @@ export class Rebuild {
     );
     const [postgres, rewind] = [await server.program("postgres"), await server.program("pg_rewind")];
     await server.halt(0, signal);
+    await removeStaleLocks(server);
     await this.#saveOwnFiles();
     signal.throwIfAborted();
     try {

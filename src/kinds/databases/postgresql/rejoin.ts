@@ -16,6 +16,8 @@ import { historyFile } from "./wal.js";
 
 /** For how long a standby may neither stream nor replay before the attempt fails. */
 const STALL_MS = 8000;
+/** A longer start goes on, but the next attempt checks that the source still has the log for it. */
+const REPLAY_MS = 60_000;
 
 export function rejoin(
   server: Server,
@@ -66,7 +68,10 @@ export function rejoin(
     const failure = way === "rewind" ? await rebuild.rewind() : null;
     if (way === "copy" || failure !== null) await rebuild.copy(keep);
     if (way !== "follow") report("replaying the log");
+    const slot = await server.sql.run("SHOW primary_slot_name", signal).catch(() => "");
     await follow(server, from, source, signal);
+    if (!/^(pointsman_|$)/.test(slot))
+      return `PostgreSQL follows site ${from}, and no longer uses slot ${slot}: drop it there, or it holds back log`;
     return `PostgreSQL follows site ${from}${way === "follow" ? "" : failure === null ? `, after a ${way}` : `, after a copy (${failure})`}`;
   });
 }
@@ -112,7 +117,10 @@ async function judge(server: Server, source: Source, signal: AbortSignal): Promi
     await storeSettings(server, DETACHED);
   } else {
     await server.apply(DETACHED, signal);
-    await poll(() => server.sql.holds("NOT EXISTS (SELECT FROM pg_stat_wal_receiver)", signal), signal);
+    const isDetached = (): Promise<boolean> =>
+      server.sql.holds("NOT EXISTS (SELECT FROM pg_stat_wal_receiver)", signal);
+    // A receiver that is between two timelines ignores the setting.
+    if (!(await poll(isDetached, signal, 1000))) await server.halt(0, signal);
   }
   return compare(server, source, signal);
 }
@@ -137,7 +145,7 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
     // It may need the source's log before it can answer.
     const pid = await server.postmaster();
     if (pid !== null) process.kill(pid, "SIGHUP");
-    if ((await server.settle(signal)) === null) await server.launch(signal);
+    if ((await server.settle(signal, REPLAY_MS)) === null) await server.launch(signal, REPLAY_MS);
   }
   await server.apply(settings, signal);
 

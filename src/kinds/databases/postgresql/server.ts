@@ -4,6 +4,7 @@
  * A primary also has standby.signal, so that every start is read-only. The file's text then names the site, which may
  * resume its own timeline; a standby's file is empty.
  */
+import { readFile } from "node:fs/promises";
 import { getPriority } from "node:os";
 import { type SiteId, siteId } from "../../../core/base/ids.js";
 import { exists } from "../../../io/files.js";
@@ -15,6 +16,7 @@ import { DatabaseError } from "../error.js";
 import { Installation, run } from "./installation.js";
 import {
   findProcesses,
+  isMemoryInUse,
   isRunning,
   killScript,
   PROMOTING,
@@ -26,6 +28,8 @@ import { DETACHED, quoted, type Settings, slotOf, storeSettings } from "./settin
 
 export const SIGNAL = "standby.signal";
 const LOG = "server.log";
+/** A read-only start may never end without a primary, and must not hold up the next job. */
+const START_MS = 5000;
 
 /** Asks often at first, and less often the longer it takes. False: the time is over. Rejects on the signal. */
 export async function poll(
@@ -191,32 +195,35 @@ export class Server extends Installation {
   /** Null: there is none, although its backends may live. */
   async postmaster(): Promise<number | null> {
     const { pid } = await readPidFile(this);
-    return pid > 0 && (await findProcesses(this)).includes(pid) ? pid : null;
+    const isAlive = (await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "")) !== "";
+    return isAlive && (await findProcesses(this)).includes(pid) ? pid : null;
   }
 
   /** Waits for a server that is starting or stopping. Null: none of its processes is left. */
-  async settle(signal: AbortSignal): Promise<"primary" | "standby" | null> {
+  async settle(signal: AbortSignal, timeoutMs = Infinity): Promise<"primary" | "standby" | null> {
     const role = await this.role(signal);
     if (role !== null) return role;
     const isChanging = async (): Promise<boolean> =>
       !["ready", "standby"].includes((await readPidFile(this)).status) && (await this.postmaster()) !== null;
-    await poll(async () => !(await isChanging()), signal);
+    if (!(await poll(async () => !(await isChanging()), signal, timeoutMs)))
+      throw new DatabaseError(`PostgreSQL is still ${(await readPidFile(this)).status || "starting"}`);
     if ((await this.postmaster()) === null) return this.halt(0, signal).then(() => null);
     // After a backend's crash, the pid file says "ready" throughout recovery.
     await poll(async () => (await this.role(signal)) !== null, signal, 3000);
     return (await this.sql.holds("pg_is_in_recovery()", signal)) ? "standby" : "primary";
   }
 
-  async startReadOnly(signal: AbortSignal): Promise<void> {
+  async startReadOnly(signal: AbortSignal, timeoutMs = START_MS): Promise<void> {
     await this.requireDatabase();
-    if ((await this.settle(signal)) !== null) return;
+    if ((await this.settle(signal, timeoutMs)) !== null) return;
     await this.seal();
-    await this.launch(signal);
+    await this.launch(signal, timeoutMs);
   }
 
   /** Starts the stopped server as its files say, and waits until it answers. */
-  async launch(signal: AbortSignal): Promise<void> {
+  async launch(signal: AbortSignal, timeoutMs = Infinity): Promise<void> {
     await this.#unitStopped;
+    await removeStaleLocks(this);
     let ended: string | null = null;
     // The starter only looks every 100 ms, so it is not waited for.
     void run("its start", await this.#startCommand(), { signal })
@@ -227,8 +234,9 @@ export class Server extends Installation {
       .then((text) => {
         ended = text;
       });
-    await poll(async () => ended !== null || (await this.role(signal)) !== null, signal);
-    if ((await this.settle(signal)) !== null) return;
+    if (!(await poll(async () => ended !== null || (await this.role(signal)) !== null, signal, timeoutMs)))
+      throw new DatabaseError("PostgreSQL is still starting");
+    if ((await this.settle(signal, timeoutMs)) !== null) return;
     const { unit } = this.config;
     const logged =
       unit !== null
@@ -279,17 +287,16 @@ export class Server extends Installation {
     return ["systemd-run", "--quiet", "--collect", ...properties.flatMap((one) => ["-p", one]), ...start];
   }
 
-  /** Begins a fast shutdown, which disconnects a waiting commit without acknowledging it. */
-  async shutDown(): Promise<void> {
+  /** Begins a fast shutdown, which disconnects a waiting commit without acknowledging it. False: none runs. */
+  async shutDown(): Promise<boolean> {
     const pid = await this.postmaster();
-    if (pid !== null) process.kill(pid, "SIGINT");
+    return pid !== null && process.kill(pid, "SIGINT");
   }
 
   /** Ends every process of the server, cleanly if `graceMs` is enough. */
   async halt(graceMs: number, signal: AbortSignal): Promise<void> {
     this.sql.close();
-    if (graceMs > 0 && (await this.postmaster()) !== null) {
-      await this.shutDown().catch(() => {});
+    if (graceMs > 0 && (await this.shutDown().catch(() => false))) {
       await poll(async () => !(await isRunning(this)), signal, graceMs);
     }
     await this.shell("stopping PostgreSQL", killScript());
@@ -301,11 +308,10 @@ export class Server extends Installation {
         ["sh", "-c", 'systemctl stop "$0"; systemctl reset-failed "$0"', unit],
         { timeoutMs: 5000 },
       ).catch(() => {});
-    if (!(await poll(async () => !(await isRunning(this)), signal, 3000)))
+    if (!(await poll(async () => !(await isMemoryInUse(this)), signal, 3000)))
       throw new DatabaseError(
         "PostgreSQL still runs: it must run with the user and the primary group of its data directory's owner",
       );
-    await removeStaleLocks(this);
   }
 
   async stop(graceMs: number, signal: AbortSignal): Promise<string> {
@@ -316,6 +322,14 @@ export class Server extends Installation {
     await this.halt(graceMs, signal);
     if (contents === "database") await this.seal();
     return "PostgreSQL is stopped";
+  }
+
+  /** For a server that does not answer. A former primary's pg_control shows recovery only once its log is replayed. */
+  async isStartingReadOnly(): Promise<boolean> {
+    return (
+      (await this.staysReadOnly()) ||
+      ((await this.text(SIGNAL)) !== null && (await readPidFile(this)).status === "starting")
+    );
   }
 
   /** By its files. The order matters: a primary gets standby.signal only after it has left recovery. */

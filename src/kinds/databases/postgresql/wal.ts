@@ -127,6 +127,9 @@ export class Log {
       formatLsn(from),
       "-e",
       formatLsn(limit),
+      // Otherwise it takes the segment size from any file, even from one that is still blank.
+      this.#name(timeline, from),
+      this.#name(timeline, limit - 1),
     ];
     // It exits with 1 at the end of the log, so only a higher status is a failure.
     const text = await this.#files.shell(
