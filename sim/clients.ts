@@ -23,6 +23,8 @@ export interface ClientRequest {
     | "switchover"
     | "force failover"
     | "primary off"
+    | "despite checks"
+    | "discard"
     | "approve"
     | "reject"
     | "abort"
@@ -237,10 +239,16 @@ function requestOf(
       return { kind: "switchover", group, to: siteId(to), by, reason: "", primaryDown: true, ...named };
     case "primary off":
       return { kind: "switchover", group, to: siteId(to), by, reason: "", primaryOff: true, ...named };
+    case "despite checks":
+      return { ...FORCED, kind: "switchover", group, to: siteId(to), by, reason: "", ...named };
+    case "discard":
+      return { kind: "rejoin", group, site: siteId(to), discard: true, by, ...named };
     case "switchover":
       return { kind: "switchover", group, to: siteId(to), by, reason: "", ...named };
   }
 }
+
+const FORCED = { despiteChecks: true, primaryDown: true } as const;
 
 /** A forced replacement under the same name and at the same addresses. */
 const REPLACED = { successor: null, site: null, peers: [], admin: null, dns: null, force: true } as const;

@@ -23,10 +23,13 @@ export const CONFIG_EDITS = [
   "back to files",
 ] as const;
 
-export type ConfigEdit = (typeof CONFIG_EDITS)[number] | "stop" | "no stop";
+export type ConfigEdit = (typeof CONFIG_EDITS)[number] | "stop" | "no stop" | "loss";
 
 /** Values of `stop`, from one that leaves no grace period. */
 export const STOPS_MS = [SERVICES_STOP_MS, 4000, 1200, 2500] as const;
+
+/** Values of `data.loss`: none, one second of writes, and more than a run writes. */
+export const LOSSES = [null, 2000, null, 2000, 1_000_000] as const;
 
 /** The check that people add. */
 const ADDED = "extra";
@@ -79,6 +82,8 @@ export function withStop(group: GroupConfig, stopMs: number): GroupConfig {
 function editedGroup(group: GroupConfig, edit: ConfigEdit, site: string, number: number): GroupConfig {
   if (edit === "stop") return withStop(group, STOPS_MS[number % STOPS_MS.length] ?? 0);
   if (edit === "no stop") return withStop(group, 0);
+  if (edit === "loss" && group.data !== undefined)
+    return { ...group, data: { ...group.data, lossBytes: LOSSES[number % LOSSES.length] ?? null } };
   if (edit === "ttl")
     return { ...group, route: group.route.map((route) => ({ ...route, ttlSeconds: 100 + number })) };
   return { ...group, sites: group.sites.map((at) => (at.site === site ? editedSite(at, edit, number) : at)) };

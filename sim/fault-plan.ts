@@ -61,6 +61,8 @@ export type Ending =
   | { readonly kind: "takeover" }
   /** All witnesses are replaced from a backup (restore-rounds.ts). */
   | { readonly kind: "restore" }
+  /** Everything is healed, and the databases must recover (data-rounds.ts). */
+  | { readonly kind: "data" }
   /** It ends with the storm. */
   | { readonly kind: "none" };
 

@@ -5,15 +5,43 @@
 import { targetKey } from "../src/core/model/config.js";
 import { allAgents } from "../src/core/model/lease.js";
 import { hasOnlyOutsiderFaults } from "./checks/hostile-outsiders.js";
-import { STOPS_MS } from "./config-edits.js";
+import { LOSSES, STOPS_MS } from "./config-edits.js";
 import { Dice } from "./dice.js";
 import { BEATING, type ClusterShape, documentOf, OPTIONAL } from "./document.js";
 import type { Ending, Plan, ReadinessRound } from "./fault-plan.js";
-import { FAILSAFE_KINDS, FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
+import { DATA_KINDS, FAILSAFE_KINDS, FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
 
 export function drawPlan(seed: number): Plan {
-  return withColdStandbys(drawWarmPlan(seed));
+  return withData(withColdStandbys(drawWarmPlan(seed)));
+}
+
+/** In many small clusters with agents the first group has a database. Often little else goes wrong. */
+function withData(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "data");
+  const { agents, groups, anyAgent, cold } = plan.cluster;
+  const { kind } = plan.ending;
+  if (!agents || groups > 3 || anyAgent || cold || plan.firstRelease || hasOnlyOutsiderFaults(plan)) return plan;
+  if (kind === "readiness" || kind === "none" || !dice.chance(0.3)) return plan;
+  const cluster = { ...plan.cluster, dataLoss: dice.pick(LOSSES) ?? ("none" as const), promotionChecks: false };
+  const targets = faultTargetsOf(cluster, dice);
+  const stormMs = Math.max(plan.stormMs, 25_000);
+  const others = ["service", "site_apart", "site_link", "agent_crash", "agent_restart", "group_hook"] as const;
+  const chosen = [...DATA_KINDS, ...others, "deadline_pause" as const].filter(() => dice.chance(0.7));
+  const draw = (count: number, ...kinds: FaultKind[]): Fault[] =>
+    Array.from({ length: count }, () => drawFault(dice, targets, kinds, stormMs));
+  const changes = draw(dice.pick([0, 0, 0, 6]), "apply").map((fault) => ({ ...fault, edit: "loss" }) as Fault);
+  const isCalm = dice.chance(0.6);
+  const kept = plan.faults.filter(
+    (fault) => ![...LASTING_KINDS, "agent_older"].includes(fault.kind) && (!isCalm || dice.chance(0.1)),
+  );
+  // Most runs should get as far as a primary with standbys.
+  const quietMs = dice.pick([0, 5000, 5000, 5000]);
+  const faults = [...kept, ...changes, ...draw(dice.between(5, 35), "data_move", ...chosen)]
+    .map((fault) => ({ ...fault, atMs: fault.atMs + quietMs }))
+    .sort((a, b) => a.atMs - b.atMs);
+  const ending: Ending = { kind: kind === "restore" || kind === "takeover" ? "restore" : "data" };
+  return { ...plan, cluster, stormMs: stormMs + quietMs, faults, ending, ...(isCalm && { loss: 0 }) };
 }
 
 /** In some small clusters a service runs only at the primary. A cause that hits it everywhere cannot be seen then. */

@@ -16,6 +16,7 @@ import { watchColdServices } from "./checks/cold-services.js";
 import { watchConfig } from "./checks/config.js";
 import { watchConfirmation } from "./checks/confirmation.js";
 import { watchCost } from "./checks/cost.js";
+import { watchData } from "./checks/data.js";
 import { watchDecisions } from "./checks/decisions.js";
 import { watchDurability } from "./checks/durability.js";
 import { watchElections } from "./checks/elections.js";
@@ -50,6 +51,7 @@ import { watchTogether } from "./checks/together.js";
 import { watchUnheardLeaders } from "./checks/unheard-leaders.js";
 import { Clients } from "./clients.js";
 import { OUTLIVED, type Seen, watchCoverage } from "./coverage.js";
+import { operate, playData } from "./data-rounds.js";
 import { documentOf } from "./document.js";
 import type { Plan } from "./fault-plan.js";
 import { FaultPlayer } from "./fault-player.js";
@@ -63,6 +65,7 @@ import { playRestore } from "./restore-rounds.js";
 import { inSandbox } from "./sandbox.js";
 import { TakeoverRounds } from "./takeover-rounds.js";
 import { Violation } from "./violation.js";
+import { probeDatabases } from "./world/database-checks.js";
 import { World } from "./world.js";
 
 /** Longer than any simulated lease. Unit: ms. */
@@ -125,6 +128,7 @@ function run(plan: Plan, options: RunOptions): SimResult {
     }
     const hosts = new Hosts(world);
     hosts.hasDirectPath = plan.cluster.relayedOnly !== true;
+    probeDatabases(world, hosts);
     options.attach?.(world, hosts);
     if (plan.ending.kind === "takeover") playTakeover(plan, world, hosts);
     else if (plan.ending.kind === "restore") playRestored(plan, world, hosts);
@@ -174,11 +178,16 @@ function playTakeover(plan: Plan, world: World, hosts: Hosts): void {
 function playRestored(plan: Plan, world: World, hosts: Hosts): void {
   keepOperatorsHonest(world, hosts.all);
   watchOnePrimary(world, hosts);
+  watchData(world, hosts);
   const checkServices = watchServices(world, hosts);
   const clients = new Clients(world);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
   storm.storm();
-  playRestore({ world, clients, hosts, play: storm });
+  const scene = { world, clients, hosts, play: storm };
+  const hasData = plan.cluster.dataLoss !== undefined;
+  if (hasData) operate(scene);
+  playRestore(scene);
+  if (hasData) playData(scene);
   checkServices();
 }
 
@@ -212,6 +221,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   watchOnePrimary(world, hosts);
   const failsafe = new FailsafeCheck(world, hosts);
   const checkServices = watchServices(world, hosts);
+  watchData(world, hosts);
   new Orders(world);
   const audit = new Audit(world);
   const notifications = plan.cluster.notify === true ? new Notifications(world, plan.stormMs) : null;
@@ -229,6 +239,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   endOutsiders?.();
   if (plan.ending.kind === "readiness")
     playReadiness({ world, clients, hosts, play: storm }, plan.ending.rounds);
+  if (plan.ending.kind === "data") playData({ world, clients, hosts, play: storm });
   const isOver = checkLiveness({ world, clients, hosts, play: storm }, plan.ending);
   checkServices();
   if (isOver) notifications?.finish(() => audit.all());

@@ -5,6 +5,7 @@
  * reasons.
  */
 import { allTargets, type TargetKey } from "../../src/core/model/config.js";
+import { DATA_TARGET } from "../../src/core/model/data.js";
 import type { State } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
 import type { Input } from "../../src/core/witness/contract.js";
@@ -94,8 +95,8 @@ export function watchAlarms(world: World, hosts: Hosts): void {
       checkedRecords.add(observations);
       for (const [target, { opinion, index, evidence }] of Object.entries(observations)) {
         if (opinion !== "down" || index <= from || target.includes("/agent ")) continue;
-        // Checked in heartbeats.ts.
-        if (limits.get(target)?.probe.kind === "heartbeat") continue;
+        // Checked in data.ts and heartbeats.ts.
+        if (target.endsWith(DATA_TARGET) || limits.get(target)?.probe.kind === "heartbeat") continue;
         if (
           (results.get(`${witness} ${target}`)?.downMs ?? -REPORT_DELAY_MS) <
           world.agenda.nowMs - REPORT_DELAY_MS

@@ -35,6 +35,8 @@ class DataCheck {
   #acknowledged: Write[] = [];
   #index = 0;
   #leaseMs = 0;
+  /** The largest `data.loss` since the present move was decided; 0: none. */
+  #lossBytes = 0;
   #group: GroupState | undefined;
   /** After a restore or a takeover, the log's claims rest on an operator's word. */
   #isLogBroken = false;
@@ -107,6 +109,7 @@ class DataCheck {
     this.#group = group;
     this.#leaseMs = Math.max(this.#leaseMs, leaseTerms(config.timings).leaseMs);
     const { plan, source } = group;
+    this.#lossBytes = Math.max(plan?.status === "done" ? 0 : this.#lossBytes, settings.data?.lossBytes ?? 0);
     if (plan?.acceptsLoss === true) this.#forced.add(plan.to);
     const database = this.#databases.find(({ site }) => site === source?.site);
     if (plan !== null && database !== undefined && database.site !== before) {
@@ -118,20 +121,20 @@ class DataCheck {
     this.#checkSynced();
   }
 
-  #checkLoss({ data, failsafe }: GroupConfig, plan: Plan, from: string | undefined, lost: Write[]): void {
+  #checkLoss({ failsafe }: GroupConfig, plan: Plan, from: string | undefined, lost: Write[]): void {
     const what = `the ${plan.kind} to ${plan.to} (epoch ${plan.epoch}) loses ${lost.length} acknowledged writes`;
     const bytesBefore = (ms: number): number =>
       WRITE_BYTES * lost.filter(({ atMs }) => atMs <= (lost.at(-1)?.atMs ?? 0) - ms).length;
     const isForced = this.#forced.has(plan.to);
     if (from === undefined) return isForced ? undefined : this.#fail("FirstIsWhereDataIs", what);
     const isPlanned = plan.kind !== "failover" && plan.leavesDownSite !== true && plan.from === from;
-    if (!isForced && (isPlanned || data?.lossBytes === null)) this.#fail("NothingLost", what);
+    if (!isForced && (isPlanned || this.#lossBytes === 0)) this.#fail("NothingLost", what);
     const { behindBytes, unseenMs } = plan.loss ?? { behindBytes: 0, unseenMs: 0 };
     if (behindBytes !== null && unseenMs !== null && bytesBefore(unseenMs) > behindBytes)
       this.#fail("LossIsTold", `${what}, and says ${JSON.stringify(plan.loss)}`);
     // With `failsafe: always`, a primary that nobody hears writes on until it is powered off.
     const knownBytes = failsafe === "always" ? 0 : bytesBefore(this.#leaseMs + UNSEEN_MS);
-    if (!isForced && knownBytes > (data?.lossBytes ?? 0)) this.#fail("LossIsBounded", what);
+    if (!isForced && knownBytes > this.#lossBytes) this.#fail("LossIsBounded", what);
   }
 
   onStep(host: Host, input: AgentInput, effects: readonly AgentEffect[]): void {

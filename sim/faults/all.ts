@@ -2,6 +2,7 @@
 
 import { CLIENTS } from "./clients.js";
 import { CONFIG } from "./config.js";
+import { DATA } from "./data.js";
 import { DISKS } from "./disks.js";
 import { FAILSAFE } from "./failsafe.js";
 import type { Family, Fault, FaultContext, FaultKind, FaultOf, FaultTargets } from "./faults.js";
@@ -27,12 +28,15 @@ export const FAULTS: Family<FaultKind> = {
   ...CONFIG,
   ...TOGETHER,
   ...SERVICES,
+  ...DATA,
 };
 
 export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
 
 /** The faults that outsiders can cause, merely by sending requests or answers. */
 export const HOSTILE_KINDS = Object.keys(HOSTILE) as readonly FaultKind[];
+
+export const DATA_KINDS = Object.keys(DATA) as readonly FaultKind[];
 
 export const FAILSAFE_KINDS = Object.keys(FAILSAFE) as readonly FaultKind[];
 
@@ -57,6 +61,7 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
       "maintenance",
       ...FAILSAFE_KINDS,
       ...Object.keys(SERVICES),
+      ...DATA_KINDS,
     ].includes(kind);
   const kinds = FAULT_KINDS.filter((kind) => !HOSTILE_KINDS.includes(kind) && !isDrawnApart(kind));
   return kinds.filter((kind) => (agents.length === 0 ? !isHostFault(kind) : kind !== "clock_rate"));

@@ -5,10 +5,13 @@
  *
  * Witnesses are named w-a, w-b, …; a place of the network is a witness, "site a", or "names", the name server.
  */
+import type { DataJob } from "../../src/core/agent/data-job.js";
 import type { StepName } from "../../src/core/model/state.js";
 import type { ClientRequest, Clients } from "../clients.js";
 import type { ConfigEdit } from "../config-edits.js";
 import type { Dice } from "../dice.js";
+import type { Ailment } from "../hosts/database.js";
+import type { JobFault } from "../hosts/database-jobs.js";
 import type { Hosts } from "../hosts/hosts.js";
 import type { Damage } from "../world/disk.js";
 import type { Answer, HookState, Means, NamesState, ServiceState } from "../world/outside.js";
@@ -135,8 +138,18 @@ export interface FaultParams {
     readonly verb: "start" | "stop";
     readonly hasWatchdog: boolean;
   };
-  /** SIGSTOP, between deciding on the services' deadline and writing it. */
+  /** SIGSTOP, between deciding on a deadline and writing it. */
   readonly deadline_pause: { readonly agent: string };
+
+  /** kill -9 of the site's database. `isRestarted`: a service manager starts it at the end. */
+  readonly data_crash: { readonly site: string; readonly isRestarted: boolean };
+  readonly data_ailment: { readonly site: string; readonly ailment: Ailment };
+  readonly data_job: { readonly site: string; readonly job: DataJob["kind"]; readonly fault: JobFault };
+  /** A standby's directory is emptied. */
+  readonly data_wipe: { readonly site: string };
+  readonly data_move: Omit<ClientRequest, "group" | "patient">;
+  /** The host is off until the end. */
+  readonly reboot: { readonly agent: string; readonly startsDatabase: boolean };
 
   /** The agent hands over; its successor starts at the end. */
   readonly agent_restart: { readonly agent: string };
