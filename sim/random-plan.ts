@@ -31,13 +31,18 @@ function withData(plan: Plan): Plan {
   const draw = (count: number, ...kinds: FaultKind[]): Fault[] =>
     Array.from({ length: count }, () => drawFault(dice, targets, kinds, stormMs));
   const changes = draw(dice.pick([0, 0, 0, 6]), "apply").map((fault) => ({ ...fault, edit: "loss" }) as Fault);
+  // Switchovers to whichever site can take one, most with a fault in their midst.
+  const moves = Array.from({ length: dice.between(0, 8) }, () => dice.between(0, stormMs)).flatMap((atMs) => [
+    ...targets.sites.map((to): Fault => ({ atMs, kind: "data_move", wish: "switchover", to, at: dice.pick(targets.witnesses) })),
+    ...draw(dice.between(0, 2), "crash", ...chosen).map((fault) => ({ ...fault, atMs: atMs + dice.between(0, 1500) })),
+  ]);
   const isCalm = dice.chance(0.6);
   const kept = plan.faults.filter(
     (fault) => ![...LASTING_KINDS, "agent_older"].includes(fault.kind) && (!isCalm || dice.chance(0.1)),
   );
   // Most runs should get as far as a primary with standbys.
   const quietMs = dice.pick([0, 5000, 5000, 5000]);
-  const faults = [...kept, ...changes, ...draw(dice.between(5, 35), "data_move", ...chosen)]
+  const faults = [...kept, ...changes, ...moves, ...draw(dice.spread(3, 30), "data_move", ...chosen)]
     .map((fault) => ({ ...fault, atMs: fault.atMs + quietMs }))
     .sort((a, b) => a.atMs - b.atMs);
   const ending: Ending = { kind: kind === "restore" || kind === "takeover" ? "restore" : "data" };

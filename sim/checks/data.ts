@@ -3,7 +3,7 @@
  * compared with what the simulated databases have really acknowledged and stored.
  */
 import type { AgentEffect, AgentInput } from "../../src/core/agent/contract.js";
-import { findGroup, type GroupConfig } from "../../src/core/model/config.js";
+import { findGroup } from "../../src/core/model/config.js";
 import { DISCARD_MAX } from "../../src/core/model/data.js";
 import { leaseTerms } from "../../src/core/model/lease.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
@@ -35,6 +35,8 @@ class DataCheck {
   #acknowledged: Write[] = [];
   #index = 0;
   #leaseMs = 0;
+  /** When the primary last got a lease or a promise while its agent could read it. */
+  #heardAtMs = 0;
   /** The largest `data.loss` since the present move was decided; 0: none. */
   #lossBytes = 0;
   #group: GroupState | undefined;
@@ -82,10 +84,13 @@ class DataCheck {
 
   #checkSynced(): void {
     const { site, synced = [] } = this.#group?.source ?? {};
+    this.#checkVouched([site, ...synced]);
+  }
+
+  #checkVouched(sites: readonly (string | undefined)[]): void {
     for (const one of this.#databases) {
-      const isVouchedFor = one.site === site || synced.includes(one.site);
       if (one.has(this.#acknowledged.at(-1))) this.#wipes.set(one, one.wipes);
-      else if (isVouchedFor && one.wipes === (this.#wipes.get(one) ?? 0))
+      else if (sites.includes(one.site) && one.wipes === (this.#wipes.get(one) ?? 0))
         this.#fail("SyncedHasAll", `the log vouches for ${one.site}, which lacks acknowledged writes`);
     }
   }
@@ -102,7 +107,10 @@ class DataCheck {
     const settings = config === null ? undefined : findGroup(config, this.#id);
     if (group === undefined || config === null || settings === undefined) return;
     for (const { site, discard } of group.rejoins ?? []) this.#consents.add(`${site} ${discard}`);
-    this.#isLogBroken ||= group.ticket.unconfirmed === true || group.takeover !== undefined;
+    if (!this.#isLogBroken && (group.ticket.unconfirmed === true || group.takeover !== undefined)) {
+      this.#isLogBroken = true;
+      this.#checkVouched(group.source?.synced ?? []);
+    }
     if (this.#isLogBroken || appliedIndex <= this.#index) return;
     const before = this.#group?.source?.site;
     this.#index = appliedIndex;
@@ -114,14 +122,14 @@ class DataCheck {
     const database = this.#databases.find(({ site }) => site === source?.site);
     if (plan !== null && database !== undefined && database.site !== before) {
       const lost = this.#acknowledged.filter((write) => !database.has(write));
-      if (lost.length > 0) this.#checkLoss(settings, plan, before, lost);
+      if (lost.length > 0) this.#checkLoss(plan, before, lost);
       this.#acknowledged = this.#acknowledged.filter((write) => database.has(write));
       this.#forced.clear();
     }
     this.#checkSynced();
   }
 
-  #checkLoss({ failsafe }: GroupConfig, plan: Plan, from: string | undefined, lost: Write[]): void {
+  #checkLoss(plan: Plan, from: string | undefined, lost: Write[]): void {
     const what = `the ${plan.kind} to ${plan.to} (epoch ${plan.epoch}) loses ${lost.length} acknowledged writes`;
     const bytesBefore = (ms: number): number =>
       WRITE_BYTES * lost.filter(({ atMs }) => atMs <= (lost.at(-1)?.atMs ?? 0) - ms).length;
@@ -132,13 +140,16 @@ class DataCheck {
     const { behindBytes, unseenMs } = plan.loss ?? { behindBytes: 0, unseenMs: 0 };
     if (behindBytes !== null && unseenMs !== null && bytesBefore(unseenMs) > behindBytes)
       this.#fail("LossIsTold", `${what}, and says ${JSON.stringify(plan.loss)}`);
-    // With `failsafe: always`, a primary that nobody hears writes on until it is powered off.
-    const knownBytes = failsafe === "always" ? 0 : bytesBefore(this.#leaseMs + UNSEEN_MS);
+    const unheardMs = Math.max(0, (lost.at(-1)?.atMs ?? 0) - this.#heardAtMs);
+    const knownBytes = bytesBefore(unheardMs + this.#leaseMs + UNSEEN_MS);
     if (!isForced && knownBytes > this.#lossBytes) this.#fail("LossIsBounded", what);
   }
 
   onStep(host: Host, input: AgentInput, effects: readonly AgentEffect[]): void {
     const database = host.databases.get(this.#id)?.database;
+    const isHeard =
+      input.kind === "message" || (input.kind === "reply" && input.reply.groups.some(({ renewed }) => renewed !== null));
+    if (isHeard && database?.mayAcknowledge && database.isAnswering) this.#heardAtMs = database.machine.agenda.nowMs;
     if (database?.state === "primary" && !database.holdsCommits) this.#readOnly.delete(host);
     else if (input.kind === "data_read" && input.group === this.#id) {
       if (input.facts.role === "unknown" || input.facts.holdsCommits === false) this.#readOnly.delete(host);

@@ -160,6 +160,8 @@ export class FailsafeCheck {
     if (listed?.includes(host.agent) !== true || !reply.serve || !known.granted.has(group)) return null;
     if (!host.canOpen || this.#spareMs(host, known.terms) < -2 * this.#world.options.config.timings.tickMs)
       return null;
+    // A shut gate waits for its database.
+    if (!host.passes(group) && host.databases.has(group)) return null;
     const party = [host, ...panel.map(({ agent }) => this.#hosts.host(agent))];
     const hasToken = panel.every(({ agent, token }) => {
       const { first } = this.#known.get(this.#hosts.host(agent)) ?? {};

@@ -104,7 +104,7 @@ export class DatabaseJobs {
         database.holdsCommits = false;
         return null;
       case "verify":
-        return yield* until(() => database.mayAcknowledge && database.isStored(length), "no commit");
+        return yield* until(() => database.mayAcknowledge && database.isStored(length), "no commit", 5 * WAIT_MS);
       case "drain":
         return yield* this.#drain(job.to);
       case "stop":
@@ -195,7 +195,7 @@ export class DatabaseJobs {
   }
 }
 
-function* until(holds: () => boolean, failure: string): Work {
-  for (let ms = 0; ms < WAIT_MS && !holds(); ms += POLL_MS) yield POLL_MS;
+function* until(holds: () => boolean, failure: string, withinMs = WAIT_MS): Work {
+  for (let ms = 0; ms < withinMs && !holds(); ms += POLL_MS) yield POLL_MS;
   return holds() ? null : failure;
 }

@@ -4,6 +4,7 @@ import type { ClusterShape } from "../../sim/document.js";
 import type { Database } from "../../sim/hosts/database.js";
 import type { DatabaseJobs } from "../../sim/hosts/database-jobs.js";
 import { probeDatabases } from "../../sim/world/database-checks.js";
+import { siteId } from "../../src/core/base/ids.js";
 import { type Edit, Scene } from "./failsafe-fixture.js";
 
 /** One second of writes. Unit: bytes. */
@@ -42,6 +43,16 @@ export class DataScene extends Scene {
       this.untilSynced(others.map((one) => one.site).join());
     this.world.run(1500);
     return this;
+  }
+
+  /** Waits until the site's rejoin needs consent, and gives it. */
+  discardAt(site: string): void {
+    this.insist({ kind: "rejoin", group: "shop", site: siteId(site), discard: true, by: "ann" });
+  }
+
+  /** Cuts the site off from the witnesses and the other sites. */
+  isolate(site: string): () => void {
+    return this.cut(`site ${site}`, "*");
   }
 
   /** The ticket stays where it is for longer than a failover takes. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withStop } from "../../sim/config-edits.js";
+import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { rehearsalPage, replayPage } from "../../sim/page/page.js";
 import { Recorder } from "../../sim/rehearsal/recorder.js";
 import { rehearse } from "../../sim/rehearsal/rehearsal.js";
@@ -35,6 +36,20 @@ test("a failover from a silent site takes the group's `stop` longer", async () =
     verdicts.map(({ ok }) => ok),
     [false, true],
   );
+});
+
+test("a group with `data` begins where it is served, fails over, and can return", () => {
+  const config = documentOf({ ...SMALL_CLUSTER, agents: 1, dataLoss: 2000, tickMs: 50 });
+  const text = `serving b
+    expect primary b within 5s
+    at 5s isolate b
+    expect primary a within 10s
+    at 15s heal
+    at 23s switchover b
+    expect primary b within 5s
+    at 28s end`;
+  const { verdicts, remarks } = rehearse(config, parseScenario(text, config), 1);
+  assert.deepEqual([...remarks, ...verdicts.map(({ instead }) => instead)], ["", "", ""]);
 });
 
 test("each mistake is reported with its line and the remedy", async () => {

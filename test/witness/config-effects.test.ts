@@ -101,6 +101,16 @@ const CASES: Readonly<Record<string, Case>> = {
     edit: renamed,
     effects: ["store first_primary b>a!", "shop stays b>b"],
   },
+  "sites with databases are reordered with automatic failback, after a rollback": {
+    shape: { agents: 1, dataLoss: "none", failbackMs: 6000 },
+    first: (w) => {
+      w.run(2000);
+      toB(w);
+      ask(w, { kind: "abort", ...ANN });
+    },
+    edit: reversed,
+    effects: ["shop moves a>b!"],
+  },
   "sites are reordered": { edit: reversed, effects: [] },
   "sites are reordered with automatic failback": {
     shape: { failbackMs: 6000 },
