@@ -5,7 +5,7 @@
 
 import type { Plan } from "./fault-plan.js";
 import { variantOf } from "./plan-variants.js";
-import { drawHostilePlan, drawPlan } from "./random-plan.js";
+import { drawPlanOf } from "./random-plan.js";
 import { type Found, runSimulation, type SimResult } from "./run.js";
 import { shrink } from "./shrink.js";
 
@@ -17,6 +17,8 @@ export interface Batch {
   readonly shrink: boolean;
   /** Inject only the faults that hostile outsiders can cause. */
   readonly hostile: boolean;
+  /** Every plan has a database. */
+  readonly data?: boolean;
 }
 
 export interface Failure extends Found {
@@ -43,7 +45,7 @@ const SHRINK_RUNS = 120;
 /** Maximum number of failures per batch that are worth the time to shrink. */
 const SHRUNK_MAX = 1;
 
-export function runBatch({ first, count, twice, shrink: shouldShrink, hostile }: Batch): BatchReport {
+export function runBatch({ first, count, twice, shrink: shouldShrink, ...only }: Batch): BatchReport {
   const marks = new Set<string>();
   const shapes = new Set<string>();
   const failures: Failure[] = [];
@@ -51,8 +53,7 @@ export function runBatch({ first, count, twice, shrink: shouldShrink, hostile }:
   let events = 0;
   let simulatedMs = 0;
 
-  const runOf = (seed: number): SimResult =>
-    runSimulation({ plan: hostile ? drawHostilePlan(seed) : drawPlan(seed) });
+  const runOf = (seed: number): SimResult => runSimulation({ plan: drawPlanOf(seed, only) });
   const take = (run: string, result: SimResult): boolean => {
     events += result.events;
     simulatedMs += result.simulatedMs;

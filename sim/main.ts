@@ -5,6 +5,7 @@
  *   --shard i/n               the i-th of n parts of them, for several machines
  *   --seconds S               start no new batch after S seconds
  *   --hostile                 only faults caused by services, name servers, unauthenticated connections and clients
+ *   --data                    every plan has a database
  *   --released DIR            a built checkout of the first release, for the witnesses that run it; otherwise this
  *                             code emulates it
  *   --twice                   each plan twice: the traces must be equal
@@ -23,7 +24,7 @@ import type { Batch, BatchReport, Failure } from "./batch.js";
 import { readOptions } from "./command-line.js";
 import { COVERAGE_MARKS } from "./coverage.js";
 import { parsePlan, planText } from "./fault-plan.js";
-import { drawHostilePlan, drawPlan } from "./random-plan.js";
+import { drawPlanOf } from "./random-plan.js";
 import { useReleased } from "./releases.js";
 import { runSimulation } from "./run.js";
 
@@ -37,6 +38,7 @@ const values = readOptions(import.meta.url, {
   workers: { type: "string", default: String(availableParallelism()) },
   seconds: { type: "string", default: "0" },
   hostile: { type: "boolean", default: false },
+  data: { type: "boolean", default: false },
   released: { type: "string" },
   twice: { type: "boolean", default: false },
   seed: { type: "string" },
@@ -66,6 +68,7 @@ function batches(): Batch[] {
       twice: values.twice,
       shrink: true,
       hostile: values.hostile,
+      data: values.data,
     });
   return orders.filter((_, i) => i % parts === part - 1);
 }
@@ -175,5 +178,5 @@ process.exitCode =
   values.replay !== undefined
     ? one({ plan: parsePlan(readFileSync(values.replay, "utf8")) })
     : values.seed !== undefined
-      ? one({ plan: (values.hostile ? drawHostilePlan : drawPlan)(number("seed")) })
+      ? one({ plan: drawPlanOf(number("seed"), values) })
       : await many();

@@ -16,25 +16,53 @@ export function drawPlan(seed: number): Plan {
   return withData(withColdStandbys(drawWarmPlan(seed)));
 }
 
+/** A plan of the wanted kind. With `data`, a seed that has no database borrows the faults of one that does. */
+export function drawPlanOf(seed: number, only: { readonly hostile: boolean; readonly data?: boolean }): Plan {
+  if (only.hostile) return drawHostilePlan(seed);
+  const dice = new Dice(seed, "borrowed plan");
+  let plan = drawPlan(seed);
+  while (only.data === true && plan.cluster.dataLoss === undefined) plan = drawPlan(dice.between(1, 1e9));
+  return { ...plan, seed };
+}
+
 /** In many small clusters with agents the first group has a database. Often little else goes wrong. */
 function withData(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "data");
   const { agents, groups, anyAgent, cold } = plan.cluster;
   const { kind } = plan.ending;
-  if (!agents || groups > 3 || anyAgent || cold || plan.firstRelease || hasOnlyOutsiderFaults(plan)) return plan;
+  if (!agents || groups > 3 || anyAgent || cold || plan.firstRelease || hasOnlyOutsiderFaults(plan))
+    return plan;
   if (kind === "readiness" || kind === "none" || !dice.chance(0.3)) return plan;
-  const cluster = { ...plan.cluster, dataLoss: dice.pick(LOSSES) ?? ("none" as const), promotionChecks: false };
+  const cluster = {
+    ...plan.cluster,
+    dataLoss: dice.pick(LOSSES) ?? ("none" as const),
+    promotionChecks: false,
+  };
   const targets = faultTargetsOf(cluster, dice);
   const stormMs = Math.max(plan.stormMs, 25_000);
-  const others = ["service", "site_apart", "site_link", "agent_crash", "agent_restart", "group_hook"] as const;
+  const others = [
+    "service",
+    "site_apart",
+    "site_link",
+    "agent_crash",
+    "agent_restart",
+    "group_hook",
+  ] as const;
   const chosen = [...DATA_KINDS, ...others, "deadline_pause" as const].filter(() => dice.chance(0.7));
   const draw = (count: number, ...kinds: FaultKind[]): Fault[] =>
     Array.from({ length: count }, () => drawFault(dice, targets, kinds, stormMs));
-  const changes = draw(dice.pick([0, 0, 0, 6]), "apply").map((fault) => ({ ...fault, edit: "loss" }) as Fault);
+  const changes = draw(dice.pick([0, 0, 0, 6]), "apply").map(
+    (fault) => ({ ...fault, edit: "loss" }) as Fault,
+  );
   // Switchovers to whichever site can take one, most with a fault in their midst.
   const moves = Array.from({ length: dice.between(0, 8) }, () => dice.between(0, stormMs)).flatMap((atMs) => [
-    ...targets.sites.map((to): Fault => ({ atMs, kind: "data_move", wish: "switchover", to, at: dice.pick(targets.witnesses) })),
-    ...draw(dice.between(0, 2), "crash", ...chosen).map((fault) => ({ ...fault, atMs: atMs + dice.between(0, 1500) })),
+    ...targets.sites.map(
+      (to): Fault => ({ atMs, kind: "data_move", wish: "switchover", to, at: dice.pick(targets.witnesses) }),
+    ),
+    ...draw(dice.between(0, 2), "crash", ...chosen).map((fault) => ({
+      ...fault,
+      atMs: atMs + dice.between(0, 1500),
+    })),
   ]);
   const isCalm = dice.chance(0.6);
   const kept = plan.faults.filter(

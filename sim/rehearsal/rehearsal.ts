@@ -69,6 +69,7 @@ export function rehearse(config: ClusterConfig, lines: readonly Line[], seed: nu
   watchOnePrimary(world, hosts);
   const recorder = new Recorder(world, hosts);
   failStandbyChecks(world, config, lines);
+  setUpDatabases(hosts, config, lines);
   const begun = lines[0]?.happening.verb === "serving" || settle(world, recorder, config);
   const beganAtMs = world.agenda.nowMs;
   const remarks = begun ? [] : ["not every automatic group has a primary yet; the scenario begins anyway"];
@@ -107,6 +108,15 @@ function failStandbyChecks(world: World, config: ClusterConfig, lines: readonly 
     if (target.atPrimary) world.coldServices.serve(group.id, serving);
     else if (target.passesAt === "primary" && site !== serving) world.outside.set(key, "wrong");
   }
+}
+
+/** Nobody writes to them, so that no rejoin waits for consent. */
+function setUpDatabases(hosts: Hosts, { groups }: ClusterConfig, lines: readonly Line[]): void {
+  for (const { id, sites } of groups)
+    for (const database of hosts.databases(id)) {
+      database.setUp(servingSite(lines, id) ?? sites[0]?.site ?? "");
+      database.ailments.add("idle");
+    }
 }
 
 /** Runs until the cluster behaves like one that has been up for a long time. */

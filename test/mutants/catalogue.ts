@@ -4,6 +4,7 @@ import { ACCESS } from "./catalogue/access.js";
 import { COLD_STANDBY } from "./catalogue/cold-standby.js";
 import { CONFIG } from "./catalogue/config.js";
 import { CONFIRMATION } from "./catalogue/confirmation.js";
+import { DATA } from "./catalogue/data.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { FAILSAFE } from "./catalogue/failsafe.js";
@@ -44,6 +45,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TICKETS,
   ...FAILSAFE,
   ...SERVICES,
+  ...DATA,
   ...TAKEOVER,
   ...OUTSIDERS,
   ...UPGRADES,

@@ -33,6 +33,7 @@ export interface Mutant {
     | "window"
     | "confirmMs"
     | "stopMs"
+    | "dataLoss"
     | "heartbeats"
     | "weights"
     | "process_ends";
@@ -55,6 +56,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   T: "Tickets and agents",
   S: "The failsafe",
   X: "Services under the lease",
+  Z: "Databases",
   O: "Takeovers",
   H: "Hostile services, name servers, strangers and clients",
   U: "Upgrades, and members of two releases",

@@ -31,6 +31,10 @@ export class DataJobs {
     return this.current?.job;
   }
 
+  get isCancelled(): boolean {
+    return this.current?.isCancelled === true;
+  }
+
   /** The running job, if it has that number. */
   jobOf(run: number): DataJob | undefined {
     return this.current?.run === run ? this.current.job : undefined;
@@ -65,7 +69,7 @@ export class DataJobs {
   }
 
   end({ kind }: DataJob, outcome: StepOutcome, atMonoMs: number): void {
-    const isCancelled = this.current?.isCancelled === true;
+    const { isCancelled } = this;
     this.current = null;
     this.context.isReportDue = true;
     if (outcome.kind === "done" || isCancelled) return this.forget(kind);

@@ -52,6 +52,8 @@ const UNREAD: DataFacts = { role: "unknown", timeline: "", position: 0, problem:
 const PATIENCE_MS = 3000;
 /** Maximum time for a clean stop when the ticket is revoked. Unit: ms. */
 const GRACE_MS = 1000;
+/** A host pauses no longer than this between two readings. Unit: ms. */
+const READ_PAUSE_MS = 250;
 
 export class Database {
   private readonly self: Identity;
@@ -62,6 +64,8 @@ export class Database {
   private reply: NotedReply | null = null;
   private facts = UNREAD;
   private readings = 0;
+  /** When the last reading arrived. */
+  private readAtMonoMs: number | null = null;
   /** Null unless it is a primary. */
   private followers: Followers | null = null;
   private untilMonoMs: number;
@@ -197,6 +201,9 @@ export class Database {
   onRead(facts: DataFacts, monoMs: number): void {
     const { role, following, timeline, position } = facts;
     const before = this.facts;
+    // It may have waited for a paused process, while the database went on writing.
+    const ageMs = Math.max(0, monoMs - (this.readAtMonoMs ?? monoMs) - READ_PAUSE_MS);
+    this.readAtMonoMs = monoMs;
     this.facts = facts;
     if (role !== before.role || following !== before.following) this.context.isReportDue = true;
     if (role === "unknown") return;
@@ -217,7 +224,7 @@ export class Database {
     if (source?.site !== this.self.site) return;
     const stamp = { epoch: source.epoch, incarnation: this.self.incarnation, seq: ++this.readings };
     this.hear(
-      { ...stamp, timeline, position, followers: this.followers.streaming, ageMs: 0, unreadMs: 0 },
+      { ...stamp, timeline, position, followers: this.followers.streaming, ageMs, unreadMs: 0 },
       monoMs,
     );
   }
@@ -235,18 +242,17 @@ export class Database {
     if (job === undefined) return;
     this.onRead(facts, monoMs);
     const outcome = checkedOutcome(job, reported, facts);
+    const { isCancelled } = this.jobs;
     this.jobs.end(job, outcome, monoMs);
     if (this.step?.key.step === job.kind) this.step.outcome ??= outcome;
     const epoch = this.reply?.held ?? null;
-    if (job.kind === "verify" && epoch !== null) this.verified = { epoch, outcome };
+    if (job.kind === "verify" && epoch !== null && !isCancelled) this.verified = { epoch, outcome };
     if (outcome.kind !== "done") return;
     if (job.kind === "promote") this.isPromoted = true;
     if (job.kind === "sync") this.synced.onSyncDone(facts);
     if (job.kind === "stop") this.needsStop = false;
     if (job.kind === "rejoin") this.followed = { site: job.from, atMonoMs: monoMs };
-    if (job.kind !== "release") return;
-    this.endPrimary();
-    this.setDeadline(UNMANAGED);
+    if (job.kind === "release") this.setDeadline(UNMANAGED);
   }
 
   /** Does what is due after every input. */
@@ -262,6 +268,8 @@ export class Database {
     if (this.facts === UNREAD || this.obey(standing)) return;
     const job = this.wanted(monoMs, standing).find(({ kind }) => jobs.mayTry(kind, monoMs));
     if (job?.kind === "sync") this.synced.onSyncBegun();
+    // The group may get its `data` back before this job has ended.
+    if (job?.kind === "release") this.endPrimary();
     if (job !== undefined) jobs.start(job);
   }
 
@@ -332,7 +340,13 @@ export class Database {
   private isObsolete(job: DataJob, { own, order }: DataStanding): boolean {
     if (job.kind === "rejoin") return job.from !== this.upstream(own);
     if (job.kind === "drain") return order?.key.step !== "drain";
-    return job.kind === "sync" && job.sites.some((site) => this.followers?.isLost(site) !== false);
+    if (job.kind === "verify") return this.isAnyLost(this.facts.waitsFor);
+    return job.kind === "sync" && this.isAnyLost(job.sites);
+  }
+
+  /** A job that waits for such a site would hold up the `sync` that ends the wait. */
+  private isAnyLost(sites: readonly SiteId[] = []): boolean {
+    return sites.some((site) => this.followers?.isLost(site) !== false);
   }
 
   /** Starts the job for an attempt that has had none yet. */
@@ -376,14 +390,15 @@ export class Database {
   ): readonly DataJob[] {
     const { facts, followers, verified } = this;
     if (followers === null || facts.role !== "primary") return [];
-    // Adding a site can take long, so it waits for the jobs that a plan needs.
+    // Adding a site can take long, so it waits for the jobs that a plan needs, unless that plan is stuck.
     const isTried = verified?.epoch === this.reply?.held;
-    const sites = this.synced.due(facts, followers, isSynchronous && isTried && !isLeaving);
+    const isFree = isTried || (serving === null && followers.watchedMs > PATIENCE_MS);
+    const sites = this.synced.due(facts, followers, isSynchronous && isFree && !isLeaving);
     const isVerifyDue =
       serving === this.reply?.held && this.isReady && !(isTried && verified?.outcome.kind === "done");
     return [
       ...(sites === null ? [] : [{ kind: "sync", sites } as const]),
-      ...(isVerifyDue ? [{ kind: "verify" } as const] : []),
+      ...(isVerifyDue && !this.isAnyLost(facts.waitsFor) ? [{ kind: "verify" } as const] : []),
     ];
   }
 }

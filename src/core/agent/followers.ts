@@ -50,6 +50,11 @@ export class Followers {
       if (monoMs - listedAtMonoMs > ABSENT_MS) this.sites.delete(site);
   }
 
+  /** For how long the database has been read as a primary. */
+  get watchedMs(): number {
+    return this.readAtMonoMs - this.sinceMonoMs;
+  }
+
   get streaming(): readonly Follower[] {
     return [...this.sites.values()].map(({ site, position }) => ({ site, position }));
   }
@@ -58,7 +63,7 @@ export class Followers {
   isLost(site: SiteId): boolean {
     const last = this.sites.get(site);
     return last === undefined
-      ? this.readAtMonoMs - this.sinceMonoMs > ABSENT_MS
+      ? this.watchedMs > ABSENT_MS
       : this.readAtMonoMs - last.movedAtMonoMs > STALLED_MS;
   }
 

@@ -115,9 +115,11 @@ function whyIncomplete(evidence: DataEvidence, site: SiteId): string | null {
   return whyBeyondLoss(evidence, site);
 }
 
+/** It lacks at least this much, even if the source has since begun another timeline. */
 export function whyBeyondLoss(evidence: DataEvidence, site: SiteId): string | null {
-  const [behind, { lossBytes }] = [behindBytes(evidence, site), evidence.limits];
-  if (behind === null || lossBytes === null || behind <= lossBytes) return null;
+  const { lossBytes } = evidence.limits;
+  const behind = (evidence.reading?.position ?? 0) - receivedAt(evidence, site);
+  if (lossBytes === null || behind <= lossBytes || heardAt(evidence, site) === undefined) return null;
   return `it is further behind than \`data.loss\` (${formatBytes(lossBytes)}) allows`;
 }
 
@@ -134,7 +136,7 @@ function receivedAt(evidence: DataEvidence, site: SiteId): number {
   const { reading, slackMs } = evidence;
   const heard = heardAt(evidence, site);
   const own = heard?.claim.facts.position ?? 0;
-  if (reading === undefined || reading.ageMs - (heard?.ageMs ?? 0) > slackMs) return own;
+  if (reading === undefined || (own > 0 && reading.ageMs - (heard?.ageMs ?? 0) > slackMs)) return own;
   return Math.max(own, reading.followers.find((one) => one.site === site)?.position ?? 0);
 }
 

@@ -41,6 +41,8 @@ export function stepsOf(
     drain:
       (drainMs(group) > 0 || agentHookMs(group, "drain") !== null) &&
       from !== null &&
+      // A restored ticket may name a database that was left behind. Its drain would fail, and the rollback promote it.
+      !(group.data !== undefined && ticket.unconfirmed === true) &&
       (kind === "switchover" || kind === "failback"),
     promote: group.promote !== null || agentHookMs(group, "promote") !== null,
     route: group.route.length > 0 || group.fence.kind === "agent",

@@ -30,12 +30,12 @@ export function changeData(state: State, stamp: Stamp, command: DataCommand): Ch
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config?.data === undefined) return refused(`group ${command.group} has no data`);
   if (command.kind === "synced") return synced(state, group, command);
-  const { site, discard, by } = command;
+  const { site, discard, by, detail } = command;
   if (!config.sites.some((at) => at.site === site)) return refused(`${group.id} has no site ${site}`);
   const others = (group.rejoins ?? []).filter((one) => one.site !== site);
   const request = { site, index: stamp.index, ...(discard === undefined ? {} : { discard }) };
   const consent = discard === undefined ? "" : ", discarding the data that only it has";
-  const message = `${by} asks site ${site} of ${group.id} to rejoin${consent}`;
+  const message = `${by} asks site ${site} of ${group.id} to rejoin${consent}${detail === undefined ? "" : `: ${detail}`}`;
   return withGroup(state, { ...group, rejoins: [...others, request] }, noteOn(group, message));
 }
 

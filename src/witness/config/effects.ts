@@ -212,9 +212,13 @@ function expected(next: Group, { moves, standing }: Forecast, anyway: Forecast, 
       .map((move) => effectOfMove(move, next.config, present));
   if (standing === null) return [];
   if (site === null) {
+    const where =
+      next.config.data === undefined
+        ? "its names point, which has not been looked up"
+        : "its agents find the one writable database";
     const text =
       standing.code === "initial_waits"
-        ? "gets its first primary where its names point, which has not been looked up"
+        ? `gets its first primary where ${where}`
         : `gets no primary by itself: ${standing.message}`;
     return [
       {
@@ -276,7 +280,8 @@ function effectOfMove(
 }
 
 /** What cannot be known in advance about a first primary that no name points to. */
-function caveatOf({ fence, sites }: GroupConfig): string {
+function caveatOf({ data, fence, sites }: GroupConfig): string {
+  if (data !== undefined) return "";
   if (fence.kind === "agent") return " when its agents run, unless they find its address at another site";
   if (sites.some(({ targets }) => targets.some(({ passesAt }) => passesAt === "primary"))) return "";
   return "; no other site is fenced, so make sure that none serves";

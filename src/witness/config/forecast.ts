@@ -7,6 +7,7 @@
 import type { SiteId } from "../../core/base/ids.js";
 import type { PolicyStatus } from "../../core/model/admin.js";
 import { type ClusterConfig, findGroup, type GroupConfig, type TargetKey } from "../../core/model/config.js";
+import { DATA_TARGET } from "../../core/model/data.js";
 import { grantEpoch, lookup, rollbackOwed, runningPlan, workingMode } from "../../core/model/group.js";
 import { leaseAt, watchedOf } from "../../core/model/lease.js";
 import type { Look, Opinion } from "../../core/model/observation.js";
@@ -173,11 +174,13 @@ function unhindered(state: Configured, members: readonly GroupConfig[], outlook:
   });
   const epochs = new Map(groups.map(([id, { ticket }]) => [id, grantEpoch(ticket)]));
   const witnesses = Object.entries(state.witnesses).map(([id, record]) => {
-    const observations = members.flatMap(watchedOf).map(({ key, group }) => {
+    const observations = members.flatMap(watchedOf).map(({ key, group, name }) => {
       const known = record.observations[key];
       const opinion = outlook.tried?.(id, key) ?? known?.opinion ?? "up";
       const seen = known?.opinion === opinion ? known : observed(state, opinion, outlook.nowMs);
-      return [key, { ...seen, evidence: { ...seen.evidence, epoch: epochs.get(group.id) ?? 0 } }] as const;
+      const epoch =
+        name === DATA_TARGET ? lookup(state.groups, group.id)?.source?.epoch : epochs.get(group.id);
+      return [key, { ...seen, evidence: { ...seen.evidence, epoch: epoch ?? 0 } }] as const;
     });
     const preflights = members.flatMap((group) => {
       const report = lookup(record.preflights ?? {}, group.id);
