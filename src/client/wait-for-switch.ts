@@ -8,6 +8,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Epoch } from "../core/base/ids.js";
+import { lossClause } from "../core/model/data-text.js";
 import type { AuditKind, Plan } from "../core/model/state.js";
 import { Deadline } from "../io/net/deadline.js";
 import type { AcceptedResponse } from "../protocol/admin/wire.js";
@@ -86,7 +87,7 @@ function resultOf(plan: Plan, isHeld: boolean): SwitchResult {
   const reached = plan.status === "done";
   const took = plan.endedAtMs === null ? "" : ` in ${span(plan.endedAtMs - plan.startedAtMs)}`;
   const message = reached ? `all steps are done${took}` : (plan.endReason ?? `the plan ${plan.status}`);
-  return { reached, message, plan, isHeld };
+  return { reached, message: message + lossClause(plan), plan, isHeld };
 }
 
 async function pollPlan(group: string, epoch: Epoch, decidedAt: number, options: Settings): Promise<Poll> {

@@ -26,13 +26,14 @@ const EXIT_KILLED = 137;
 /** Transient failures to start: out of processes, memory or descriptors, or the program is being replaced. */
 const TRANSIENT_SPAWN_ERRORS: readonly string[] = ["EAGAIN", "ENOMEM", "EMFILE", "ENFILE", "ETXTBSY"];
 
-/** Runs the hook of a witness. `more` is added to the facts; `records` only in the JSON. Never rejects. */
+/** Runs the hook of a witness. `more` is added to the facts; `records` and `loss` only in the JSON. Never rejects. */
 export function runHook(
   hook: ExecHook,
   context: StepContext,
   more: {
     readonly result?: string;
     readonly records?: unknown;
+    readonly loss?: unknown;
     readonly value?: string | undefined;
     readonly idempotencyKey?: string;
   } = {},

@@ -4,11 +4,13 @@
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { REJOIN_WAITS } from "../core/model/data.js";
 import { PRIMARY_SILENT } from "../core/model/failsafe.js";
 import type { SiteVerdict } from "../core/model/observation.js";
 import { type Obstacle, PRIMARY_UNKNOWN } from "../core/model/readiness.js";
 import { hasProblem } from "../core/model/status-filter.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
+import { fitnessAt } from "./data.js";
 import { formatInUse } from "./failsafe.js";
 import { listed, span } from "./format.js";
 import { formatHold } from "./hold.js";
@@ -92,7 +94,12 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
     found.push(warning(`${formatHold(group, nowMs)}: ${group.holdReason ?? "no reason was kept"}`));
   if (proposal !== null && proposal.rejected === null)
     found.push(warning(`a ${proposal.plan} to ${proposal.to} waits for approval`));
-  const [stopper, fault] = [stoppers, faults].map((all) => all.find((one) => one !== misdirected));
+  const waiting = faults.find(({ code }) => code === REJOIN_WAITS);
+  if (waiting !== undefined)
+    found.push(warning(`a database waits for your decision before it rejoins [${REJOIN_WAITS}]`));
+  const [stopper, fault] = [stoppers, faults].map((all) =>
+    all.find((one) => one !== misdirected && one !== waiting),
+  );
   if (primary !== null && verdict !== "down" && verdict !== "up") {
     const level = state === "not_ready" && stopper?.code === PRIMARY_UNKNOWN ? critical : warning;
     found.push(level(`no majority knows whether ${primary}, which is primary, is up`));
@@ -147,6 +154,8 @@ export function successorOf(report: GroupReport): {
     if (report.group.failedSites.includes(site.site)) obstacles.push(`${site.site} failed to take over`);
     else if (site.verdict === "unknown") obstacles.push(`${site.site} is neither up nor down for a majority`);
     else if (site.verdict !== "up") obstacles.push(`${site.site} is ${site.verdict}`);
+    else if ((fitnessAt(report, site.site)?.verdict ?? "up") !== "up")
+      obstacles.push(`the database at ${site.site} is not fit`);
     else if (isUnfit) obstacles.push(`${site.site} fails its checks for promotion`);
     else return { site, obstacles: [] };
   }

@@ -1,6 +1,7 @@
 /** The result of a recent move, with which headlines begin. Pure. */
 
 import type { GroupReport } from "../core/model/admin.js";
+import { mayHaveLost } from "../core/model/data.js";
 import type { Plan } from "../core/model/state.js";
 import { TAKEOVER_REASON } from "../core/model/takeover.js";
 import { named, span } from "./words.js";
@@ -33,10 +34,11 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
   const verb = VERBS[plan.kind];
   const isUp = report.sites.some(({ site, verdict }) => site === plan.to && verdict === "up");
   if (verb === undefined || !isUp || plan.from === plan.to) return null;
+  const loss = mayHaveLost(plan.loss) ? " (data may be lost)" : "";
   if (plan.kind === "failover" && plan.reason.startsWith(TAKEOVER_REASON))
     return {
       group: id,
-      what: `came back at ${plan.to} by a takeover`,
+      what: `came back at ${plan.to} by a takeover${loss}`,
       tookMs: null,
       standby: missingStandby(report),
     };
@@ -44,19 +46,19 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
   if (plan.kind === "failover" && plan.from === null)
     return {
       group: id,
-      what: `resumed service at ${plan.to}`,
+      what: `resumed service at ${plan.to}${loss}`,
       tookMs: null,
       standby: missingStandby(report),
     };
   const tookMs = plan.endedAtMs - plan.startedAtMs;
-  return { group: id, what: `${verb} ${plan.to}`, tookMs, standby: missingStandby(report) };
+  return { group: id, what: `${verb} ${plan.to}${loss}`, tookMs, standby: missingStandby(report) };
 }
 
 /** "No standby until a returns", if all other sites are down; else null. */
-export function missingStandby({ group, sites }: GroupReport): string | null {
+export function missingStandby({ group, sites, data }: GroupReport): string | null {
   const others = sites.filter(({ site }) => site !== group.ticket.site);
   if (others.length === 0 || others.some(({ verdict }) => verdict !== "down")) return null;
-  return `No standby until ${others.map(({ site }) => site).join(" or ")} returns`;
+  return `No standby until ${others.map(({ site }) => site).join(" or ")} ${data === undefined ? "returns" : "has rejoined"}`;
 }
 
 /** "shop failed over to b in 1.4 s. No standby until a returns", without the last full stop. */

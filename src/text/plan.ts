@@ -4,6 +4,9 @@
  * The message of a failed step occurs in its outcome, the plan's end reason, the rollback's reason, and the resulting
  * hold. It is printed only once: text that already appears higher on the screen is omitted.
  */
+
+import { mayHaveLost } from "../core/model/data.js";
+import { describeLoss } from "../core/model/data-text.js";
 import type { Plan, StepRecord } from "../core/model/state.js";
 import { span } from "./format.js";
 import type { Paint } from "./terminal.js";
@@ -24,6 +27,9 @@ export function renderPlan(plan: Plan, nowMs: number, paint: Paint, shown = ""):
     once(`because ${plan.reason}${askedBy(plan)}`),
     plan.steps.map((step) => renderStep(step, nowMs, paint)).join(paint.dim(" · ")),
   ];
+  const { loss } = plan;
+  if (loss !== undefined)
+    lines.push(mayHaveLost(loss) ? paint.yellow(describeLoss(loss)) : describeLoss(loss));
   for (const step of plan.steps) {
     const trouble = stepTrouble(step, above);
     if (trouble !== null) lines.push(paint.red(trouble));

@@ -8,6 +8,7 @@
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { isNotUp } from "../core/model/observation.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
+import { dataLines, withoutDataReasons } from "./data.js";
 import { failsafeLines } from "./failsafe.js";
 import { groupFindings, isEmpty } from "./findings.js";
 import { plural, span } from "./format.js";
@@ -102,8 +103,9 @@ function headline(status: StatusReport, paint: Paint): string {
   ].join("   ");
 }
 
-function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): string[] {
-  if (!isLed(status)) return renderLeaderlessGroup(report, status, paint);
+function renderGroup(whole: GroupReport, status: StatusReport, paint: Paint): string[] {
+  if (!isLed(status)) return renderLeaderlessGroup(whole, status, paint);
+  const report = withoutDataReasons(whole);
   const { group } = report;
   const nowMs = status.clusterTimeMs;
   const fields = [
@@ -124,6 +126,7 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
   lines.push(`  why   ${standing.noteworthy ? paint.yellow(why) : why} ${paint.dim(`[${standing.code}]`)}`);
   if (readiness !== undefined) lines.push(...indent(renderReadiness(readiness, paint, standing.message), 2));
   lines.push(...indent(failsafeLines(report, status, paint), 2));
+  lines.push(...indent(dataLines(whole, paint, group.plan?.epoch), 2));
   if (group.plan !== null) {
     const [first, ...rest] = renderPlan(group.plan, nowMs, paint, [...warnings, why].join("\n"));
     lines.push(`  plan  ${first}`, ...indent(rest, 8));
@@ -143,6 +146,7 @@ function renderLeaderlessGroup(report: GroupReport, status: StatusReport, paint:
     ...failsafeLines(report, status, paint),
     `why   ${paint.yellow("! nothing moves: there is no leader")} ${paint.dim("[no_leader]")}`,
     ...past.map((text) => paint.yellow(`! ${lastLed(status)}: ${text}`)),
+    ...dataLines(report, paint),
     ...renderOwnProbes(report, status, paint),
   ];
   const state = [formatPrimary(report, paint), `epoch ${ticket.epoch}`, mode, formatFence(report, paint)];

@@ -16,6 +16,7 @@ import { readConfigText } from "../config/read-file.js";
 import { assert } from "../core/base/assert.js";
 import { NO_ACCESS } from "../core/model/access.js";
 import type { ClusterConfig, WitnessConfig } from "../core/model/config.js";
+import { lookup } from "../core/model/group.js";
 import { siteOfAgent, stopsOfAgent } from "../core/model/lease.js";
 import { balancerAgentsOf } from "../core/model/route.js";
 import { Witness } from "../core/witness/witness.js";
@@ -287,7 +288,12 @@ async function run(
   tuneEngineForProbes(witnessCost(config));
   const witness = new Witness({ self: self.id, config, configHash: hash, seed, incarnation });
 
-  const prober = createProber();
+  const prober = createProber({
+    primaryOf: (group) => {
+      const ticket = lookup(witness.state.groups, group)?.ticket;
+      return ticket?.status === "held" ? ticket.site : null;
+    },
+  });
   closers.push(() => prober.close());
   await loadRouteDrivers(config);
   const actuator = createActuator({

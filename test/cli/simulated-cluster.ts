@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { Hosts } from "../../sim/hosts/hosts.js";
+import { probeDatabases } from "../../sim/world/database-checks.js";
 import { World } from "../../sim/world.js";
 import type { AdminRequest, AdminResponse, GroupReport } from "../../src/core/model/admin.js";
 import { NO_GROUPS } from "../../src/core/model/status-filter.js";
@@ -17,6 +18,7 @@ export async function cluster(context: TestContext, shape: Partial<ClusterShape>
   const config = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
   const world = new World({ seed: 3, config, loss: 0, delayMs: [1, 5] });
   const hosts = new Hosts(world);
+  if (shape.dataLoss !== undefined) probeDatabases(world, hosts);
   hosts.hasDirectPath = shape.relayedOnly !== true;
   const [primary = assert.fail(), standby = assert.fail()] = hosts.all;
   const answer = (request: AdminRequest): AdminResponse => {

@@ -9,7 +9,7 @@ import { GROUP, LYON, PLAN, STATUS, W2 } from "../witness/admin/samples.js";
 import { code, page, prose, table } from "./markdown.js";
 
 export function metricsPage(): string {
-  return page("Metrics", "the help texts in src/witness/metrics/witness.ts", [
+  return page("Metrics", "the help texts in src/witness/metrics", [
     [
       "A witness serves these at `/metrics`; [monitoring.md](../monitoring.md#with-prometheus) has the setup and the alerts.",
       "Durations are in seconds.",
@@ -65,6 +65,23 @@ function sampleStatus(): StatusReport {
   const group: GroupReport = {
     ...GROUP,
     clients: { state: "served", forMs: 0, check: "", message: "", passing: [], failing: [], isLocal: false },
+    data: {
+      lossBytes: null,
+      applyMs: 1,
+      source: null,
+      staleAfterMs: 1,
+      lastLoss: { epoch: PLAN.epoch, behindBytes: 1, unseenMs: 1 },
+      sites: [
+        {
+          site: LYON,
+          facts: { role: "standby", timeline: "1", position: 1, applyMs: 1, retainedBytes: 1 },
+          ageMs: 0,
+          behindBytes: 0,
+          isSynced: true,
+          unfit: null,
+        },
+      ],
+    },
     failsafe: { state: "available", promises: [], message: "" },
     group: { ...GROUP.group, plan: { ...PLAN, status: "running", cursor: 0 } },
     readiness: {

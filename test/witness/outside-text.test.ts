@@ -130,3 +130,22 @@ test("secrets are known before their first use, and after a rotation; forbidden 
   await store("not-for-us");
   assert.equal(redact("not-for-us"), "not-for-us");
 });
+
+test("a database's texts lose their secrets, and what the core compares stays whole", () => {
+  const name = "frankfurt-main";
+  protectSecret(name);
+  const input = (text: string) => {
+    const facts = {
+      timeline: name,
+      following: name,
+      waitsFor: [name],
+      problem: text,
+      progress: text,
+      diverged: { id: name, keptIn: text },
+    };
+    const data = { facts, request: { synced: [name] }, rejoinFailure: text };
+    return { kind: "agent_report", report: { groups: [{ data }] } } as unknown as Input;
+  };
+  assert.notEqual(redact(name), name);
+  assert.deepEqual(withCleanText(input(name)), input(redact(name)));
+});

@@ -11,6 +11,7 @@ import { checkSecretFiles, type SecretFinding } from "../../config/secret-check.
 import { serverQueues } from "../../config/server-queues.js";
 import { type WitnessId, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
+import type { DataConfig } from "../../core/model/data.js";
 import { adviseNameServers } from "../../kinds/routes/rfc2136/advise-servers.js";
 import { type ConfigProblem, formatPath } from "../../schema/problem.js";
 import { measureConnectRtt } from "./round-trip.js";
@@ -64,6 +65,7 @@ export interface ConfigCheck {
     /** In the order of priority. */
     readonly sites: readonly string[];
     readonly bound: FailoverBound;
+    readonly data?: DataConfig;
   }[];
   /** Null when there are errors. */
   readonly totals: Totals | null;
@@ -131,6 +133,7 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     group: group.id,
     sites: group.sites.map(({ site }) => site),
     bound: failoverBound(config, group),
+    ...(group.data && { data: group.data }),
   }));
   return {
     ok: true,

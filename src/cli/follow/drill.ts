@@ -14,6 +14,7 @@ import { DRILL_REASON } from "../../core/model/notify.js";
 import type { GroupState, Plan } from "../../core/model/state.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
+import { fitnessAt } from "../../text/data.js";
 import { span } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, cliErrorOf, EXIT, exitOfRefusal } from "../exit-codes.js";
@@ -240,6 +241,9 @@ class Drill {
     for (;;) {
       // Only the preview is read meanwhile: each refusal of the switchover itself would be an entry in the log.
       const isAllowed = await this.#until(deadline, async () => {
+        const { verdict = "up", answer = "it has not been judged yet" } =
+          fitnessAt(await this.#checkUntouched(there), home) ?? {};
+        if (verdict !== "up") return waitFor(`the database at ${home} has to rejoin first (${answer})`);
         const { refusal } = await this.#client.plan({ group: this.#group, to: home });
         await this.#checkUntouched(there);
         if (refusal === null) return true;

@@ -4,8 +4,10 @@
  * everything.
  */
 import type { FailoverBound } from "../../config/failover-bound.js";
+import type { DataConfig } from "../../core/model/data.js";
 import { alike, mergeWarnings } from "../../schema/merge-warnings.js";
 import { formatProblem, mergeProblems } from "../../schema/problem.js";
+import { formatAllowedLoss } from "../../text/data.js";
 import { plural, span } from "../../text/format.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import type { ConfigCheck, Totals } from "../check/config.js";
@@ -43,14 +45,14 @@ export function renderConfigCheck(result: ConfigCheck, paint: Paint): string {
 }
 
 function groupLines(groups: ConfigCheck["groups"]): string[] {
-  const sets = alike(groups, ({ bound }) => JSON.stringify(bound));
+  const sets = alike(groups, ({ bound, data }) => JSON.stringify([bound, data]));
   if (sets.length > SHOWN_MAX) sets.sort(([a], [b]) => b.bound.totalMs - a.bound.totalMs);
   const hidden = sets.slice(SHOWN_MAX).flat().length;
   return [
     ...sets
       .slice(0, SHOWN_MAX)
-      .flatMap(([{ group, bound }, ...same]) =>
-        boundLines(same.length === 0 ? group : `${group} and ${same.length} more`, bound),
+      .flatMap(([{ group, bound, data }, ...same]) =>
+        boundLines(same.length === 0 ? group : `${group} and ${same.length} more`, bound, data),
       ),
     ...(hidden === 0 ? [] : [`${plural(hidden, "more group")}: no slower than these; --json has each`]),
   ];
@@ -98,12 +100,14 @@ function atMost(ms: number): string {
   return span(Math.ceil(ms / unitMs) * unitMs);
 }
 
-function boundLines(group: string, bound: FailoverBound): string[] {
+function boundLines(group: string, bound: FailoverBound, data?: DataConfig): string[] {
   const parts = [
     `detect ${span(bound.detectMs)}`,
     `agree ${span(bound.agreeMs)}`,
     ...(bound.fenceMs > 0 ? [`fence ${span(bound.fenceMs - (bound.stopMs ?? 0))}`] : []),
-    ...(bound.stopMs === undefined ? [] : [`stop services ${span(bound.stopMs)}`]),
+    ...(bound.stopMs === undefined
+      ? []
+      : [`stop${data === undefined ? " services" : ""} ${span(bound.stopMs)}`]),
     ...(bound.promoteMs > 0 ? [`promote ${span(bound.promoteMs)}`] : []),
     ...(bound.openMs > 0 ? [`open ${span(bound.openMs)}`] : []),
     ...(bound.waitMs === undefined ? [] : [`other groups ${span(bound.waitMs)}`]),
@@ -125,6 +129,7 @@ function boundLines(group: string, bound: FailoverBound): string[] {
     ...(bound.needsPowerOff
       ? ["  a silent site is replaced only after its hosts are powered off (`failsafe: always`)"]
       : []),
+    ...(data === undefined ? [] : [`  ${formatAllowedLoss(data.lossBytes)}; it needs a standby that is fit`]),
     `  a killed service is detected within ${span(bound.detectKilledMs)}${caches}`,
     ...(secondariesMs === undefined
       ? []

@@ -1,4 +1,6 @@
 /** The output of `pointsman history GROUP --moves`: each move's time, kind, reason and steps. */
+
+import { describeLoss } from "../../core/model/data-text.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
 import { instant, span } from "../../text/format.js";
 import { columns, indent } from "../../text/table.js";
@@ -14,6 +16,7 @@ export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
       ...(at === 0 ? [] : [""]),
       `${paint.dim(instant(move.startedWallMs))}  ${what}: ${formatResult(move, paint)}`,
       `  because ${reason}`,
+      ...(move.loss === undefined ? [] : [`  ${describeLoss(move.loss)}`]),
       ...(endReason === null ? [] : [paint.red(`  ${endReason}`)]),
       ...indent(columns(steps.map((step) => stepCells(step, move.startedAtMs))), 2),
     ];

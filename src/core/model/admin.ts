@@ -405,7 +405,7 @@ export interface GroupReport {
   readonly ownProbes?: readonly OwnProbe[];
   /** The longest TTL of its records. Absent in a brief report, and from an older release. Unit: ms. */
   readonly cacheMs?: number;
-  /** Absent: the group has no `data`. */
+  /** Absent in a brief report, and if the group has no `data`. */
   readonly data?: DataReport;
 }
 

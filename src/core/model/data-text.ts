@@ -19,6 +19,11 @@ export function describeLoss({ behindBytes, unseenMs }: DataLoss): string {
   return `data may be lost: the last known lag was ${formatBytes(behindBytes)}, and up to ${Math.ceil(unseenMs / 100) / 10} s of later writes were not seen`;
 }
 
+/** To append to a sentence about a switch; empty if no data has moved. */
+export function lossClause({ loss }: { readonly loss?: DataLoss }): string {
+  return loss === undefined ? "" : `; ${describeLoss(loss)}`;
+}
+
 export function describeDiverged({ transactions, keptIn }: Diverged): string {
   return `${transactions ?? "uncounted"} transaction${transactions === 1 ? "" : "s"} (kept in ${keptIn})`;
 }

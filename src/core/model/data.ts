@@ -11,6 +11,8 @@ import type { GroupState, StepOutcome } from "./state.js";
 
 /** The name under which witnesses judge whether a site's data is fit, as a check for promotion. */
 export const DATA_TARGET = "database state";
+/** The code of an agent's fault while its rejoin needs an operator. */
+export const REJOIN_WAITS = "rejoin_waits";
 /** A rejoin discards up to this many transactions without asking. */
 export const DISCARD_MAX = 10;
 /** How long a host may take to stop its database after the lease has ended. Unit: ms. */

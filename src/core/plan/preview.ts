@@ -71,31 +71,35 @@ function describe(group: GroupConfig, step: StepName, from: SiteId | null, to: S
   const { drain, promote, fence, verify } = group;
   const runs = (command: readonly string[] | undefined): string =>
     command === undefined ? "" : `run ${command[0]}`;
+  const ofData = (text: string): string => (group.data === undefined ? "" : text);
   switch (step) {
     case "precheck":
-      return `check that a majority of the witnesses sees ${to} up`;
+      return `check that a majority of the witnesses sees ${to} up${ofData(", and its database fit")}`;
     case "drain":
-      return `let ${from} finish its work: ${runs(drain?.command) || "by its routes and agents"}`;
+      return `let ${from} finish its work: ${runs(drain?.command) || "by its routes and agents"}${ofData(`; stop its database, and confirm that ${to} has every write`)}`;
     case "fence":
       return fence.kind === "exec"
         ? `keep ${from} from serving: ${runs(fence.hook.command)}`
         : `wait until the lease of ${from} has ended${stopMsOf(group) > DATA_STOP_MS ? ", and its services have stopped" : ""}`;
     case "promote":
-      return `prepare ${to} to serve: ${runs(promote?.command) || "by its agents"}${stopMsOf(group) > DATA_STOP_MS ? "; start its services" : ""}`;
+      return `prepare ${to} to serve: ${runs(promote?.command) || "by its agents"}${ofData("; promote its database")}${stopMsOf(group) > DATA_STOP_MS ? "; start its services" : ""}`;
     case "route": {
       const routes = group.route.map((route) => `${route.kind}${"zone" in route ? ` ${route.zone}` : ""}`);
       return `send traffic to ${to}: ${routes.join(", ") || "by its agents"}`;
     }
     case "verify": {
       const isCold = primaryChecks(group).length > 0;
-      if (isCold && group.route.length === 0) return "wait until the service passes its checks";
+      const write = ofData("commit a test write; ");
+      if (isCold && group.route.length === 0) return `${write}wait until the service passes its checks`;
+      if (write !== "" && group.route.length === 0)
+        return `commit a test write${verify.probe === undefined ? "" : ", and check the service"}`;
       const whom = verify.resolvers.length === 0 ? "" : ` and ${verify.resolvers.length} resolvers`;
       const reads = group.route
         .filter(isReadable)
         .map(({ read }) => `the value that ${read.command[0]} reads`);
       const isOnlyRead = reads.length > 0 && reads.length === group.route.length;
       const checked = isOnlyRead ? reads : [`the answers of the authoritative servers${whom}`, ...reads];
-      return `check ${checked.join(", and ")}${verify.probe === undefined && !isCold ? "" : ", and the service itself"}`;
+      return `${write}check ${checked.join(", and ")}${verify.probe === undefined && !isCold ? "" : ", and the service itself"}`;
     }
     case "announce":
       return `send ${group.announce.length} ${group.announce.length === 1 ? "notification" : "notifications"}`;

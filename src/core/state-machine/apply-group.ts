@@ -3,6 +3,7 @@ import { epoch } from "../base/ids.js";
 import { failureText } from "../model/clients.js";
 import type { Command } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
+import { REJOIN_WAITS } from "../model/data.js";
 import { grantEpoch, isLeased, lookup, runningPlan, workingMode } from "../model/group.js";
 import type { GroupState, State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
@@ -82,7 +83,11 @@ export function readiness(state: State, { group: id, code, message }: Of<"readin
     : withGroup(
         state,
         { ...rest, notReady: code },
-        groupEvent(group, "note", `${id} is not ready for a failover: ${message} [${code}]`),
+        groupEvent(
+          group,
+          "note",
+          `${id} ${code === REJOIN_WAITS ? "lacks one of its standbys" : "is not ready for a failover"}: ${message} [${code}]`,
+        ),
       );
 }
 

@@ -392,7 +392,9 @@ function automaticSwitches(
 function endWords(plan: Plan, status: Of<"close">["status"]): string {
   if (status === "done") return "is done";
   const what = plan.aborted === null ? "failed" : "was stopped";
-  return status === "failed" ? what : `${what} and is rolled back`;
+  // Before the reason, which a notice may cut. A rollback takes the data back, and reports its own loss.
+  const loss = plan.loss === undefined ? "" : ` (${describeLoss(plan.loss)})`;
+  return status === "failed" ? what + loss : `${what} and is rolled back`;
 }
 
 /**

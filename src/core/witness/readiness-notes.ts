@@ -5,6 +5,7 @@
  * affected by an event or waiting on a timer are checked.
  */
 import type { GroupConfig } from "../model/config.js";
+import { REJOIN_WAITS } from "../model/data.js";
 import { lookup } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
 import { PRIMARY_UNKNOWN, READINESS_SINCE_VERSION } from "../model/readiness.js";
@@ -76,15 +77,19 @@ export class ReadinessNotes {
     const unknown = readiness.obstacles.find((one) => one.code === PRIMARY_UNKNOWN);
     if (readiness.state === "pending" && unknown === undefined) return {};
     const worst = unknown ?? readiness.obstacles[0];
-    const code = worst?.code ?? null;
+    // A rejoin that needs a person is news, whether or not the group was ready before.
+    const waiting = unknown ? undefined : readiness.warnings.find((one) => one.code === REJOIN_WAITS);
+    const code = [worst, waiting].flatMap((one) => one?.code ?? []).join(", ") || null;
     // A spent budget, its own or a partner's, is the one lasting obstacle that ends without an event.
     if (code === (current.notReady ?? null))
-      return code === "budget_spent" || code === "partner_blocks" ? {} : null;
+      return worst?.code === "budget_spent" || worst?.code === "partner_blocks" ? {} : null;
     const key = `readiness ${id}`;
     if (code === seen && !this.context.isProposed(key)) {
       const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
-      const message =
+      const reason =
         worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
+      const isTold = waiting === undefined || reason.includes("--discard");
+      const message = isTold ? reason : `${waiting.message}; ${reason}`;
       this.context.propose(key, { kind: "readiness", group: id, code, message });
     }
     return { seen: code };

@@ -35,6 +35,7 @@ import { failsafeReadiness } from "./failsafe-status.js";
 import { monitorReadiness } from "./monitors.js";
 import { whyUnnoticed } from "./noticing.js";
 import { expectedOutage } from "./outage.js";
+import { expectedRejoin } from "./rejoin-readiness.js";
 
 /** An obstacle, and whether it clears by itself. */
 interface Found extends Obstacle {
@@ -67,12 +68,15 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
     unnoticed?.code === PRIMARY_UNKNOWN &&
     current.notReady !== PRIMARY_UNKNOWN &&
     logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;
+  const [rejoin] =
+    to !== null ? [] : [input, ...partners].flatMap((one) => expectedRejoin(one, preflight.warnings) ?? []);
+  const asRejoin = rejoin === undefined ? {} : { message: rejoin, passes: true };
   const found: Found[] = [
     ...(unnoticed === null ? [] : [{ ...unnoticed, witnesses: [], passes: isBrief }]),
     // Only the first obstacle is sent to people, and a wrong route is likeliest while a lost site is still down.
     ...preflight.obstacles.filter(isRouteFinding),
     ...(current.mode === "hold" ? [onHold(input)] : []),
-    ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [] }]),
+    ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [], ...asRejoin }]),
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
     ...preflight.obstacles.filter((one) => !isRouteFinding(one)),
     ...partners.flatMap((partner) =>

@@ -10,6 +10,7 @@ import { shortened } from "../base/shortened.js";
 import type { Detector } from "../health/health.js";
 import { type AdminResponse, type Refusal, refuse } from "../model/admin.js";
 import type { ClusterConfig } from "../model/config.js";
+import { lossClause } from "../model/data-text.js";
 import { hasUnknownPanels } from "../model/failsafe.js";
 import { currentStep, lookup, runningPlan } from "../model/group.js";
 import { agentsAt, grantorWaitMs } from "../model/lease.js";
@@ -135,7 +136,10 @@ export class TakeoverHandler {
     const { isSilent } = this.parts.panels;
     if (state.takeover === undefined) {
       const hold = state.mode === "hold" ? `, and the group stays on hold (${state.holdReason})` : "";
-      return { stage: "done", message: `site ${state.ticket.site ?? "none"} is primary${hold}` };
+      return {
+        stage: "done",
+        message: `site ${state.ticket.site ?? "none"} is primary${lossClause(state.plan ?? {})}${hold}`,
+      };
     }
     const plan = runningPlan(state);
     if (plan !== null)
@@ -240,7 +244,11 @@ function notVouchedFor(needed: TakeoverConfirmation, confirmed: TakeoverConfirma
 
 function preview(input: PolicyInput, request: TakeoverRequest): Outcome {
   const move = judgeTakeover(input, request);
-  return typeof move === "string"
-    ? { stage: "blocked", message: move }
-    : { stage: "ready", message: describeTakeover(input, move) };
+  if (typeof move === "string") return { stage: "blocked", message: move };
+  const { data } = input.group;
+  // The lost majority may have let the primary write alone.
+  const despite = data?.lossBytes === null ? "despite `loss: none`" : "beyond `data.loss`";
+  const isAtRisk = data !== undefined && input.state.source?.site !== move.to;
+  const risk = isAtRisk ? `; its database may lack acknowledged writes, ${despite}` : "";
+  return { stage: "ready", message: describeTakeover(input, move) + risk };
 }

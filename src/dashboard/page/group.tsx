@@ -47,6 +47,11 @@ export function GroupPage({ data, group }: { readonly data: Data; readonly group
       <Points points={[group.clients]} />
     </Panel>
   );
+  const databases = group.data.length > 0 && page.oldMs === null && (
+    <Panel title="Data">
+      <Points points={group.data} />
+    </Panel>
+  );
   if (cluster.leader === null)
     return (
       <>
@@ -60,6 +65,7 @@ export function GroupPage({ data, group }: { readonly data: Data; readonly group
           </Panel>
           <div class="col">
             {clients}
+            {databases}
             <Witnesses cluster={cluster} />
           </div>
         </div>
@@ -113,6 +119,7 @@ export function GroupPage({ data, group }: { readonly data: Data; readonly group
           </div>
           <div class="col">
             {clients}
+            {databases}
             <Panel title={why.title}>
               <Points points={why.points} />
             </Panel>

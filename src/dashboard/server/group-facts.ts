@@ -10,6 +10,7 @@ import { agentTarget } from "../../core/model/lease.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
 import { awaitedStop } from "../../core/policy/plan-status.js";
+import { withoutDataReasons } from "../../text/data.js";
 import { groupFindings, isMisdirected, primaryOf } from "../../text/findings.js";
 import { listed, plural, span } from "../../text/format.js";
 import { formatHold } from "../../text/hold.js";
@@ -261,6 +262,16 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
   };
   const again = outcome === null ? "" : " again";
   const problems = sentence(readiness?.problems.join("; ") ?? "");
+  const waiting = report.data?.sites.find(({ facts }) => facts?.diverged?.isWaiting)?.site;
+  if (waiting !== undefined)
+    return {
+      ...PLAIN,
+      state: "warning",
+      status: `the database at ${waiting} waits for your decision`,
+      headline: headlineWith(`, and the database at ${waiting} waits for your decision`),
+      detail: readiness?.problems.length ? problems : "",
+      advice: `Save what you need of the writes that only site ${waiting} has, then run \`pointsman rejoin ${id} --site ${waiting} --discard\`.`,
+    };
   if (readiness?.state === "not_ready")
     return {
       ...PLAIN,
@@ -342,7 +353,7 @@ function expected({ readiness }: GroupReport): string {
 }
 
 function readinessOf(report: GroupReport): Row["readiness"] {
-  const { readiness } = report;
+  const { readiness } = withoutDataReasons(report);
   if (readiness === undefined) return null;
   const { state, to, obstacles, warnings } = readiness;
   const problems = [...obstacles, ...warnings].map(({ message }) => message);

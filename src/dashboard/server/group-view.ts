@@ -12,6 +12,7 @@ import { standing } from "../../core/policy/policy.js";
 import { resume } from "../../core/state-machine/apply-group.js";
 import { judgeAbort } from "../../core/witness/judge-write.js";
 import { policyInputOf } from "../../core/witness/policy-input.js";
+import { dataPoints, withoutDataReasons } from "../../text/data.js";
 import { primaryOf } from "../../text/findings.js";
 import { listed, span } from "../../text/format.js";
 import { shortTarget } from "../../text/matrix.js";
@@ -76,6 +77,7 @@ export function groupView({
   const records = state.history.filter(({ group, kind }) => group === id || kind === "witness");
   const past = { config, state: current, moves, records, health };
   const move = shown === undefined ? null : moveView(past, shown);
+  const rest = withoutDataReasons(report);
   const lanes = lanesOf(past, state.history, term);
   const actions = actionsOf(state, config, current, report, nowMs);
   const { row, headline, detail, advice, output, unserved } = groupFacts(report, state.history, nowMs);
@@ -92,10 +94,11 @@ export function groupView({
     output,
     entry: entryOf(config, current),
     clients: clientsPoint(report),
+    data: dataPoints(report),
     sites: report.sites.map((site) => siteView(site, config, report, state, nowMs)),
     actions,
-    why: whyOf(explanation, nowMs),
-    readiness: readinessPoints(report, moves.at(-1)?.steps ?? []),
+    why: whyOf({ ...explanation, report: rest }, nowMs),
+    readiness: readinessPoints(rest, moves.at(-1)?.steps ?? []),
     witnesses: Object.keys(state.witnesses),
     moves: moves.map(moveLine).reverse(),
     longest: longestOf(config, current),

@@ -1,6 +1,8 @@
 /** The account of one move: who saw what, what was done, and how long clients were without service. Pure. */
 
 import type { GroupConfig } from "../../core/model/config.js";
+import { mayHaveLost } from "../../core/model/data.js";
+import { describeLoss } from "../../core/model/data-text.js";
 import { type Move, movesOf, outageOf, readMove } from "../../core/model/move.js";
 import type { AuditRecord, GroupState, Plan, StepName } from "../../core/model/state.js";
 import { previewSteps } from "../../core/plan/preview.js";
@@ -8,7 +10,7 @@ import { listed, span } from "../../text/format.js";
 import { INTERRUPTING } from "./group-facts.js";
 import { firstFailure, type HealthHistory } from "./health-history.js";
 import type { Bar, MoveLine, MoveView } from "./view.js";
-import { recordView } from "./words.js";
+import { recordView, sentence } from "./words.js";
 
 const RECORDS_MAX = 100;
 
@@ -55,7 +57,7 @@ export function moveLine(move: AnyMove): MoveLine {
     epoch,
     tone: status === "running" ? "move" : status === "done" ? "fine" : "down",
     wallMs: move.startedWallMs,
-    text: `${kind === "initial" ? "start at" : `${kind} ${from === null ? "to" : `from ${from} to`}`} ${to}: ${result}`,
+    text: `${kind === "initial" ? "start at" : `${kind} ${from === null ? "to" : `from ${from} to`}`} ${to}: ${result}${mayHaveLost(move.loss) ? ", with possible data loss" : ""}`,
   };
 }
 
@@ -99,7 +101,8 @@ export function moveView(past: GroupPast, move: AnyMove): MoveView {
     ...moveLine(move),
     group: config.id,
     isRunning,
-    outage: formatOutage(past, move),
+    outage:
+      formatOutage(past, move) + (move.loss === undefined ? "" : ` ${sentence(describeLoss(move.loss))}`),
     timing: `${span(lengthMs)} ${isRunning ? "since" : "from"} the ${failedAtMs === null ? "decision" : "first failure"}${isRunning ? estimate : " to the end"}`,
     by: move.by,
     reason: plan?.reason ?? move.reason,

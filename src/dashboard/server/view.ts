@@ -163,6 +163,8 @@ export interface GroupView {
   readonly entry: { readonly names: readonly string[]; readonly text: string };
   /** The result of its `client` check; null: it has none. */
   readonly clients: Point | null;
+  /** Empty: it has no `data`. */
+  readonly data: readonly Point[];
   readonly sites: readonly SiteView[];
   readonly actions: Actions;
   readonly why: { readonly title: string; readonly points: readonly Point[] };
@@ -222,7 +224,7 @@ export interface MoveLine {
 export interface MoveView extends MoveLine {
   readonly group: string;
   readonly isRunning: boolean;
-  /** How long clients were without service, as a sentence. */
+  /** How long clients were without service, and what data may be lost, as sentences. */
   readonly outage: string;
   /** How long it took, and how long it usually takes. */
   readonly timing: string;

@@ -8,6 +8,8 @@ export interface CheckContext extends ProbeOptions {
   readonly target: TargetKey;
   /** Added to the environment of commands. */
   readonly env: Readonly<Record<string, string>>;
+  /** The site that holds the group's ticket; null: none does. */
+  readonly primaryOf?: ((group: string) => string | null) | undefined;
   readonly kept: KeptConnections;
   /** Undefined: no connection is kept open. */
   readonly keepOpen: KeepOpen | undefined;

@@ -27,7 +27,7 @@ import { expiryOf } from "./expiry.js";
 import { withNames } from "./names.js";
 import { checkSpecOf } from "./specs.js";
 
-export interface ProberOptions {
+export interface ProberOptions extends Pick<CheckContext, "primaryOf"> {
   /** Added to the environment of exec probes. Default: nothing. */
   readonly env?: Readonly<Record<string, string>>;
   /** For `client` checks, as `host:port`. Default: the system's. */
@@ -71,7 +71,7 @@ export function createProber(options: ProberOptions = {}): Prober {
     wasDown: boolean,
   ): Promise<ProbeResult> => {
     if (spec.kind === "heartbeat") return { kind: "failed", text: "a heartbeat cannot be probed" };
-    const { env = {} } = options;
+    const { env = {}, primaryOf } = options;
     const { signal } = closing;
     let expiring: string | undefined;
     const onTls: CheckContext["onTls"] = (socket, where) => {
@@ -84,6 +84,7 @@ export function createProber(options: ProberOptions = {}): Prober {
         lookup,
         target,
         env,
+        primaryOf,
         kept,
         keepOpen,
         onTls,

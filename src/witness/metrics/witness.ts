@@ -15,6 +15,7 @@ import { type Family, oneOf, type Sample, type Tally } from "../../io/metrics-te
 import { authoritiesOf, warningTimeOf } from "../../io/tls/warnings.js";
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
 import type { DnsServerStats } from "../name-server/server.js";
+import { dataFamilies } from "./data.js";
 
 /** Disk statistics. */
 export interface DiskFigures {
@@ -62,6 +63,7 @@ export function witnessFamilies(figures: Figures): Family[] {
     ...diskFamilies(figures),
     ...dnsFamilies(figures),
     ...groupFamilies(figures.status),
+    ...dataFamilies(figures.status.groups),
     ...detectionFamilies(figures),
     ...workFamilies(figures),
     ...tlsFamilies(figures),

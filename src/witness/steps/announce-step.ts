@@ -7,6 +7,8 @@
  * A switch that failed has no such step: the leader notifies subscribers as soon as it has ended.
  */
 import type { AnnounceConfig } from "../../core/model/config.js";
+import type { DataLoss } from "../../core/model/data.js";
+import { lossClause } from "../../core/model/data-text.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import { postWebhook, showUrl } from "../../io/http/webhook.js";
 import { pause } from "../../io/net/pause.js";
@@ -27,6 +29,7 @@ export interface Announcement extends StepDescription {
   readonly result: Result;
   /** One sentence, under the name that chat services look for. */
   readonly text: string;
+  readonly loss?: DataLoss;
   readonly steps: readonly {
     readonly step: string;
     readonly status: string;
@@ -79,7 +82,7 @@ function nameOf(to: AnnounceConfig): string {
 }
 
 function announceTo(to: AnnounceConfig, context: StepContext): Promise<StepOutcome> {
-  if ("hook" in to) return runHook(to.hook, context, { result: resultOf(context) });
+  if ("hook" in to) return runHook(to.hook, context, { result: resultOf(context), loss: context.plan.loss });
   const announcement = announce(context);
   return postWebhook({
     url: to.url,
@@ -103,7 +106,8 @@ function announce(context: StepContext): Announcement {
   return {
     ...facts,
     result,
-    text: `${facts.cluster}: ${what}`,
+    text: `${facts.cluster}: ${what}${lossClause(plan)}`,
+    ...(plan.loss && { loss: plan.loss }),
     steps: plan.steps
       .filter(({ step }) => step !== "announce")
       .map(({ step, status, attempt, begunAtMs, finishedAtMs, outcome }) => ({

@@ -387,6 +387,19 @@ describe("exec", () => {
     await expectEnd(spec("kill -9 $$"), "failed", /SIGKILL/);
   });
 
+  test("it can tell whether its site is the primary", async () => {
+    const own = createProber({ primaryOf: (group) => (group === "shop" ? "b" : null) });
+    const told = async (target: string) =>
+      (await own.run(spec('echo "[$POINTSMAN_SITE,$POINTSMAN_PRIMARY]"'), 30_000, target)).text
+        .split(" ")
+        .at(-1);
+    assert.deepEqual(
+      [await told("shop/a/web"), await told("shop/client"), await told("mail/a/web")],
+      ["[a,b]", "[,b]", "[a,]"],
+    );
+    own.close();
+  });
+
   test("it is told its target, and control characters do not reach the evidence", async () => {
     await expectEnd(spec('echo "$POINTSMAN_TARGET"'), "ok", /: shop\/a\/web$/);
     await expectEnd(spec("printf 'red \\033[31m alert'"), "ok", /: red \[31m alert$/);

@@ -313,7 +313,9 @@ describe("the announce step", () => {
       `    announce: [{ webhook: "http://${CLOSED_ADDRESS}/x" }, { webhook: "http://127.0.0.1:${port}/y" }, { exec: [${hook}] }]\n${ANY_ROUTE}`,
     );
     const { actuator } = actuatorOf(context, config);
-    const outcome = await actuator.run(order(config, "announce"));
+    const announce = order(config, "announce");
+    const loss = { behindBytes: null, unseenMs: null };
+    const outcome = await actuator.run({ ...announce, plan: { ...announce.plan, loss } });
     assert.deepEqual(
       [outcome.kind, outcome.code, outcome.retriable],
       ["failed", "webhook_unreachable", true],
@@ -325,6 +327,7 @@ describe("the announce step", () => {
     const [call] = heard;
     assert.equal(call?.key, "shop:7:announce");
     assert.match(call?.body.text ?? "", /^acme: group shop moved from a to b \(failover, epoch 7\)/);
+    assert.match(call?.body.text ?? "", /; an unknown amount of data may be lost$/);
     assert.deepEqual(
       call?.body.steps.map(({ step, status }) => `${step} ${status}`),
       ["precheck done", "fence done", "drain done", "promote done", "route done", "verify done"],

@@ -6,7 +6,7 @@
  * and 127 by which shells say the same. Monitoring plugins say it with 3 (UNKNOWN), and with 1 (WARNING) that the
  * service works, but badly. Many plain scripts and `systemctl is-active` mean "not running" by these codes, so they
  * are read so only where the first line of the output has that word, as a plugin's does, or where the operator expects
- * both 0 and 1. It sees PATH, HOME and the like, POINTSMAN_TARGET and POINTSMAN_TIMEOUT_MS, and nothing else of the
+ * both 0 and 1. It sees PATH, HOME and the like, the POINTSMAN_ variables below, and nothing else of the
  * witness's environment. What it leaves running is killed.
  */
 
@@ -24,11 +24,15 @@ const NOT_RUN: readonly number[] = [126, 127];
 async function probeExec(spec: ExecProbe, options: CheckContext): Promise<ProbeResult> {
   const { timeoutMs, signal, target } = options;
   const program = oneLine(spec.command[0] ?? "", 80);
+  // A `client` check has no site.
+  const [group = "", site = ""] = target.split("/").slice(0, -1);
   const result = await runCommand({
     command: spec.command,
     env: baseEnvironment({
       ...options.env,
       POINTSMAN_TARGET: target,
+      POINTSMAN_SITE: site,
+      POINTSMAN_PRIMARY: options.primaryOf?.(group) ?? "",
       POINTSMAN_TIMEOUT_MS: String(timeoutMs),
     }),
     timeoutMs,

@@ -1,0 +1,177 @@
+/** A group's databases as text, for `status` and the dashboard. Pure. */
+import type { DataReport, GroupReport } from "../core/model/admin.js";
+import { DATA_TARGET, type DataFacts, REJOIN_WAITS, type SiteData } from "../core/model/data.js";
+import { describeDiverged, describeLoss, formatBytes } from "../core/model/data-text.js";
+import type { TargetVerdict } from "../core/model/observation.js";
+import type { Obstacle } from "../core/model/readiness.js";
+import type { Paint } from "./terminal.js";
+import { listed, span } from "./words.js";
+
+export interface DataPoint {
+  readonly tone: "fine" | "care" | "unknown";
+  readonly text: string;
+  readonly notes: readonly string[];
+}
+
+/** The promise, each site, and the last loss. `shownEpoch`: a plan whose loss is shown elsewhere. */
+export function dataPoints(report: GroupReport, shownEpoch?: number): DataPoint[] {
+  const { data } = report;
+  if (data === undefined) return [];
+  const { lastLoss, source } = data;
+  const isShown = lastLoss === undefined || lastLoss.epoch === shownEpoch;
+  const losses = isShown ? [] : [`after the switch of epoch ${lastLoss.epoch}, ${describeLoss(lastLoss)}`];
+  const sites = data.sites.toSorted((a, b) => Number(b.site === source) - Number(a.site === source));
+  return [
+    { ...promiseOf(report, data), notes: [] },
+    ...sites.map((one) => sitePoint(report, data, one)),
+    ...losses.map((text): DataPoint => ({ tone: "unknown", text, notes: [] })),
+  ];
+}
+
+export function dataLines(report: GroupReport, paint: Paint, shownEpoch?: number): string[] {
+  return dataPoints(report, shownEpoch).flatMap(({ tone, text, notes }, at) =>
+    [`${at === 0 ? "data" : "    "}  ${text}`, ...notes.map((note) => `         ${note}`)].map((line) =>
+      tone === "fine" ? line : paint.yellow(line),
+    ),
+  );
+}
+
+/** Null if the last report is too old to describe the present. */
+export function currentFacts({ staleAfterMs }: DataReport, { facts, ageMs }: SiteData): DataFacts | null {
+  return ageMs !== null && ageMs <= staleAfterMs ? facts : null;
+}
+
+/** The report without the sentences that `dataPoints` says better. */
+export function withoutDataReasons(report: GroupReport): GroupReport {
+  const { data, readiness, standing } = report;
+  if (data === undefined || data.source === null) return report;
+  const told = data.sites.filter((one) => currentFacts(data, one) !== null);
+  const answers = told.flatMap(({ site }) => fitnessAt(report, site)?.answer ?? []);
+  const brief = <T extends { readonly message: string }>(one: T): T => ({
+    ...one,
+    message: answers.reduce((text, answer) => text.replaceAll(` (${answer})`, ""), one.message),
+  });
+  const isTold = ({ code, message }: Obstacle): boolean =>
+    told.some(({ facts, rejoinFailure }) =>
+      code === REJOIN_WAITS
+        ? facts?.diverged?.isWaiting
+        : rejoinFailure && message.includes("rejoin failed: "),
+    );
+  // Witnesses that disagree are news.
+  const isRepeat = (one: TargetVerdict): boolean =>
+    told.some(({ site }) => fitnessAt(report, site) === one) &&
+    one.verdict !== "unknown" &&
+    (one.up.length === 0 || one.down.length === 0);
+  return {
+    ...report,
+    standing: brief(standing),
+    sites: report.sites.map((site) => ({ ...site, targets: site.targets.filter((one) => !isRepeat(one)) })),
+    ...(readiness && {
+      readiness: {
+        ...readiness,
+        obstacles: readiness.obstacles.map(brief),
+        warnings: readiness.warnings.filter((one) => !isTold(one)),
+      },
+    }),
+  };
+}
+
+/** The majority's verdict on the site's data. */
+export function fitnessAt({ sites }: GroupReport, id: string): TargetVerdict | undefined {
+  return sites
+    .find(({ site }) => site === id)
+    ?.targets.find(({ target }) => target.endsWith(`/${DATA_TARGET}`));
+}
+
+export function formatAllowedLoss(lossBytes: number | null): string {
+  return lossBytes === null
+    ? "a failover loses no acknowledged write"
+    : `a failover may lose up to ${formatBytes(lossBytes)}, plus the last seconds of writes`;
+}
+
+function promiseOf(
+  { group, ownProbes }: GroupReport,
+  { lossBytes, source, sites }: DataReport,
+): Omit<DataPoint, "notes"> {
+  if (lossBytes !== null) return { tone: "fine", text: `asynchronous: ${formatAllowedLoss(lossBytes)}` };
+  const synced = sites.flatMap(({ site, isSynced }) => (isSynced ? [site] : []));
+  if (source === null) return { tone: "unknown", text: "synchronous once there is a primary" };
+  // A majority that this witness has not heard may have let the primary write alone.
+  if (ownProbes !== undefined || group.ticket.unconfirmed === true)
+    return {
+      tone: "unknown",
+      text: "`loss: none`, but it is not known whether a standby still has every write",
+    };
+  return synced.length > 0
+    ? { tone: "fine", text: `synchronous: every acknowledged write is also at ${listed(synced)}` }
+    : {
+        tone: "care",
+        text: `NOT SYNCHRONOUS now: commits wait only for ${source}, so no other site may take over`,
+      };
+}
+
+function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPoint {
+  const { site, facts, ageMs, unfit, rejoinFailure } = one;
+  if (facts === null) return { tone: "unknown", text: `${site}: no report on its database`, notes: [] };
+  if (currentFacts(data, one) === null)
+    return {
+      tone: "unknown",
+      text: `${site}: no report for ${span(ageMs ?? 0)}; its last role was ${facts.role}`,
+      notes: [],
+    };
+  const { role, problem, progress, diverged } = facts;
+  if (diverged?.isWaiting === true)
+    return {
+      tone: "care",
+      text: `${site}: not following; only this site has ${describeDiverged(diverged)}`,
+      notes: [`waits for you: pointsman rejoin ${report.group.id} --site ${site} --discard`],
+    };
+  const notes = [
+    ...(rejoinFailure === undefined ? [] : [`the last attempt to rejoin failed: ${rejoinFailure}`]),
+    ...(diverged === undefined || diverged.transactions === 0
+      ? []
+      : [`set aside by its last rejoin: ${describeDiverged(diverged)}`]),
+  ];
+  const point = (isFine: boolean, text: string): DataPoint => ({
+    tone: isFine ? "fine" : "care",
+    text: `${site}: ${text}`,
+    notes,
+  });
+  if (progress !== undefined) return point(false, `rejoining, ${progress}`);
+  if (role === "primary") return point(site === data.source, formatPrimary(facts));
+  if (role !== "standby")
+    return point(
+      false,
+      `${role === "unknown" ? "does not answer" : role}${problem === undefined ? "" : ` (${problem})`}`,
+    );
+  const text = formatStandby(data, one, facts);
+  if (data.source === null) return point(true, text);
+  if (site === data.source) return point(false, unfit ?? "read-only, and has the newest data");
+  // Without a leader the verdict is old, and nothing takes over.
+  if (report.ownProbes !== undefined) return point(unfit === null, text);
+  const { verdict, answer } = fitnessAt(report, site) ?? {};
+  if (verdict === "up") return point(true, `${text}, fit`);
+  return point(false, `${text}, NOT FIT: ${unfit ?? answer ?? "no majority has judged it yet"}`);
+}
+
+function formatPrimary({ timeline, holdsCommits, retainedBytes = 0 }: DataFacts): string {
+  const kept = retainedBytes === 0 ? "" : `, keeps ${formatBytes(retainedBytes)} of log for standbys`;
+  return `primary, ${holdsCommits === true ? "commits are held back" : "writable"}, timeline ${timeline}${kept}`;
+}
+
+function formatStandby(
+  data: DataReport,
+  { behindBytes }: SiteData,
+  { following, applyMs }: DataFacts,
+): string {
+  const isRead = data.sites.some(
+    (one) => one.site === data.source && currentFacts(data, one)?.role === "primary",
+  );
+  return [
+    following === undefined ? "standby, not streaming" : `standby of ${following}`,
+    ...(behindBytes === null
+      ? []
+      : [`${formatBytes(behindBytes)} behind${isRead ? "" : " the last known position"}`]),
+    ...(applyMs === undefined ? [] : [`apply delay ${span(applyMs)}`]),
+  ].join(", ");
+}
