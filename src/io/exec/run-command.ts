@@ -203,7 +203,8 @@ class Run {
     // The group outlives its leader while a grandchild is in it. The id is still its own then; when the group is
     // empty the kill finds nothing.
     if (this.#timedOut || this.#aborted || this.#options.leftovers === "kill") this.#signalGroup("SIGKILL");
-    this.#after(DRAIN_MS, () => this.#finish(null));
+    // After a stall, timers run before the pipes are read.
+    this.#after(DRAIN_MS, () => setImmediate(() => this.#finish(null)));
   }
 
   #after(ms: number, action: () => void): void {

@@ -3,6 +3,7 @@
  */
 
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -176,4 +177,20 @@ describe("run-command", () => {
     const result = await run("exit 0", { stdinJson: "x".repeat(1_000_000) });
     assert.equal(result.exitCode, 0);
   });
+});
+
+test("a stalled event loop does not lose the output of a command that has exited", async () => {
+  const stall = (ms: number): unknown => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+  // The other child's signal gets the command reaped before its pipe has been polled.
+  spawn("echo").stdout.on("data", () => {
+    stall(500);
+    setImmediate(stall, 100);
+  });
+  const result = runCommand({
+    command: ["sh", "-c", "sleep 0.4; echo x"],
+    env: baseEnvironment(),
+    timeoutMs: 60_000,
+  });
+  stall(200);
+  assert.equal((await result).stdout, "x\n");
 });
