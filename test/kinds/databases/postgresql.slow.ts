@@ -10,6 +10,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
+import { getPriority, setPriority } from "node:os";
 import { dirname } from "node:path";
 import { type TestContext, test } from "node:test";
 import { until } from "../../support/until.js";
@@ -111,6 +112,8 @@ paired(
     assert.equal((await a.database.read()).timeline, "1");
     assert.match(await b.join(a), /rewind$/);
     assert.equal((await b.database.read()).diverged?.transactions, 1);
+    assert.equal((await b.database.read()).timeline, "1");
+    assert.equal(await b.join(a), "PostgreSQL follows site a");
     await a.must({ kind: "drain", to: b.id });
     await b.lead();
     assert.equal(await a.join(b), "PostgreSQL follows site b");
@@ -537,4 +540,17 @@ paired("segments that were allocated in advance do not make the log unreadable",
   await a.must({ kind: "drain", to: b.id });
   await b.lead();
   assert.equal(await a.join(b), "PostgreSQL follows site b");
+});
+
+alone("a server that the agent starts has neither its priority nor its OOM score", async ({ a }, t) => {
+  const [priority, score] = [getPriority(), readFileSync("/proc/self/oom_score_adj")];
+  t.after(() => {
+    setPriority(priority);
+    writeFileSync("/proc/self/oom_score_adj", score);
+  });
+  setPriority(-1);
+  writeFileSync("/proc/self/oom_score_adj", "7");
+  await a.must(STOP);
+  await a.must(RESUME);
+  assert.deepEqual([getPriority(a.pid), readFileSync(`/proc/${a.pid}/oom_score_adj`, "utf8")], [0, "0\n"]);
 });

@@ -94,6 +94,11 @@ export class Rebuild {
     } catch (error) {
       return (error as Error).message;
     }
+    // pg_rewind leaves some segments of the abandoned timeline, which would pass for the newest.
+    const abandoned = (await list(server.path("pg_wal"))).filter(
+      (name) => /^[0-9A-F]{24}/.test(name) && Number.parseInt(name.slice(0, 8), 16) > timeline,
+    );
+    await server.shell("removing the abandoned log", 'cd pg_wal; rm -f "$@"', abandoned);
     await this.#restoreOwnFiles();
     await this.#finish({});
     return null;
