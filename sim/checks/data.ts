@@ -87,10 +87,11 @@ class DataCheck {
     this.#checkVouched([site, ...synced]);
   }
 
+  /** A database that is being rebuilt cannot be promoted, whatever the log says. */
   #checkVouched(sites: readonly (string | undefined)[]): void {
     for (const one of this.#databases) {
       if (one.has(this.#acknowledged.at(-1))) this.#wipes.set(one, one.wipes);
-      else if (sites.includes(one.site) && one.wipes === (this.#wipes.get(one) ?? 0))
+      else if (sites.includes(one.site) && !one.isHalfBuilt && one.wipes === (this.#wipes.get(one) ?? 0))
         this.#fail("SyncedHasAll", `the log vouches for ${one.site}, which lacks acknowledged writes`);
     }
   }
@@ -148,8 +149,10 @@ class DataCheck {
   onStep(host: Host, input: AgentInput, effects: readonly AgentEffect[]): void {
     const database = host.databases.get(this.#id)?.database;
     const isHeard =
-      input.kind === "message" || (input.kind === "reply" && input.reply.groups.some(({ renewed }) => renewed !== null));
-    if (isHeard && database?.mayAcknowledge && database.isAnswering) this.#heardAtMs = database.machine.agenda.nowMs;
+      input.kind === "message" ||
+      (input.kind === "reply" && input.reply.groups.some(({ renewed }) => renewed !== null));
+    if (isHeard && database?.mayAcknowledge && database.isAnswering)
+      this.#heardAtMs = database.machine.agenda.nowMs;
     if (database?.state === "primary" && !database.holdsCommits) this.#readOnly.delete(host);
     else if (input.kind === "data_read" && input.group === this.#id) {
       if (input.facts.role === "unknown" || input.facts.holdsCommits === false) this.#readOnly.delete(host);

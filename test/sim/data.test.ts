@@ -15,6 +15,25 @@ for (const loss of ["none", LOSS] as const)
     assert.deepEqual(scene.group()?.plan?.loss, { behindBytes: 0, unseenMs: 0 });
   });
 
+scenario("neither an empty second site nor a promotion raises a false alarm", (seed) => {
+  const scene = new DataScene(seed, "none");
+  scene.at("b").wipe();
+  scene.at("a").ailments.add("unreadable");
+  scene.until("b is down", () => scene.state.history.some(({ message }) => /seen down/.test(message)));
+  scene.world.run(100);
+  scene.at("a").ailments.clear();
+  scene.settlesAt("a").switchover("b");
+  scene.jobs("b").faults.set("promote", "slow");
+  scene.until("b is the source", () => scene.group()?.source?.site === "b");
+  const alarms = scene.state.history.filter(({ message }) =>
+    /its database is writable|not every site's agent/.test(message),
+  );
+  assert.deepEqual(
+    alarms.map(({ message }) => message),
+    [],
+  );
+});
+
 scenario("C1: the first primary is the writable database, even at the second site", (seed) => {
   const scene = new DataScene(seed, LOSS);
   for (const site of ["a", "b"]) scene.at(site).setUp("b");
@@ -107,17 +126,25 @@ scenario("C4: a promotion that succeeded unseen is rolled back without loss", (s
 });
 
 for (const canDrain of [true, false])
-  scenario(`C4: a rollback from a site that has taken writes ${canDrain ? "drains it" : "gives up"}`, (seed) => {
-    const scene = new DataScene(seed, LOSS).settlesAt("a");
-    scene.world.outside.refusesUpdates = true;
-    if (!canDrain) scene.at("a").ailments.add("broken");
-    scene.switchover("b");
-    scene.until("the rollback begins", () => scene.group()?.plan?.kind === "rollback");
-    scene.world.outside.refusesUpdates = false;
-    scene.writesAt(canDrain ? "a" : "b");
-  });
+  scenario(
+    `C4: a rollback from a site that has taken writes ${canDrain ? "drains it" : "gives up"}`,
+    (seed) => {
+      const scene = new DataScene(seed, LOSS).settlesAt("a");
+      scene.world.outside.refusesUpdates = true;
+      if (!canDrain) scene.at("a").ailments.add("broken");
+      scene.switchover("b");
+      scene.until("the rollback begins", () => scene.group()?.plan?.kind === "rollback");
+      scene.world.outside.refusesUpdates = false;
+      scene.writesAt(canDrain ? "a" : "b");
+    },
+  );
 
-for (const [site, ailment] of [["b", "slow"], ["b", "broken"], ["b", "paused"], ["a", "unreadable"]] as const)
+for (const [site, ailment] of [
+  ["b", "slow"],
+  ["b", "broken"],
+  ["b", "paused"],
+  ["a", "unreadable"],
+] as const)
   scenario(`C5: there is no failover after ${site} was ${ailment}`, (seed) => {
     const scene = new DataScene(seed, ailment === "slow" ? LOSS : 100 * LOSS).settlesAt("a");
     scene.at(site).ailments.add(ailment);
@@ -127,18 +154,21 @@ for (const [site, ailment] of [["b", "slow"], ["b", "broken"], ["b", "paused"], 
   });
 
 for (const isRestarted of [false, true])
-  scenario(`C5: lag that builds up during the fence${isRestarted ? ", on a new timeline," : ""} calls the failover off`, (seed) => {
-    const scene = new DataScene(seed, LOSS).settlesAt("a");
-    scene.apart("a-1");
-    const hear = scene.deaf("b-1");
-    scene.untilFence();
-    scene.at("b").ailments.add("stalled");
-    if (isRestarted) scene.at("a").kill();
-    scene.at("a").start();
-    scene.world.run(6000);
-    hear();
-    scene.stays();
-  });
+  scenario(
+    `C5: lag that builds up during the fence${isRestarted ? ", on a new timeline," : ""} calls the failover off`,
+    (seed) => {
+      const scene = new DataScene(seed, LOSS).settlesAt("a");
+      scene.apart("a-1");
+      const hear = scene.deaf("b-1");
+      scene.untilFence();
+      scene.at("b").ailments.add("stalled");
+      if (isRestarted) scene.at("a").kill();
+      scene.at("a").start();
+      scene.world.run(6000);
+      hear();
+      scene.stays();
+    },
+  );
 
 scenario("C5: a reading that waited for a frozen agent does not hide the writes after it", (seed) => {
   const scene = new DataScene(seed, LOSS).settlesAt("a");
@@ -167,10 +197,19 @@ for (const first of ["request", "decision"])
     const withheld: (() => void)[] = [];
     scene.at("b").ailments.add("broken");
     world.run(LEASE_MS / 2);
-    const lift = scene.intercept(({ kind, agent }, deliver) => kind === "report" && agent === "a-1" && withheld.push(deliver) > 0);
+    const lift = scene.intercept(
+      ({ kind, agent }, deliver) => kind === "report" && agent === "a-1" && withheld.push(deliver) > 0,
+    );
     world.run(LEASE_MS);
     lift();
-    const move = { kind: "switchover", group: "shop", to: scene.at("b").site, by: "ann", reason: "", primaryDown: true } as const;
+    const move = {
+      kind: "switchover",
+      group: "shop",
+      to: scene.at("b").site,
+      by: "ann",
+      reason: "",
+      primaryDown: true,
+    } as const;
     const steps = [
       () => withheld.map((deliver) => deliver()),
       () => world.request(scene.leader(), move, () => undefined),
@@ -231,16 +270,19 @@ scenario("C6: a restored log vouches for no standby", (seed) => {
   scene.untilSynced("b");
 });
 
-scenario("after a restore that names the wrong primary, a move to the right one is not rolled back", (seed) => {
-  const scene = new DataScene(seed, LOSS).settlesAt("a");
-  const backup = scene.state;
-  const heal = scene.isolate("a");
-  scene.writesAt("b");
-  scene.replaceCluster(backup);
-  heal();
-  scene.switchover("b", { despiteChecks: true });
-  scene.writesAt("b");
-});
+scenario(
+  "after a restore that names the wrong primary, a move to the right one is not rolled back",
+  (seed) => {
+    const scene = new DataScene(seed, LOSS).settlesAt("a");
+    const backup = scene.state;
+    const heal = scene.isolate("a");
+    scene.writesAt("b");
+    scene.replaceCluster(backup);
+    heal();
+    scene.switchover("b", { despiteChecks: true });
+    scene.writesAt("b");
+  },
+);
 
 scenario("a takeover promotes a standby only if the operator accepts the loss", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");

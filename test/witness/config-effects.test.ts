@@ -301,7 +301,7 @@ for (const [name, { shape, first, edit, effects, person }] of Object.entries(CAS
     assert.deepEqual(moves().sort(), arrivals.map(({ group: id, to }) => `${id} ${to}`).sort());
     assert.equal(
       serving.some((host) => !host.passes("shop")),
-      predicted.some(({ kind }) => kind === "stops"),
+      predicted.some(({ kind }) => kind === "stops" || (kind === "moves" && serving.length > 0)),
     );
   });
 
