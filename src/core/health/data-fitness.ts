@@ -62,6 +62,8 @@ export function fitnessOf(evidence: DataEvidence, site: SiteId): Fitness {
     if (following !== undefined) return down(`its database is a standby of ${following}`);
     return { opinion: "up", text: "it has the newest data" };
   }
+  if (role === "primary" && site === evidence.state.ticket.site)
+    return { opinion: "up", text: "it has been promoted" };
   const why = whyNoStandby(evidence, site, heard.claim) ?? whyIncomplete(evidence, site);
   if (why !== null) return down(why);
   if (hasAllWrites(evidence.state, site)) return { opinion: "up", text: "it has every acknowledged write" };

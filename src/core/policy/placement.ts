@@ -7,6 +7,7 @@
 import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
 import { DATA_TARGET } from "../model/data.js";
+import { agentTarget } from "../model/lease.js";
 import type { Opinion } from "../model/observation.js";
 import { type PolicyInput, verdictOn } from "./candidates.js";
 import { siteBecause, targetsBecause } from "./evidence-text.js";
@@ -90,7 +91,12 @@ function placementOfData(input: PolicyInput, all: readonly SiteId[]): Placement 
     };
   if (verdicts.every((one) => one?.verdict === "down"))
     return { kind: "unclear", message: `exactly one database must be writable, but ${verdicts[0]?.answer}` };
-  const down = all.find((site) => verdictOn(input, site).verdict === "down");
+  // A site whose database is still empty fails its checks, but its agent will report that.
+  const down = all.find((site) =>
+    verdictOn(input, site).targets.some(
+      ({ target, verdict }) => verdict === "down" && target.includes(`/${agentTarget("")}`),
+    ),
+  );
   const message = "not every site's agent has reported its database";
   return down === undefined
     ? { kind: "waits", message }
