@@ -554,3 +554,21 @@ alone("a server that the agent starts has neither its priority nor its OOM score
   await a.must(RESUME);
   assert.deepEqual([getPriority(a.pid), readFileSync(`/proc/${a.pid}/oom_score_adj`, "utf8")], [0, "0\n"]);
 });
+
+paired(
+  "a restarted primary is resumed without closing its port, unless the next timeline may be taken",
+  async ({ a, b, c }) => {
+    await c.join(a);
+    await a.must({ kind: "sync", sites: [b.id] });
+    await a.pgCtl("restart", "-m", "immediate");
+    const { pid } = a;
+    await a.must(RESUME);
+    assert.deepEqual([a.pid, (await a.database.read()).waitsFor], [pid, [b.id]]);
+    await a.insert(1);
+    for (const site of [b, c]) assert.equal(await site.join(a), "PostgreSQL follows site a");
+    await c.must({ kind: "promote", holdCommits: true });
+    for (const site of [c, a]) await site.pgCtl("restart");
+    await a.must(RESUME);
+    assert.equal((await a.database.read()).timeline, "2");
+  },
+);

@@ -6,7 +6,7 @@ import { RECEIVED, STREAMS } from "./reading.js";
 import { poll, type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { DETACHED, HOLD, IS_DURABLE, slotOf, standbyNames, storeSettings } from "./settings.js";
-import { Log } from "./wal.js";
+import { historyFile, Log } from "./wal.js";
 
 /** A transaction that writes no log would not wait for standbys. */
 const WRITE = "SELECT pg_logical_emit_message(true, 'pointsman', '')";
@@ -44,6 +44,20 @@ async function proveWait(server: Server, signal: AbortSignal): Promise<void> {
   await server.sql.run("CHECKPOINT; CHECKPOINT", signal, 0);
 }
 
+/** If so, a running server is promoted in place. A restart closes its port, which could start a failover. */
+async function isNextTimelineFree(server: Server, signal: AbortSignal): Promise<boolean> {
+  const next = historyFile((await Log.open(server, signal)).timeline + 1);
+  const isFree = `pg_is_in_recovery() AND (pg_stat_file('${next}', true)).size IS NULL`;
+  const answers = server.others.map((site) =>
+    server
+      .remote(server.address(site), (session) => session.run(`SELECT ${isFree}`, signal, 1000))
+      .catch(() => ""),
+  );
+  const isFreeEverywhere = (await Promise.all(answers)).every((answer) => answer === "t");
+  signal.throwIfAborted();
+  return isFreeEverywhere;
+}
+
 export async function promote(server: Server, holdCommits: boolean, signal: AbortSignal): Promise<string> {
   await server.requireDatabase();
   const { sql } = server;
@@ -61,7 +75,9 @@ export async function promote(server: Server, holdCommits: boolean, signal: Abor
   if (
     role !== "primary" &&
     (await server.wasPrimary()) &&
-    (role === null || (await sql.run("SHOW primary_conninfo", signal)) === "")
+    (role === null ||
+      ((await sql.run("SHOW primary_conninfo", signal)) === "" &&
+        !(await isNextTimelineFree(server, signal))))
   ) {
     // It resumes its own timeline: the next number may have been taken by a promotion that nobody saw.
     if (role !== null) await server.halt(1000, signal);
