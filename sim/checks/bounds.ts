@@ -79,6 +79,13 @@ function checkObserved({ id, witness, seen }: Process, { command }: Envelope): v
       command.preflights?.some((one) => !isSamePreflight(one, record.preflights?.[one.group])) === true ||
       command.observations.some(({ target, opinion, evidence }) => {
         const old = record.observations[target];
+        // A failing check may have a new reason (core/witness/new-reasons.ts); its other evidence stays.
+        if (
+          opinion === "down" &&
+          old?.evidence.count === evidence.count &&
+          old.evidence.text !== evidence.text
+        )
+          return true;
         return old?.opinion !== opinion || old.evidence.epoch !== evidence.epoch;
       })
     );

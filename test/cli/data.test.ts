@@ -101,6 +101,9 @@ test("a standby that becomes unfit is reported with its newest reason", async (c
   world.run(15_000);
   assert.match(notes(), /not ready for a failover: site b is not fit.*paused/);
   assert.equal((await printed("status")).split("paused").length, 2);
+  at("b").ailments.add("unreadable");
+  world.run(10_000);
+  assert.match(await printed("plan shop --to b"), /not fit to take over \(its database does not answer/);
 });
 
 test("the rejoin after a planned move alarms nobody, unless it drags on", async (context) => {

@@ -107,7 +107,7 @@ scenario("a switchover to a service that does not start is rolled back", (seed) 
   scene.world.outside.set("shop/b/web", "wrong");
   scene.switchover("b");
   assert.deepEqual(story(scene), ["switchover b rolled_back", "rollback a done"]);
-  assert.match(scene.group()?.plan?.reason ?? "", /shop\/b\/web did not pass.*connection refused/);
+  assert.match(scene.group()?.plan?.reason ?? "", /shop\/b\/web did not pass.*status 500/);
 });
 
 scenario(

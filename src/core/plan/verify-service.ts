@@ -24,7 +24,7 @@ export function outcomeWithService(
   const allowedMs = deadlineMs(group, step);
   if (nowMs < (begunAtMs ?? 0) + allowedMs) return null;
   const [first] = open.reasons;
-  const why = first === undefined ? "no majority has a result" : `first failure: ${first.text}`;
+  const why = first === undefined ? "no majority has a result" : `latest failure: ${first.text}`;
   return {
     kind: "failed",
     code: open.verdict === "down" ? "target_down" : "target_unknown",

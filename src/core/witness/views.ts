@@ -32,6 +32,7 @@ import {
 } from "../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
 import type { HeardView } from "../policy/policy.js";
+import { NewReasons } from "./new-reasons.js";
 import { isSameContent, type JoinedView, ViewJoiner } from "./view-parts.js";
 
 type Sending = Pick<ViewHeader, "incarnation" | "seq">;
@@ -50,6 +51,7 @@ interface Heard {
   groups: Map<string, GroupView>;
   /** The groups whose replicated record may differ from this view. */
   readonly unwritten: Set<string>;
+  readonly reasons: NewReasons;
 }
 
 /** The records of the witnesses, as far as a leader can rely on them. */
@@ -142,6 +144,7 @@ export class Views {
       atMonoMs,
       groups: new Map(),
       unwritten: new Set(),
+      reasons: new NewReasons(),
     };
     this.heard.set(header.witness, heard);
     const before = heard.groups;
@@ -250,7 +253,12 @@ export class Views {
     if (heard === undefined || at.monoMs - heard.atMonoMs > at.viewTimeoutMs) return null;
     // Observations under an older configuration may come from different checks. The next view is on its way.
     if ((heard.header.configVersion ?? at.configVersion) < at.configVersion) return null;
-    return changes(record, heard, at.targets, state);
+    const changed = changes(record, heard, at.targets, state);
+    if (changed !== null) return changed;
+    const observations = heard.reasons.takeDue(record, heard.groups.values(), at.monoMs, OBSERVE_MAX);
+    return observations.length === 0
+      ? null
+      : { kind: "observe", witness, abstaining: record.abstaining, observations };
   }
 }
 

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex, witnessId } from "../../../src/core/base/ids.js";
-import type { Opinion, View } from "../../../src/core/model/observation.js";
+import type { Evidence, Opinion, View } from "../../../src/core/model/observation.js";
 import { EMPTY_STATE, type State, type WitnessRecord } from "../../../src/core/model/state.js";
 import { Views } from "../../../src/core/witness/views.js";
 
@@ -132,4 +132,48 @@ test("what was seen under an older document is not written: the check may ask so
   assert.equal(views.dueCommand(W, state("down"), now), null);
   views.onView({ ...view(2), configVersion: 2 }, 1060);
   assert.equal(views.dueCommand(W, state("down"), now)?.kind, "observe");
+});
+
+/** What is logged in an hour about a target that stays down, and says `textAt` each second. */
+function rewrites(textAt: (second: number) => string): Evidence[] {
+  const views = new Views(400);
+  const written: Evidence[] = [];
+  for (let second = 1; second <= 3600; second++) {
+    const evidence = written.at(-1) ?? { ...EVIDENCE, kind: "ambiguous", text: textAt(0) };
+    const logged = { opinion: "down", sinceMs: 0, sinceWallMs: 0, index: logIndex(1), evidence } as const;
+    const seen = {
+      target: TARGET,
+      opinion: "down",
+      evidence: { ...EVIDENCE, kind: "definite", text: textAt(second) },
+    } as const;
+    views.onView({ ...view(second), observations: [seen] }, 1000 * second);
+    const command = views.dueCommand(
+      W,
+      state("down", { observations: { [TARGET]: logged } }),
+      at(1000 * second),
+    );
+    if (command?.kind === "observe") written.push(...command.observations.map((one) => one.evidence));
+  }
+  return written;
+}
+
+test("a failing check's new reason replaces its first, and changes nothing that decisions use", () => {
+  const written = rewrites((second) => (second < 50 ? "timeout" : second < 90 ? "status 500" : "status 503"));
+  assert.deepEqual(
+    written.map(({ kind, text }) => `${kind} ${text}`),
+    ["ambiguous status 500", "ambiguous status 503"],
+  );
+});
+
+test("a reason that changes with every probe does not fill the log", () => {
+  assert.deepEqual(
+    rewrites((second) => `refused, ${second} in a row`),
+    [],
+  );
+  assert.deepEqual(
+    rewrites((second) => `no answer for ${second} s: ${second} unanswered probes in a row`),
+    [],
+  );
+  assert.ok(rewrites((second) => `request ${(second * 7919).toString(36)} failed`).length < 25);
+  assert.equal(rewrites((second) => (second < 3599 ? `lag ${second}` : "refused")).at(-1)?.text, "refused");
 });
