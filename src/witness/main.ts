@@ -293,6 +293,7 @@ async function run(
       const ticket = lookup(witness.state.groups, group)?.ticket;
       return ticket?.status === "held" ? ticket.site : null;
     },
+    hasData: (group) => lookup(witness.state.groups, group)?.source !== undefined,
   });
   closers.push(() => prober.close());
   await loadRouteDrivers(config);

@@ -18,6 +18,8 @@ export interface ProbeOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
   readonly lookup: LookupFunction;
+  /** Hang up without a reset, each of which a database would log as an error. */
+  readonly closesCleanly?: boolean;
   /** Called after each TLS handshake. `where`: host and port. */
   readonly onTls?: (socket: TLSSocket, where: string) => void;
 }

@@ -22,7 +22,7 @@ interface Endpoint extends HostPort {
 export function connect(
   self: Attempt,
   { host, port, tls, alpn }: Endpoint,
-  { timeoutMs, lookup, onTls }: ProbeOptions,
+  { timeoutMs, lookup, onTls, closesCleanly }: ProbeOptions,
   then: (socket: Socket) => void,
 ): void {
   const where = formatHostPort({ host, port });
@@ -32,7 +32,9 @@ export function connect(
       if (end instanceof Error) return fail(end);
       // A reset, so that neither side keeps the connection in TIME_WAIT ten times a second. Node.js cannot reset a
       // socket that is being shut down, and would never close it.
-      self.onEnd(() => (end.destroyed || end.writableEnded ? end.destroy() : end.resetAndDestroy()));
+      self.onEnd(() =>
+        closesCleanly || end.destroyed || end.writableEnded ? end.destroy() : end.resetAndDestroy(),
+      );
       self.on(end, "error", fail);
       // Linux lets a connect to a closed local port meet itself, if the kernel happens to choose that very port.
       const isSelfConnection = end.localPort === end.remotePort && end.localAddress === end.remoteAddress;

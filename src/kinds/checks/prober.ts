@@ -14,7 +14,12 @@
 import { setMaxListeners } from "node:events";
 import type { LookupFunction } from "node:net";
 import { isClientKey } from "../../core/model/clients.js";
-import type { CombinedProbe, ProbeSpec, TargetKey } from "../../core/model/config.js";
+import {
+  type CombinedProbe,
+  groupOfTarget,
+  type ProbeSpec,
+  type TargetKey,
+} from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../../io/log/printable.js";
 import { CachedLookup, TARGET_NAMES } from "../../io/net/cached-lookup.js";
@@ -30,6 +35,8 @@ import { checkSpecOf } from "./specs.js";
 export interface ProberOptions extends Pick<CheckContext, "primaryOf"> {
   /** Added to the environment of exec probes. Default: nothing. */
   readonly env?: Readonly<Record<string, string>>;
+  /** Whether the group has a database. Default: none has. */
+  readonly hasData?: (group: string) => boolean;
   /** For `client` checks, as `host:port`. Default: the system's. */
   readonly nameServers?: readonly string[];
 }
@@ -85,6 +92,7 @@ export function createProber(options: ProberOptions = {}): Prober {
         target,
         env,
         primaryOf,
+        closesCleanly: options.hasData?.(groupOfTarget(target)) === true,
         kept,
         keepOpen,
         onTls,

@@ -450,3 +450,23 @@ test("a silence that was noticed late is our own stall and no evidence", async (
   assert.equal(result.kind, "failed", result.text);
   assert.match(result.text, /itself was paused: its timeout of 100 ms came \d+ ms late/);
 });
+
+test("a probe ends with a reset, except at a database, which would log each one", async () => {
+  const endings: string[] = [];
+  const port = await listen(
+    net.createServer((socket) => {
+      socket
+        .on("error", () => endings.push("reset"))
+        .on("end", () => endings.push("clean"))
+        .resume()
+        .write("hi");
+    }),
+  );
+  const own = createProber({ hasData: (group) => group === "db" });
+  for (const [at, group] of ["web", "db"].entries()) {
+    await own.run({ kind: "tcp", host: "127.0.0.1", port, expect: "hi" }, 5000, `${group}/a/port`);
+    await until("the server sees the end", () => endings.length > at);
+  }
+  own.close();
+  assert.deepEqual(endings, ["reset", "clean"]);
+});
