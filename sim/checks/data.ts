@@ -154,10 +154,10 @@ class DataCheck {
     if (isHeard && database?.mayAcknowledge && database.isAnswering)
       this.#heardAtMs = database.machine.agenda.nowMs;
     if (database?.state === "primary" && !database.holdsCommits) this.#readOnly.delete(host);
-    else if (input.kind === "data_read" && input.group === this.#id) {
+    else if ("facts" in input && host.databases.size === 1) {
       if (input.facts.role === "unknown" || input.facts.holdsCommits === false) this.#readOnly.delete(host);
       else this.#readOnly.add(host);
-    } else if (input.kind === "data_done") this.#readOnly.delete(host);
+    }
     if (!this.#readOnly.has(host) || this.#group?.source === undefined) return;
     if (effects.some((effect) => effect.kind === "open" && effect.group === this.#id && effect.fresh))
       this.#fail("OpensWritable", `${host.agent} opens its gate to a database that takes no writes`);
