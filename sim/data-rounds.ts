@@ -76,7 +76,9 @@ export function operate(scene: Scene): void {
   if (at === undefined) return;
   const ask = (wish: ClientRequest["wish"], group: string, to = ""): void =>
     clients.ask({ wish, group, to, at, patient: false });
-  for (const { id, mode, proposal, failedSites, automaticAtMs } of Object.values(stateOf(scene)?.groups ?? {})) {
+  for (const { id, mode, proposal, failedSites, automaticAtMs } of Object.values(
+    stateOf(scene)?.groups ?? {},
+  )) {
     if (proposal !== null) ask("approve", id);
     else if (mode === "hold" || failedSites.length > 0 || automaticAtMs !== undefined) ask("resume", id);
   }

@@ -104,7 +104,11 @@ export class DatabaseJobs {
         database.holdsCommits = false;
         return null;
       case "verify":
-        return yield* until(() => database.mayAcknowledge && database.isStored(length), "no commit", 5 * WAIT_MS);
+        return yield* until(
+          () => database.mayAcknowledge && database.isStored(length),
+          "no commit",
+          5 * WAIT_MS,
+        );
       case "drain":
         return yield* this.#drain(job.to);
       case "stop":
