@@ -190,7 +190,9 @@ paired(
     await b.join(a);
     await a.must(STOP);
     await exec("sh", "-ec", 'rm -r "$0"; mv "$0-snapshot" "$0"', a.data);
+    await b.pgCtl("stop");
     await a.must(RESUME);
+    await b.pgCtl("start");
     await a.sql("INSERT INTO t VALUES (1), (2)");
     await until("it has reconnected", () =>
       b

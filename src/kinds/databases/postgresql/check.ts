@@ -139,6 +139,13 @@ function checkSettings(server: Server, settings: Settings, isSynchronous: boolea
     "on",
     "a former primary needs a full copy",
   );
+  need(
+    "recovery_min_apply_delay",
+    (value) => value === "0",
+    0,
+    "a switchover to this site may fail",
+    "reload",
+  );
   need("full_page_writes", isOn, "on", "a former primary needs a full copy", "reload");
   need(
     "max_slot_wal_keep_size",

@@ -3,6 +3,7 @@ import type { SiteId } from "../../../core/base/ids.js";
 import { DatabaseError } from "../error.js";
 import { isMemoryInUse, PROMOTING } from "./processes.js";
 import { RECEIVED, STREAMS } from "./reading.js";
+import { refuseIfReplaced } from "./replaced.js";
 import { poll, type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { DETACHED, HOLD, IS_DURABLE, slotOf, standbyNames, storeSettings } from "./settings.js";
@@ -60,6 +61,7 @@ async function isNextTimelineFree(server: Server, signal: AbortSignal): Promise<
 
 export async function promote(server: Server, holdCommits: boolean, signal: AbortSignal): Promise<string> {
   await server.requireDatabase();
+  if (!holdCommits) await refuseIfReplaced(server, signal);
   const { sql } = server;
   const settings = { ...DETACHED, ...(holdCommits ? { synchronous_standby_names: HOLD } : {}) };
   // A former primary that was started read-only may never accept connections.

@@ -63,6 +63,12 @@ export async function isMemoryInUse(files: Installation): Promise<boolean> {
   return new RegExp(`^ *${key | 0} +${id}( +\\d+){4} +[1-9]`, "m").test(segments);
 }
 
+/** Whether memory that this postmaster created is in use. It needs no file of the server. */
+export async function ownsMemory({ pid, memory: [key = 0] }: PidFile): Promise<boolean> {
+  const segments = await readFile("/proc/sysvipc/shm", "utf8").catch(() => "");
+  return new RegExp(`^ *${key | 0}( +\\d+){3} +${pid} +\\d+ +[1-9]`, "m").test(segments);
+}
+
 export async function isRunning(files: Installation): Promise<boolean> {
   return (await isMemoryInUse(files)) || (await findProcesses(files)).length > 0;
 }

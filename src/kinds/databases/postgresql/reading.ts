@@ -13,8 +13,8 @@ export const TIMELINE = "('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))
 /** SQL: the standbys that stream. A diverged one does so for instants, but has replayed more than it was sent. */
 export const STREAMS = "pg_stat_replication WHERE state = 'streaming' AND replay_lsn <= sent_lsn";
 
-function newest(pattern: string): string {
-  return `(SELECT ('x' || left(max(f), 8))::bit(32)::int FROM pg_ls_dir('pg_wal') f WHERE f ~ '^[0-9A-F]{8}${pattern}$')`;
+export function newest(pattern: string): string {
+  return `(SELECT ('x' || left(max(f), 8))::bit(32)::int FROM pg_ls_dir('pg_wal', false, false) f WHERE f ~ '^[0-9A-F]{8}${pattern}$')`;
 }
 
 /**
@@ -65,6 +65,9 @@ SELECT json_build_object('timeline', ${TIMELINE},
 \\endif
 `;
 
+/** A standby that has paused by itself shuts down when it is resumed. */
+const PAUSED =
+  "replay is paused: if its log asks for a higher setting, such as max_connections, raise that and restart; otherwise run SELECT pg_wal_replay_resume()";
 /** The speed of replay until it has been measured. Unit: bytes per ms. */
 const ASSUMED_SPEED = 32_000;
 
@@ -110,7 +113,7 @@ export class Reader {
       position: row.position,
       applyMs: Math.round(Math.min(this.#applyMs(row), 86_400_000)),
       ...(following === undefined ? {} : { following }),
-      ...(row.paused ? { problem: "replay is paused: run SELECT pg_wal_replay_resume()" } : {}),
+      ...(row.paused ? { problem: PAUSED } : {}),
     };
   }
 

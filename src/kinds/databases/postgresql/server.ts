@@ -4,7 +4,7 @@
  * A primary also has standby.signal, so that every start is read-only. The file's text then names the site, which may
  * resume its own timeline; a standby's file is empty.
  */
-import { readFile } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { getPriority } from "node:os";
 import { type SiteId, siteId } from "../../../core/base/ids.js";
 import { exists } from "../../../io/files.js";
@@ -19,6 +19,8 @@ import {
   isMemoryInUse,
   isRunning,
   killScript,
+  ownsMemory,
+  type PidFile,
   PROMOTING,
   readPidFile,
   removeStaleLocks,
@@ -53,6 +55,8 @@ export class Server extends Installation {
   readonly sql: Session = this.local();
   /** The checkpointer is known to have told the backends that commits wait. */
   isWaitProven = false;
+  /** Identifies the last server that ran here, even if its directory is then moved or unreadable. */
+  #lastSeen: PidFile | null = null;
   #unitStopped: Promise<unknown> = Promise.resolve();
 
   constructor(config: Installation["config"], place: DatabasePlace) {
@@ -65,11 +69,14 @@ export class Server extends Installation {
 
   local(): Session {
     return new Session("PostgreSQL", this, async () => {
-      const { pid, host, port, status } = await readPidFile(this);
+      const file = await readPidFile(this);
+      const { pid, host, port, status } = file;
       if (status !== "ready")
         throw new DatabaseError(
           `PostgreSQL is ${status === "standby" ? "running without hot_standby" : status || "not running"}`,
         );
+      // The memory's key is the directory's inode, so a copied pid file does not count.
+      if (((file.memory[0] ?? 0) | 0) === ((await stat(this.config.data)).ino | 0)) this.#lastSeen = file;
       return {
         conninfo: `host=${quoted(host)} port=${port} dbname=postgres connect_timeout=3`,
         // A stale pid file may lead to another server. \gset fails unless there is one row.
@@ -300,6 +307,7 @@ export class Server extends Installation {
       await poll(async () => !(await isRunning(this)), signal, graceMs);
     }
     await this.shell("stopping PostgreSQL", killScript());
+    await this.#haltLastSeen(signal);
     const { unit } = this.config;
     // Keeps `Restart=` from starting it, and the unit from counting as failed.
     if (unit !== null)
@@ -314,13 +322,31 @@ export class Server extends Installation {
       );
   }
 
+  async #haltLastSeen(signal: AbortSignal): Promise<void> {
+    const last = this.#lastSeen;
+    if (last === null || !(await ownsMemory(last))) return;
+    await run("kill", [
+      "sh",
+      "-c",
+      `grep -qE '^post(gres|master)$' /proc/$0/comm && kill -QUIT $0 || :`,
+      `${last.pid}`,
+    ]);
+    if (!(await poll(async () => !(await ownsMemory(last)), signal, 3000)))
+      throw new DatabaseError(`PostgreSQL still runs: end process ${last.pid} and its children`);
+  }
+
   async stop(graceMs: number, signal: AbortSignal): Promise<string> {
     const contents = await this.contents().catch(() => null);
-    if (!(await exists(this.config.data))) return "there is no database";
     // A damaged directory must not keep a server from being stopped.
     if (await this.staysReadOnly().catch(() => false)) return "PostgreSQL is read-only";
-    await this.halt(graceMs, signal);
-    if (contents === "database") await this.seal();
+    await this.halt(graceMs, signal).catch((error: Error) => {
+      // No script runs in a directory that is missing, unmounted or on a failed disk.
+      if (contents !== "empty" && (contents !== null || this.#lastSeen === null)) throw error;
+      return this.#haltLastSeen(signal);
+    });
+    if (contents === "empty") return "there is no database";
+    // Without pg_control it cannot start at all.
+    if (contents === "database" && (await exists(this.path("global/pg_control")))) await this.seal();
     return "PostgreSQL is stopped";
   }
 
