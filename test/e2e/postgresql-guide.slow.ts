@@ -145,7 +145,7 @@ function scene(
         const operator = new Operator(on);
         await act(t, "the empty host becomes a standby, and no setting is missing", async () => {
           await operator.settled("a");
-          for (const host of HOSTS) assert.match(await on.systemd(host).run(CHECK), /ok +database of shop/);
+          for (const host of HOSTS) assert.match(await on.systemd(host).run(CHECK), /database of shop +ok/);
         });
         await body(operator, t);
       },
