@@ -82,7 +82,7 @@ export async function promote(server: Server, holdCommits: boolean, signal: Abor
         !(await isNextTimelineFree(server, signal))))
   ) {
     // It resumes its own timeline: the next number may have been taken by a promotion that nobody saw.
-    if (role !== null) await server.halt(1000, signal);
+    if (role !== null) await server.unitStarted(signal).then(() => server.halt(1000, signal));
     await storeSettings(server, settings);
     await server.write(SIGNAL, null);
     await server.launch(signal);

@@ -254,6 +254,15 @@ export class Server extends Installation {
     );
   }
 
+  /** A stop before then would fail the `systemctl restart` of an operator, or of a package upgrade. */
+  async unitStarted(signal: AbortSignal): Promise<void> {
+    const { unit } = this.config;
+    if (unit === null) return;
+    const state = (): Promise<string> =>
+      run("systemctl", ["systemctl", "show", "-p", "ActiveState", unit], { signal }).catch(() => "");
+    await poll(async () => !(await state()).includes("=activating"), signal, 5000);
+  }
+
   async #startCommand(): Promise<string[]> {
     const { unit, data } = this.config;
     // A restart, because systemd may not have noticed the server's end yet.
