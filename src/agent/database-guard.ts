@@ -6,7 +6,7 @@
  */
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HostConfig } from "../config/host-config.js";
 import { baseEnvironment } from "../io/exec/run-command.js";
@@ -44,10 +44,15 @@ function prefixOf({ cluster, agent }: HostConfig): string {
 
 /** The groups for which any process of this agent has left a deadline. */
 export function guardedGroups(config: HostConfig): readonly string[] {
-  const prefix = prefixOf(config);
-  return (existsSync(LEASE_DIRECTORY) ? readdirSync(LEASE_DIRECTORY) : [])
-    .filter((name) => name.startsWith(prefix) && name.endsWith(".database"))
-    .map((name) => name.slice(prefix.length, -".database".length));
+  try {
+    const prefix = prefixOf(config);
+    return readdirSync(LEASE_DIRECTORY)
+      .filter((name) => name.startsWith(prefix) && name.endsWith(".database"))
+      .map((name) => name.slice(prefix.length, -".database".length));
+  } catch {
+    // What it cannot read, it has not written.
+    return [];
+  }
 }
 
 export class DatabaseGuard {

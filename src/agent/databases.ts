@@ -158,8 +158,7 @@ export class HostedDatabase {
       const outcome = await this.database.run(job, signal);
       if (outcome.kind !== "done") return outcome;
       this.#untilMonoMs = 0;
-      this.#guard.dismiss();
-      this.#unguarded = Promise.resolve(null);
+      this.#unguarded = faultOf(Promise.resolve().then(() => this.#guard.dismiss()));
       return outcome;
     }
     const fault = (await unmarked) ?? (job.kind === "promote" ? await this.#unguarded : null);

@@ -10,7 +10,7 @@ import { parse } from "yaml";
 import { always, until } from "../support/until.js";
 import { commandIn, THIS } from "../upgrade/packages.js";
 import { act } from "./act.js";
-import { type Deployment, PLACE, withDeployment } from "./tickets/deployment.js";
+import { type Deployment, PLACE, PLACES, withDeployment } from "./tickets/deployment.js";
 import { HOSTS, type HostName, VIP } from "./tickets/network.js";
 import { GROUP, skipTickets } from "./tickets/scene.js";
 import { skipWithoutSystemd } from "./tickets/systemd.js";
@@ -26,7 +26,7 @@ const GUIDE = readFileSync(join(THIS, "docs/postgresql.md"), "utf8")
   .replaceAll("eth0", "lan0");
 const BLOCKS = [...GUIDE.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, text = ""]) => text);
 const [BOTH = "", AT_A = "", AT_B = "", INIT = "", DATA = "", DATABASE = "", ...REST] = BLOCKS;
-const [UNITS = "", CHECK = "", KILL = "", MOVE_BACK = "", DISCARD = "", ...UNTESTED] = REST;
+const [UNITS = "", CHECK = "", KILL = "", MOVE_BACK = "", DISCARD = "", BY_HAND = "", ...UNTESTED] = REST;
 
 /** What installing the package leaves, and a way in for the test's client. */
 const INSTALL = `rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass
@@ -182,6 +182,24 @@ scene("the guide leads to a failover and back", { data: DATA, database: DATABASE
     assert.equal(await until("it answers", () => operator.sql("b", "select pg_is_in_recovery()")), "t");
     await b.run("systemctl start pointsman-agent");
     await operator.settled("a");
+  });
+  await act(t, "the primary stops although its agent is frozen", async () => {
+    await a.run("systemctl kill -s STOP pointsman-agent");
+    await operator.stopped("a");
+    await operator.writes("b");
+    await a.run("systemctl kill -s CONT pointsman-agent");
+    await operator.settled("b");
+  });
+  await act(t, "it stops with its agent, and can be promoted by hand", async () => {
+    await Promise.all(PLACES.map((place) => operator.on.witness(place).powerOff()));
+    a.powerOff();
+    await b.run("systemctl stop pointsman-agent");
+    await operator.stopped("b");
+    await until("the guard and the unit have ended", () =>
+      b.run("! systemctl list-units --state=active,deactivating | grep -E 'pointsman-guard|postgresql@'"),
+    );
+    await b.run(BY_HAND);
+    await operator.sql("b", "insert into orders values (0)");
   });
 });
 
