@@ -223,6 +223,11 @@ scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }
     await operator.type("pointsman hold shop --reason test");
     await a.run("systemctl restart postgresql@15-main");
     await operator.writes("a");
+    // Without a standby to ask, the promotion needs a restart of its own.
+    await on.systemd("b").run("systemctl stop postgresql@15-main");
+    await a.run("systemctl restart postgresql@15-main");
+    await operator.writes("a");
+    await on.systemd("b").run("systemctl start postgresql@15-main");
   });
   await act(t, "a database that was taken back needs neither agent nor standby", async () => {
     await operator.type("pointsman config adopt");
