@@ -228,7 +228,7 @@ scenario("C6: a standby that is close, but behind, is not synced yet", (seed) =>
   scene.world.run(2000);
   scene.jobs("a").faults.set("sync", "slow");
   scene.at("b").ailments.clear();
-  scene.until("b has caught up", () => scene.at("b").has(scene.at("a").log.at(-1)));
+  scene.until("b has caught up", () => scene.at("b").has(scene.at("a").log.at(-2)));
   scene.world.run(400);
   scene.at("b").ailments.add("slow");
   scene.untilSynced("b");

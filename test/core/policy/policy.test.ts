@@ -117,7 +117,8 @@ function inputAlone(of: Omit<Case, "name" | "expect">): PolicyInput {
       const isByC = site === B && of.viewOfC !== undefined;
       const whole = isByC ? { ...seen, targets: seen.targets.map((one) => ({ ...one, up: W })) } : seen;
       const check = of.checks?.[i];
-      const lag = check === undefined ? [] : lagging(site, check, nowMs);
+      const named = at.data === undefined ? {} : { target: `shop/${site}/database state` };
+      const lag = check === undefined ? [] : lagging(site, check, nowMs).map((one) => ({ ...one, ...named }));
       const opinion = of.writable?.[i];
       const more =
         opinion === undefined
@@ -499,6 +500,15 @@ const CASES: readonly Case[] = [
     isLooking: W[2],
     viewOfC: 60_000,
     expect: "initial_unclear",
+  },
+  {
+    name: "with data, no site is first unless its database is the only writable one",
+    state: fresh,
+    group: { data: { lossBytes: null, applyMs: 1000 } },
+    seen: ["up", "up", "up"],
+    checks: ["down", "down", "down"],
+    expect: "data_unclear",
+    says: /exactly one database must be writable/,
   },
   {
     name: "the first look is waited for",
@@ -1022,6 +1032,7 @@ test("only what is wrong is noteworthy", () => {
     "apart",
     "awaits_approval",
     "budget_spent",
+    "data_unclear",
     "failover",
     "hold_blocks",
     "hold_down",
