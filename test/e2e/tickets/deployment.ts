@@ -68,9 +68,13 @@ export interface DeploymentOptions {
   readonly diskOfC?: string | undefined;
   /** With this, agents run under real systemd. It sets up a host's services, before the agent starts. */
   readonly underSystemd?: (on: Deployment, host: HostName) => Promise<void>;
+  /** Replaces the web service and its client. `setUp` runs before any agent starts. */
+  readonly service?: { readonly port: number; readonly setUp: (on: Deployment) => Promise<void> };
 }
 
 export class Deployment extends Watched {
+  /** Files that are shown and kept with the units' logs, by name. */
+  readonly otherLogs = new Map<string, string>();
   private readonly directory = mkdtempSync(join(tmpdir(), "pointsman-deployed-"));
   private readonly hosts = new Map<Place, Host>();
   private readonly units = new Map<string, Unit>();
@@ -218,6 +222,7 @@ export class Deployment extends Watched {
     const typedAt = [...this.hosts].filter(([, { transcript }]) => existsSync(transcript));
     return [
       ...[...this.units, ...this.systemds].map(([name, { log }]) => [name, log] as const),
+      ...this.otherLogs,
       ...typedAt.map(([place, { transcript }]) => [`terminal-${place}`, transcript] as const),
     ];
   }
@@ -231,7 +236,8 @@ export class Deployment extends Watched {
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
   };
 
-  private async connect(place: Place): Promise<AdminConnection> {
+  /** A new connection, which the caller closes. */
+  async connect(place: Place): Promise<AdminConnection> {
     const trust = await readIdentityFile(this.identityFile);
     return connectAdmin(this.adminAddress(place), 2000, undefined, { trust });
   }
@@ -257,7 +263,7 @@ export class Deployment extends Watched {
   }
 
   private async setUp(options: DeploymentOptions): Promise<void> {
-    const { root, delayMs, edit, diskOfC, unprivileged, underSystemd } = options;
+    const { root, delayMs, edit, diskOfC, unprivileged, underSystemd, service } = options;
     const { directory } = this;
     const { lab } = this.network;
     this.network.joinTieBreaker();
@@ -267,7 +273,9 @@ export class Deployment extends Watched {
       cluster: GROUP,
       sites: HOSTS.join(),
       witnesses: PLACES.map(address).join(),
-      services: HOSTS.map((host) => `http://${address(host)}:${HTTP_PORT}/`).join(),
+      services: HOSTS.map((host) =>
+        service === undefined ? `http://${address(host)}:${HTTP_PORT}/` : `${address(host)}:${service.port}`,
+      ).join(),
       move: `${VIP}/24`,
       interface: "lan0",
       admin: "operator",
@@ -315,13 +323,14 @@ export class Deployment extends Watched {
       add(`agent-${place}`, () => host.unitFile("pointsman-agent.service"));
       add(`service-${place}`, () => `ExecStart="${[process.execPath, ...serviceWords(place)].join('" "')}"`);
     }
+    await service?.setUp(this);
     const start = (host: HostName): Promise<unknown> =>
       this.systemds.get(host)?.run("systemctl enable --now pointsman-agent") ??
-      Promise.all([this.service(host).start(), this.agent(host).start()]);
+      Promise.all([service === undefined && this.service(host).start(), this.agent(host).start()]);
     // In the order of the commands that `init` prints.
     await Promise.all(HOSTS.map(start));
     await Promise.all(PLACES.map((place) => this.witness(place).start()));
-    this.watch(VIP);
+    if (service === undefined) this.watch(VIP);
   }
 }
 

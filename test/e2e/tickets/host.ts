@@ -6,7 +6,7 @@
  */
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { NetLab } from "../../support/netns.js";
@@ -92,6 +92,44 @@ export class Host {
   spawn(words: readonly string[], options: SpawnOptions): ChildProcess {
     const PATH = `${join(this.directory, "bin")}:${process.env["PATH"]}`;
     return spawn("nsenter", this.entering(words), { ...options, env: { PATH, ...options.env } });
+  }
+
+  /** Runs a program to its end, and throws with its output if it fails. */
+  async run(words: readonly string[]): Promise<void> {
+    const child = this.spawn(words, { stdio: ["ignore", "pipe", "pipe"] });
+    let printed = "";
+    for (const stream of [child.stdout, child.stderr]) stream?.on("data", (text) => (printed += text));
+    const [exit] = await once(child, "close");
+    if (exit !== 0) throw new Error(`${words.join(" ")} ended with ${exit}: ${printed}`);
+  }
+
+  /** The pids of what was started on this host and still runs; with `program`, only those of that name. */
+  processes(program?: string): number[] {
+    const mounts = readlinkSync(`/proc/${this.keeper.pid}/ns/mnt`);
+    const isWanted = (pid: number): boolean => {
+      try {
+        if (readlinkSync(`/proc/${pid}/ns/mnt`) !== mounts) return false;
+        return program === undefined || readFileSync(`/proc/${pid}/comm`, "utf8").trim() === program;
+      } catch {
+        return false;
+      }
+    };
+    return readdirSync("/proc")
+      .map(Number)
+      .filter((pid) => pid > 0 && pid !== this.keeper.pid && isWanted(pid));
+  }
+
+  /** Signals each of `processes`, and returns how many there were. */
+  kill(program?: string, signal: NodeJS.Signals = "SIGKILL"): number {
+    const pids = this.processes(program);
+    for (const pid of pids) {
+      try {
+        process.kill(pid, signal);
+      } catch {
+        // It ended with its parent.
+      }
+    }
+    return pids.length;
   }
 
   /** What was typed at this host, and what it printed. */

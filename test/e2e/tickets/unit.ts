@@ -85,6 +85,11 @@ export class Unit {
     if (this.isRunning) await this.end("SIGKILL");
   }
 
+  /** `systemctl kill --kill-whom=main`. */
+  signal(signal: NodeJS.Signals): void {
+    process.kill(this.pid(), signal);
+  }
+
   private pid(): number {
     assert.ok(this.mainPid !== null && this.isRunning, `${this.name} does not run`);
     return this.mainPid;

@@ -1,0 +1,97 @@
+/**
+ * `npm run bench:data -- KIND`: whether a database keeps its data through faults. Real witnesses, agents and servers in
+ * network namespaces, 10 ms apart, with profile `wan` and a tcp check with `confirm: 300ms`. Numbered rows are written
+ * through the virtual address, and inside each site past the gate. Needs root, and what .ci/long installs.
+ *
+ *   --cases WORDS   with commas: the cases whose names start with one, such as sync/; a wrong word lists them
+ *   --version NAME  debian (default), newest, or the directory with the server's programs
+ *   --rounds N      instead of the cases: so many random faults in a row on one deployment, with `loss: none`
+ *   --seed N        chooses those faults (default 1)
+ *
+ * After each case, no acknowledged row may be missing, except after an asynchronous failover whose report and rejoin
+ * account for it. Two databases never acknowledge writes at once, and both end equal. The only repair is
+ * `rejoin --discard`. Outages are printed and not judged.
+ * The last line is one JSON object. Exit code 1: a case failed. POINTSMAN_E2E_KEEP names a folder for the logs.
+ */
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import { readOptions } from "../../sim/command-line.js";
+import { randomState } from "../../src/core/base/random.js";
+import { CASES, type Case, randomCase } from "../e2e/data/cases.js";
+import { type Played, play } from "../e2e/data/play.js";
+import { POSTGRESQL } from "../e2e/data/postgresql.js";
+import { DataScene } from "../e2e/data/scene.js";
+import { netnsAvailable } from "../support/netns.js";
+import { raisePriority } from "./priority.js";
+
+const KINDS = [POSTGRESQL];
+
+const [kindName] = process.argv[2]?.startsWith("-") ? [] : process.argv.splice(2, 1);
+const values = readOptions(import.meta.url, {
+  cases: { type: "string", default: "" },
+  version: { type: "string" },
+  rounds: { type: "string" },
+  seed: { type: "string", default: "1" },
+});
+
+function refuse(why: string): never {
+  console.error(why);
+  process.exit(2);
+}
+
+function count(name: "rounds" | "seed"): number {
+  if (!/^[1-9]\d*$/.test(values[name] ?? ""))
+    refuse(`--${name} takes a number from 1, not "${values[name]}"`);
+  return Number(values[name]);
+}
+
+function chosenCases(): Case[] {
+  if (values.rounds !== undefined) {
+    if (values.cases !== "") refuse("give --cases or --rounds, not both");
+    const random = randomState(count("seed"), "faults");
+    return Array.from({ length: count("rounds") }, (_, at) => randomCase(random, at + 1));
+  }
+  const [words, names] = [values.cases.split(","), CASES.map(({ name }) => name)];
+  for (const word of words)
+    if (!names.some((name) => name.startsWith(word)))
+      refuse(`no case starts with "${word}"; choose from:\n  ${names.join("\n  ")}`);
+  return CASES.filter(({ name }) => words.some((word) => name.startsWith(word)));
+}
+
+function say(line: string): void {
+  console.error(`${new Date().toISOString().slice(11, 19)}  ${line}`);
+}
+
+const kind =
+  KINDS.find(({ name }) => name === kindName) ??
+  refuse(`name the kind first: ${KINDS.map(({ name }) => name).join(", ")}`);
+const versions = Object.keys(kind.versions);
+const { version = versions[0] ?? "" } = values;
+const bin = kind.versions[version] ?? resolve(version);
+if (!existsSync(bin))
+  refuse(`${bin} does not exist: --version takes ${versions.join(", ")} (see .ci/long) or a directory`);
+const chosen = chosenCases();
+const obstacle = netnsAvailable();
+if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
+raisePriority();
+
+const cases: Record<string, Played> = {};
+const broken: string[] = [];
+let scene: DataScene | null = null;
+for (const [at, { name, setup, act, leader }] of chosen.entries()) {
+  scene ??= await DataScene.create(kind, bin, setup);
+  try {
+    cases[name] = await play(scene, act, leader);
+    say(`${name}: ${JSON.stringify(cases[name])}`);
+    if (chosen[at + 1]?.setup === setup) continue;
+  } catch (error) {
+    console.error(scene.on.tails(), "\n", error);
+    broken.push(`${name}: ${(error as Error).message}`);
+    say(`BROKEN: ${broken.at(-1)}`);
+  }
+  await scene.destroy();
+  scene = null;
+  if (values.rounds !== undefined) break;
+}
+console.log(JSON.stringify({ kind: kind.name, bin, cases, broken }));
+process.exitCode = broken.length > 0 ? 1 : 0;

@@ -1,0 +1,28 @@
+/** The writers and the judge of `npm run bench:data` notice real harm, done here behind Pointsman's back. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { skipWithout } from "../support/programs.js";
+import { until } from "../support/until.js";
+import { type Act, play } from "./data/play.js";
+import { POSTGRESQL } from "./data/postgresql.js";
+import { DataScene } from "./data/scene.js";
+import { skipTickets } from "./tickets/scene.js";
+
+const bin = POSTGRESQL.versions["debian"] ?? "";
+const skip = skipTickets() || skipWithout(`${bin}/pg_ctl`);
+
+const promotedByHand: Act = async ({ on, servers, writers }, { standby }) => {
+  await on.agent(standby).stop();
+  await servers[standby].promote();
+  await until("the second database acknowledges a row", () => writers.latest(standby, standby, 0));
+  await on.agent(standby).start();
+};
+
+test("a second writable database, and the rows lost with it, fail a case", { skip }, async (t) => {
+  const scene = await DataScene.create(POSTGRESQL, bin, { lossBytes: 1 << 20 });
+  t.after(() => scene.destroy());
+  await assert.rejects(
+    play(scene, promotedByHand),
+    /acknowledged rows are lost.*both databases acknowledged/,
+  );
+});

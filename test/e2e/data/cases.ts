@@ -1,0 +1,183 @@
+/** The cases of `npm run bench:data`, by name. Neighbours with the same `setup` share a deployment. */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { nextBelow, type RandomState } from "../../../src/core/base/random.js";
+import type { StepName } from "../../../src/core/model/state.js";
+import { PLACE, PLACES, type Place } from "../tickets/deployment.js";
+import { HOSTS } from "../tickets/network.js";
+import { GROUP } from "../tickets/scene.js";
+import * as acts from "./acts.js";
+import { cutOff, HOOK } from "./faults.js";
+import type { Act, Roles } from "./play.js";
+import { dataAt, type Servers, type Setup } from "./scene.js";
+import * as standbys from "./standby-acts.js";
+
+export interface Case {
+  readonly name: string;
+  readonly setup: Setup;
+  readonly act: Act;
+  /** The witness that leads, as far as the cluster lets it. Null: the case begins at the first start. */
+  readonly leader: Place | null;
+}
+
+const SYNC: Setup = { lossBytes: null };
+const ASYNC: Setup = { lossBytes: 1 << 20 };
+const HOOKS: Setup = {
+  ...ASYNC,
+  group: {
+    route: [{ exec: { command: HOOK, timeout: "3s" } }],
+    announce: [{ exec: HOOK }],
+    retry: { limit: 2 },
+  },
+};
+
+function on(prefix: string, setup: Setup, named: Record<string, Act>, leader: Place | null = "c"): Case[] {
+  return Object.entries(named).map(([name, act]) => ({ name: `${prefix}/${name}`, setup, act, leader }));
+}
+
+function firstStart(name: string, databases: (servers: Servers) => Promise<void>, act: Act): Case[] {
+  return on("start", { ...SYNC, databases }, { [name]: act }, null);
+}
+
+async function primaryAtB({ a, b }: Servers): Promise<void> {
+  await b.create();
+  await a.copy("b");
+}
+
+/** Nothing is touched and nobody is served until an operator chooses a site. */
+function unclear(role: "primary" | "standby"): Act {
+  return async (scene) => {
+    scene.writers.run(["outside"]);
+    await scene.see(
+      "the data is unclear",
+      (report) =>
+        report.standing.code === "data_unclear" &&
+        HOSTS.every((site) => dataAt(report, site)?.facts?.role === role),
+    );
+    await sleep(acts.LEASE_MS);
+    assert.equal((await scene.report()).group.plan, null);
+    assert.deepEqual(scene.writers.acks, []);
+    for (const site of HOSTS) assert.equal(await scene.servers[site].isWritable(), role === "primary");
+    await scene.pointsman("switchover", GROUP, "--to", "b", "--despite-checks");
+    await scene.writers.served("b");
+  };
+}
+
+const EITHER_MODE: Record<string, Act> = {
+  "database-killed": acts.databaseKilled,
+  switchover: acts.switchover,
+  "site-cut-off": acts.siteCutOff,
+  "site-cut-off-with-clients": acts.cutOffWithClients,
+  "agent-frozen": acts.agentFrozen,
+  "agent-dead": acts.agentDead,
+  "reboot-database-first": acts.primaryRebooted,
+  "both-rebooted": acts.bothRebooted,
+  "witnesses-lost": acts.witnessesLost,
+  "rollback-after-promotion": acts.promotionUnseen,
+};
+
+/** The agent is that of the site where the step does its work. */
+function killsIn(...steps: StepName[]): Record<string, Act> {
+  const kills: Record<string, Act> = {};
+  for (const step of steps) {
+    const agent = step === "drain" || step === "fence" ? "old-agent" : "new-agent";
+    kills[`leader-killed-in-${step}`] = acts.killedIn(step, "leader");
+    kills[`agent-killed-in-${step}`] = acts.killedIn(step, agent);
+  }
+  return kills;
+}
+
+const IN_STEPS = killsIn("precheck", "drain", "fence", "promote", "verify");
+const IN_FAILOVER: Record<string, Act> = {
+  "leader-killed-in-failover": acts.killedIn("promote", "leader", false),
+  "agent-killed-in-failover": acts.killedIn("promote", "new-agent", false),
+};
+
+export const CASES: readonly Case[] = [
+  ...firstStart("primary-at-second-site", primaryAtB, async (scene) =>
+    assert.equal(await scene.settle(), "b"),
+  ),
+  ...firstStart(
+    "two-writable",
+    (servers) => primaryAtB(servers).then(() => servers.a.promote()),
+    unclear("primary"),
+  ),
+  ...firstStart(
+    "none-writable",
+    (servers) => primaryAtB(servers).then(() => servers.b.restartReadOnly()),
+    unclear("standby"),
+  ),
+  ...on("start", SYNC, { "empty-standby": async (scene) => assert.equal(await scene.settle(), "a") }, null),
+  ...on("sync", SYNC, {
+    ...EITHER_MODE,
+    ...IN_FAILOVER,
+    "standby-dies": acts.standbyDies,
+    "standby-then-primary-die": acts.standbyThenPrimaryDie,
+    "primary-restarted-read-only": ({ servers }, { primary }) => servers[primary].restartReadOnly(),
+    "rejoin-at-once": standbys.rejoinAtOnce,
+    "rejoin-own-log-missing": standbys.ownLogMissing,
+  }),
+  // Planned moves are played here, where no synchronous commit would make up for a faulty drain.
+  ...on("async", ASYNC, {
+    ...EITHER_MODE,
+    ...IN_STEPS,
+    "drain-twice": acts.agentKilledDuring("shutdown"),
+    "promote-twice": acts.agentKilledDuring("promotion"),
+    "promotion-fails": acts.promotionFails,
+    "standby-within-loss": standbys.withinLoss,
+    "standby-beyond-loss": standbys.beyondLoss,
+    "standby-not-streaming": standbys.notStreaming,
+    "standby-paused": standbys.impaired("paused", /paused/),
+    "standby-slow": standbys.impaired("slow", /appl/),
+    "standby-diverged": standbys.diverged,
+    "rejoin-killed-in-rewind": standbys.rewindKilled,
+    "rejoin-killed-in-copy": standbys.copyKilled,
+    "rejoin-primarys-log-missing": standbys.primarysLogMissing,
+  }),
+  ...on("hooks", HOOKS, {
+    "rollback-after-writes": acts.rollbackAfterWrites,
+    // Without a hook, the route step is too short to hit.
+    ...killsIn("route", "announce"),
+  }),
+];
+
+/** One random fault with `loss: none`. Only the agents start databases here. */
+export function randomCase(random: RandomState, round: number): Case {
+  const pick = <T>(list: readonly T[]): T => list[nextBelow(random, list.length)] as T;
+  const role = pick<keyof Roles>(["primary", "standby"]);
+  const [forMs, afterMs] = [nextBelow(random, 2 * acts.LEASE_MS), nextBelow(random, 1000)];
+  const kills: Record<string, Act> = {
+    [`${role}-database-killed`]: async ({ servers }, roles) => servers[roles[role]].kill(),
+    [`${role}-agent-frozen-${forMs}ms`]: async ({ on }, roles) => {
+      on.agent(roles[role]).signal("SIGSTOP");
+      await sleep(forMs);
+      on.agent(roles[role]).signal("SIGCONT");
+    },
+    "database-killed": acts.databaseKilled,
+    "agent-dead": acts.agentDead,
+  };
+  const cuts: Record<string, Act> = {
+    "site-cut-off-with-clients": acts.cutOffWithClients,
+    [`${role}-cut-off-${forMs}ms`]: async (scene, roles) => {
+      cutOff(scene, roles[role], true);
+      await sleep(forMs);
+      cutOff(scene, roles[role], false);
+    },
+    [`sites-parted-${forMs}ms`]: async ({ on }) => {
+      on.network.lab.cutBoth(PLACE.a, PLACE.b);
+      await sleep(forMs);
+      on.network.lab.heal();
+    },
+  };
+  const moves: Record<string, Act> = {
+    switchover: acts.switchover,
+    [`${role}-agent-killed-${afterMs}ms-into-switchover`]: async (scene, roles) => {
+      await scene.beginMove(roles.standby);
+      await sleep(afterMs);
+      await scene.on.agent(roles[role]).crash();
+    },
+    ...IN_FAILOVER,
+  };
+  const [name, act] = pick(Object.entries(pick([kills, cuts, moves, IN_STEPS])));
+  return { name: `${round}/${name}`, setup: SYNC, act, leader: pick(PLACES) };
+}

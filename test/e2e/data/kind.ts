@@ -1,0 +1,83 @@
+/** What the cases need from a kind of database. An adapter shares no code with the product's driver. */
+import type { Host } from "../tickets/host.js";
+import type { HostName } from "../tickets/network.js";
+
+export interface Kind {
+  readonly name: string;
+  readonly port: number;
+  /** The directories with the programs of each version; the first is the default. */
+  readonly versions: Readonly<Record<string, string>>;
+  /** The least that one row adds to the log. */
+  readonly rowBytes: number;
+  /** The URL of a module that exports `connect`, for the writers' processes. */
+  readonly client: string;
+  server(place: ServerPlace): Server;
+}
+
+/** Connects as an application. Rejects soon if the address is silent. */
+export type Connect = (address: string) => Promise<Session>;
+
+export interface Session {
+  /** Where the server says that it runs. */
+  readonly site: HostName;
+  /** Commits one row, however long that takes. False: refused. Rejects if the connection ends. */
+  write(id: number): Promise<boolean>;
+  close(): void;
+}
+
+export interface ServerPlace {
+  readonly site: HostName;
+  readonly host: Host;
+  readonly bin: string;
+  /** Where the sites reach each other. */
+  readonly addresses: Readonly<Record<HostName, string>>;
+  /** Where the test reaches this host, whatever is cut. */
+  readonly managementAddress: string;
+}
+
+export type Activity = "shutdown" | "promotion" | "rewind" | "copy";
+export type Defect = "paused" | "slow" | "unpromotable";
+
+/** One site's database, as its administrator handles it. At first it is installed and has no data. */
+export interface Server {
+  /** The value of `database` in the agent's file. */
+  readonly settings: object;
+  readonly log: string;
+  /** Starts a new primary, with the settings that the guide asks for. */
+  create(): Promise<void>;
+  /** Starts a standby of that site, without Pointsman. */
+  copy(from: HostName): Promise<void>;
+  /** Starts it as the host's boot would. */
+  start(): Promise<void>;
+  /** kill -9 of all its processes. */
+  kill(): void;
+  /** Ends it, and frees what it holds outside its directory. */
+  destroy(): Promise<void>;
+  promote(): Promise<void>;
+  restartReadOnly(): Promise<void>;
+  /** Deletes the data of a stopped server. */
+  erase(): void;
+  /** Deletes the log of a stopped server. */
+  eraseLog(): void;
+  /** Makes a primary drop the log that its disconnected standby needs. */
+  outrunStandby(): Promise<void>;
+  /** Makes a primary close its standby's connection. */
+  dropStandby(): Promise<void>;
+  /** Gives a standby the defect, and returns the repair. */
+  impair(defect: Defect): Promise<() => Promise<void>>;
+  /** Commits one transaction of at least this size, apart from the writers' rows. */
+  fill(bytes: number): Promise<void>;
+  /** Resolves when it is next in the middle of that. */
+  during(activity: Activity): Promise<void>;
+  /** These three reject if it does not answer. */
+  isWritable(): Promise<boolean>;
+  has(id: number): Promise<boolean>;
+  contents(): Promise<Contents>;
+}
+
+export interface Contents {
+  /** The writers' rows, in ascending order. */
+  readonly ids: readonly number[];
+  /** A checksum of what `fill` wrote. */
+  readonly filling: string;
+}
