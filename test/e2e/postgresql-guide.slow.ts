@@ -223,10 +223,15 @@ scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }
     await operator.type("pointsman hold shop --reason test");
     await a.run("systemctl restart postgresql@15-main");
     await operator.writes("a");
+    await until("the standby streams again", () =>
+      operator.sql("b", "select 1 / count(*) from pg_stat_wal_receiver where status = 'streaming'"),
+    );
+    await operator.survives("b", "true");
     // Without a standby to ask, the promotion needs a restart of its own.
     await on.systemd("b").run("systemctl stop postgresql@15-main");
     await a.run("systemctl restart postgresql@15-main");
     await operator.writes("a");
+    await on.systemd("b").run("! pgrep -x postgres");
     await on.systemd("b").run("systemctl start postgresql@15-main");
   });
   await act(t, "a database that was taken back needs neither agent nor standby", async () => {
