@@ -25,7 +25,7 @@ const ASYNC: Setup = { lossBytes: 1 << 20 };
 const HOOKS: Setup = {
   ...ASYNC,
   group: {
-    route: [{ exec: { command: HOOK, timeout: "3s" } }],
+    route: [{ exec: HOOK }],
     announce: [{ exec: HOOK }],
     retry: { limit: 2 },
   },
