@@ -7,6 +7,7 @@
 import type { TargetConfig } from "../../src/core/model/config.js";
 import { allTargets } from "../../src/core/model/config.js";
 import type { ProbeResult, View } from "../../src/core/model/observation.js";
+import { isPlanned } from "../../src/core/model/together.js";
 import type { Plan } from "../fault-plan.js";
 import { OUTSIDER_KINDS } from "../faults/all.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -109,7 +110,8 @@ function watchPlans(world: World): () => void {
       const isRunning = world.processes.some(
         ({ witness }) => witness?.state.groups[id]?.plan?.status === "running",
       );
-      if (!isRunning || world.outside.namesState(id) !== null) sinceMs.delete(id);
+      if (!isRunning || world.outside.namesState(id) !== null || awaitsLateAnswer(world, id))
+        sinceMs.delete(id);
       else if (!sinceMs.has(id)) sinceMs.set(id, nowMs);
       const ms = nowMs - (sinceMs.get(id) ?? nowMs);
       if (ms > PLAN_MS)
@@ -119,6 +121,18 @@ function watchPlans(world: World): () => void {
         );
     }
   };
+}
+
+/** A planned move stops nothing until its new site has answered once more, however long that site takes. */
+function awaitsLateAnswer({ processes, outside, options }: World, id: string): boolean {
+  return processes.some((process) => {
+    const plan = process.witness?.state.groups[id]?.plan;
+    if (plan == null || !isPlanned(plan) || plan.cursor > 0) return false;
+    return allTargets(options.config).some(
+      ({ key, group, site }) =>
+        group.id === id && site === plan.to && outside.steadyAnswer(key, process.id) === "late",
+    );
+  });
 }
 
 /** The recent results of one witness's probes of one target. */

@@ -69,15 +69,18 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
       "partner_blocks",
       `the ${plan} to ${to} waits until the first switch of ${unfinished.group.id} has succeeded`,
     );
+  const isRetry = !placed.every(isSettled);
+  // A switch that failed long ago is no reason to fail over a healthy member.
   const isLeft = (site: SiteId): boolean =>
-    isPlanned || verdictOn(joint, site).verdict === "down" || joint.state.failedSites.includes(site);
+    isPlanned ||
+    verdictOn(joint, site).verdict === "down" ||
+    (isRetry && joint.state.failedSites.includes(site));
   const movers = placed.filter((one) => !isSettled(one) || (siteOf(one) !== to && isLeft(siteOf(one) ?? to)));
   if (!movers.includes(input))
     return wait(
       "partner_moves",
       `it stays at ${siteOf(input)}; of the groups that move together, ${idsOf(movers)} should move to ${to}`,
     );
-  const isRetry = !placed.every(isSettled);
   for (const mover of movers) {
     const why = mover.state.mode === "hold" && mover !== input ? "is on hold" : whyStuck(mover, to, isRetry);
     if (why !== null)
