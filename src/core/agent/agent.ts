@@ -241,10 +241,12 @@ export class Holder {
   private onChecked(id: string, faults: readonly HostFault[]): void {
     const group = this.groups.find((one) => one.id === id);
     if (group === undefined) return;
+    const more =
+      faults.length > FAULTS_MAX ? ` (one of ${faults.length} faults: see \`pointsman agent check\`)` : "";
     group.faults = faults
       .toSorted((one, other) => Number(other.blocks) - Number(one.blocks))
       .slice(0, FAULTS_MAX)
-      .map((fault) => ({ ...fault, message: cutFaultText(fault.message) }));
+      .map((fault, at) => ({ ...fault, message: cutFaultText(fault.message + (at === 0 ? more : "")) }));
   }
 
   private closeAll(reason: string): void {

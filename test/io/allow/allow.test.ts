@@ -128,12 +128,15 @@ test("programs are started, and secrets read, only where the guard stands", () =
   const having = (pattern: RegExp): string[] =>
     sources.filter((file) => pattern.test(readFileSync(join(ROOT, "src", file), "utf8"))).sort();
   assert.deepEqual(having(/"node:child_process"/), [
+    // The programs of a database come from the agent's own file, here and below.
+    "agent/database-guard.ts",
     "agent/host/nft-shell.ts",
     // It starts only this program.
     "agent/reload.ts",
     "config/load-in-child.ts",
     "config/service-user.ts",
     "io/exec/run-command.ts",
+    "kinds/databases/postgresql/session.ts",
   ]);
   assert.deepEqual(having(/configured: (?:null|.*\? null)/), [
     "agent/host/systemctl.ts",
@@ -142,6 +145,7 @@ test("programs are started, and secrets read, only where the guard stands", () =
     "kinds/balancers/tools.ts",
     // It runs only `ping`, with an address.
     "kinds/checks/icmp/driver.ts",
+    "kinds/databases/postgresql/installation.ts",
     "kinds/hook.ts",
   ]);
 });
