@@ -74,6 +74,8 @@ function watchEvaluations(world: World): void {
       if (input.kind === "message" && input.message.kind === "view_part")
         for (const { group, unheard } of input.message.part.groups)
           if (unheard.length > 0) evaluated.delete(group);
+      if (input.kind === "message" && input.message.kind === "view")
+        for (const { group } of input.message.view.unheard) evaluated.delete(group);
     },
   });
 }
