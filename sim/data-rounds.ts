@@ -82,6 +82,8 @@ export function operate(scene: Scene): void {
     if (proposal !== null) ask("approve", id);
     else if (mode === "hold" || failedSites.length > 0 || automaticAtMs !== undefined) ask("resume", id);
   }
+  // The request that ends this fault may have been lost.
+  for (const { site } of stateOf(scene)?.maintenance ?? []) ask("end maintenance", "", site);
   for (const database of hosts.databases(GROUP)) {
     if (database.diverged?.isWaiting === true) ask("discard", GROUP, database.site);
     // No agent starts a database before the group has had a primary.

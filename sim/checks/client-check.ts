@@ -24,6 +24,12 @@ const LASTING_MS = 8000;
 const TOLD_WITHIN_MS = 200_000;
 const GROUP = "shop";
 
+/** A leader that is paused does not know that it was replaced. */
+function newestLeader(processes: readonly Process[]): Process | undefined {
+  const termOf = ({ witness }: Process): number => witness?.state.appliedTerm ?? 0;
+  return processes.filter(leads).sort((one, other) => termOf(other) - termOf(one))[0];
+}
+
 export class ClientChecks {
   readonly #world: World;
   /** By witness and check: when its current failures began, and whether any have lasted. */
@@ -52,9 +58,9 @@ export class ClientChecks {
     const world = this.#world;
     const { outside, network, processes } = world;
     const key = clientKey(GROUP);
-    const group = (): GroupState | undefined => processes.find(leads)?.witness?.state.groups[GROUP];
+    const group = (): GroupState | undefined => newestLeader(processes)?.witness?.state.groups[GROUP];
     // Operators may have raised the TTL, and a failure is not reported before it has passed.
-    const config = processes.find(leads)?.witness?.state.config ?? world.options.config;
+    const config = newestLeader(processes)?.witness?.state.config ?? world.options.config;
     const ttlMs = 1000 * Math.max(...config.groups.map((one) => cacheSeconds(config, one)));
     const eventually = (what: string, holds: () => boolean): void =>
       demand(world, TOLD, TOLD_WITHIN_MS + ttlMs, `${what} is reported`, holds);
@@ -65,7 +71,7 @@ export class ClientChecks {
     if (!world.runUntil(() => processes.filter(passes).length > processes.length / 2, 40_000)) return;
     eventually("a passing check", isServed);
     world.run(10_000);
-    const leader = processes.find(leads);
+    const leader = newestLeader(processes);
     if (leader === undefined || !passes(leader) || !isServed()) return;
     const before = group()?.lastEpoch;
     outside.set(key, "silent", leader.id);

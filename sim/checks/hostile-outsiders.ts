@@ -12,6 +12,7 @@ import type { Plan } from "../fault-plan.js";
 import { OUTSIDER_KINDS } from "../faults/all.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
+import { EVALUATION_MS } from "../world/outside.js";
 import type { World } from "../world.js";
 import { isSentByLeader, watchRaftMessages } from "./raft-messages.js";
 
@@ -98,8 +99,15 @@ function watchLeases(world: World, hosts: Hosts): () => void {
  */
 function watchPlans(world: World): () => void {
   const sinceMs = new Map<string, number>();
+  /** By witness, group and site: until when a probe may be waiting for a late answer. */
+  const lateUntilMs = new Map<string, number>();
   world.watch({
-    onEffect: (_, effect) => {
+    onEffect: (process, effect) => {
+      if (effect.kind === "probe" && world.outside.steadyAnswer(effect.target, process.id) === "late")
+        lateUntilMs.set(
+          `${process.id} ${effect.target.split("/", 2).join("/")}`,
+          world.agenda.nowMs + effect.timeoutMs + EVALUATION_MS,
+        );
       if (effect.kind !== "publish" || effect.event.kind !== "role") return;
       for (const id of sinceMs.keys()) sinceMs.set(id, world.agenda.nowMs + TAKEOVER_MS);
     },
@@ -110,7 +118,7 @@ function watchPlans(world: World): () => void {
       const isRunning = world.processes.some(
         ({ witness }) => witness?.state.groups[id]?.plan?.status === "running",
       );
-      if (!isRunning || world.outside.namesState(id) !== null || awaitsLateAnswer(world, id))
+      if (!isRunning || world.outside.namesState(id) !== null || awaitsLateAnswer(world, id, lateUntilMs))
         sinceMs.delete(id);
       else if (!sinceMs.has(id)) sinceMs.set(id, nowMs);
       const ms = nowMs - (sinceMs.get(id) ?? nowMs);
@@ -124,14 +132,15 @@ function watchPlans(world: World): () => void {
 }
 
 /** A planned move stops nothing until its new site has answered once more, however long that site takes. */
-function awaitsLateAnswer({ processes, outside, options }: World, id: string): boolean {
+function awaitsLateAnswer(
+  { processes, agenda }: World,
+  id: string,
+  lateUntilMs: ReadonlyMap<string, number>,
+): boolean {
   return processes.some((process) => {
     const plan = process.witness?.state.groups[id]?.plan;
     if (plan == null || !isPlanned(plan) || plan.cursor > 0) return false;
-    return allTargets(options.config).some(
-      ({ key, group, site }) =>
-        group.id === id && site === plan.to && outside.steadyAnswer(key, process.id) === "late",
-    );
+    return agenda.nowMs < (lateUntilMs.get(`${process.id} ${id}/${plan.to}`) ?? 0);
   });
 }
 

@@ -81,7 +81,7 @@ export const NAMES = "names";
 
 const FLAP_MS = 700;
 /** Maximum time that drivers let an answer wait for evaluation. Unit: ms. */
-const EVALUATION_MS = 3000;
+export const EVALUATION_MS = 3000;
 /** Maximum untrusted text that the drivers pass on from one answer. Unit: characters. */
 const FOREIGN_TEXT = "x".repeat(200);
 
