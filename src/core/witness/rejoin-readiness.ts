@@ -8,7 +8,7 @@ import type { PolicyInput } from "../policy/policy.js";
 
 /** A rejoin that takes longer is worth telling people about. Unit: ms. */
 const REJOIN_MS = 60_000;
-/** The witnesses judge the databases anew within this time of a move's end. Unit: ms. */
+/** Time for the witnesses to re-evaluate the databases after a move. Unit: ms. */
 const JUDGED_MS = 3000;
 
 /** The rejoin that follows every move, while it is on course. `faults`: those of the group's hosts. */
