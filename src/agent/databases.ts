@@ -13,6 +13,7 @@ import { failed } from "../io/outcome.js";
 import type { Database } from "../kinds/databases/contract.js";
 import { messageOf } from "../runtime/failure.js";
 import { DatabaseGuard, guardedGroups } from "./database-guard.js";
+import { hasTimeLeft } from "./host/service-deadline.js";
 
 const READ_EVERY_MS = 200;
 /** A job that keeps ending in the same way is logged once in this time. Unit: ms. */
@@ -26,11 +27,8 @@ export interface JobResult {
 }
 
 /** By group, for those that have one. Changes nothing. */
-export async function openDatabases({
-  groups,
-  site,
-  dataDir,
-}: AgentConfig): Promise<ReadonlyMap<string, Database>> {
+export async function openDatabases(config: AgentConfig): Promise<ReadonlyMap<string, Database>> {
+  const { groups, site, dataDir } = config;
   const opened = new Map<string, Database>();
   for (const { group, database, addresses } of groups) {
     if (database === undefined) continue;
@@ -41,6 +39,7 @@ export async function openDatabases({
       site,
       stateDir: join(dataDir, "databases", group),
       addresses: addresses.map(({ address }) => address),
+      hasLease: hasTimeLeft(new DatabaseGuard(config, group).deadline.file),
     };
     opened.set(group, openDatabase(database, place));
   }

@@ -48,6 +48,7 @@ function stage(t: TestContext, overrides: Partial<Database> = {}) {
     close: async () => {},
     stopCommand: ["rm", "-f", file],
     writablePaths: [],
+    whyAsynchronous: null,
     ...overrides,
   };
   const guard = new DatabaseGuard(config, "shop");

@@ -5,8 +5,9 @@
  *
  *   --cases WORDS   with commas: the cases whose names start with one, such as sync/; a wrong word lists them
  *   --version NAME  debian (default), newest, or the directory with the server's programs
- *   --rounds N      instead of the cases: so many random faults in a row on one deployment, with `loss: none`
+ *   --rounds N      instead of the cases: so many random faults in a row on one deployment, with `loss: none` or else 1MB
  *   --seed N        chooses those faults (default 1)
+ *   --bail          stop at the first case that fails
  *
  * After each case, no acknowledged row may be missing, except after an asynchronous failover whose report and rejoin
  * account for it. Two databases never acknowledge writes at once, and both end equal. The only repair is
@@ -17,7 +18,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { readOptions } from "../../sim/command-line.js";
 import { randomState } from "../../src/core/base/random.js";
-import { CASES, type Case, randomCase } from "../e2e/data/cases.js";
+import { type Case, casesOf, inapplicableTo, randomCase } from "../e2e/data/cases.js";
 import { type Played, play } from "../e2e/data/play.js";
 import { POSTGRESQL } from "../e2e/data/postgresql.js";
 import { DataScene } from "../e2e/data/scene.js";
@@ -31,6 +32,7 @@ const values = readOptions(import.meta.url, {
   cases: { type: "string", default: "" },
   version: { type: "string" },
   rounds: { type: "string" },
+  bail: { type: "boolean" },
   seed: { type: "string", default: "1" },
 });
 
@@ -49,13 +51,14 @@ function chosenCases(): Case[] {
   if (values.rounds !== undefined) {
     if (values.cases !== "") refuse("give --cases or --rounds, not both");
     const random = randomState(count("seed"), "faults");
-    return Array.from({ length: count("rounds") }, (_, at) => randomCase(random, at + 1));
+    return Array.from({ length: count("rounds") }, (_, at) => randomCase(kind, random, at + 1));
   }
-  const [words, names] = [values.cases.split(","), CASES.map(({ name }) => name)];
+  const all = casesOf(kind);
+  const [words, names] = [values.cases.split(","), all.map(({ name }) => name)];
   for (const word of words)
     if (!names.some((name) => name.startsWith(word)))
       refuse(`no case starts with "${word}"; choose from:\n  ${names.join("\n  ")}`);
-  return CASES.filter(({ name }) => words.some((word) => name.startsWith(word)));
+  return all.filter(({ name }) => words.some((word) => name.startsWith(word)));
 }
 
 function say(line: string): void {
@@ -75,6 +78,8 @@ const obstacle = netnsAvailable();
 if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
 raisePriority();
 
+const inapplicable = inapplicableTo(kind);
+for (const [name, why] of Object.entries(inapplicable)) say(`${name} does not apply: ${why}`);
 const cases: Record<string, Played> = {};
 const broken: string[] = [];
 let scene: DataScene | null = null;
@@ -91,7 +96,7 @@ for (const [at, { name, setup, act, leader }] of chosen.entries()) {
   }
   await scene.destroy();
   scene = null;
-  if (values.rounds !== undefined) break;
+  if (values.rounds !== undefined || values.bail) break;
 }
-console.log(JSON.stringify({ kind: kind.name, bin, cases, broken }));
+console.log(JSON.stringify({ kind: kind.name, bin, cases, inapplicable, broken }));
 process.exitCode = broken.length > 0 ? 1 : 0;

@@ -1,6 +1,12 @@
 /**
  * What the agent's core asks of a group's database. One job runs at a time, except that `stop` replaces any other.
  * Each may be repeated, also after a process was killed in the middle of it, so each first looks at what is done.
+ *
+ * Where a site elects a leader among several servers (`DataFacts.member`), each has an agent, and:
+ * - a server may be elected only between a `promote` and the next `stop`, and only before its host's deadline;
+ * - `promote` is done once the site's leader is writable, whichever server that is;
+ * - only the leader is drained, and then none is elected until the next `promote`;
+ * - a spare gets no `start` and no `rejoin`, and `promote` only once its site is the source.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
 

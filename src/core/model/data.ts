@@ -31,6 +31,12 @@ export interface DataConfig {
  */
 export const DATA_ROLES = ["primary", "standby", "stopped", "empty", "unknown"] as const;
 
+/**
+ * A server's place in a site whose servers elect a leader among themselves. `leader`: it leads them, or was their last
+ * primary and has no successor. `spare`: another one leads. `leaderless`: none does.
+ */
+export const MEMBER_STATES = ["leader", "spare", "leaderless"] as const;
+
 /** One reading of a database. Positions are bytes of log, and 0 if it does not answer. */
 export interface DataFacts {
   readonly role: (typeof DATA_ROLES)[number];
@@ -40,7 +46,11 @@ export interface DataFacts {
   readonly position: number;
   /** Why it does not answer; or why a standby could not be promoted, such as a paused replay. */
   readonly problem?: string;
-  /** Stopped: it would be writable if somebody started it. */
+  /** Absent: it is the only server at its site. */
+  readonly member?: (typeof MEMBER_STATES)[number];
+  /** Its kind cannot keep `loss: none`. */
+  readonly isAsynchronous?: boolean;
+  /** Not writable now, but it would be if somebody started it, or its site elected it. */
   readonly startsWritable?: boolean;
   /** Primary: the sites that stream from it. Absent: none. */
   readonly followers?: readonly Follower[];

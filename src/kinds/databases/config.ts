@@ -1,7 +1,35 @@
-/** How a kind of database is read from an agent's file. */
+/** How a kind of database is read from an agent's file, and the keys that the kinds share. */
 import type { z } from "zod";
+import { named, report } from "../../schema/combine.js";
+import { describe } from "../../schema/describe.js";
+import { repeated } from "../../schema/problem.js";
+import { hostPort, leaf, Refused, siteName, TEXT } from "../../schema/values.js";
 
 export interface DatabaseKindConfig<D, Schema extends z.ZodType = z.ZodType> {
   readonly schema: Schema;
   build(written: z.output<Schema>): D;
+}
+
+export function name(pattern: RegExp, what: string): z.ZodType<string, unknown> {
+  const refused = new Refused("is not a valid name", `Write ${what}.`);
+  return leaf(what, (value) => (typeof value === "string" && pattern.test(value) ? value : refused), TEXT);
+}
+
+export function hostsKey(port: number): z.ZodType<Record<string, string>, unknown> {
+  const hosts = named("site", hostPort(port), siteName).superRefine((sites, context) => {
+    for (const [, address] of repeated(Object.values(sites))) {
+      const remedy = "Write each server's own address, not the one that moves.";
+      report(
+        context,
+        address,
+        new Refused(`has ${address} twice`, remedy, { code: "duplicate", hide: true }),
+      );
+    }
+  });
+  return describe(hosts, "For each site, the address at which the other sites reach its server.");
+}
+
+export function unitKey(example: string, defaultText: string): z.ZodOptional<z.ZodType<string, unknown>> {
+  const unit = name(/^\w[\w@.:\\-]*$/, `a unit such as ${example}`).optional();
+  return describe(unit, "The systemd unit that runs the server.", { defaultText });
 }

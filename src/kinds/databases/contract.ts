@@ -5,6 +5,16 @@ import type { DataFacts } from "../../core/model/data.js";
 import type { HostFault } from "../../core/model/readiness.js";
 import type { StepOutcome } from "../../core/model/state.js";
 
+/** The settings that every kind has. */
+export interface ServerConfig {
+  readonly data: string;
+  /** By site: `host:port`. */
+  readonly hosts: Readonly<Record<string, string>>;
+  readonly unit: string | null;
+}
+
+export type Rejoin = Extract<DataJob, { kind: "rejoin" }>;
+
 /** What every kind is told besides its own settings. */
 export interface DatabasePlace {
   readonly group: string;
@@ -13,6 +23,8 @@ export interface DatabasePlace {
   readonly stateDir: string;
   /** The group's virtual addresses on this host. */
   readonly addresses: readonly string[];
+  /** A shell condition, for any user: the time at which `stopCommand` will be run is still ahead. */
+  readonly hasLease: string;
 }
 
 /** Opening one changes nothing, and neither do `read` and `check`. No method rejects. */
@@ -23,6 +35,8 @@ export interface Database {
   run(job: DataJob, signal: AbortSignal): Promise<StepOutcome>;
   /** What is missing, each with the line to add. `isSynchronous`: the group has `loss: none`; null if unknown. */
   check(isSynchronous: boolean | null): Promise<readonly HostFault[]>;
+  /** Why it cannot keep `loss: none`, as a short clause; null: it can. With a reason, no `sync` job names a site. */
+  readonly whyAsynchronous: string | null;
   /** A command that ends all writes at once. It is run as root when the lease ends, even if the agent is dead. */
   readonly stopCommand: readonly string[];
   /** The paths outside `stateDir` that jobs write to, for the sandbox of the agent's unit. */

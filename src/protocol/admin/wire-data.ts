@@ -25,7 +25,9 @@ export const dataLoss: MessageCodec<DataLoss> = message<DataLoss>({
   unseenMs: nullable(millis),
 });
 
-const facts = message<Omit<NonNullable<SiteData["facts"]>, "followers" | "startsWritable">>({
+type Internal = "followers" | "startsWritable" | "member" | "isAsynchronous";
+
+const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({
   role: word(),
   timeline: string,
   position: count,

@@ -7,7 +7,7 @@ import { PLACE, PLACES } from "../tickets/deployment.js";
 import { HOSTS, type HostName } from "../tickets/network.js";
 import { boot, cutOff, powerOff, setHook, strike } from "./faults.js";
 import type { Act } from "./play.js";
-import { type DataScene, other } from "./scene.js";
+import { type DataScene, dataAt, other } from "./scene.js";
 
 export const LEASE_MS = 3000;
 const STRIKES_MAX = 8;
@@ -160,6 +160,11 @@ export const rollbackAfterWrites: Act = async (scene, { primary, standby }) => {
 export const standbyThenPrimaryDie: Act = async (scene, { primary, standby }) => {
   await powerOff(scene, standby);
   await scene.writers.served(primary);
+  // An asynchronous standby may take over until the primary has missed it, or is too far ahead.
+  if (scene.setup.lossBytes !== null) {
+    await scene.servers[primary].fill(1.2 * scene.setup.lossBytes);
+    await scene.see("the standby is unfit", (report) => dataAt(report, standby)?.unfit);
+  }
   await powerOff(scene, primary);
   await boot(scene, standby);
   await scene.see("the primary is seen down", ({ sites }) =>

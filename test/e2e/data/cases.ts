@@ -8,6 +8,7 @@ import { HOSTS } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import * as acts from "./acts.js";
 import { cutOff, HOOK } from "./faults.js";
+import type { Kind } from "./kind.js";
 import type { Act, Roles } from "./play.js";
 import { dataAt, type Servers, type Setup } from "./scene.js";
 import * as standbys from "./standby-acts.js";
@@ -21,7 +22,7 @@ export interface Case {
 }
 
 const SYNC: Setup = { lossBytes: null };
-const ASYNC: Setup = { lossBytes: 1 << 20 };
+export const ASYNC: Setup = { lossBytes: 1 << 20 };
 const HOOKS: Setup = {
   ...ASYNC,
   group: {
@@ -31,12 +32,13 @@ const HOOKS: Setup = {
   },
 };
 
-function on(prefix: string, setup: Setup, named: Record<string, Act>, leader: Place | null = "c"): Case[] {
+export function on(
+  prefix: string,
+  setup: Setup,
+  named: Record<string, Act>,
+  leader: Place | null = "c",
+): Case[] {
   return Object.entries(named).map(([name, act]) => ({ name: `${prefix}/${name}`, setup, act, leader }));
-}
-
-function firstStart(name: string, databases: (servers: Servers) => Promise<void>, act: Act): Case[] {
-  return on("start", { ...SYNC, databases }, { [name]: act }, null);
 }
 
 async function primaryAtB({ a, b }: Servers): Promise<void> {
@@ -93,30 +95,33 @@ const IN_FAILOVER: Record<string, Act> = {
   "agent-killed-in-failover": acts.killedIn("promote", "new-agent", false),
 };
 
-export const CASES: readonly Case[] = [
-  ...firstStart("primary-at-second-site", primaryAtB, async (scene) =>
-    assert.equal(await scene.settle(), "b"),
-  ),
-  ...firstStart(
-    "two-writable",
-    (servers) => primaryAtB(servers).then(() => servers.a.promote()),
-    unclear("primary"),
-  ),
-  ...firstStart(
-    "none-writable",
-    (servers) => primaryAtB(servers).then(() => servers.b.restartReadOnly()),
-    unclear("standby"),
-  ),
-  ...on("start", SYNC, { "empty-standby": async (scene) => assert.equal(await scene.settle(), "a") }, null),
-  ...on("sync", SYNC, {
-    ...EITHER_MODE,
-    ...IN_FAILOVER,
-    "standby-dies": acts.standbyDies,
-    "standby-then-primary-die": acts.standbyThenPrimaryDie,
-    "primary-restarted-read-only": ({ servers }, { primary }) => servers[primary].restartReadOnly(),
-    "rejoin-at-once": standbys.rejoinAtOnce,
-    "rejoin-own-log-missing": standbys.ownLogMissing,
-  }),
+function firstStarts(setup: Setup): Case[] {
+  const start = (name: string, act: Act, databases?: Setup["databases"]): Case[] =>
+    on("start", databases === undefined ? setup : { ...setup, databases }, { [name]: act }, null);
+  return [
+    ...start("primary-at-second-site", async (scene) => assert.equal(await scene.settle(), "b"), primaryAtB),
+    ...start("two-writable", unclear("primary"), (servers) =>
+      primaryAtB(servers).then(() => servers.a.promote()),
+    ),
+    ...start("none-writable", unclear("standby"), (servers) =>
+      primaryAtB(servers).then(() => servers.b.restartReadOnly()),
+    ),
+    ...start("empty-standby", async (scene) => assert.equal(await scene.settle(), "a")),
+  ];
+}
+
+/** Played once, with the smallest loss that the kind can keep. */
+const STRICTEST_MODE: Record<string, Act> = {
+  ...IN_FAILOVER,
+  "standby-dies": acts.standbyDies,
+  "standby-then-primary-die": acts.standbyThenPrimaryDie,
+  "primary-restarted-read-only": ({ servers }, { primary }) => servers[primary].restartReadOnly(),
+  "rejoin-at-once": standbys.rejoinAtOnce,
+  "rejoin-own-log-missing": standbys.ownLogMissing,
+};
+
+const SYNC_CASES = on("sync", SYNC, { ...EITHER_MODE, ...STRICTEST_MODE });
+const ASYNC_CASES: readonly Case[] = [
   // Planned moves are played here, where no synchronous commit would make up for a faulty drain.
   ...on("async", ASYNC, {
     ...EITHER_MODE,
@@ -141,8 +146,32 @@ export const CASES: readonly Case[] = [
   }),
 ];
 
-/** One random fault with `loss: none`. Only the agents start databases here. */
-export function randomCase(random: RandomState, round: number): Case {
+function strictest({ whyAsynchronous }: Kind): Setup {
+  return whyAsynchronous === undefined ? SYNC : ASYNC;
+}
+
+/** By the name of a case, or the start of several: why the kind does not play it. */
+export function inapplicableTo({ whyAsynchronous, inapplicable }: Kind): Record<string, string> {
+  if (whyAsynchronous === undefined) return { ...inapplicable };
+  return {
+    "sync/": `\`loss: none\` is refused, because ${whyAsynchronous}; each is played under async/`,
+    ...inapplicable,
+  };
+}
+
+export function casesOf(kind: Kind): Case[] {
+  const setup = strictest(kind);
+  const strict = setup === SYNC ? SYNC_CASES : on("async", ASYNC, STRICTEST_MODE);
+  const all = [...firstStarts(setup), ...strict, ...ASYNC_CASES, ...(kind.cases ?? [])];
+  // Each setup is deployed once.
+  const placeOf = (one: Case): number => all.findIndex((first) => first.setup === one.setup);
+  return all
+    .filter(({ name }) => kind.inapplicable?.[name] === undefined)
+    .sort((one, other) => placeOf(one) - placeOf(other));
+}
+
+/** One random fault with the smallest loss that the kind can keep. Only the agents start databases here. */
+export function randomCase(kind: Kind, random: RandomState, round: number): Case {
   const pick = <T>(list: readonly T[]): T => list[nextBelow(random, list.length)] as T;
   const role = pick<keyof Roles>(["primary", "standby"]);
   const [forMs, afterMs] = [nextBelow(random, 2 * acts.LEASE_MS), nextBelow(random, 1000)];
@@ -179,5 +208,5 @@ export function randomCase(random: RandomState, round: number): Case {
     ...IN_FAILOVER,
   };
   const [name, act] = pick(Object.entries(pick([kills, cuts, moves, IN_STEPS])));
-  return { name: `${round}/${name}`, setup: SYNC, act, leader: pick(PLACES) };
+  return { name: `${round}/${name}`, setup: strictest(kind), act, leader: pick(PLACES) };
 }

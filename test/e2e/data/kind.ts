@@ -1,6 +1,7 @@
 /** What the cases need from a kind of database. An adapter shares no code with the product's driver. */
 import type { Host } from "../tickets/host.js";
 import type { HostName } from "../tickets/network.js";
+import type { Case } from "./cases.js";
 
 export interface Kind {
   readonly name: string;
@@ -11,6 +12,14 @@ export interface Kind {
   readonly rowBytes: number;
   /** The URL of a module that exports `connect`, for the writers' processes. */
   readonly client: string;
+  /** Why it refuses `loss: none`. The cases that only `sync/` has are then played under `async/`. */
+  readonly whyAsynchronous?: string;
+  /** By the name of a case: why it cannot apply. */
+  readonly inapplicable?: Readonly<Record<string, string>>;
+  /** Cases for this kind alone. */
+  readonly cases?: readonly Case[];
+  /** Further keys of the group, as its guide recommends them. */
+  readonly group?: object;
   server(place: ServerPlace): Server;
 }
 

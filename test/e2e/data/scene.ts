@@ -73,7 +73,14 @@ export class DataScene {
       service: { port: kind.port, setUp },
       edit: ({ groups }) => {
         // The defaults would allow one move a minute.
-        groups[GROUP] = { ...groups[GROUP], data, stability: "1s", holdDown: "1s", ...setup.group };
+        groups[GROUP] = {
+          ...groups[GROUP],
+          data,
+          stability: "1s",
+          holdDown: "1s",
+          ...kind.group,
+          ...setup.group,
+        };
       },
     });
     return new DataScene(on, kind, setup, servers);

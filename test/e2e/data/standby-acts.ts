@@ -55,11 +55,23 @@ export const withinLoss: Act = async (scene, { primary, standby }) => {
   repair();
 };
 
+/** Causes the fault while the standby has every acknowledged row, as it always has with `loss: none`. */
+async function whenCaughtUp({ setup, writers }: DataScene, fault: () => Promise<void>): Promise<void> {
+  if (setup.lossBytes === null) return fault();
+  writers.run([]);
+  await sleep(500);
+  await fault();
+  writers.run();
+}
+
 /** The old primary is ahead by too little to ask, so it is rewound right after the promotion. */
 export const rejoinAtOnce: Act = async (scene, { primary, standby }) => {
-  const repair = breakReplication(scene, standby);
-  await scene.servers[primary].fill(1);
-  scene.servers[primary].kill();
+  let repair = (): void => {};
+  await whenCaughtUp(scene, async () => {
+    repair = breakReplication(scene, standby);
+    await scene.servers[primary].fill(1);
+    scene.servers[primary].kill();
+  });
   await Promise.all([scene.servers[primary].during("rewind"), scene.writers.served(standby)]);
   repair();
 };
@@ -118,7 +130,7 @@ export const copyKilled: Act = async (scene, roles) => {
 };
 
 export const ownLogMissing: Act = async (scene, { primary, standby }) => {
-  await powerOff(scene, primary);
+  await whenCaughtUp(scene, () => powerOff(scene, primary));
   scene.servers[primary].eraseLog();
   await scene.writers.served(standby);
   await startPointsman(scene, primary);

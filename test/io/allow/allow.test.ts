@@ -145,7 +145,7 @@ test("programs are started, and secrets read, only where the guard stands", () =
     "kinds/balancers/tools.ts",
     // It runs only `ping`, with an address.
     "kinds/checks/icmp/driver.ts",
-    "kinds/databases/postgresql/installation.ts",
+    "kinds/databases/programs.ts",
     "kinds/hook.ts",
   ]);
 });

@@ -11,8 +11,9 @@ import { type Epoch, type SiteId, siteId } from "../../../src/core/base/ids.js";
 import type { StepOutcome } from "../../../src/core/model/state.js";
 import { DATABASE_CONFIGS } from "../../../src/kinds/databases/configs.js";
 import type { Database } from "../../../src/kinds/databases/contract.js";
-import { type DatabaseConfig, openDatabase } from "../../../src/kinds/databases/drivers.js";
-import { killScript } from "../../../src/kinds/databases/postgresql/processes.js";
+import { openDatabase } from "../../../src/kinds/databases/drivers.js";
+import type { PostgresqlConfig } from "../../../src/kinds/databases/postgresql/installation.js";
+import { KILL_SERVER } from "../../../src/kinds/databases/postgresql/processes.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
@@ -69,12 +70,12 @@ CREATE TABLE public.t (n int);`;
 
 export class Site {
   readonly id: SiteId;
-  readonly config: DatabaseConfig;
+  readonly config: PostgresqlConfig;
   readonly data: string;
   readonly port: string;
   database: Database;
 
-  constructor(id: string, config: DatabaseConfig) {
+  constructor(id: string, config: PostgresqlConfig) {
     this.id = siteId(id);
     this.config = config;
     this.data = config.data;
@@ -82,15 +83,21 @@ export class Site {
     this.database = this.#open({}, []);
   }
 
-  #open(changes: Partial<DatabaseConfig>, addresses: string[]): Database {
+  #open(changes: Partial<PostgresqlConfig>, addresses: string[]): Database {
     return openDatabase(
       { ...this.config, ...changes },
-      { group: "shop", site: this.id, stateDir: join(this.data, "../../state", this.id), addresses },
+      {
+        group: "shop",
+        site: this.id,
+        stateDir: join(this.data, "../../state", this.id),
+        addresses,
+        hasLease: "true",
+      },
     );
   }
 
   /** As after a restart of the agent. */
-  async reopen(changes: Partial<DatabaseConfig> = {}, addresses: string[] = []): Promise<void> {
+  async reopen(changes: Partial<PostgresqlConfig> = {}, addresses: string[] = []): Promise<void> {
     await this.database.close();
     this.database = this.#open(changes, addresses);
   }
@@ -183,7 +190,7 @@ export async function startSites(t: TestContext, bin: string): Promise<Record<"a
   t.after(async () => {
     for (const { database, data } of Object.values(sites)) {
       await database.close();
-      await asPostgres("sh", "-c", `cd "$0" || exit 0; ${killScript()}`, data);
+      await asPostgres("sh", "-c", `cd "$0" || exit 0; ${KILL_SERVER}`, data);
       await exec("umount", "-l", data).catch(() => {});
     }
     rmSync(top, { recursive: true, force: true });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { exists } from "../../../io/files.js";
-import { Kept, usedBytes } from "./kept.js";
+import { Kept, usedBytes } from "../kept.js";
 import { readPidFile } from "./processes.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
@@ -90,7 +90,7 @@ async function checkFiles(server: Server, add: Add, signal: AbortSignal): Promis
   const found = await stat(passFile).catch(() => null);
   if (found !== null && (found.uid !== uid || (found.mode & 0o077) !== 0))
     add(`PostgreSQL cannot use ${passFile}: run \`chown ${name} ${passFile}; chmod 600 ${passFile}\``);
-  const { directory } = new Kept(server);
+  const { directory } = new Kept(server.place);
   if ((await exists(directory)) && (await usedBytes([directory], signal).catch(() => 0)) > 2 ** 31)
     add(`rejoins have kept more than 2 GB in ${directory}: delete what you no longer need`);
 }

@@ -1,32 +1,15 @@
-/**
- * PostgreSQL's files and programs on this host.
- *
- * The data directory's owner could plant links in it, so only programs that run as that owner write there.
- */
-import { constants } from "node:fs";
-import { open, readdir, readFile, stat } from "node:fs/promises";
+/** PostgreSQL's files and programs on this host. */
+import { readFile, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { baseEnvironment, type CommandOptions, runCommand } from "../../../io/exec/run-command.js";
-import { oneLine } from "../../../io/log/printable.js";
+import type { ServerConfig } from "../contract.js";
+import { DataDirectory, list } from "../directory.js";
 import { DatabaseError } from "../error.js";
 
-export interface PostgresqlConfig {
+export interface PostgresqlConfig extends ServerConfig {
   readonly kind: "postgresql";
-  readonly data: string;
-  /** By site: `host:port`. */
-  readonly hosts: Readonly<Record<string, string>>;
-  readonly unit: string | null;
   readonly bin: string | null;
   readonly user: string;
   readonly passFile: string | null;
-}
-
-interface Owner {
-  readonly name: string;
-  readonly uid: number;
-  readonly home: string;
-  /** Put before a command, it runs that command as the owner. */
-  readonly prefix: readonly string[];
 }
 
 /** The start of pg_control, which is the same in all versions. */
@@ -38,97 +21,17 @@ interface Control {
   readonly checkpoint: number;
 }
 
-type RunOptions = Partial<Pick<CommandOptions, "signal" | "stdinText" | "timeoutMs">>;
-
 /** Begins PG_VERSION during a rewind or copy. The server then refuses to start, and pg_rewind skips that file. */
 export const HALF_REBUILT = "half rebuilt by Pointsman:";
 /** What a directory without a database may hold. */
 const NOT_DATA = /\.(conf|crt|key|pem|log|opts)$|^(conf\.d|lost\+found|pgsql_tmp.*|\..*)$/;
 
-/** Resolves with the standard output. There is no time limit by default: recovery and copies can take days. */
-export async function run(
-  what: string,
-  command: readonly string[],
-  options: RunOptions = {},
-): Promise<string> {
-  const { exitCode, stdout, output, spawnError, timedOut } = await runCommand({
-    command,
-    configured: null,
-    env: baseEnvironment({ LC_ALL: "C" }),
-    timeoutMs: 2 ** 31 - 1,
-    outputLimit: 65_536,
-    ...options,
-  });
-  if (exitCode === 0) return stdout.trim();
-  const why = timedOut ? "timed out" : (spawnError?.message ?? output.trim().split("\n").slice(-3).join(" "));
-  throw new DatabaseError(`${what} failed: ${oneLine(why, 300)}`);
-}
-
-/** For `catch`. Any other error must not pass for a missing file. */
-function nullIfMissing(error: NodeJS.ErrnoException): null {
-  if (error.code === "ENOENT") return null;
-  throw error;
-}
-
-export async function list(directory: string): Promise<string[]> {
-  return ((await readdir(directory).catch(nullIfMissing)) ?? []).sort();
-}
-
-export class Installation {
+export class Installation extends DataDirectory {
   readonly config: PostgresqlConfig;
-  #owner: Owner | null = null;
 
   constructor(config: PostgresqlConfig) {
+    super(config.data, "postgres");
     this.config = config;
-  }
-
-  path(...names: string[]): string {
-    return join(this.config.data, ...names);
-  }
-
-  async owner(): Promise<Owner> {
-    const { data } = this.config;
-    const { uid = 0 } = (await stat(data).catch(() => stat(dirname(data)).catch(nullIfMissing))) ?? {};
-    if (uid === 0)
-      throw new DatabaseError(
-        `\`data\` is ${data}, which is missing or belongs to root: correct it, or run \`install -d -o postgres -g postgres -m 700 ${data}\``,
-        "database_setup",
-      );
-    if (this.#owner?.uid === uid) return this.#owner;
-    const entry = await run(`looking up user ${uid}`, ["getent", "passwd", `${uid}`], { timeoutMs: 5000 });
-    const [name = "", , , gid, , home = "/"] = entry.split(":");
-    // Debian's server reads its TLS key through a supplementary group.
-    const become =
-      uid === process.getuid?.() ? [] : ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--init-groups"];
-    this.#owner = { name, uid, home, prefix: [...become, "env", "-C", "/", `HOME=${home}`] };
-    return this.#owner;
-  }
-
-  /** Runs a script as the owner, in the data directory. */
-  async shell(
-    what: string,
-    script: string,
-    args: readonly string[] = [],
-    options: RunOptions = {},
-  ): Promise<string> {
-    const { prefix } = await this.owner();
-    return run(
-      what,
-      [...prefix, "sh", "-ec", `umask 027; cd "$0"; ${script}`, this.config.data, ...args],
-      options,
-    );
-  }
-
-  async bytes(name: string): Promise<Buffer | null> {
-    const file = await open(
-      this.path(name),
-      constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
-    ).catch(nullIfMissing);
-    return file === null ? null : file.readFile().finally(() => file.close());
-  }
-
-  async text(name: string): Promise<string | null> {
-    return (await this.bytes(name))?.toString() ?? null;
   }
 
   /** Atomic and durable. Null removes the file. */

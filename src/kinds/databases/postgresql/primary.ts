@@ -1,10 +1,11 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
 import type { SiteId } from "../../../core/base/ids.js";
 import { DatabaseError } from "../error.js";
+import { poll } from "../poll.js";
 import { isMemoryInUse, PROMOTING } from "./processes.js";
 import { RECEIVED, STREAMS } from "./reading.js";
 import { refuseIfReplaced } from "./replaced.js";
-import { poll, type Server, SIGNAL } from "./server.js";
+import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { DETACHED, HOLD, IS_DURABLE, slotOf, standbyNames, storeSettings } from "./settings.js";
 import { historyFile, Log } from "./wal.js";

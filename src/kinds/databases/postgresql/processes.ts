@@ -1,36 +1,31 @@
 /**
  * Finds and ends a server's processes. They are known by their working directory, not by the pid file: that may be
- * stale, and the backends of a killed postmaster can still commit. Each script is one line, to fit into a unit.
+ * stale, and the backends of a killed postmaster can still commit.
  */
 import { readFile } from "node:fs/promises";
 import { exists } from "../../../io/files.js";
+import { finder, killScript, ownersCommand } from "../programs.js";
 import type { Installation } from "./installation.js";
 
 /** The text of standby.signal once a promotion may have been requested. PostgreSQL only asks whether it exists. */
 export const PROMOTING = "promoting";
 
-function finder(names: string): string {
-  return `scan() { found=; for p in /proc/[0-9]*; do if [ $p/cwd -ef . ] && read -r name < $p/comm; then case $name in ${names}) found="$found \${p#/proc/}";; esac; fi; done 2>/dev/null; [ -n "$found" ]; }`;
-}
-
 const SERVER = "postgres|postmaster";
 
-/** SIGQUIT is PostgreSQL's immediate shutdown. SIGKILL follows for processes that are frozen. */
-export function killScript(names = SERVER): string {
-  return `${finder(names)}; n=0; signal=QUIT; while scan; do kill -$signal $found 2>/dev/null || :; n=$((n+1)); [ $n -lt 5 ] || signal=KILL; [ $n -lt 300 ] || { echo "processes$found do not end"; exit 1; }; sleep 0.01; done`;
-}
+/** SIGQUIT is PostgreSQL's immediate shutdown. */
+export const KILL_SERVER: string = killScript(SERVER, "QUIT");
 
 /** Spares a standby. The second kill is for a server that was started before standby.signal was there. */
 export function stopCommand(data: string): string[] {
   const isStandby = `[ -e standby.signal ] && [ ! -e promote ] && [ $(od -An -j16 -N4 -tu4 global/pg_control) = 5 ] && ! grep -q ${PROMOTING} standby.signal`;
-  const stop = `cd "$0" || exit; if ${isStandby}; then exit 0; fi; end() { ${killScript()}; }; end; if [ -e PG_VERSION ] && [ ! -e standby.signal ]; then touch standby.signal; end; sync .; fi`;
-  const asOwner = `[ -d "$0" ] || exit 0; u=$(stat -Lc %u "$0"); [ $u = $(id -u) ] || set -- setpriv --reuid=$u --regid=$(id -g $u) --init-groups "$@"; exec "$@" "$0"`;
-  return ["/bin/sh", "-c", asOwner, data, "/bin/sh", "-c", stop];
+  return ownersCommand(
+    data,
+    `if ${isStandby}; then exit 0; fi; end() { ${KILL_SERVER}; }; end; if [ -e PG_VERSION ] && [ ! -e standby.signal ]; then touch standby.signal; end; sync .; fi`,
+  );
 }
 
-export async function findProcesses(files: Installation, names = SERVER): Promise<number[]> {
-  const found = await files.shell("listing processes", `${finder(names)}; scan || :; echo $found`);
-  return (found.match(/\d+/g) ?? []).map(Number);
+export function findProcesses(files: Installation, names = SERVER): Promise<number[]> {
+  return files.processes(names);
 }
 
 export interface PidFile {

@@ -1,6 +1,7 @@
 /** Reads the server's role and positions, on a connection of its own. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
+import { silent } from "../driver.js";
 import { isRunning, readPidFile } from "./processes.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
@@ -70,10 +71,6 @@ const PAUSED =
   "replay is paused: if its log asks for a higher setting, such as max_connections, raise that and restart; otherwise run SELECT pg_wal_replay_resume()";
 /** The speed of replay until it has been measured. Unit: bytes per ms. */
 const ASSUMED_SPEED = 32_000;
-
-export function silent(role: DataFacts["role"], problem: string): DataFacts {
-  return { role, timeline: "", position: 0, problem };
-}
 
 export class Reader {
   readonly session: Session;

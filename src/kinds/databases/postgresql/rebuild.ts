@@ -7,12 +7,15 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import { exists } from "../../../io/files.js";
+import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
+import { requireRoom, sizeText, usedBytes } from "../kept.js";
+import { poll } from "../poll.js";
+import { killScript, run } from "../programs.js";
 import type { Source } from "./compare.js";
-import { HALF_REBUILT, list, run } from "./installation.js";
-import { requireRoom, sizeText, usedBytes } from "./kept.js";
-import { findProcesses, killScript, removeStaleLocks } from "./processes.js";
-import { poll, type Server, SIGNAL } from "./server.js";
+import { HALF_REBUILT } from "./installation.js";
+import { findProcesses, removeStaleLocks } from "./processes.js";
+import { type Server, SIGNAL } from "./server.js";
 import { HOLD, type Settings, slotOf, storeSettings } from "./settings.js";
 
 /** A copy arrives inside the data directory, which may be a mount point. Backups skip this name. */
@@ -212,7 +215,7 @@ export class Rebuild {
   async #removeStage(): Promise<void> {
     await this.#server.shell(
       "removing an unfinished copy",
-      `if [ -d ${STAGE} ]; then (cd ${STAGE}; ${killScript("pg_basebackup")}); fi; rm -rf ${STAGE} ${PROGRESS}`,
+      `if [ -d ${STAGE} ]; then (cd ${STAGE}; ${killScript("pg_basebackup", "QUIT")}); fi; rm -rf ${STAGE} ${PROGRESS}`,
     );
   }
 

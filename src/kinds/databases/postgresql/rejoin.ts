@@ -1,18 +1,19 @@
 /** Makes this server a standby of the source: compare, keep what only it has, rebuild if need be, and follow. */
-import type { DataJob } from "../../../core/agent/data-job.js";
+
 import type { SiteId } from "../../../core/base/ids.js";
-import { DISCARD_MAX } from "../../../core/model/data.js";
+import type { Rejoin } from "../contract.js";
+import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
-import { compare, type Source, type Verdict } from "./compare.js";
-import { list } from "./installation.js";
-import { Kept } from "./kept.js";
+import { Kept } from "../kept.js";
+import { poll } from "../poll.js";
+import { compare, type Source, type Surplus, type Verdict } from "./compare.js";
 import { createSlots, dropIdleSlots } from "./primary.js";
 import { FOLLOWS, RECEIVED, TIMELINE } from "./reading.js";
 import { Rebuild } from "./rebuild.js";
-import { poll, type Server, SIGNAL } from "./server.js";
+import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { DETACHED, HOLD, slotOf, storeSettings } from "./settings.js";
-import { historyFile } from "./wal.js";
+import { formatLsn, historyFile } from "./wal.js";
 
 /** For how long a standby may neither stream nor replay before the attempt fails. */
 const STALL_MS = 8000;
@@ -21,10 +22,11 @@ const REPLAY_MS = 60_000;
 
 export function rejoin(
   server: Server,
-  { from, discard }: Extract<DataJob, { kind: "rejoin" }>,
+  job: Rejoin,
   signal: AbortSignal,
   report: (progress: string) => void,
 ): Promise<string> {
+  const { from } = job;
   return server.remote(server.address(from), async (session) => {
     const hasDatabase = (await server.contents()) === "database";
     const startAndFail = async (error: Error): Promise<never> => {
@@ -34,33 +36,23 @@ export function rejoin(
     const source = await readSource(server, from, session, signal).catch(startAndFail);
     const { way, surplus }: Verdict = hasDatabase ? await judge(server, source, signal) : { way: "copy" };
 
-    const kept = new Kept(server);
+    const kept = new Kept(server.place);
     const last = await kept.last();
     let keep: Parameters<Rebuild["copy"]>[0] = null;
     if (surplus !== undefined) {
       const { id } = surplus;
       // The server may have recycled the log since it was counted and kept.
       const transactions = surplus.transactions ?? (last?.id === id ? last.transactions : null);
-      const keptIn = transactions === null ? server.config.data : await kept.keepLog(surplus, signal);
-      const isWaiting = (transactions ?? Infinity) > DISCARD_MAX && discard !== id;
-      await kept.record({ id, transactions, keptIn, isWaiting });
-      if (isWaiting) {
-        const what =
-          transactions === null
-            ? `this database is unrelated to that of site ${from}, or its log does not show what only it has`
-            : `${transactions} transactions are only here, and are kept in ${keptIn}`;
-        const { group, site } = server.place;
-        await startAndFail(
-          new DatabaseError(
-            `${what}: to go on, run \`pointsman rejoin ${group} --site ${site} --discard\``,
-            "database_diverged",
-            false,
-          ),
-        );
-      }
+      const keptIn = transactions === null ? server.config.data : await keepLog(server, surplus, signal);
+      await kept.requireConsent({ id, transactions, keptIn }, job).catch(startAndFail);
       if (transactions === null)
         keep = async (names) =>
-          kept.record({ id, transactions, isWaiting, keptIn: await kept.keepDirectory(id, names, signal) });
+          kept.record({
+            id,
+            transactions,
+            isWaiting: false,
+            keptIn: await kept.keepDirectory(server, id, names, signal),
+          });
     } else if (last?.isWaiting) await kept.record(null);
 
     await createSlots(session, [server.place.site], signal);
@@ -74,6 +66,21 @@ export function rejoin(
       return `PostgreSQL follows site ${from}, and no longer uses slot ${slot}: drop it there, or it holds back log`;
     return `PostgreSQL follows site ${from}${way === "follow" ? "" : failure === null ? `, after a ${way}` : `, after a copy (${failure})`}`;
   });
+}
+
+function keepLog(
+  server: Server,
+  { id, files, fork, transactions }: Surplus,
+  signal: AbortSignal,
+): Promise<string> {
+  const timeline = Number.parseInt(files[0]?.slice(-24, -16) ?? "1", 16);
+  const note = `Transactions that only this site had: ${transactions}. To list them, for timeline ${timeline} and any later one here:\npg_waldump -p . -t ${timeline} -s ${formatLsn(fork)}`;
+  return new Kept(server.place).copy(
+    id,
+    files.map((name) => server.path(name)),
+    note,
+    signal,
+  );
 }
 
 async function readSource(

@@ -5,20 +5,21 @@
  * resume its own timeline; a standby's file is empty.
  */
 import { readFile, stat } from "node:fs/promises";
-import { getPriority } from "node:os";
-import { type SiteId, siteId } from "../../../core/base/ids.js";
+import type { SiteId } from "../../../core/base/ids.js";
 import { exists } from "../../../io/files.js";
 import { oneLine } from "../../../io/log/printable.js";
-import { type HostPort, splitHostPort } from "../../../io/net/host-port.js";
-import { pause } from "../../../io/net/pause.js";
+import type { HostPort } from "../../../io/net/host-port.js";
 import type { DatabasePlace } from "../contract.js";
 import { DatabaseError } from "../error.js";
-import { Installation, run } from "./installation.js";
+import { addressOf, otherSites } from "../hosts.js";
+import { poll } from "../poll.js";
+import { detached, run, stopUnit } from "../programs.js";
+import { Installation } from "./installation.js";
 import {
   findProcesses,
   isMemoryInUse,
   isRunning,
-  killScript,
+  KILL_SERVER,
   ownsMemory,
   type PidFile,
   PROMOTING,
@@ -32,21 +33,6 @@ export const SIGNAL = "standby.signal";
 const LOG = "server.log";
 /** A read-only start may never end without a primary, and must not hold up the next job. */
 const START_MS = 5000;
-
-/** Asks often at first, and less often the longer it takes. False: the time is over. Rejects on the signal. */
-export async function poll(
-  holds: () => Promise<boolean>,
-  signal: AbortSignal,
-  timeoutMs = Infinity,
-): Promise<boolean> {
-  for (const startMs = performance.now(); ; ) {
-    signal.throwIfAborted();
-    if (await holds()) return true;
-    const waitedMs = performance.now() - startMs;
-    if (waitedMs >= timeoutMs) return false;
-    await pause(Math.min(200, 3 + waitedMs / 20), signal);
-  }
-}
 
 export class Server extends Installation {
   readonly place: DatabasePlace;
@@ -62,9 +48,7 @@ export class Server extends Installation {
   constructor(config: Installation["config"], place: DatabasePlace) {
     super(config);
     this.place = place;
-    this.others = Object.keys(config.hosts)
-      .map(siteId)
-      .filter((site) => site !== place.site);
+    this.others = otherSites(config, place);
   }
 
   local(): Session {
@@ -86,13 +70,7 @@ export class Server extends Installation {
   }
 
   address(site: SiteId): HostPort {
-    const address = splitHostPort(this.config.hosts[site] ?? "");
-    if (typeof address !== "string") return address;
-    throw new DatabaseError(
-      `\`hosts\` lacks site ${site}: add its address in the agent's file`,
-      "database_setup",
-      false,
-    );
+    return addressOf(this.config, site);
   }
 
   conninfo({ host, port }: HostPort): string {
@@ -284,23 +262,7 @@ export class Server extends Installation {
       this.path(LOG),
       ...options,
     ];
-    if (process.env["INVOCATION_ID"] === undefined || !(await exists("/run/systemd/system")))
-      return [
-        "sh",
-        "-c",
-        'echo 0 2>/dev/null >/proc/self/oom_score_adj; exec nice -n "$0" "$@"',
-        `${Math.max(0, -getPriority())}`,
-        ...start,
-      ];
-    // Otherwise it would end with the agent's unit.
-    const properties = [
-      "Type=forking",
-      "KillMode=mixed",
-      "KillSignal=SIGINT",
-      "OOMPolicy=continue",
-      "TimeoutSec=infinity",
-    ];
-    return ["systemd-run", "--quiet", "--collect", ...properties.flatMap((one) => ["-p", one]), ...start];
+    return detached(start, "SIGINT");
   }
 
   /** Begins a fast shutdown, which disconnects a waiting commit without acknowledging it. False: none runs. */
@@ -315,16 +277,10 @@ export class Server extends Installation {
     if (graceMs > 0 && (await this.shutDown().catch(() => false))) {
       await poll(async () => !(await isRunning(this)), signal, graceMs);
     }
-    await this.shell("stopping PostgreSQL", killScript());
+    await this.shell("stopping PostgreSQL", KILL_SERVER);
     await this.#haltLastSeen(signal);
     const { unit } = this.config;
-    // Keeps `Restart=` from starting it, and the unit from counting as failed.
-    if (unit !== null)
-      this.#unitStopped = run(
-        "systemctl",
-        ["sh", "-c", 'systemctl stop "$0"; systemctl reset-failed "$0"', unit],
-        { timeoutMs: 5000 },
-      ).catch(() => {});
+    if (unit !== null) this.#unitStopped = stopUnit(unit);
     if (!(await poll(async () => !(await isMemoryInUse(this)), signal, 3000)))
       throw new DatabaseError(
         "PostgreSQL still runs: it must run with the user and the primary group of its data directory's owner",

@@ -5,7 +5,8 @@
  * started as a primary without any. So the bytes before the supposed fork are compared too.
  */
 import { stat } from "node:fs/promises";
-import { type Installation, list } from "./installation.js";
+import { list } from "../directory.js";
+import type { Installation } from "./installation.js";
 import type { Session } from "./session.js";
 
 /** The part of the log that one timeline wrote. The last one has an infinite end. */

@@ -1,0 +1,86 @@
+/** A data directory. Its owner could plant links in it, so only programs that run as that owner write there. */
+import { constants } from "node:fs";
+import { open, readdir, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { DatabaseError } from "./error.js";
+import { finder, type RunOptions, run } from "./programs.js";
+
+interface Owner {
+  readonly name: string;
+  readonly uid: number;
+  readonly home: string;
+  /** Put before a command, it runs that command as the owner. */
+  readonly prefix: readonly string[];
+}
+
+/** For `catch`. Any other error must not pass for a missing file. */
+function nullIfMissing(error: NodeJS.ErrnoException): null {
+  if (error.code === "ENOENT") return null;
+  throw error;
+}
+
+export async function list(directory: string): Promise<string[]> {
+  return ((await readdir(directory).catch(nullIfMissing)) ?? []).sort();
+}
+
+export class DataDirectory {
+  readonly #data: string;
+  readonly #usualOwner: string;
+  #owner: Owner | null = null;
+
+  constructor(data: string, usualOwner: string) {
+    this.#data = data;
+    this.#usualOwner = usualOwner;
+  }
+
+  path(...names: string[]): string {
+    return join(this.#data, ...names);
+  }
+
+  async owner(): Promise<Owner> {
+    const [data, user] = [this.#data, this.#usualOwner];
+    const { uid = 0 } = (await stat(data).catch(() => stat(dirname(data)).catch(nullIfMissing))) ?? {};
+    if (uid === 0)
+      throw new DatabaseError(
+        `\`data\` is ${data}, which is missing or belongs to root: correct it, or run \`install -d -o ${user} -g ${user} -m 700 ${data}\``,
+        "database_setup",
+      );
+    if (this.#owner?.uid === uid) return this.#owner;
+    const entry = await run(`looking up user ${uid}`, ["getent", "passwd", `${uid}`], { timeoutMs: 5000 });
+    const [name = "", , , gid, , home = "/"] = entry.split(":");
+    // Debian's server reads its TLS key through a supplementary group.
+    const become =
+      uid === process.getuid?.() ? [] : ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--init-groups"];
+    this.#owner = { name, uid, home, prefix: [...become, "env", "-C", "/", `HOME=${home}`] };
+    return this.#owner;
+  }
+
+  /** Runs a script as the owner, in the data directory. */
+  async shell(
+    what: string,
+    script: string,
+    args: readonly string[] = [],
+    options: RunOptions = {},
+  ): Promise<string> {
+    const { prefix } = await this.owner();
+    return run(what, [...prefix, "sh", "-ec", `umask 027; cd "$0"; ${script}`, this.#data, ...args], options);
+  }
+
+  async bytes(name: string): Promise<Buffer | null> {
+    const file = await open(
+      this.path(name),
+      constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
+    ).catch(nullIfMissing);
+    return file === null ? null : file.readFile().finally(() => file.close());
+  }
+
+  async text(name: string): Promise<string | null> {
+    return (await this.bytes(name))?.toString() ?? null;
+  }
+
+  /** The pids of the programs with these names (`a|b`) that work in it. Unlike a pid file, this is never stale. */
+  async processes(names: string): Promise<number[]> {
+    const found = await this.shell("listing processes", `${finder(names)}; scan || :; echo $found`);
+    return (found.match(/\d+/g) ?? []).map(Number);
+  }
+}

@@ -1,0 +1,93 @@
+/** What all kinds share: readings that answer in time, and jobs that end with an outcome. */
+import type { DataJob } from "../../core/agent/data-job.js";
+import type { DataFacts } from "../../core/model/data.js";
+import type { StepOutcome } from "../../core/model/state.js";
+import { withDeadline } from "../../io/deadline.js";
+import { oneLine } from "../../io/log/printable.js";
+import { done, failed, outcomeOf, unknown } from "../../io/outcome.js";
+import type { Database, DatabasePlace } from "./contract.js";
+import { DatabaseError } from "./error.js";
+import { Kept } from "./kept.js";
+
+const READ_MS = 850;
+
+/** Tells people what a long job is doing. */
+export type Report = (progress: string) => void;
+
+/** The reading of a server that does not answer. */
+export function silent(role: DataFacts["role"], problem: string): DataFacts {
+  return { role, timeline: "", position: 0, problem };
+}
+
+export abstract class Driver implements Pick<Database, "read" | "run"> {
+  protected readonly kept: Kept;
+  readonly #product: string;
+  /** Readings do not pile up behind a slow one. */
+  #reading: Promise<DataFacts> | null = null;
+  #isJobRunning = false;
+  #progress: string | null = null;
+
+  constructor(product: string, place: DatabasePlace) {
+    this.#product = product;
+    this.kept = new Kept(place);
+  }
+
+  /** May be slow, or reject. */
+  protected abstract readServer(isJobRunning: boolean): Promise<DataFacts>;
+
+  /** Resolves with a line for people. */
+  protected abstract carryOut(job: DataJob, signal: AbortSignal, report: Report): Promise<string>;
+
+  /** Whether a server that is slow to answer is certainly read-only. */
+  protected abstract staysReadOnly(): Promise<boolean>;
+
+  async read(): Promise<DataFacts> {
+    const reading =
+      this.#reading ??
+      this.readServer(this.#isJobRunning).catch((error: Error) =>
+        silent("unknown", oneLine(error.message, 300)),
+      );
+    this.#reading = reading;
+    void reading.then(() => {
+      if (this.#reading === reading) this.#reading = null;
+    });
+    const [answer, diverged] = await Promise.all([
+      withDeadline(reading, READ_MS, null),
+      withDeadline(this.kept.last(), READ_MS, null),
+    ]);
+    const isReadOnly =
+      answer === null &&
+      (await withDeadline(
+        this.staysReadOnly().catch(() => false),
+        100,
+        false,
+      ));
+    return {
+      ...(answer ?? silent(isReadOnly ? "stopped" : "unknown", `${this.#product} does not answer in time`)),
+      ...(diverged === null ? {} : { diverged }),
+      ...(this.#progress === null ? {} : { progress: this.#progress }),
+    };
+  }
+
+  async run(job: DataJob, signal: AbortSignal): Promise<StepOutcome> {
+    this.#isJobRunning = true;
+    try {
+      signal.throwIfAborted();
+      const message = await this.carryOut(job, signal, (progress) => {
+        this.#progress = progress;
+      });
+      if (job.kind === "promote") await this.kept.record(null).catch(() => {});
+      return done(message);
+    } catch (error) {
+      if (signal.aborted) return unknown("database_failed", `${job.kind} was cancelled`);
+      return error instanceof DatabaseError
+        ? outcomeOf(error)
+        : failed("database_failed", oneLine((error as Error).message, 300), true);
+    } finally {
+      this.#isJobRunning = false;
+      this.#progress = null;
+      // The next reading must begin after the job.
+      this.#reading = null;
+    }
+  }
+}

@@ -1,0 +1,122 @@
+/** What rejoins have set aside. The agent never deletes it, and keeps nothing that would fill a disk. */
+import { mkdir, readFile, rm, statfs, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { DISCARD_MAX, type Diverged } from "../../core/model/data.js";
+import { exists, replaceFile } from "../../io/files.js";
+import type { DatabasePlace, Rejoin } from "./contract.js";
+import type { DataDirectory } from "./directory.js";
+import { DatabaseError } from "./error.js";
+import { run } from "./programs.js";
+
+const SPARE_BYTES = 64 * 2 ** 20;
+
+export function sizeText(bytes: number): string {
+  return bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MB` : `${(bytes / 2 ** 30).toFixed(1)} GB`;
+}
+
+export async function usedBytes(paths: readonly string[], signal: AbortSignal): Promise<number> {
+  return Number.parseInt(
+    await run("du", ["sh", "-c", 'du -scB1 "$@" | tail -n 1', "sh", ...paths], { signal }),
+    10,
+  );
+}
+
+export async function requireRoom(directory: string, bytes: number, purpose: string): Promise<void> {
+  const { bavail, bsize } = await statfs(directory);
+  if (bavail * bsize < bytes + SPARE_BYTES)
+    throw new DatabaseError(
+      `${purpose} needs ${sizeText(bytes + SPARE_BYTES)} in ${directory}, but ${sizeText(bavail * bsize)} are free: make room there`,
+    );
+}
+
+export class Kept {
+  readonly directory: string;
+  readonly #place: DatabasePlace;
+  readonly #file: string;
+
+  constructor(place: DatabasePlace) {
+    this.#place = place;
+    this.directory = join(place.stateDir, "lost");
+    this.#file = join(place.stateDir, "diverged.json");
+  }
+
+  last(): Promise<Diverged | null> {
+    return readFile(this.#file, "utf8")
+      .then(JSON.parse)
+      .catch(() => null);
+  }
+
+  async record(diverged: Diverged | null): Promise<void> {
+    if (diverged === null) return rm(this.#file, { force: true });
+    await mkdir(this.directory, { recursive: true, mode: 0o700 });
+    await replaceFile(this.#file, JSON.stringify(diverged));
+  }
+
+  /** Records what a rejoin has found only here, and rejects if discarding it needs consent that the job lacks. */
+  async requireConsent(found: Omit<Diverged, "isWaiting">, { from, discard }: Rejoin): Promise<void> {
+    const { id, transactions, keptIn } = found;
+    const isWaiting = (transactions ?? Infinity) > DISCARD_MAX && discard !== id;
+    await this.record({ id, transactions, keptIn, isWaiting });
+    if (!isWaiting) return;
+    const what =
+      transactions === null
+        ? `this database is unrelated to that of site ${from}, or its log does not show what only it has`
+        : `${transactions} transactions are only here, and are kept in ${keptIn}`;
+    const { group, site } = this.#place;
+    throw new DatabaseError(
+      `${what}: to go on, run \`pointsman rejoin ${group} --site ${site} --discard\``,
+      "database_diverged",
+      false,
+    );
+  }
+
+  /** Has `fill` write a directory, unless one of that name is complete. Returns its path once it is durable. */
+  async save(
+    name: string,
+    note: string,
+    fill: (draft: string) => Promise<unknown>,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const target = join(this.directory, name);
+    if (await exists(target)) return target;
+    const draft = join(this.directory, "unfinished");
+    await rm(draft, { recursive: true, force: true });
+    await mkdir(draft, { recursive: true, mode: 0o700 });
+    await writeFile(join(draft, "README"), `${note}\n`);
+    await fill(draft);
+    const script = 'find "$0" ! -type l -exec sync {} +; mv "$0" "$1"; sync "$1/.."';
+    await run(`saving ${target}`, ["sh", "-ec", script, draft, target], { signal });
+    return target;
+  }
+
+  /** Root copies into a directory that only root can enter, so a link gains its maker nothing. */
+  copy(name: string, paths: readonly string[], note: string, signal: AbortSignal): Promise<string> {
+    const fill = async (draft: string): Promise<void> => {
+      await requireRoom(this.directory, await usedBytes(paths, signal), "keeping what only this site has");
+      await run(`copying to ${draft}`, ["cp", "-RH", ...paths, draft], { signal });
+    };
+    return this.save(name, note, fill, signal);
+  }
+
+  /** Keeps a stopped server's files, which must then be removed, not changed: where possible these are hard links. */
+  async keepDirectory(
+    server: DataDirectory,
+    id: string,
+    names: readonly string[],
+    signal: AbortSignal,
+  ): Promise<string> {
+    const beside = `${server.path()}.kept-${id}`;
+    const link =
+      'to=$1; shift; rm -rf "$to"; mkdir -m 700 "$to"; for f; do if [ -d "$f" ]; then l=l; else l=; fi; cp -RH$l "$f" "$to" || { rm -rf "$to"; exit 1; }; done; sync -f "$to"';
+    return server.shell("linking", link, [beside, ...names], { signal }).then(
+      () => beside,
+      () =>
+        this.copy(
+          `${id}-data`,
+          names.map((name) => server.path(name)),
+          "A data directory that a rejoin replaced.",
+          signal,
+        ),
+    );
+  }
+}

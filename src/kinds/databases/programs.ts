@@ -1,0 +1,65 @@
+/** Runs a database's programs, and finds and ends its processes. Each script is one line, to fit into a unit. */
+import { getPriority } from "node:os";
+import { baseEnvironment, type CommandOptions, runCommand } from "../../io/exec/run-command.js";
+import { exists } from "../../io/files.js";
+import { oneLine } from "../../io/log/printable.js";
+import { DatabaseError } from "./error.js";
+
+export type RunOptions = Partial<Pick<CommandOptions, "env" | "signal" | "stdinText" | "timeoutMs">>;
+
+/** Resolves with the standard output. There is no time limit by default: recovery and copies can take days. */
+export async function run(
+  what: string,
+  command: readonly string[],
+  options: RunOptions = {},
+): Promise<string> {
+  const { exitCode, stdout, output, spawnError, timedOut } = await runCommand({
+    command,
+    configured: null,
+    env: baseEnvironment({ LC_ALL: "C" }),
+    timeoutMs: 2 ** 31 - 1,
+    outputLimit: 65_536,
+    ...options,
+  });
+  if (exitCode === 0) return stdout.trim();
+  const why = timedOut ? "timed out" : (spawnError?.message ?? output.trim().split("\n").slice(-3).join(" "));
+  throw new DatabaseError(`${what} failed: ${oneLine(why, 300)}`);
+}
+
+/** Defines `scan`, which sets `found` to the processes with these names (`a|b`) that work in the current directory. */
+export function finder(names: string): string {
+  return `scan() { found=; for p in /proc/[0-9]*; do if [ $p/cwd -ef . ] && read -r name < $p/comm; then case $name in ${names}) found="$found \${p#/proc/}";; esac; fi; done 2>/dev/null; [ -n "$found" ]; }`;
+}
+
+/** Ends those processes. SIGKILL follows `signal` for any that are frozen. */
+export function killScript(names: string, signal: "QUIT" | "KILL"): string {
+  return `${finder(names)}; n=0; signal=${signal}; while scan; do kill -$signal $found 2>/dev/null || :; n=$((n+1)); [ $n -lt 5 ] || signal=KILL; [ $n -lt 300 ] || { echo "processes$found do not end"; exit 1; }; sleep 0.01; done`;
+}
+
+/** A command that runs the script in `directory`, as its owner. It does nothing if the directory is missing. */
+export function ownersCommand(directory: string, script: string): string[] {
+  const asOwner = `[ -d "$0" ] || exit 0; u=$(stat -Lc %u "$0"); [ $u = $(id -u) ] || set -- setpriv --reuid=$u --regid=$(id -g $u) --init-groups "$@"; exec "$@" "$0"`;
+  return ["/bin/sh", "-c", asOwner, directory, "/bin/sh", "-c", `cd "$0" || exit; ${script}`];
+}
+
+/** Wraps a command that forks a server, so that the server has neither the agent's priority nor its lifetime. */
+export async function detached(start: readonly string[], killSignal: NodeJS.Signals): Promise<string[]> {
+  if (process.env["INVOCATION_ID"] === undefined || !(await exists("/run/systemd/system"))) {
+    const script = 'echo 0 2>/dev/null >/proc/self/oom_score_adj; exec nice -n "$0" "$@"';
+    return ["sh", "-c", script, `${Math.max(0, -getPriority())}`, ...start];
+  }
+  const properties = [
+    "Type=forking",
+    "KillMode=mixed",
+    `KillSignal=${killSignal}`,
+    "OOMPolicy=continue",
+    "TimeoutSec=infinity",
+  ];
+  return ["systemd-run", "--quiet", "--collect", ...properties.flatMap((one) => ["-p", one]), ...start];
+}
+
+/** After a kill: keeps `Restart=` from starting the server, and its unit from counting as failed. Never rejects. */
+export async function stopUnit(unit: string): Promise<void> {
+  const script = 'systemctl stop "$0"; systemctl reset-failed "$0"';
+  await run("systemctl", ["sh", "-c", script, unit], { timeoutMs: 5000 }).catch(() => {});
+}

@@ -1,0 +1,70 @@
+/** Starts and ends a server that is one process in its data directory, with or without a systemd unit. */
+import { join } from "node:path";
+import { exists } from "../../io/files.js";
+import type { ServerConfig } from "./contract.js";
+import { DataDirectory } from "./directory.js";
+import { DatabaseError } from "./error.js";
+import { poll } from "./poll.js";
+import { detached, killScript, run, stopUnit } from "./programs.js";
+
+export interface Product {
+  readonly name: string;
+  readonly owner: string;
+  /** The names that its process may have, as in `a|b`. */
+  readonly processes: string;
+}
+
+interface ServiceConfig extends ServerConfig {
+  readonly bin: string | null;
+}
+
+export class Service extends DataDirectory {
+  readonly product: Product;
+  readonly #config: ServiceConfig;
+  #unitStopped: Promise<void> = Promise.resolve();
+
+  constructor(product: Product, config: ServiceConfig) {
+    super(config.data, product.owner);
+    this.product = product;
+    this.#config = config;
+  }
+
+  async program(name: string): Promise<string> {
+    const { bin } = this.#config;
+    const directories =
+      bin === null ? [...(process.env["PATH"] ?? "").split(":"), "/usr/sbin"] : [bin, join(bin, "../sbin")];
+    for (const directory of directories.filter((one) => one.startsWith("/")))
+      if (await exists(join(directory, name))) return join(directory, name);
+    throw new DatabaseError(
+      `${name} was not found${bin === null ? "" : ` in ${bin}`}: install ${this.product.name}, or set \`bin\` to the directory of its programs`,
+      "database_setup",
+    );
+  }
+
+  async isRunning(): Promise<boolean> {
+    return (await this.processes(this.product.processes)).length > 0;
+  }
+
+  /** Starts the unit, or else `command`, which must fork the server. It may not answer yet. */
+  async launch(command: () => Promise<readonly string[]>, signal: AbortSignal): Promise<void> {
+    const { unit } = this.#config;
+    await this.#unitStopped;
+    // A restart, because systemd may not have noticed the server's end yet.
+    const start =
+      unit === null
+        ? await detached([...(await this.owner()).prefix, ...(await command())], "SIGTERM")
+        : ["systemctl", "--no-ask-password", "restart", unit];
+    await run(`starting ${this.product.name}`, start, { signal });
+  }
+
+  /** Ends the server, cleanly if `graceMs` is enough. */
+  async halt(graceMs: number, signal: AbortSignal): Promise<void> {
+    const { name, processes } = this.product;
+    if (graceMs > 0) {
+      await this.shell(`stopping ${name}`, 'kill "$@" || :', (await this.processes(processes)).map(String));
+      await poll(async () => !(await this.isRunning()), signal, graceMs);
+    }
+    await this.shell(`stopping ${name}`, killScript(processes, "KILL"));
+    if (this.#config.unit !== null) this.#unitStopped = stopUnit(this.#config.unit);
+  }
+}
