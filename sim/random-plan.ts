@@ -30,12 +30,13 @@ function withData(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "data");
   const { agents, groups, anyAgent, cold } = plan.cluster;
   const { kind } = plan.ending;
-  if (!agents || groups > 3 || anyAgent || cold || plan.firstRelease || hasOnlyOutsiderFaults(plan))
-    return plan;
+  if (!agents || groups > 3 || cold || plan.firstRelease || hasOnlyOutsiderFaults(plan)) return plan;
   if (kind === "readiness" || kind === "none" || !dice.chance(0.3)) return plan;
+  // Sites that elect their own leader cannot keep `loss: none`.
+  const losses = LOSSES.filter((loss) => !anyAgent || loss !== null);
   const cluster = {
     ...plan.cluster,
-    dataLoss: dice.pick(LOSSES) ?? ("none" as const),
+    dataLoss: dice.pick(losses) ?? ("none" as const),
     promotionChecks: false,
   };
   const targets = faultTargetsOf(cluster, dice);
@@ -51,7 +52,7 @@ function withData(plan: Plan): Plan {
   const chosen = [...DATA_KINDS, ...others, "deadline_pause" as const].filter(() => dice.chance(0.7));
   const draw = (count: number, ...kinds: FaultKind[]): Fault[] =>
     Array.from({ length: count }, () => drawFault(dice, targets, kinds, stormMs));
-  const changes = draw(dice.pick([0, 0, 0, 6]), "apply").map(
+  const changes = draw(anyAgent ? 0 : dice.pick([0, 0, 0, 6]), "apply").map(
     (fault) => ({ ...fault, edit: "loss" }) as Fault,
   );
   // Switchovers to whichever site can take one, most with a fault in their midst.

@@ -30,7 +30,7 @@ export function watchData(world: World, hosts: Hosts): void {
 
 class DataCheck {
   readonly #id: string;
-  readonly #databases: readonly Database[];
+  readonly #hosts: Hosts;
   /** Without those whose loss was allowed. */
   #acknowledged: Write[] = [];
   #index = 0;
@@ -52,7 +52,7 @@ class DataCheck {
 
   constructor(id: string, hosts: Hosts) {
     this.#id = id;
-    this.#databases = hosts.databases(id);
+    this.#hosts = hosts;
     for (const jobs of hosts.all.flatMap(({ databases }) => databases.get(id) ?? [])) {
       const { database } = jobs;
       database.onAcknowledged = (write) => this.#onAcknowledged(database, write);
@@ -62,6 +62,10 @@ class DataCheck {
           this.#fail("RebuildIsSpared", `a deadline ends the rebuild at ${database.site}`);
       };
     }
+  }
+
+  get #databases(): readonly Database[] {
+    return this.#hosts.databases(this.#id);
   }
 
   #fail(name: string, what: string): never {
@@ -155,7 +159,8 @@ class DataCheck {
       this.#heardAtMs = database.machine.agenda.nowMs;
     if (database?.state === "primary" && !database.holdsCommits) this.#readOnly.delete(host);
     else if ("facts" in input && host.databases.size === 1) {
-      if (input.facts.role === "unknown" || input.facts.holdsCommits === false) this.#readOnly.delete(host);
+      const { role, holdsCommits, member } = input.facts;
+      if (role === "unknown" || holdsCommits === false || member === "spare") this.#readOnly.delete(host);
       else this.#readOnly.add(host);
     }
     if (!this.#readOnly.has(host) || this.#group?.source === undefined) return;

@@ -8,7 +8,7 @@ const [GROUP = ""] = FIRST_GROUPS;
 const LASTS = [200, 12_000] as const;
 
 function jobsAt({ hosts }: FaultContext, site: string): DatabaseJobs {
-  const jobs = hosts.all.find((host) => host.site === site)?.databases.get(GROUP);
+  const jobs = hosts.dataJobs(GROUP).find(({ database }) => database.site === site);
   if (jobs === undefined) throw new Error(`site ${site} has no database`);
   return jobs;
 }

@@ -9,7 +9,7 @@ import type { Database } from "./database.js";
 /** `unseen`: it takes effect, but reports a failure. */
 export type JobFault = "fails" | "slow" | "unseen";
 /** Yields the time until its next part, and returns why it failed, or null. */
-type Work = Generator<number, string | null>;
+export type Work = Generator<number, string | null>;
 
 interface Run {
   readonly run: number;
@@ -32,6 +32,15 @@ export class DatabaseJobs {
 
   constructor(database: Database) {
     this.database = database;
+  }
+
+  /** Its database is the one that counts for the site. */
+  get isLeader(): boolean {
+    return true;
+  }
+
+  get isBusy(): boolean {
+    return this.#runs.length > 0;
   }
 
   read(): DataFacts {
@@ -84,14 +93,14 @@ export class DatabaseJobs {
     const pauseMs = (): number => dice.spread(1, 40) + (fault === "slow" ? dice.between(0, 3000) : 0);
     yield pauseMs();
     if (fault === "fails") return "its tool failed";
-    const failure = yield* this.#work(job);
+    const failure = yield* this.work(job);
     yield pauseMs();
     if (fault === "unseen") return "its tool timed out";
     if (job.kind === "stop") this.database.leftMs = Number.NEGATIVE_INFINITY;
     return failure;
   }
 
-  *#work(job: DataJob): Work {
+  protected *work(job: DataJob): Work {
     const { database } = this;
     const isPrimary = (): boolean => database.state === "primary" && database.isAnswering;
     const { length } = database.log;
@@ -199,7 +208,7 @@ export class DatabaseJobs {
   }
 }
 
-function* until(holds: () => boolean, failure: string, withinMs = WAIT_MS): Work {
+export function* until(holds: () => boolean, failure: string, withinMs = WAIT_MS): Work {
   for (let ms = 0; ms < withinMs && !holds(); ms += POLL_MS) yield POLL_MS;
   return holds() ? null : failure;
 }

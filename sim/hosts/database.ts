@@ -156,6 +156,8 @@ export class Database {
   }
 
   kill(): void {
+    // A spare has no streams to end.
+    if (!this.machine.peers().includes(this)) return;
     for (const peer of this.machine.peers())
       if (peer === this || (peer.upstream === this.site && this.reaches(peer))) peer.#disconnect();
     this.state = "stopped";

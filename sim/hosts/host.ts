@@ -15,7 +15,7 @@ import type { Agenda } from "../world/agenda.js";
 import { MachineClock } from "../world/clock.js";
 import type { Network } from "../world/network.js";
 import { Database } from "./database.js";
-import { DatabaseJobs } from "./database-jobs.js";
+import type { DatabaseJobs } from "./database-jobs.js";
 import { KernelGate } from "./kernel.js";
 import { olderReply, olderReport } from "./older-agent.js";
 import { SERVICES_STOP_MS, ServiceManager } from "./service-manager.js";
@@ -39,6 +39,7 @@ export interface Surroundings {
   stopMsOf(group: string): number;
   /** The site whose database is writable at first; null: this host has no database for the group. */
   dataSiteOf(group: string): SiteId | null;
+  jobsFor(host: Host, group: string, database: Database): DatabaseJobs;
   databasesOf(group: string): readonly Database[];
   /** The agent reports to every witness. */
   report(host: Host, report: AgentReport): void;
@@ -149,7 +150,7 @@ export class Host {
       peers: () => around.databasesOf(group),
     });
     database.setUp(primary);
-    this.databases.set(group, new DatabaseJobs(database));
+    this.databases.set(group, around.jobsFor(this, group, database));
   }
 
   #readDatabase(incarnation: number, group: string, jobs: DatabaseJobs): void {

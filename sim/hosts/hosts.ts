@@ -4,9 +4,11 @@ import type { SiteId } from "../../src/core/base/ids.js";
 import { findGroup } from "../../src/core/model/config.js";
 import type { PanelMessage } from "../../src/core/model/failsafe.js";
 import { FAILSAFE_VERSION } from "../../src/core/model/failsafe.js";
-import { agentsAt, leaseTerms } from "../../src/core/model/lease.js";
+import { agentsAt, leaseTerms, needsOneAgent } from "../../src/core/model/lease.js";
 import type { Process, World } from "../world.js";
 import type { Database } from "./database.js";
+import { DatabaseJobs } from "./database-jobs.js";
+import { MemberJobs } from "./database-members.js";
 import { Host, type Surroundings } from "./host.js";
 import { olderReply, olderReport } from "./older-agent.js";
 import { runPowerOffHooks } from "./power.js";
@@ -42,6 +44,18 @@ export class Hosts {
           home.groups.push(group.id);
           homes.set(agent, home);
         }
+    const elects = (id: string, site: SiteId): boolean => {
+      const group = findGroup(config, id);
+      return group?.data?.lossBytes != null && needsOneAgent(group, site);
+    };
+    const members = new Map<string, MemberJobs>();
+    const jobsFor = (host: Host, group: string, database: Database): DatabaseJobs => {
+      if (!elects(group, host.site)) return new DatabaseJobs(database);
+      const key = `${group} ${host.site}`;
+      const member = new MemberJobs(database, members.get(key), () => host.isRunning);
+      members.set(key, member);
+      return member;
+    };
     this.all = [...homes].map(
       ([agent, { site, groups }]) =>
         new Host(agent, site, groups, {
@@ -56,9 +70,11 @@ export class Hosts {
           },
           dataSiteOf: (id) => {
             const group = findGroup(config, id);
-            if (group?.data === undefined || agentsAt(group, site)[0] !== agent) return null;
+            if (group?.data === undefined || (agentsAt(group, site)[0] !== agent && !elects(id, site)))
+              return null;
             return world.outside.name(id)?.site ?? group.sites[0]?.site ?? null;
           },
+          jobsFor,
           databasesOf: (group) => this.databases(group),
           changed: (host, effect) => this.onChange(host, effect),
           stepped: (host, input, effects) => this.onStep(host, input, effects),
@@ -130,9 +146,13 @@ export class Hosts {
     return found;
   }
 
-  /** One for each site, on the host of its first agent; none if the group has no `data`. */
+  /** For each site, those of its first agent or its elected leader; none if the group has no `data`. */
+  dataJobs(group: string): readonly DatabaseJobs[] {
+    return this.all.flatMap(({ databases }) => databases.get(group) ?? []).filter(({ isLeader }) => isLeader);
+  }
+
   databases(group: string): readonly Database[] {
-    return this.all.flatMap(({ databases }) => databases.get(group)?.database ?? []);
+    return this.dataJobs(group).map(({ database }) => database);
   }
 
   /** Whether agents gate the group's traffic. */

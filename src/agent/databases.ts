@@ -104,7 +104,7 @@ export class HostedDatabase {
     while (!signal.aborted) {
       const before = this.#jobsEnded;
       const pause = sleep(READ_EVERY_MS);
-      const facts = await this.database.read();
+      const facts = await this.#read();
       if (before === this.#jobsEnded && !signal.aborted) onRead(facts);
       await pause;
     }
@@ -131,7 +131,7 @@ export class HostedDatabase {
       // After a success, whatever another job does is news again.
       if (outcome.kind === "done")
         for (const line of this.#logged.keys()) if (!line.startsWith(name)) this.#logged.delete(line);
-      const facts = await this.database.read();
+      const facts = await this.#read();
       this.#jobsEnded += 1;
       return { outcome, facts };
     });
@@ -148,6 +148,11 @@ export class HostedDatabase {
   async close(): Promise<void> {
     await Promise.all([this.#lastJob, this.#unguarded]);
     await this.database.close();
+  }
+
+  async #read(): Promise<DataFacts> {
+    const { whyAsynchronous } = this.database;
+    return { ...(await this.database.read()), ...(whyAsynchronous !== null && { whyAsynchronous }) };
   }
 
   async #carryOut(job: DataJob, signal: AbortSignal): Promise<StepOutcome> {

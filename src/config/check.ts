@@ -342,6 +342,13 @@ function checkUrls(config: GroupConfig, findNew: Find): void {
   }
 }
 
+/** With `data`, a switch waits only for the agent of a site's leading database. */
+function waitsForEveryAgent(group: GroupConfig): boolean {
+  const { data, fence } = group;
+  if (data !== undefined) return fence.kind === "agent" && fence.stopMs !== undefined;
+  return (agentHookMs(group, "drain") ?? agentHookMs(group, "promote")) !== null;
+}
+
 /** An agent is a process at one site; it may hold tickets of several groups there. */
 function checkAgents({ groups }: Draft, find: Find): void {
   const homes = new Map<string, SiteId>();
@@ -352,10 +359,10 @@ function checkAgents({ groups }: Draft, find: Find): void {
         const remedy = "Write `fence: agent` for the group, or leave the agents out.";
         find("contradiction", path, "has no effect, because agents do not fence the group", remedy);
       }
-      if (anyAgent === true && (agentHookMs(group, "drain") ?? agentHookMs(group, "promote")) !== null) {
+      if (anyAgent === true && waitsForEveryAgent(group)) {
         const remedy =
           group.data !== undefined
-            ? "List the agents without `any`: a group with `data` needs all of them."
+            ? "List the agents without `any`: services need all of them."
             : "Write `fence: agent`, and run hooks through the group's `drain` and `promote`, or through Keepalived's `notify`.";
         find(
           "contradiction",

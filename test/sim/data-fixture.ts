@@ -17,7 +17,7 @@ export class DataScene extends Scene {
   }
 
   jobs(site: string): DatabaseJobs {
-    return this.host(`${site}-1`).databases.get("shop") ?? assert.fail();
+    return this.hosts.dataJobs("shop").find(({ database }) => database.site === site) ?? assert.fail();
   }
 
   at(site: string): Database {

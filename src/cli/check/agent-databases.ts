@@ -26,7 +26,8 @@ export async function checkDatabases(config: AgentConfig): Promise<HostFinding[]
       ...units.map(({ message }) => ({ what, problem: message, isNeeded: true })),
     ];
     await database.close();
-    findings.push(...(found.length > 0 ? found : [{ what, problem: null, isNeeded: true }]));
+    const limit = database.whyAsynchronous === null ? "" : ", unless the group has `loss: none`";
+    findings.push(...(found.length > 0 ? found : [{ what: what + limit, problem: null, isNeeded: true }]));
   }
   return findings;
 }

@@ -5,7 +5,8 @@
  * Where a site elects a leader among several servers (`DataFacts.member`), each has an agent, and:
  * - a server may be elected only between a `promote` and the next `stop`, and only before its host's deadline;
  * - `promote` is done once the site's leader is writable, whichever server that is;
- * - only the leader is drained, and then none is elected until the next `promote`;
+ * - only the leader is drained, and then none is elected until its own `promote`, or one that a plan has ordered
+ *   (`isOrdered`): another agent may not have heard of the drain;
  * - a spare gets no `start` and no `rejoin`, and `promote` only once its site is the source.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
@@ -16,7 +17,7 @@ export type DataJob =
    * writable already, it acknowledges nothing until the next `sync`. Otherwise commits wait for the same sites as when
    * it last ran. Fails for good if it is empty or half rebuilt.
    */
-  | { readonly kind: "promote"; readonly holdCommits: boolean }
+  | { readonly kind: "promote"; readonly holdCommits: boolean; readonly isOrdered?: true }
   /** Done once every new commit waits for exactly these sites, also after a restart. */
   | { readonly kind: "sync"; readonly sites: readonly SiteId[] }
   /** Commit a transaction that changes no data, the way that a client would. */

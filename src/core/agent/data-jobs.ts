@@ -1,8 +1,11 @@
 /** Runs the jobs of one group's database, one at a time, and backs off after failures. */
+
+import type { DataFacts } from "../model/data.js";
 import { cutFaultText } from "../model/readiness.js";
 import type { StepOutcome } from "../model/state.js";
 import type { DataJob } from "./data-job.js";
 import type { HolderContext } from "./holder-context.js";
+import { isSameSites } from "./synced-sites.js";
 
 type Kind = DataJob["kind"];
 
@@ -77,5 +80,28 @@ export class DataJobs {
     const maxMs = BACKOFF_MAX_MS[kind === "rejoin" ? kind : "usual"];
     const backoffMs = last === undefined ? BACKOFF_MS : Math.min(maxMs, 2 * last.backoffMs);
     this.failures.set(kind, { message: cutFaultText(outcome.message), backoffMs, atMonoMs });
+  }
+}
+
+/** A success that the reading after it contradicts is a failure. */
+export function checkedOutcome(job: DataJob, outcome: StepOutcome, facts: DataFacts): StepOutcome {
+  if (outcome.kind !== "done" || isBorneOut(job, facts)) return outcome;
+  const message = `it had no effect: ${facts.problem ?? "run `pointsman agent check` on that host"}`;
+  return { ...outcome, kind: "failed", code: "data_job_failed", message, retriable: true };
+}
+
+function isBorneOut(job: DataJob, { role, member, holdsCommits, waitsFor = [] }: DataFacts): boolean {
+  switch (job.kind) {
+    case "promote":
+      return role === "primary" || member === "spare";
+    case "sync":
+      return role === "primary" && holdsCommits !== true && isSameSites(waitsFor, job.sites);
+    case "stop":
+    case "drain":
+      return role !== "primary";
+    case "start":
+      return role !== "stopped";
+    default:
+      return true;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * One group's database on this host: decides which job it needs next (docs/protocol.md, C2 to C5).
+ * One group's database on this host: decides which job it needs next (docs/protocol.md, C2 to C7).
  *
  * Invariants:
  * - it is promoted only under a running lease, and the host has a deadline for stopping it by then;
@@ -22,11 +22,11 @@ import { cutFaultText, type HostFault } from "../model/readiness.js";
 import type { StepKey, StepOutcome } from "../model/state.js";
 import type { HookOrder } from "./contract.js";
 import type { DataJob } from "./data-job.js";
-import { DataJobs } from "./data-jobs.js";
+import { checkedOutcome, DataJobs } from "./data-jobs.js";
 import { Followers } from "./followers.js";
 import type { HolderContext } from "./holder-context.js";
 import type { NotedReply } from "./note.js";
-import { isSameSites, SyncedSites } from "./synced-sites.js";
+import { SyncedSites } from "./synced-sites.js";
 
 /** What the rest of the agent knows about the group. */
 export interface DataStanding {
@@ -71,8 +71,10 @@ export class Database {
   private untilMonoMs: number;
   /** It may be writable, or about to be. */
   private needsStop: boolean;
-  /** A `promote` job has succeeded, and it has not been seen read-only since. */
+  /** A `promote` job has succeeded, and it has not been seen read-only since, or has remained a spare. */
   private isPromoted = false;
+  /** Another server leads this site. */
+  private isSpare = false;
   /** Since when it has not been running; `isByOthers`: no job stopped it. */
   private stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
   private followed: { readonly site: SiteId; readonly atMonoMs: number } | null = null;
@@ -105,7 +107,9 @@ export class Database {
   get blocksClients(): boolean {
     const { facts } = this;
     if (this.data?.source === undefined) return false;
-    const isWritable = facts !== UNREAD && mayBeWritable(facts) && facts.holdsCommits !== true;
+    const isWritable = this.isSpare
+      ? this.isPromoted
+      : facts !== UNREAD && mayBeWritable(facts) && facts.holdsCommits !== true;
     return !isWritable || !this.isSource || this.jobs.running?.kind === "stop";
   }
 
@@ -199,13 +203,14 @@ export class Database {
   }
 
   onRead(facts: DataFacts, monoMs: number): void {
-    const { role, following, timeline, position } = facts;
+    const { role, member, following, timeline, position } = facts;
     const before = this.facts;
     // It may have waited for a paused process, while the database went on writing.
     const ageMs = Math.max(0, monoMs - (this.readAtMonoMs ?? monoMs) - READ_PAUSE_MS);
     this.readAtMonoMs = monoMs;
     this.facts = facts;
-    if (role !== before.role || following !== before.following) this.context.isReportDue = true;
+    if (role !== before.role || following !== before.following || member !== before.member)
+      this.context.isReportDue = true;
     if (role === "unknown") return;
     const isByOthers = before !== UNREAD && this.jobs.running === undefined;
     const isRunning = role === "primary" || role === "standby";
@@ -215,6 +220,10 @@ export class Database {
       this.followed = { site: following, atMonoMs: monoMs };
       if (following === this.data?.source?.site) this.jobs.forget("rejoin");
     }
+    const wasSpare = this.isSpare;
+    this.isSpare = member === "spare" && role !== "primary";
+    if (this.isSpare !== wasSpare) this.endPrimary();
+    if (this.isSpare) return this.jobs.forget("start", "rejoin");
     if (role !== "primary") return this.endPrimary();
     this.followed = null;
     if (this.untilMonoMs !== UNMANAGED) this.needsStop = true;
@@ -309,7 +318,8 @@ export class Database {
     // The host must not stop a database in the middle of its rebuild.
     const mayPromote = (isOrdered || this.mayResume) && this.jobs.running?.kind !== "rejoin";
     if (this.needsStop || mayPromote) this.setDeadline(leaseEndMonoMs);
-    if (this.isSource && facts !== UNREAD && mayBeWritable(facts)) this.last.onUnread(monoMs);
+    if (this.isSource && !this.isSpare && facts !== UNREAD && mayBeWritable(facts))
+      this.last.onUnread(monoMs);
     if (data === undefined || followers === null || !this.isPromoted || facts.role !== "primary") return;
     if (this.synced.update(held, data, facts, followers)) this.context.isReportDue = true;
   }
@@ -355,9 +365,14 @@ export class Database {
       return false;
     const { key, to } = order;
     if (key.step === "promote" && leaseEndMonoMs === null) return false;
+    if (key.step === "promote" && this.isSpare && !this.isSource) return false;
+    // Only the leader knows where the site's log ends.
+    if (key.step === "drain" && (this.facts.member ?? "leader") !== "leader") return false;
     this.step = { key, outcome: null };
     this.jobs.start(
-      key.step === "drain" ? { kind: "drain", to } : { kind: "promote", holdCommits: !this.isSource },
+      key.step === "drain"
+        ? { kind: "drain", to }
+        : { kind: "promote", holdCommits: !this.isSource, isOrdered: true },
     );
     return true;
   }
@@ -368,13 +383,15 @@ export class Database {
     if (this.untilMonoMs === UNMANAGED) return [];
     if (data === undefined) {
       // Only a lease shows that the reply is current. An outdated one does no harm to a standby that streams.
-      const isSafe = leaseEndMonoMs === null ? facts.following !== undefined : facts.role === "primary";
+      const isSafe =
+        leaseEndMonoMs === null ? facts.following !== undefined : facts.role === "primary" || this.isSpare;
       return this.reply !== null && isSafe ? [{ kind: "release" }] : [];
     }
     const isRecent = stopped !== null && monoMs - stopped.atMonoMs < PATIENCE_MS;
     if (stopped?.isByOthers === true && (isRecent || data.isOnHold)) return [];
     if (leaseEndMonoMs !== null && this.isPromoted) return this.wantedAsPrimary(data, serving);
     if (leaseEndMonoMs !== null && this.mayResume) return [{ kind: "promote", holdCommits: !this.isSource }];
+    if (this.isSpare) return [];
     const from = this.upstream(own);
     // Its site is no candidate while it is stopped, even if no other has the data. Clients must not find it read-only.
     if (from === null)
@@ -393,7 +410,8 @@ export class Database {
     // Adding a site can take long, so it waits for the jobs that a plan needs, unless that plan is stuck.
     const isTried = verified?.epoch === this.reply?.held;
     const isFree = isTried || (serving === null && followers.watchedMs > PATIENCE_MS);
-    const sites = this.synced.due(facts, followers, isSynchronous && isFree && !isLeaving);
+    const mayWait = isSynchronous && facts.whyAsynchronous === undefined;
+    const sites = this.synced.due(facts, followers, mayWait && isFree && !isLeaving);
     const isVerifyDue =
       serving === this.reply?.held && this.isReady && !(isTried && verified?.outcome.kind === "done");
     return [
@@ -405,27 +423,4 @@ export class Database {
 
 function isSameAttempt(one: StepKey | undefined, other: StepKey): boolean {
   return one?.epoch === other.epoch && one.step === other.step && one.attempt === other.attempt;
-}
-
-/** A success that the reading after it contradicts is a failure. */
-function checkedOutcome(job: DataJob, outcome: StepOutcome, facts: DataFacts): StepOutcome {
-  if (outcome.kind !== "done" || isBorneOut(job, facts)) return outcome;
-  const message = `it had no effect: ${facts.problem ?? "run `pointsman agent check` on that host"}`;
-  return { ...outcome, kind: "failed", code: "data_job_failed", message, retriable: true };
-}
-
-function isBorneOut(job: DataJob, { role, holdsCommits, waitsFor = [] }: DataFacts): boolean {
-  switch (job.kind) {
-    case "promote":
-      return role === "primary";
-    case "sync":
-      return role === "primary" && holdsCommits !== true && isSameSites(waitsFor, job.sites);
-    case "stop":
-    case "drain":
-      return role !== "primary";
-    case "start":
-      return role !== "stopped";
-    default:
-      return true;
-  }
 }

@@ -167,11 +167,12 @@ export class AgentWatch {
       .map(({ atMonoMs, report }) => ({
         agent: report.agent,
         ageMs: Math.max(0, Math.round(monoMs - atMonoMs)),
-        groups: report.groups.map(({ group, serving, trouble, running }) => ({
+        groups: report.groups.map(({ group, serving, trouble, running, data }) => ({
           group,
           serving,
           trouble,
           ...(running === undefined ? {} : { running }),
+          ...(data?.facts.whyAsynchronous && { whyAsynchronous: data.facts.whyAsynchronous }),
         })),
       }))
       .sort((a, b) => (a.agent < b.agent ? -1 : 1));

@@ -8,7 +8,7 @@ import {
   hasAllWrites,
   type SourceReading,
 } from "../model/data.js";
-import { describeWaiting, formatBytes } from "../model/data-text.js";
+import { describeNoSync, describeWaiting, formatBytes } from "../model/data-text.js";
 import type { Opinion } from "../model/observation.js";
 import type { GroupState } from "../model/state.js";
 import { formatMs } from "./evidence-text.js";
@@ -87,12 +87,15 @@ function asFirstPrimary({ sites }: DataEvidence, site: SiteId): Fitness {
 }
 
 function whyNoStandby({ group, limits }: DataEvidence, site: SiteId, { facts }: DataClaim): string | null {
-  const { role, diverged, problem, progress, applyMs = 0 } = facts;
+  const { role, member, diverged, problem, progress, whyAsynchronous, applyMs = 0 } = facts;
+  if (limits.lossBytes === null && whyAsynchronous !== undefined) return describeNoSync(whyAsynchronous);
   if (diverged?.isWaiting === true) return describeWaiting(diverged, group.id, site);
   if (role !== "standby" && progress !== undefined) return "its database is being rebuilt";
   if (role !== "standby")
     return `its database ${ROLE_TEXT[role]}${problem === undefined ? "" : `: ${problem}`}`;
   if (problem !== undefined) return problem;
+  if (member === "leaderless") return "its servers have no leader";
+  if (member === "spare") return "the agent of its leading server is not reporting";
   return applyMs > limits.applyMs
     ? `it needs longer than \`data.apply\` (${formatMs(limits.applyMs)}) to apply what it has received`
     : null;

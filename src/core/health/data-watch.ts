@@ -23,7 +23,7 @@ import {
 } from "../model/data.js";
 import { lookup } from "../model/group.js";
 import { LastReading } from "../model/last-reading.js";
-import { agentsAt, LEASE_DEFAULTS, type LeaseTerms, leaseTerms } from "../model/lease.js";
+import { agentsAt, LEASE_DEFAULTS, type LeaseTerms, leaseTerms, needsOneAgent } from "../model/lease.js";
 import { isSameOpinion, type Observation } from "../model/observation.js";
 import type { Plan, State } from "../model/state.js";
 import {
@@ -35,6 +35,7 @@ import {
   heardAt,
   whyBeyondLoss,
 } from "./data-fitness.js";
+import { areRivals, type Member, speakerOf } from "./data-speaker.js";
 
 interface Surroundings {
   readonly self: WitnessId;
@@ -43,7 +44,7 @@ interface Surroundings {
 }
 
 /** One agent's latest report on one group. */
-interface Heard extends Pick<AgentReport, "incarnation" | "seq"> {
+interface Heard extends Pick<AgentReport, "agent" | "incarnation" | "seq"> {
   readonly atMonoMs: number;
   readonly claim: DataClaim | undefined;
   /** When its database last answered it. */
@@ -98,6 +99,7 @@ export class DataWatch {
       const isBrief = data?.facts.role === "unknown" && monoMs - answeredAtMonoMs < this.terms.leaseMs;
       const isReadOnly = data !== undefined && !mayBeWritable(data.facts);
       this.heard.set(`${agent} ${group.id}`, {
+        agent,
         incarnation,
         seq,
         atMonoMs: monoMs,
@@ -115,10 +117,19 @@ export class DataWatch {
   }
 
   /** The reports of the site's agents that have a database. */
-  private managers(group: GroupConfig, site: SiteId): readonly Heard[] {
+  private managers(group: GroupConfig, site: SiteId): readonly (Heard & Member)[] {
     return agentsAt(group, site)
       .flatMap((agent) => this.heard.get(`${agent} ${group.id}`) ?? [])
-      .filter(({ claim }) => claim !== undefined);
+      .flatMap((heard) => (heard.claim === undefined ? [] : { ...heard, facts: heard.claim.facts }));
+  }
+
+  /** Those of a site's agents whose drain or promotion a plan waits for. */
+  awaited(group: GroupConfig, site: SiteId, agents: readonly string[]): readonly string[] {
+    const managers = this.managers(group, site);
+    const speaker = speakerOf(managers, this.terms.leaseMs)?.agent;
+    if (speaker === undefined || !agents.includes(speaker) || areRivals(managers)) return agents;
+    if (needsOneAgent(group, site)) return [speaker];
+    return agents.filter((agent) => agent === speaker || !managers.some((one) => one.agent === agent));
   }
 
   claimAt(group: GroupConfig, site: SiteId): DataClaim | undefined {
@@ -128,8 +139,9 @@ export class DataWatch {
 
   private heardOf(group: GroupConfig, site: SiteId): HeardData | Fitness {
     const { monoMs } = this.around;
-    const [first, second] = this.managers(group, site);
-    if (second !== undefined)
+    const managers = this.managers(group, site);
+    const first = speakerOf(managers, this.terms.leaseMs);
+    if (areRivals(managers))
       return { opinion: "down", text: `two agents at ${site} have a \`database\`: keep one` };
     const isUnread =
       first?.claim?.facts.role === "unknown" && monoMs - first.answeredAtMonoMs < this.terms.leaseMs;
@@ -227,8 +239,8 @@ export class DataWatch {
     const { reading } = evidence;
     // Only an agent that has released the ticket is known not to have started its database again.
     const isReleased = outcomeOf("fence")?.code === "released" && plan.from === source.site;
-    const endMonoMs =
-      (isReleased ? this.managers(group, source.site)[0]?.readOnlySinceMonoMs : null) ?? monoMs;
+    const ends = this.managers(group, source.site).map((one) => one.readOnlySinceMonoMs ?? monoMs);
+    const endMonoMs = isReleased && ends.length > 0 ? Math.max(...ends) : monoMs;
     const writtenMs = (reading?.ageMs ?? 0) - (monoMs - endMonoMs);
     // One renewal allows for the reading's time in transit.
     const unseenMs =

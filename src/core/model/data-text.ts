@@ -33,3 +33,7 @@ export function describeWaiting({ transactions, keptIn }: Diverged, group: strin
   const what = transactions === null ? "data that cannot be counted" : `${transactions} transactions`;
   return `only this site has ${what}; to continue without them, run \`pointsman rejoin ${group} --site ${site} --discard\` (they are kept in ${keptIn})`;
 }
+
+export function describeNoSync(why: string): string {
+  return `\`loss: none\` is refused for this database: write an amount, such as \`loss: 16MB\` (${why})`;
+}

@@ -3,7 +3,7 @@
  *
  * The *source* is the site whose database has every acknowledged write. A newly promoted database acknowledges nothing
  * until the log names it as the source, so a switch that fails before then can go back without loss.
- * docs/protocol.md has the rules (C1 to C6).
+ * docs/protocol.md has the rules (C1 to C7).
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { GroupConfig } from "./config.js";
@@ -48,8 +48,8 @@ export interface DataFacts {
   readonly problem?: string;
   /** Absent: it is the only server at its site. */
   readonly member?: (typeof MEMBER_STATES)[number];
-  /** Its kind cannot keep `loss: none`. */
-  readonly isAsynchronous?: boolean;
+  /** Why its kind cannot keep `loss: none`; absent: it can. */
+  readonly whyAsynchronous?: string;
   /** Not writable now, but it would be if somebody started it, or its site elected it. */
   readonly startsWritable?: boolean;
   /** Primary: the sites that stream from it. Absent: none. */

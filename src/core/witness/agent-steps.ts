@@ -1,4 +1,5 @@
 /** Derives the outcome of plan steps that agents run from the agents' reports. */
+import type { DataWatch } from "../health/health.js";
 import type { AgentGroupReport } from "../model/agent.js";
 import type { GroupConfig } from "../model/config.js";
 import { agentsAt, needsOneAgent } from "../model/lease.js";
@@ -15,10 +16,14 @@ export function agentsOutcome(
   plan: Plan,
   key: StepKey,
   reportOf: ReportOf,
+  data?: Pick<DataWatch, "awaited">,
 ): StepOutcome | null {
   if (key.step === "route") return servingOutcome(group, plan, reportOf);
   if (key.step === "verify") return testWriteOutcome(group, plan, reportOf);
-  const outcome = hookOutcome(agentsOf(state, group, plan, key.step), key, reportOf);
+  const agents = agentsOf(state, group, plan, key.step);
+  const site = key.step === "drain" ? state.ticket.site : plan.to;
+  const awaited = group.data && site !== null ? data?.awaited(group, site, agents) : undefined;
+  const outcome = hookOutcome(awaited ?? agents, key, reportOf);
   if (key.step !== "promote" || outcome?.kind !== "done") return outcome;
   if (group.data === undefined || state.source?.site === plan.to) return outcome;
   const message = `no agent at ${plan.to} has a \`database\` for ${group.id}: add it to the agent's file`;

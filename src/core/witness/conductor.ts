@@ -60,7 +60,7 @@ interface Parts {
   readonly tickets: Pick<Tickets, "judge" | "asking">;
   readonly panels: Pick<Panels, "running" | "isSilent" | "mayLeave">;
   readonly newSite: Pick<NewSiteWatch, "judge">;
-  readonly data: Pick<DataWatch, "judgeGrant">;
+  readonly data: Pick<DataWatch, "judgeGrant" | "awaited">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
   readonly upgrade: Pick<Upgrade, "waitsFor">;
   readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
@@ -406,6 +406,7 @@ export class Conductor {
       input.state,
       plan,
       () => this.parts.panels.running(input.state).length > 0,
+      this.parts.data,
     );
     const seen = { ...input, agents, newSite: this.parts.newSite.judge(input, plan) };
     const turns = turnsOf(this.context.state, config, plan);

@@ -13,6 +13,7 @@
  */
 import { assert } from "../base/assert.js";
 import type { LogIndex, WitnessId } from "../base/ids.js";
+import type { DataWatch } from "../health/health.js";
 import type {
   AgentGroupReply,
   AgentGroupReport,
@@ -389,10 +390,16 @@ export class Tickets {
    * The agents' progress on their part of the running plan, as far as this leader knows. `isPanelRunning`: whether a
    * former panel may still be in use.
    */
-  judge(group: GroupConfig, state: GroupState, plan: Plan, isPanelRunning: () => boolean): AgentsJudge {
+  judge(
+    group: GroupConfig,
+    state: GroupState,
+    plan: Plan,
+    isPanelRunning: () => boolean,
+    data?: Pick<DataWatch, "awaited">,
+  ): AgentsJudge {
     return {
       fenced: () => this.fenced(group, state, plan, isPanelRunning),
-      done: (key) => agentsOutcome(group, state, plan, key, (agent, id) => this.reportOf(agent, id)),
+      done: (key) => agentsOutcome(group, state, plan, key, (agent, id) => this.reportOf(agent, id), data),
     };
   }
 

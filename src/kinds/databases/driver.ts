@@ -26,6 +26,8 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
   #reading: Promise<DataFacts> | null = null;
   #isJobRunning = false;
   #progress: string | null = null;
+  /** That of the last answer. */
+  #member: DataFacts["member"];
 
   constructor(product: string, place: DatabasePlace) {
     this.#product = product;
@@ -62,7 +64,9 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
         100,
         false,
       ));
+    this.#member = answer?.member ?? this.#member;
     return {
+      ...(this.#member && { member: this.#member }),
       ...(answer ?? silent(isReadOnly ? "stopped" : "unknown", `${this.#product} does not answer in time`)),
       ...(diverged === null ? {} : { diverged }),
       ...(this.#progress === null ? {} : { progress: this.#progress }),

@@ -25,7 +25,7 @@ export const dataLoss: MessageCodec<DataLoss> = message<DataLoss>({
   unseenMs: nullable(millis),
 });
 
-type Internal = "followers" | "startsWritable" | "member" | "isAsynchronous";
+type Internal = "followers" | "startsWritable" | "member" | "whyAsynchronous";
 
 const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({
   role: word(),

@@ -336,7 +336,7 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
       agent: string,
       ageMs: millis,
       groups: list(
-        message<AgentHeard["groups"][number]>({
+        message<Omit<AgentHeard["groups"][number], "whyAsynchronous">>({
           group: string,
           serving: nullable(epochCount),
           trouble: nullable(string),

@@ -9,8 +9,9 @@ import { parseInChild } from "../../config/load-in-child.js";
 import { packText, unpackText, withVersionLine } from "../../config/stored-text.js";
 import { assert } from "../../core/base/assert.js";
 import { type AdminResponse, type ConfigWrite, type Refusal, refuse } from "../../core/model/admin.js";
-import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
+import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import { configSourceOf, SUMMARY_LINES_MAX } from "../../core/model/config-change.js";
+import { describeNoSync } from "../../core/model/data-text.js";
 import { logVersionOf } from "../../core/model/log-version.js";
 import type { Look } from "../../core/model/observation.js";
 import { siteToUpdate } from "../../core/model/records.js";
@@ -292,7 +293,10 @@ export class ConfigChanges implements ConfigBackend {
         differences.length === 0 && plain(document) === plain(this.#documentOf(state, baseVersion) ?? ""),
       needsRestart: restartSettings(state.config, config),
     };
-    const conflict = newConfigRefusal(state, config) ?? runningRefusal(state.config, config);
+    const conflict =
+      newConfigRefusal(state, config) ??
+      runningRefusal(state.config, config) ??
+      (await this.#lossRefusal(state.config, config, signal));
     if (conflict !== null) return { ...described, refusal: { code: "config_conflict", message: conflict } };
     if (prepared.results === null) {
       prepared.results = differences.length === 0 ? new Map() : await this.#options.trials.everywhere(config);
@@ -316,6 +320,24 @@ export class ConfigChanges implements ConfigBackend {
       ...(effects && { effects }),
       refusal: refusal && { code: refusal.code, message: refusal.message },
     };
+  }
+
+  /** Only its agents know a group's kind of database. */
+  async #lossRefusal(
+    before: ClusterConfig,
+    after: ClusterConfig,
+    signal: AbortSignal,
+  ): Promise<string | null> {
+    const groups = after.groups
+      .filter(({ id, data }) => data?.lossBytes === null && findGroup(before, id)?.data?.lossBytes !== null)
+      .map(({ id }) => id);
+    if (groups.length === 0) return null;
+    const answer = await this.#ask({ kind: "status", linearizable: false, filter: { groups } }, signal);
+    const agents = answer.kind === "status" ? answer.status.agents : [];
+    for (const { group, whyAsynchronous } of agents.flatMap((one) => one.groups))
+      if (whyAsynchronous !== undefined)
+        return `groups.${group}.data.loss: ${describeNoSync(whyAsynchronous)}`;
+    return null;
   }
 
   async #effectsOf(

@@ -62,7 +62,7 @@ function stage(by = ME, underWay = "") {
     warn: () => undefined,
   };
   const conductor = new Conductor(context, {
-    data: { judgeGrant: () => null },
+    data: { judgeGrant: () => null, awaited: () => [] },
     views: new Views(400),
     tickets: { judge: () => NO_AGENTS, asking: () => [] },
     panels: { running: () => [], isSilent: () => false, mayLeave: () => true },

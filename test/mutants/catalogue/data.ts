@@ -1,4 +1,4 @@
-/** Family Z: databases (docs/protocol.md, C1 to C6). Each names the scenario that catches it. */
+/** Family Z: databases (docs/protocol.md, C1 to C7). Each names the scenario that catches it. */
 import { agent, type Edit, health, type Mutant, plan, policy, stateMachine } from "../mutant.js";
 
 const LOST = "S12 NothingLost";
@@ -7,7 +7,8 @@ const ONE = "S12 OneWriter";
 const BOUNDED = "S12 LossIsBounded";
 
 function bug(id: string, what: string, breaks: string, name: string, ...edits: Edit[]): Mutant {
-  return { id, what, from: "own", breaks, needs: "dataLoss", scenario: { file: "sim/data", name }, edits };
+  const file = what.startsWith("C7") ? "sim/data-members" : "sim/data";
+  return { id, what, from: "own", breaks, needs: "dataLoss", scenario: { file, name }, edits };
 }
 
 export const DATA: readonly Mutant[] = [
@@ -70,11 +71,7 @@ export const DATA: readonly Mutant[] = [
     "C4: a new primary does not hold its commits",
     SYNCED,
     "succeeded unseen",
-    agent(
-      "database",
-      ': { kind: "promote", holdCommits: !this.isSource }',
-      ': { kind: "promote", holdCommits: false }',
-    ),
+    agent("database", "holdCommits: !this.isSource, isOrdered", "holdCommits: false, isOrdered"),
   ),
   bug(
     "Z9",
@@ -152,5 +149,35 @@ export const DATA: readonly Mutant[] = [
     SYNCED,
     "vouches for no standby",
     stateMachine("restore", "synced: [], token: 0", "token: 0"),
+  ),
+  bug(
+    "Z20",
+    "C7: any member vouches for a drain",
+    LOST,
+    "does not vouch for the drain",
+    agent("database", '(this.facts.member ?? "leader") !== "leader"', "false"),
+  ),
+  bug(
+    "Z21",
+    "C7: any promotion undoes a drain",
+    LOST,
+    "has not heard of the drain",
+    agent("database", "holdCommits: !this.isSource }]", "holdCommits: !this.isSource, isOrdered: true }]"),
+  ),
+  bug(
+    "Z22",
+    "C7: a read-only member counts as fenced without a stop",
+    ONE,
+    "right to be elected",
+    agent("database", "return !this.needsStop;", 'return !this.needsStop || this.facts.role === "standby";'),
+    agent("database", "if (this.isStopDue(", 'if (this.facts.role !== "standby" && this.isStopDue('),
+  ),
+  bug(
+    "Z23",
+    "C7: a silent leader goes on speaking for its site",
+    "S12 DataRecovers",
+    "after its own election",
+    health("data-speaker", "latestMs - atMonoMs <= silentMs", "true"),
+    health("data-speaker", " || other.position - one.position", ""),
   ),
 ];

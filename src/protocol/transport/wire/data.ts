@@ -49,7 +49,7 @@ const facts = message<DataFacts>({
   position: count,
   problem: optional(text),
   member: optional(oneOf(MEMBER_STATES)),
-  isAsynchronous: optional(flag),
+  whyAsynchronous: optional(text),
   startsWritable: optional(flag),
   followers: missingIfEmpty(followers),
   waitsFor: missingIfEmpty(sites),
