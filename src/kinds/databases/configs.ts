@@ -2,6 +2,7 @@
 import type { DatabaseKindConfig } from "./config.js";
 import type { DatabaseKinds } from "./drivers.js";
 import { postgresql } from "./postgresql/config.js";
+import { redis, valkey } from "./redis/config.js";
 
 export const DATABASE_CONFIGS: { readonly [K in keyof DatabaseKinds]: DatabaseKindConfig<DatabaseKinds[K]> } =
-  { postgresql };
+  { postgresql, redis, valkey };

@@ -1,8 +1,9 @@
 /** The registry of databases that an agent runs. They are not in the log, so they have no specs. */
 import type { Database, DatabasePlace } from "./contract.js";
 import { Postgresql } from "./postgresql/driver.js";
+import { Redis } from "./redis/driver.js";
 
-const DATABASE_DRIVERS = { postgresql: Postgresql };
+const DATABASE_DRIVERS = { postgresql: Postgresql, redis: Redis, valkey: Redis };
 
 /** The settings of each kind. */
 export type DatabaseKinds = {

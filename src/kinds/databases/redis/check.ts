@@ -1,0 +1,93 @@
+/** What is missing for a failover, each with its remedy. Changes nothing. */
+import { realpath } from "node:fs/promises";
+import type { HostFault } from "../../../core/model/readiness.js";
+import { DatabaseError } from "../error.js";
+import { readMarker } from "./marker.js";
+import { NO_TLS } from "./rejoin.js";
+import { readSeal } from "./seal.js";
+import type { Server } from "./server.js";
+import type { Session } from "./session.js";
+
+type Add = (message: string, blocks?: boolean) => void;
+
+/** Samples of what jobs send, for ACL DRYRUN. */
+const COMMANDS = [
+  "replicaof no one",
+  "config set a b",
+  "acl setuser a",
+  "acl deluser a",
+  "function load a",
+  "client kill a",
+  "client unpause",
+  "bgsave",
+];
+
+export async function check(server: Server, signal: AbortSignal): Promise<HostFault[]> {
+  const faults: HostFault[] = [];
+  const add: Add = (message, blocks = false) => void faults.push({ code: "database_setup", message, blocks });
+  // That a server is down, busy or loading is no fault of the setup.
+  const addIfSetup = (error: unknown, blocks: boolean): void => {
+    if (error instanceof DatabaseError && error.code === "database_setup") add(error.message, blocks);
+  };
+  const { kind, config, unit } = server.config;
+  try {
+    await Promise.all([server.owner(), server.password(), unit ?? server.program(`${kind}-server`)]);
+    await readSeal(config).catch(() =>
+      add(`\`config\` is ${config}, which cannot be read: name the server's file`, true),
+    );
+  } catch (error) {
+    add((error as Error).message, true);
+  }
+  if (faults.length > 0) return faults;
+  await Promise.all([
+    server
+      .connect(signal)
+      .then((session) => checkServer(server, session, add))
+      .catch((error) => addIfSetup(error, true)),
+    ...server.others.map((site) =>
+      server.connect(signal, server.address(site), 1000).catch((error) => addIfSetup(error, false)),
+    ),
+  ]);
+  return faults;
+}
+
+async function checkServer(server: Server, session: Session, add: Add): Promise<void> {
+  const { config, data, user } = server.config;
+  if (/^redis_version:[1-6]\./m.test(await session.call("INFO", "server")))
+    return add("this Redis is too old: install version 7 or later", true);
+  const { fields, run, isPrimary } = await session.info();
+  const settings = await session.settings("dir", "append*", "log*", "replica-read-only", "tls-replication");
+  const paths = [
+    ["data", data, settings["dir"]],
+    ["config", config, fields["config_file"]],
+  ] as const;
+  for (const [key, written, used = ""] of paths)
+    if ((await realpath(written).catch(() => written)) !== (await realpath(used).catch(() => used)))
+      add(`\`${key}\` is ${written}, but the server uses ${used || "none"}: correct it`, true);
+  const expect = (name: string, ...values: string[]): void => {
+    if (values.includes(settings[name] ?? "")) return;
+    add(
+      `${name} is ${settings[name]}: run \`CONFIG SET ${name} ${values[0]}\`, and then set it in ${config}`,
+    );
+  };
+  expect("appendonly", "yes");
+  expect("appendfsync", "everysec", "always");
+  expect("replica-read-only", "yes");
+  expect("loglevel", "notice", "verbose", "debug");
+  if (!settings["logfile"])
+    add(
+      `without a log, a restarted replica may need \`rejoin --discard\`: set \`logfile\` in ${config}, and restart`,
+    );
+  if (settings["tls-replication"] === "yes") add(NO_TLS, true);
+  if (/ name=sentinel-/.test(await session.call("CLIENT", "LIST", "TYPE", "pubsub")))
+    add(
+      "Sentinel monitors this server, and would also fail it over: run `SENTINEL REMOVE` at every Sentinel",
+      true,
+    );
+  for (const command of COMMANDS) {
+    const answer = await session.call("ACL", "DRYRUN", user, ...command.split(" "));
+    if (answer !== "OK") return add(`${answer}: give ${user} \`+@all\``);
+  }
+  if (isPrimary && (await readMarker(session))?.branch.startsWith(run) && !(await readSeal(config)).isSealed)
+    add(`the server would start writable: end ${config} with \`include "${config}.pointsman"\``);
+}

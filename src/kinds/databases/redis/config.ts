@@ -1,0 +1,50 @@
+/** The keys of a `redis` or `valkey` database. */
+import { resolve } from "node:path";
+import { z } from "zod";
+import { describe } from "../../../schema/describe.js";
+import { filePath } from "../../../schema/values.js";
+import { type DatabaseKindConfig, hostsKey, name, unitKey } from "../config.js";
+import type { RedisConfig } from "./server.js";
+
+function kindConfig(kind: RedisConfig["kind"], description: string): DatabaseKindConfig<RedisConfig> {
+  const file = `/etc/${kind}/${kind}.conf`;
+  const schema = z.strictObject({
+    data: describe(filePath, "The server's `dir`, which no other server may share."),
+    hosts: hostsKey(6379),
+    unit: unitKey(`${kind}-server`, "none: the agent starts the server as the owner of `data`"),
+    bin: describe(filePath.optional(), `The directory of \`${kind}-server\`.`, {
+      defaultText: "found in `PATH`",
+    }),
+    config: describe(filePath.optional(), "The server's file. The agent appends an `include` line.", {
+      default: file,
+    }),
+    user: describe(
+      name(/^\S+$/, "a user such as pointsman").optional(),
+      "The agent's ACL user at every site.",
+      {
+        default: "default",
+      },
+    ),
+    secretFile: describe(filePath.optional(), "The file with that user's password.", {
+      defaultText: "no password",
+    }),
+  });
+  return {
+    schema: describe(schema, description),
+    build: (written: z.output<typeof schema>) => {
+      const {
+        data,
+        hosts,
+        unit = null,
+        bin = null,
+        config = file,
+        user = "default",
+        secretFile = null,
+      } = written;
+      return { kind, data: resolve(data), hosts, unit, bin, config: resolve(config), user, secretFile };
+    },
+  };
+}
+
+export const redis = kindConfig("redis", "Redis 7 or later, with an append-only file.");
+export const valkey = kindConfig("valkey", "Valkey, with an append-only file.");

@@ -1,0 +1,141 @@
+/** Redis and Valkey, with asynchronous replication and an append-only file. */
+import { dirname } from "node:path";
+import type { DataJob } from "../../../core/agent/data-job.js";
+import type { DataFacts } from "../../../core/model/data.js";
+import type { HostFault } from "../../../core/model/readiness.js";
+import type { Database, DatabasePlace } from "../contract.js";
+import { list } from "../directory.js";
+import { Driver, type Report, silent } from "../driver.js";
+import { check } from "./check.js";
+import { Heartbeat } from "./heartbeat.js";
+import { isEmpty, readMarker } from "./marker.js";
+import { drain, endHold, HOLD, MIN_REPLICAS, promote, release, verify } from "./primary.js";
+import { Rejoining } from "./rejoin.js";
+import { readSeal, stopCommand } from "./seal.js";
+import { NAMES, type RedisConfig, replicaUser, Server } from "./server.js";
+import { isRefused, type Session } from "./session.js";
+
+/** Gives `work` a signal that also fires at its end, which closes its sessions. */
+function scoped<T>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const scope = new AbortController();
+  return work(AbortSignal.any([signal, scope.signal])).finally(() => scope.abort());
+}
+
+export class Redis extends Driver implements Database {
+  readonly whyAsynchronous: string;
+  readonly stopCommand: readonly string[];
+  readonly writablePaths: readonly string[];
+  readonly #server: Server;
+  readonly #heartbeat: Heartbeat;
+  readonly #closing = new AbortController();
+  /** For readings. Null: the server has never answered. */
+  #session: Session | null = null;
+
+  constructor(config: RedisConfig, place: DatabasePlace) {
+    super(NAMES[config.kind], place);
+    this.whyAsynchronous = `${NAMES[config.kind]} acknowledges a write before any replica has it`;
+    this.stopCommand = stopCommand(config.data, config.config);
+    this.writablePaths = [config.data, dirname(config.config)];
+    this.#server = new Server(config, place);
+    this.#heartbeat = new Heartbeat(this.#server);
+  }
+
+  protected async readServer(): Promise<DataFacts> {
+    const server = this.#server;
+    const facts = this.#session && (await this.#ask(this.#session).catch(() => null));
+    if (facts !== null) return facts;
+    try {
+      const session = await server.connect(this.#closing.signal);
+      this.#session?.end();
+      this.#session = session;
+      return await this.#ask(session);
+    } catch (error) {
+      const { isSealed, isStandby, startsWritable } = await readSeal(server.config.config);
+      // A dead server's child may still be saving a snapshot.
+      const isDown =
+        isRefused(error) && ((isSealed && this.#session !== null) || !(await server.isRunning()));
+      if (!isDown) return silent(isStandby ? "stopped" : "unknown", (error as Error).message);
+      const hasFiles = (await list(server.path())).some((name) => name !== "lost+found");
+      if (!hasFiles) return silent("empty", `${server.path()} is empty`);
+      return {
+        ...silent("stopped", `${server.product.name} is not running`),
+        ...(startsWritable && { startsWritable }),
+      };
+    }
+  }
+
+  async #ask(session: Session): Promise<DataFacts> {
+    const server = this.#server;
+    const [info, settings] = await Promise.all([
+      session.info(),
+      session.settings(MIN_REPLICAS, "masteruser"),
+    ]);
+    const { timeline, position } = info;
+    if (this.#heartbeat.isReplaced(info)) {
+      this.#heartbeat.end();
+      // It has lost its seal. This makes the agent promote it again, which looks at its data.
+      if (info.isPrimary) return silent("stopped", "it has restarted");
+    }
+    if (info.isLoading) return silent(info.isPrimary ? "unknown" : "stopped", "it is loading its data");
+    if (info.isPrimary) {
+      const followers = server.others.flatMap((site) => {
+        const listed = server.follower(info, site);
+        return listed?.isOnline ? [{ site, position: listed.position }] : [];
+      });
+      const holdsCommits = Number(settings[MIN_REPLICAS]) >= HOLD;
+      return { role: "primary", timeline, position, followers, ...(holdsCommits && { holdsCommits }) };
+    }
+    const marker = info.hasPosition ? null : await readMarker(session);
+    if (isEmpty(info, marker)) return silent("empty", "it has no data");
+    // An adopted replica needs one rejoin, which replaces its login.
+    const isAdmitted =
+      settings["masteruser"] === replicaUser(server.place.site) ||
+      !(await readSeal(server.config.config)).isSealed;
+    const following = info.isLinked && isAdmitted ? server.upstream(info) : undefined;
+    return {
+      role: "standby",
+      timeline: marker?.timeline ?? timeline,
+      position: marker?.position ?? position,
+      ...(following && { following }),
+      ...(info.isCopying && { problem: "it is in the middle of a full sync" }),
+    };
+  }
+
+  protected async staysReadOnly(): Promise<boolean> {
+    return (await readSeal(this.#server.config.config)).isStandby;
+  }
+
+  protected carryOut(job: DataJob, cancelled: AbortSignal, report: Report): Promise<string> {
+    const [server, heartbeat] = [this.#server, this.#heartbeat];
+    return scoped(cancelled, async (signal) => {
+      switch (job.kind) {
+        case "promote":
+          return promote(server, heartbeat, job.holdCommits, signal);
+        case "sync":
+          return endHold(await server.connect(signal));
+        case "verify":
+          return verify(server, heartbeat, signal);
+        case "drain":
+          return drain(server, job.to, signal);
+        case "stop":
+          heartbeat.end();
+          return server.stop(job.graceMs, signal);
+        case "start":
+          return server.start(signal).then(() => `${server.product.name} is running`);
+        case "rejoin":
+          return new Rejoining(server, this.kept, job, signal).run(report);
+        case "release":
+          return release(server, heartbeat, signal);
+      }
+    });
+  }
+
+  check(): Promise<readonly HostFault[]> {
+    return scoped(this.#closing.signal, (signal) => check(this.#server, signal));
+  }
+
+  async close(): Promise<void> {
+    this.#heartbeat.end();
+    this.#closing.abort();
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * A restart loses the replication offset, so the primary's agent writes a numbered marker every second. It is a function
+ * library: that is replicated and persisted in order with the writes, but is no key, and outlasts FLUSHALL and eviction.
+ */
+import { randomBytes } from "node:crypto";
+import type { Command, Info, Session } from "./session.js";
+
+/** A place in history: so many transactions after a marker. */
+export type Point = readonly [branch: string, beat: number, after: number];
+
+export interface Marker {
+  readonly site: string;
+  /** New with each promotion. It starts with the `run` of the promoted process. */
+  readonly branch: string;
+  readonly beat: number;
+  /** Where the earlier branches were left, newest first. */
+  readonly forks: readonly Point[];
+  /** The primary's, just before this marker. */
+  readonly timeline: string;
+  readonly position: number;
+}
+
+export const HEADER = "#!lua name=pointsman\n";
+const FORKS_MAX = 12;
+
+/** The end of a marker's code, by which it is found in the append-only file. */
+export const trailer = (branch: string, beat: number): string => `\n-- pointsman ${branch} ${beat}`;
+
+export function markCommand(marker: Marker): Command {
+  const code = `${HEADER}redis.register_function('pointsman', function() end)\n-- ${JSON.stringify(marker)}`;
+  return ["FUNCTION", "LOAD", "REPLACE", code + trailer(marker.branch, marker.beat)];
+}
+
+export async function readMarker(session: Session): Promise<Marker | null> {
+  const [library] = await session.call<string[][]>(
+    "FUNCTION",
+    "LIST",
+    "LIBRARYNAME",
+    "pointsman",
+    "WITHCODE",
+  );
+  return JSON.parse(/^-- (\{.*)/m.exec(library?.at(-1) ?? "")?.[1] ?? "null");
+}
+
+export function branchOff(last: Marker | null, after: number, site: string, { run }: Info): Marker {
+  const forks: Point[] = last === null ? [] : [[last.branch, last.beat, after], ...last.forks];
+  const branch = run + randomBytes(3).toString("hex");
+  return { site, branch, beat: 0, forks: forks.slice(0, FORKS_MAX), timeline: "none", position: 0 };
+}
+
+/** The last point that two histories share; null: none. Each one's newest branch counts as endless. */
+export function commonPoint(ours: Marker, theirs: Marker): Point | null {
+  const ends = ({ branch, forks }: Marker): Point[] => [[branch, Infinity, 0], ...forks];
+  for (const our of ends(ours)) {
+    const their = ends(theirs).find(([branch]) => branch === our[0]);
+    if (their !== undefined) return (our[1] - their[1] || our[2] - their[2]) < 0 ? our : their;
+  }
+  return null;
+}
+
+/** Whether `ours` lacks more than `slack` of the markers up to `other`. */
+export function isOlder(ours: Marker | null, other: Marker, slack: number): boolean {
+  if (ours?.branch === other.branch) return ours.beat + slack < other.beat;
+  return !ours?.forks.some(([branch]) => branch === other.branch);
+}
+
+/** A database that a client has flushed still has its marker. */
+export function isEmpty({ isPrimary, hasPosition, fields }: Info, marker: Marker | null): boolean {
+  return (
+    !isPrimary && !hasPosition && marker === null && !Object.keys(fields).some((name) => /^db\d/.test(name))
+  );
+}

@@ -1,0 +1,199 @@
+/** Makes the server a replica. It gets a login at the source only when what a full sync would discard is kept. */
+import { createHash, randomUUID } from "node:crypto";
+import { stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Rejoin } from "../contract.js";
+import { list } from "../directory.js";
+import type { Report } from "../driver.js";
+import { DatabaseError } from "../error.js";
+import { type Kept, requireRoom, sizeText } from "../kept.js";
+import { poll } from "../poll.js";
+import { commandsOf, logFiles, type Tail, tailAfter } from "./aof.js";
+import { commonPoint, isEmpty, type Marker, readMarker } from "./marker.js";
+import { endHold, hasOwnWrites } from "./primary.js";
+import { NOWHERE } from "./seal.js";
+import { replicaUser, type Server } from "./server.js";
+import { covers, type Session } from "./session.js";
+
+export const NO_TLS =
+  "`tls-replication` is on, but the agent does not support TLS: replicate through a tunnel";
+const NOTHING: Tail = { transactions: 0, ranges: [] };
+const CONNECT_MS = 5000;
+
+const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
+
+export class Rejoining {
+  readonly #server: Server;
+  readonly #kept: Kept;
+  readonly #job: Rejoin;
+  readonly #signal: AbortSignal;
+
+  constructor(server: Server, kept: Kept, job: Rejoin, signal: AbortSignal) {
+    this.#server = server;
+    this.#kept = kept;
+    this.#job = job;
+    this.#signal = signal;
+  }
+
+  async run(report: Report): Promise<string> {
+    const [server, signal, { from }] = [this.#server, this.#signal, this.#job];
+    await server.stop(1000, signal);
+    const started = await server.start(signal).catch(async (error: Error) => {
+      if (!(await this.#isDamaged())) throw error;
+    });
+    const source = await server.connect(signal, server.address(from), 3000);
+    const theirs = await source.info();
+    if (!theirs.isPrimary) throw new DatabaseError(`site ${from} does not answer as a primary`);
+    const session = started ?? (await this.#startEmpty());
+    if ((await session.settings("tls-replication"))["tls-replication"] === "yes")
+      throw new DatabaseError(NO_TLS, "database_setup", false);
+    const ours = await session.info();
+    const isAttached =
+      server.upstream(ours) === from &&
+      (ours.isLinked || ours.isCopying) &&
+      server.follower(theirs, server.place.site);
+    if (!isAttached) {
+      await session.call("REPLICAOF", ...NOWHERE);
+      await this.#keepOwn(session, source);
+    }
+    if ((await this.#kept.last())?.isWaiting) await this.#kept.record(null);
+    await this.#follow(session, source, report);
+    return `${server.product.name} replicates from site ${from}`;
+  }
+
+  async #follow(session: Session, source: Session, report: Report): Promise<void> {
+    const [server, { from }] = [this.#server, this.#job];
+    const [user, password] = [replicaUser(server.place.site), randomUUID()];
+    const [own, { host, port }] = [server.address(), server.address(from)];
+    await source.call(
+      "ACL",
+      "SETUSER",
+      user,
+      "resetpass",
+      "on",
+      `#${sha256(password)}`,
+      "+psync",
+      "+sync",
+      "+replconf",
+      "+ping",
+    );
+    await endHold(session);
+    await session.call("CONFIG", "SET", "masteruser", user, "masterauth", password);
+    await session.call("CONFIG", "SET", "replica-announce-ip", own.host, "replica-announce-port", own.port);
+    await session.call("REPLICAOF", host, port);
+    let activeMs = performance.now();
+    await poll(async () => {
+      const { isLinked, isCopying, fields } = await session.info();
+      if (isLinked) return true;
+      if (isCopying) report(`copying: ${sizeText(Number(fields["master_sync_read_bytes"]))}`);
+      if (server.follower(await source.info(), server.place.site)) activeMs = performance.now();
+      if (performance.now() < activeMs + CONNECT_MS) return false;
+      throw new DatabaseError(`replication from site ${from} does not start: see the server's log`);
+    }, this.#signal);
+  }
+
+  async #keepOwn(session: Session, source: Session): Promise<void> {
+    const [server, kept, signal] = [this.#server, this.#kept, this.#signal];
+    const [info, marker] = await Promise.all([session.info(), readMarker(session)]);
+    const [theirInfo, theirs] = await Promise.all([source.info(), readMarker(source)]);
+    if (covers(theirInfo, info)) return;
+    if (isEmpty(info, marker)) return this.#keepSnapshot(session);
+    if (!theirs?.branch.startsWith(theirInfo.run))
+      throw new DatabaseError(`the agent at site ${this.#job.from} has not taken charge of its server yet`);
+    const isFlushed = async (): Promise<boolean> =>
+      !Number((await session.info()).fields["aof_buffer_length"]);
+    if (!(await poll(isFlushed, signal, CONNECT_MS)))
+      throw new DatabaseError("the server cannot write its append-only file: see its log");
+    const tail = marker && (await this.#ownTail(session, marker, theirs));
+    if (tail === null) return this.#keepAll(session);
+    const { transactions, ranges } = tail;
+    if (transactions === 0) return;
+    const id = sha256(JSON.stringify([marker, tail])).slice(0, 12);
+    const note = `Writes that site ${this.#job.from} may lack. To repeat them: ${server.config.kind}-cli --pipe < commands.aof`;
+    const fill = async (draft: string): Promise<void> => {
+      const bytes = ranges.reduce((sum, { start, end }) => sum + end - start, 0);
+      await requireRoom(draft, bytes, "keeping what only this site has");
+      await writeFile(join(draft, "commands.aof"), commandsOf(tail), { signal });
+    };
+    await kept.requireConsent(
+      { id, transactions, keptIn: await kept.save(id, note, fill, signal) },
+      this.#job,
+    );
+  }
+
+  /** Null: it cannot be told. */
+  async #ownTail(session: Session, ours: Marker, theirs: Marker): Promise<Tail | null> {
+    let point = commonPoint(ours, theirs);
+    if (point === null) return null;
+    const [branch, beat] = point;
+    if (branch === ours.branch && beat >= ours.beat) {
+      if (await hasOwnWrites(this.#server, session, ours)) point = [branch, ours.beat, 0];
+      else if (beat > ours.beat) return NOTHING;
+    }
+    const files = await logFiles(session, this.#server.path());
+    const tail = await tailAfter(files, point, this.#signal).catch(() => null);
+    this.#signal.throwIfAborted();
+    return tail;
+  }
+
+  /** A server that has lost its append-only file ignores its snapshot, and a full sync would overwrite that. */
+  async #keepSnapshot(session: Session): Promise<void> {
+    const file = this.#server.path((await session.settings("dbfilename"))["dbfilename"] ?? "");
+    const found = await stat(file).catch(() => null);
+    const note = "A snapshot that an empty server had not loaded.";
+    if (found !== null)
+      await this.#kept.copy(`snapshot-${Math.round(found.mtimeMs)}`, [file], note, this.#signal);
+  }
+
+  /** The data stays in place until an operator agrees, and is then copied. `session`: null if it cannot be loaded. */
+  async #keepAll(session: Session | null): Promise<void> {
+    const [server, kept, signal] = [this.#server, this.#kept, this.#signal];
+    const files = await server.shell(
+      "listing files",
+      "stat -c '%n %s %Y' -- */*.manifest */*.aof 2>/dev/null || :",
+    );
+    const id = sha256(JSON.stringify([files, this.#job.epoch, session && (await readMarker(session))])).slice(
+      0,
+      12,
+    );
+    await kept.requireConsent({ id, transactions: null, keptIn: server.path() }, this.#job);
+    if (session !== null) {
+      // The files may lack what is in memory, and must not change during the copy.
+      const isIdle = async (): Promise<boolean> => {
+        const { fields } = await session.info();
+        return fields["rdb_bgsave_in_progress"] === "0" && fields["aof_rewrite_in_progress"] === "0";
+      };
+      await poll(isIdle, signal);
+      await session.call("BGSAVE");
+      await poll(isIdle, signal);
+      if ((await session.info()).fields["rdb_last_bgsave_status"] !== "ok")
+        throw new DatabaseError("the server cannot save a snapshot of what only it has: see its log");
+    }
+    const names =
+      session === null ? await list(server.path()) : Object.values(await session.settings("dbfilename"));
+    const paths = names.map((name) => server.path(name));
+    const keptIn = await kept.copy(id, paths, "The whole database, before a rejoin replaced it.", signal);
+    await kept.requireConsent({ id, transactions: null, keptIn }, this.#job);
+  }
+
+  async #isDamaged(): Promise<boolean> {
+    const server = this.#server;
+    if (await server.isRunning()) return false;
+    const script =
+      'for f in */*.manifest; do [ ! -e "$f" ] || "$1" "$f" >/dev/null 2>&1 || echo damaged; done';
+    const program = await server.program(`${server.config.kind}-check-aof`);
+    return (
+      (await server.shell("checking the append-only file", script, [program], { signal: this.#signal })) !==
+      ""
+    );
+  }
+
+  async #startEmpty(): Promise<Session> {
+    await this.#keepAll(null);
+    await this.#server.shell(
+      "removing the append-only file",
+      'for f in */*.manifest; do rm -r -- "$(dirname "$f")"; done',
+    );
+    return this.#server.start(this.#signal);
+  }
+}

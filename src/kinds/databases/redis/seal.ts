@@ -1,0 +1,58 @@
+/**
+ * Makes every start that of a replica of nowhere, which takes no writes and lets nobody copy it. The setting is in an
+ * included file, because CONFIG REWRITE on a primary would remove it from the server's own.
+ */
+import { readFile } from "node:fs/promises";
+import { dirname } from "node:path";
+import { killScript, ownersCommand, run } from "../programs.js";
+
+export const PROCESSES = "redis-server|valkey-server";
+/** Nothing can listen on port 0. */
+export const NOWHERE = ["127.0.0.1", 0] as const;
+export const STANDBY = `replicaof ${NOWHERE.join(" ")}\nreplica-read-only yes`;
+export const PROMOTED = `${STANDBY}\n# promoted`;
+
+const quote = (...words: string[]): string =>
+  words.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");
+
+/** The include must come after every `replicaof`, also one in another included file. */
+function writeCommand(config: string, text: string): string[] {
+  const script = `set -e; umask 022; c=${quote(config)}; f=$c.pointsman; line="include \\"$f\\""; ls "$c"
+    echo ${quote(text)} > "$f.$$"; sync "$f.$$"; mv "$f.$$" "$f"; sync .
+    [ "$(grep -iE '^\\s*(include|replicaof|slaveof)\\s' "$c" | tail -n 1)" = "$line" ] || { printf '\\n%s\\n' "$line" >> "$c"; sync "$c"; }`;
+  return ownersCommand(dirname(config), script);
+}
+
+export async function writeSeal(config: string, text: string): Promise<void> {
+  await run(`writing ${config}.pointsman`, writeCommand(config, text));
+}
+
+/** `isSealed`: the agent's setting is in force. `isStandby`: also, the agent has not promoted the running server. */
+export async function readSeal(
+  config: string,
+): Promise<Record<"isSealed" | "isStandby" | "startsWritable", boolean>> {
+  const own = await readFile(config, "utf8");
+  const included = (await readFile(`${config}.pointsman`, "utf8").catch(() => "")).trim();
+  const whole = own.replaceAll(`\ninclude "${config}.pointsman"`, `\n${included}`);
+  const isSealed = whole.includes(STANDBY);
+  const last = whole.match(/^[ \t]*(replicaof|slaveof) .*/gim)?.at(-1) ?? "no one";
+  return { isSealed, isStandby: isSealed && included === STANDBY, startsWritable: /no one/i.test(last) };
+}
+
+/**
+ * Runs a script in `data` as this user, and then as the owner. With `PrivateUsers`, as in Debian's unit, only root
+ * sees where the server works; without it, root in the agent's sandbox does not.
+ */
+export function asBoth(data: string, script: string): string {
+  return `(cd ${quote(data)} 2>/dev/null || exit 0; ${script}) && ${quote(...ownersCommand(data, script))}`;
+}
+
+/** The second kill is for a server that systemd restarted before it was sealed. */
+export function stopCommand(data: string, config: string): string[] {
+  const script = `end() { ${asBoth(data, killScript(PROCESSES, "KILL"))}; }
+    text=$(grep -qxF "include \\"$0.pointsman\\"" "$0" && cat "$0.pointsman")
+    [ "$text" != ${quote(STANDBY)} ] || exit 0
+    [ "$text" = ${quote(PROMOTED)} ] || { end; ${quote(...writeCommand(config, PROMOTED))}; }
+    end`;
+  return ["/bin/sh", "-c", script, config];
+}

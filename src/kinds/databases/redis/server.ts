@@ -1,0 +1,151 @@
+/** This host's server, and the way to those of the other sites. */
+import type { SiteId } from "../../../core/base/ids.js";
+import type { Follower } from "../../../core/model/data.js";
+import type { HostPort } from "../../../io/net/host-port.js";
+import { resolveSecret } from "../../../io/secrets/secret.js";
+import type { DatabasePlace, ServerConfig } from "../contract.js";
+import { DatabaseError } from "../error.js";
+import { addressOf, otherSites } from "../hosts.js";
+import { poll } from "../poll.js";
+import { finder, killScript, run } from "../programs.js";
+import { Service } from "../service.js";
+import { asBoth, NOWHERE, PROCESSES, readSeal, STANDBY, writeSeal } from "./seal.js";
+import { type Info, isRefused, Session } from "./session.js";
+
+export interface RedisConfig extends ServerConfig {
+  readonly kind: "redis" | "valkey";
+  readonly bin: string | null;
+  readonly config: string;
+  readonly user: string;
+  readonly secretFile: string | null;
+}
+
+export const NAMES = { redis: "Redis", valkey: "Valkey" } as const;
+
+/** The user as which a site replicates. A rejoin creates it at the source, and a restart or a promotion removes it. */
+export const replicaUser = (site: SiteId): string => `pointsman-replica-${site}`;
+
+export class Server extends Service {
+  readonly config: RedisConfig;
+  readonly place: DatabasePlace;
+  readonly others: readonly SiteId[];
+
+  constructor(config: RedisConfig, place: DatabasePlace) {
+    super({ name: NAMES[config.kind], owner: config.kind, processes: PROCESSES }, config);
+    this.config = config;
+    this.place = place;
+    this.others = otherSites(config, place);
+  }
+
+  address(site = this.place.site): HostPort {
+    return addressOf(this.config, site);
+  }
+
+  async password(): Promise<string> {
+    const path = this.config.secretFile;
+    return path === null
+      ? ""
+      : (await resolveSecret({ kind: "file", path }, {}, "password")).bytes.toString();
+  }
+
+  async connect(signal?: AbortSignal, address = this.address(), timeoutMs = 5000): Promise<Session> {
+    const session = await Session.open(address, timeoutMs, signal);
+    try {
+      await session.call("AUTH", this.config.user, await this.password());
+      return session;
+    } catch (error) {
+      session.end();
+      throw error;
+    }
+  }
+
+  /** The site that a replica is told to follow. */
+  upstream({ fields }: Info): SiteId | undefined {
+    return this.others.find((site) => {
+      const { host, port } = this.address(site);
+      return fields["master_host"] === host && fields["master_port"] === `${port}`;
+    });
+  }
+
+  /** That site as a primary lists it. */
+  follower({ fields }: Info, site: SiteId): (Follower & { readonly isOnline: boolean }) | undefined {
+    const { host, port } = this.address(site);
+    const line = Object.values(fields).findLast((text) => text.startsWith(`ip=${host},port=${port},`));
+    if (line === undefined) return undefined;
+    return {
+      site,
+      position: Number(/offset=(\d+)/.exec(line)?.[1] ?? 0),
+      isOnline: line.includes("state=online"),
+    };
+  }
+
+  override async isRunning(): Promise<boolean> {
+    const script = asBoth(this.path(), `${finder(PROCESSES)}; scan; echo $found`);
+    return (await run("listing processes", ["sh", "-c", script])) !== "";
+  }
+
+  async kill(signal: AbortSignal): Promise<void> {
+    if (!(await this.isRunning())) return;
+    await run(`stopping ${this.product.name}`, [
+      "sh",
+      "-c",
+      asBoth(this.path(), killScript(PROCESSES, "KILL")),
+    ]);
+    await this.halt(0, signal);
+  }
+
+  /** Starts it read-only unless it is running, and waits until it has loaded its data. */
+  async start(signal: AbortSignal): Promise<Session> {
+    const { kind, config } = this.config;
+    const listens = (): Promise<boolean> =>
+      this.connect(signal).then(
+        () => true,
+        (error) => !isRefused(error),
+      );
+    if (!(await listens())) {
+      if (!(await this.isRunning())) {
+        await writeSeal(config, STANDBY);
+        await this.launch(
+          async () => [await this.program(`${kind}-server`), config, "--daemonize", "yes"],
+          signal,
+        );
+      }
+      await poll(listens, signal, 3000);
+    }
+    const session = await this.connect(signal).catch((error: Error) => {
+      throw isRefused(error) ? new DatabaseError(`${error.message}: see the server's log`) : error;
+    });
+    await poll(async () => !(await session.info()).isLoading, signal);
+    return session;
+  }
+
+  /** Ends all writes. The server keeps its position, and still sends its replicas what they lack. */
+  async demote(session: Session): Promise<void> {
+    await session.atOnce(
+      ["CONFIG", "SET", "replica-read-only", "yes"],
+      ["REPLICAOF", ...NOWHERE],
+      // Pools would keep their connections. This also drops a promotion that is still on its way.
+      ["CLIENT", "KILL", "TYPE", "normal"],
+      ["CLIENT", "KILL", "TYPE", "pubsub"],
+    );
+  }
+
+  async stop(graceMs: number, signal: AbortSignal): Promise<string> {
+    const { config } = this.config;
+    const { isSealed, isStandby } = await readSeal(config).catch(() => ({
+      isSealed: false,
+      isStandby: false,
+    }));
+    const isPromoted = isSealed && !isStandby;
+    let mayWrite = !isStandby;
+    try {
+      const session = await this.connect(signal, this.address(), isPromoted ? Math.max(graceMs, 150) : 1000);
+      mayWrite = isPromoted || (await session.info()).isPrimary;
+      if (mayWrite) await this.demote(session);
+    } catch {
+      if (mayWrite) await this.kill(signal);
+    }
+    if (!isStandby) await writeSeal(config, STANDBY);
+    return `${this.product.name} takes no writes`;
+  }
+}

@@ -1,0 +1,127 @@
+/** One connection. It never reconnects, so all its answers come from the same process. */
+import type { Redis } from "ioredis";
+import type { HostPort } from "../../../io/net/host-port.js";
+import { DatabaseError } from "../error.js";
+
+export type Command = readonly [string, ...(string | number)[]];
+export type Fields = Readonly<Record<string, string>>;
+
+export interface Info {
+  /** Identifies the process. */
+  readonly run: string;
+  readonly isPrimary: boolean;
+  readonly isLoading: boolean;
+  /** A replica that streams. */
+  readonly isLinked: boolean;
+  /** A replica in a full sync. */
+  readonly isCopying: boolean;
+  /** Whether `timeline` and `position` describe a replica's data. A restart loses them. */
+  readonly hasPosition: boolean;
+  readonly timeline: string;
+  readonly position: number;
+  readonly fields: Fields;
+}
+
+export class Session {
+  readonly #client: Redis;
+  readonly #where: string;
+  /** Commands only say that the connection is closed. */
+  #cause: Error | undefined;
+
+  private constructor(client: Redis, where: string) {
+    this.#client = client.on("error", (error: Error) => (this.#cause = error));
+    this.#where = where;
+  }
+
+  /** The session ends on `signal`. */
+  static async open({ host, port }: HostPort, timeoutMs: number, signal?: AbortSignal): Promise<Session> {
+    const { Redis } = await import("ioredis");
+    signal?.throwIfAborted();
+    const client = new Redis(port, host, {
+      protocol: 2,
+      lazyConnect: true,
+      retryStrategy: null,
+      enableReadyCheck: false,
+      disableClientInfo: true,
+      connectTimeout: Math.min(timeoutMs, 2000),
+      commandTimeout: timeoutMs,
+      disconnectTimeout: 0,
+    });
+    const session = new Session(client, `${host}:${port}`);
+    const end = (): void => session.end();
+    signal?.addEventListener("abort", end);
+    client.once("end", () => signal?.removeEventListener("abort", end));
+    await client.connect().catch((error: Error) => session.#fail("connecting", error));
+    return session;
+  }
+
+  call<T = string>(...[name, ...words]: Command): Promise<T> {
+    return this.#client.call(name, ...words).catch((error: Error) => this.#fail(name, error)) as Promise<T>;
+  }
+
+  /** Sends one packet, which the server runs without turning to another client. An error skips no command. */
+  async atOnce(...commands: Command[]): Promise<void> {
+    const pipeline = this.#client.pipeline();
+    for (const [name, ...words] of commands) pipeline.call(name, ...words);
+    for (const [at, [error]] of ((await pipeline.exec()) ?? []).entries())
+      if (error !== null) this.#fail(commands[at]?.[0] ?? "", error);
+  }
+
+  async settings(...names: string[]): Promise<Fields> {
+    const words = await this.call<string[]>("CONFIG", "GET", ...names);
+    return Object.fromEntries(
+      words.flatMap((word, at) => (at % 2 === 0 ? [[word, words[at + 1] ?? ""]] : [])),
+    );
+  }
+
+  async info(): Promise<Info> {
+    const text = await this.call("INFO", "server", "persistence", "replication", "keyspace");
+    const fields: Fields = Object.fromEntries(
+      [...text.matchAll(/^(\w+):(.*)/gm)].map((line) => line.slice(1)),
+    );
+    const mode = fields["redis_mode"] ?? fields["server_mode"];
+    if (mode !== "standalone")
+      throw new DatabaseError(
+        `${this.#where} runs in ${mode} mode, which is not supported`,
+        "database_setup",
+        false,
+      );
+    return {
+      run: (fields["run_id"] ?? "").slice(0, 8),
+      isPrimary: fields["role"] === "master",
+      isLoading: fields["loading"] === "1" || fields["async_loading"] === "1",
+      isLinked: fields["master_link_status"] === "up",
+      isCopying: fields["master_sync_in_progress"] === "1",
+      hasPosition: fields["repl_backlog_active"] === "1",
+      timeline: (fields["master_replid"] ?? "").slice(0, 12),
+      position: Number(fields["master_repl_offset"]),
+      fields,
+    };
+  }
+
+  end(): void {
+    this.#client.disconnect();
+  }
+
+  #fail(what: string, error: Error): never {
+    const { message, code } = (this.#cause ?? error) as NodeJS.ErrnoException;
+    // The server repeats the arguments of a command that it does not know.
+    const text = `${what} at ${this.#where} failed: ${message.replace(/, with args.*/s, "") || code}`;
+    if (/^ERR (unknown command|Command .* not found)/.test(message))
+      throw new DatabaseError(`${text}: remove its \`rename-command\``, "database_setup");
+    if (!/^(NOAUTH|WRONGPASS|NOPERM|DENIED)/.test(message)) throw new DatabaseError(text);
+    throw new DatabaseError(`${text.slice(0, 150)}: check \`user\` and \`secretFile\``, "database_setup");
+  }
+}
+
+export function isRefused(error: unknown): boolean {
+  return (error as Error).message.includes("ECONNREFUSED");
+}
+
+/** Whether the replication offsets prove that one server has all the writes of another. */
+export function covers(one: Info, { hasPosition, timeline, position }: Info): boolean {
+  if (!hasPosition || !one.hasPosition) return false;
+  if (one.timeline === timeline) return position <= one.position;
+  const { master_replid2: previous = "", second_repl_offset: fork } = one.fields;
+  return previous.startsWith(timeline) && position < Number(fork);
+}

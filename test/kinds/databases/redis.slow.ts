@@ -1,0 +1,227 @@
+/** The ways in which Redis and Valkey lose data without a word, each on real servers. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import type { Diverged } from "../../../src/core/model/data.js";
+import { PASSWORD } from "../../e2e/data/redis-client.js";
+import { skipWithout } from "../../support/programs.js";
+import { until } from "../../support/until.js";
+import { exec } from "./postgresql.fixture.js";
+import { BINS, PROMOTE, RESUME, rejoin, type Site, STOP, SYNC, startPair, VERIFY } from "./redis.fixture.js";
+
+const times = (count: number, command: string): string[] => Array.from({ length: count }, () => command);
+
+async function divergedAt(site: Site): Promise<Diverged> {
+  return (await site.database.read()).diverged ?? assert.fail("nothing was found");
+}
+
+/** Waits for the replica's next attempt to replicate, which must fail. */
+async function isTurnedAway({ config }: Site): Promise<void> {
+  const log = (): string => readFileSync(`${config.data}.log`, "utf8");
+  const from = log().length;
+  await until("the replica is turned away", () => /Unable to AUTH|NOMASTERLINK/.test(log().slice(from)));
+}
+
+const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
+  "adoption and planned moves need no full sync, and keep the user's settings": async (a, b) => {
+    assert.deepEqual([await a.database.check(false), await b.database.check(false)], [[], []]);
+    await b.call("CONFIG SET min-replicas-to-write 1");
+    for (const [from, to] of [[a, b], [b, a]] as const) {
+      await from.call("INCR n");
+      await from.does({ kind: "drain", to: to.id }, { kind: "drain", to: to.id }, STOP);
+      await assert.rejects(from.call("INCR n"), /READONLY/);
+      await to.does(PROMOTE);
+      await to.restartAgent();
+      await to.does(PROMOTE);
+      assert.equal((await to.database.read()).holdsCommits, true);
+      await assert.rejects(to.call("INCR n"), /NOREPLICAS/);
+      await to.does(SYNC);
+      await from.does(rejoin(to));
+    }
+    assert.equal(await a.call("GET n"), "2");
+    assert.match(await a.call("INFO"), /sync_full:1\b/);
+    assert.match(await b.call("INFO"), /sync_full:0\b/);
+    assert.match(await b.call("CONFIG GET min-replicas-to-write"), /,1$/);
+  },
+
+  "a drain leaves the primary alone if the replica is away": async (a, b) => {
+    await a.loseReplica();
+    await a.refuses({ kind: "drain", to: b.id }, /not stopped/);
+    await a.call("INCR n");
+  },
+
+  "unreplicated writes are counted exactly, and can be loaded again": async (a, b) => {
+    await a.loseReplica();
+    await a.call("INCR n", "SELECT 3", "MULTI", "SET t 1 EX 999", `SET big ${"*\r\n".repeat(99_999)}`, "EXEC");
+    await a.does(VERIFY);
+    await a.call("PUBLISH c x", "EVAL redis.call('incr','n');redis.call('incr','n') 0");
+    await a.kill();
+    await b.does(PROMOTE, SYNC);
+    await a.does(STOP, rejoin(b));
+    const { transactions, keptIn } = await divergedAt(a);
+    assert.deepEqual([transactions, await a.call("GET n")], [3, "2"]);
+    await b.shell(`REDISCLI_AUTH=${PASSWORD} ${b.config.bin}/redis-cli -p ${b.port} --pipe < ${keptIn}/commands.aof`);
+    assert.deepEqual([await b.call("GET n"), await b.call("SELECT 3", "STRLEN big")], ["5", "299997"]);
+  },
+
+  "writes that a rewrite has made uncountable wait for an operator, and are kept": async (a, b) => {
+    await a.loseReplica();
+    await a.call("SET unreplicated 1", "BGREWRITEAOF");
+    await until("the rewrite ends", async () => /aof_rewrite_in_progress:0/.test(await a.call("INFO")));
+    await a.kill();
+    await b.does(PROMOTE, SYNC);
+    await a.refuses(rejoin(b), /--discard/);
+    await a.does(rejoin(b, (await divergedAt(a)).id));
+    const { transactions, keptIn } = await divergedAt(a);
+    assert.equal(transactions, null);
+    assert.ok(readFileSync(`${keptIn}/dump.rdb`).includes("unreplicated"));
+  },
+
+  "a damaged file is replaced only with consent": async (a, b) => {
+    await a.kill();
+    await a.shell('rm "$0"/*/*.incr.aof');
+    await b.does(PROMOTE, SYNC);
+    await a.refuses(rejoin(b), /--discard/);
+    await a.does(rejoin(b, (await divergedAt(a)).id));
+    assert.equal(await a.call("GET old"), "1");
+  },
+
+  "a server that cannot start for another reason is not taken for damaged": async (a, b) => {
+    await a.call("BGREWRITEAOF");
+    await until("the rewrite ends", async () => /aof_rewrite_in_progress:0/.test(await a.call("INFO")));
+    await a.kill();
+    await a.shell('echo misspelt yes >> "$0.conf"');
+    await b.does(PROMOTE, SYNC);
+    await a.refuses(rejoin(b), /misspelt/);
+  },
+
+  "a restarted replica rejoins by itself, unless somebody had promoted it": async (a, b) => {
+    await a.call(...times(30, "INCR n"), "WAIT 1 9000");
+    await b.kill();
+    await b.does(rejoin(a));
+    assert.equal((await b.database.read()).diverged, undefined);
+    await until("the rewrite ends", async () => /aof_rewrite_in_progress:0/.test(await b.call("INFO")));
+    await a.loseReplica();
+    await b.call("REPLICAOF NO ONE", ...times(11, "INCR n"));
+    await b.kill();
+    await b.refuses(rejoin(a), /1[13] transactions are only here/);
+  },
+
+  "a primary that restarts empty is neither copied nor resumed": async (a, b) => {
+    for (const site of [a, b]) await site.call("CONFIG REWRITE");
+    await a.kill();
+    await a.shell('rm -r "$0"/*');
+    await a.start();
+    await isTurnedAway(b);
+    await a.refuses(RESUME, /empty/);
+    await b.does(PROMOTE, SYNC);
+    await a.does(rejoin(b));
+    assert.equal(await a.call("GET old"), "1");
+    await b.kill();
+    await b.start();
+    assert.match(await b.call("ROLE"), /^slave,127.0.0.1,0,/);
+  },
+
+  "nor is one whose file has lost the include": async (a, b) => {
+    await a.shell('sed -i /^include/d "$0.conf"');
+    assert.match((await a.database.check(false))[0]?.message ?? "", /would start writable/);
+    await a.kill();
+    await a.shell('rm -r "$0"/*');
+    await a.start();
+    await isTurnedAway(b);
+    await b.refuses(rejoin(a), /not taken charge/);
+    await a.refuses(RESUME, /lacks writes/);
+    await assert.rejects(a.call("INCR n"), /READONLY/);
+    assert.equal(await b.call("GET old"), "1");
+  },
+
+  "an older primary is served only by hand, and even then not copied": async (a, b) => {
+    await a.shell('cp -a "$0" "$0.backup"');
+    await a.does(...Array.from({ length: 6 }, () => VERIFY));
+    await a.call(...times(20, "INCR n"), "WAIT 1 9000");
+    await a.kill();
+    await a.shell('rm -r "$0"; mv "$0.backup" "$0"');
+    await a.refuses(RESUME, /that it once had/);
+    await a.shell('rm -r "$0.state"');
+    await a.refuses(RESUME, /site b has writes/);
+    await a.call("REPLICAOF NO ONE");
+    await a.does(RESUME);
+    await isTurnedAway(b);
+    await b.refuses(rejoin(a), /20 transactions/);
+  },
+
+  "FLUSHALL is an ordinary write": async (a, b) => {
+    await a.call("FLUSHALL", "WAIT 1 9000");
+    await a.kill();
+    await a.does(RESUME);
+    await b.does(rejoin(a));
+    assert.equal(await b.call("DBSIZE"), "0");
+  },
+
+  "a replica that is out of memory or paused can be promoted": async (a, b) => {
+    await a.kill();
+    await b.call("CONFIG SET maxmemory 1", "CLIENT PAUSE 60000 WRITE");
+    await b.does(PROMOTE, SYNC, VERIFY);
+    assert.equal(await b.call("CONFIG GET maxmemory"), "maxmemory,1");
+  },
+
+  "the stop command spares a replica, and ends a frozen primary in a user namespace": async (a, b) => {
+    await a.kill();
+    const keeper = spawn("unshare", ["--user", "cat"]);
+    try {
+      for (const map of ["uid_map", "gid_map"])
+        await until("the namespace exists", () => writeFileSync(`/proc/${keeper.pid}/${map}`, "0 0 65536") ?? true);
+      await a.start("nsenter", "--user", `--target=${keeper.pid}`);
+    } finally {
+      keeper.kill();
+    }
+    await a.does(RESUME);
+    await a.shell('kill -STOP $(cat "$0.pid")');
+    for (const site of [a, b]) await exec("setpriv", "--bounding-set=-sys_ptrace", ...site.database.stopCommand);
+    assert.deepEqual([(await a.database.read()).role, (await b.database.read()).role], ["stopped", "standby"]);
+  },
+
+  "a primary that is stuck in a script is stopped": async (a) => {
+    const ended = assert.rejects(a.call("EVAL while(1)do\tend 0"));
+    await until("it is stuck", async () => (await a.database.read()).role === "unknown");
+    await a.does(STOP);
+    await ended;
+  },
+
+  "released servers keep their present roles through a restart": async (a, b) => {
+    await a.does({ kind: "drain", to: b.id });
+    await b.does(PROMOTE, SYNC);
+    await a.does(rejoin(b));
+    for (const site of [a, b]) await site.does({ kind: "release" });
+    for (const site of [b, a]) {
+      await site.kill();
+      await site.start();
+      assert.equal(await b.call("INCR n", "WAIT 1 9000"), "1");
+    }
+  },
+
+  "the check names what is wrong": async (a, b) => {
+    const told = async (site: Site): Promise<string> => JSON.stringify(await site.database.check(false));
+    await a.call("CONFIG SET appendonly no", "ACL SETUSER pointsman -replicaof");
+    await a.restartAgent({ data: b.config.data });
+    assert.match(await told(a), /`data` is.*appendonly yes.*replicaof/);
+    await a.restartAgent({ secretFile: null });
+    assert.match(await told(a), /WRONGPASS.*secretFile/);
+    await a.call("ACL SETUSER default nopass").then(() => a.restartAgent({ secretFile: null, user: "default" }));
+    assert.equal((await a.database.read()).role, "primary");
+    await a.kill();
+    await b.kill();
+    await a.shell(`rm -r "$0"/*; sed -i 's/^include.*/cluster-enabled yes\\ncluster-port ${b.port}/' "$0.conf"`);
+    await a.start();
+    await a.restartAgent();
+    assert.match(await told(a), /cluster mode/);
+  },
+};
+
+for (const kind of ["redis", "valkey"] as const) {
+  const needsRoot = process.getuid?.() !== 0 && process.env["CI"] !== "true" && "needs root";
+  const skip = skipWithout(`${BINS[kind]}/${kind}-server`) || needsRoot;
+  for (const [name, play] of Object.entries(CASES))
+    test(`${kind}: ${name}`, { skip }, async (t) => play(...(await startPair(t, kind))));
+}
