@@ -97,7 +97,9 @@ for (const [at, { name, setup, act, leader }] of chosen.entries()) {
   }
   await scene.destroy();
   scene = null;
-  if (values.rounds !== undefined || values.bail) break;
+  if (values.rounds !== undefined || (values.bail && broken.length > 0)) break;
 }
 console.log(JSON.stringify({ kind: kind.name, bin, cases, inapplicable, broken }));
 process.exitCode = broken.length > 0 ? 1 : 0;
+// A broken case may have left a timer or a connection behind.
+setTimeout(() => process.exit(), 2000).unref();

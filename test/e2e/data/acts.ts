@@ -6,7 +6,7 @@ import { until } from "../../support/until.js";
 import { PLACE, PLACES } from "../tickets/deployment.js";
 import { HOSTS, type HostName } from "../tickets/network.js";
 import { boot, cutOff, powerOff, setHook, strike } from "./faults.js";
-import type { Act } from "./play.js";
+import { type Act, settleAndJudge } from "./play.js";
 import { type DataScene, dataAt, other } from "./scene.js";
 
 export const LEASE_MS = 3000;
@@ -92,6 +92,7 @@ export function killedIn(
       const cause = (): Promise<void> | undefined =>
         isPlanned ? scene.beginMove(standby) : void servers[primary].kill();
       if (await strike(scene, { step, leader, cause, fault: () => unit.crash() })) return;
+      if (!isPlanned) await settleAndJudge(scene);
       primary = await scene.settle();
     }
     assert.fail(`none of ${STRIKES_MAX} kills fell into ${step}`);

@@ -8,7 +8,7 @@ import { until } from "../../support/until.js";
 import type { Place } from "../tickets/deployment.js";
 import type { HostName } from "../tickets/network.js";
 import { clockMs, FROM_WALL_MS } from "../tickets/watched.js";
-import { type Evidence, judge, outageMs } from "./judge.js";
+import { type Evidence, type Judgement, judge, outageMs } from "./judge.js";
 import { type DataScene, dataAt, other } from "./scene.js";
 
 export interface Roles {
@@ -31,7 +31,7 @@ export interface Played {
 
 /** `leader`: null for an act that begins at the first start. Throws if a promise was broken. */
 export async function play(scene: DataScene, act: Act, leader: Place | null = "c"): Promise<Played> {
-  const { on, writers, setup, kind } = scene;
+  const { on } = scene;
   let primary: HostName = "a";
   let index = 0;
   if (leader !== null) {
@@ -39,8 +39,27 @@ export async function play(scene: DataScene, act: Act, leader: Place | null = "c
     primary = await scene.settle();
     index = (await on.status("c")).raft.applied;
   }
+  scene.judgedIndex = index;
   const fromMs = clockMs();
   await act(scene, { primary, standby: other(primary) });
+  const { acks, lost, failover } = await settleAndJudge(scene);
+  const steps = (await scene.history(index))
+    .filter(({ kind }) => kind === "decision" || kind === "step_finished")
+    .map(({ step, wallMs }) => `${step ?? "decision"} ${Math.round(wallMs + FROM_WALL_MS - fromMs)}`);
+  return {
+    outageMs: leader === null ? null : outageMs(acks, fromMs),
+    acknowledged: acks.filter(({ atMs }) => atMs > fromMs).length,
+    lost: lost.length,
+    failover,
+    steps: steps.join(", "),
+  };
+}
+
+/** The report describes only the last switch, so an act with several failovers calls this between them. */
+export async function settleAndJudge(
+  scene: DataScene,
+): Promise<Pick<Evidence, "acks" | "failover"> & Pick<Judgement, "lost">> {
+  const { writers, setup, kind, judgedIndex: index } = scene;
   await scene.settle();
   writers.run([]);
   const [records, report] = [await scene.history(index), await scene.report()];
@@ -66,16 +85,8 @@ export async function play(scene: DataScene, act: Act, leader: Place | null = "c
   });
   assert.ok(broken.length === 0, broken.join("; "));
   writers.acks = writers.acks.filter((ack) => !lost.includes(ack));
-  const steps = records
-    .filter(({ kind }) => kind === "decision" || kind === "step_finished")
-    .map(({ step, wallMs }) => `${step ?? "decision"} ${Math.round(wallMs + FROM_WALL_MS - fromMs)}`);
-  return {
-    outageMs: leader === null ? null : outageMs(acks, fromMs),
-    acknowledged: acks.filter(({ atMs }) => atMs > fromMs).length,
-    lost: lost.length,
-    failover,
-    steps: steps.join(", "),
-  };
+  scene.judgedIndex = Math.max(index, plan?.index ?? 0);
+  return { acks, lost, failover };
 }
 
 /** Gives the last rows time to reach the standby. */

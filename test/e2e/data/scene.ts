@@ -41,6 +41,8 @@ export class DataScene {
   readonly writers: Writers;
   /** The `Diverged.id` of each `rejoin --discard`. */
   readonly discarded = new Set<string>();
+  /** The switches up to this entry of the log are accounted for. */
+  judgedIndex = 0;
 
   private constructor(on: Deployment, kind: Kind, setup: Setup, servers: Servers) {
     this.on = on;
