@@ -117,7 +117,16 @@ export async function startPair(t: TestContext, kind: keyof typeof BINS): Promis
       `bind 127.0.0.1\nport ${ports[id]}\ndir ${data}\nlogfile ${data}.log\npidfile ${data}.pid\nappendonly yes
 repl-diskless-sync-delay 0\nrequirepass ${PASSWORD}\nmasterauth ${PASSWORD}\nuser pointsman on >${PASSWORD} +@all\n${role}`,
     );
-    return new Site(id, { kind, data, hosts, unit: null, bin: BINS[kind], config, user: "pointsman", secretFile });
+    return new Site(id, {
+      kind,
+      data,
+      hosts,
+      unit: null,
+      bin: BINS[kind],
+      config,
+      user: "pointsman",
+      secretFile,
+    });
   };
   const [a, b] = [prepare("a", ""), prepare("b", `replicaof 127.0.0.1 ${ports.a}`)];
   t.after(async () => {

@@ -27,7 +27,10 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
   "adoption and planned moves need no full sync, and keep the user's settings": async (a, b) => {
     assert.deepEqual([await a.database.check(false), await b.database.check(false)], [[], []]);
     await b.call("CONFIG SET min-replicas-to-write 1");
-    for (const [from, to] of [[a, b], [b, a]] as const) {
+    for (const [from, to] of [
+      [a, b],
+      [b, a],
+    ] as const) {
       await from.call("INCR n");
       await from.does({ kind: "drain", to: to.id }, { kind: "drain", to: to.id }, STOP);
       await assert.rejects(from.call("INCR n"), /READONLY/);
@@ -53,7 +56,14 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
 
   "unreplicated writes are counted exactly, and can be loaded again": async (a, b) => {
     await a.loseReplica();
-    await a.call("INCR n", "SELECT 3", "MULTI", "SET t 1 EX 999", `SET big ${"*\r\n".repeat(99_999)}`, "EXEC");
+    await a.call(
+      "INCR n",
+      "SELECT 3",
+      "MULTI",
+      "SET t 1 EX 999",
+      `SET big ${"*\r\n".repeat(99_999)}`,
+      "EXEC",
+    );
     await a.does(VERIFY);
     await a.call("PUBLISH c x", "EVAL redis.call('incr','n');redis.call('incr','n') 0");
     await a.kill();
@@ -61,7 +71,9 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     await a.does(STOP, rejoin(b));
     const { transactions, keptIn } = await divergedAt(a);
     assert.deepEqual([transactions, await a.call("GET n")], [3, "2"]);
-    await b.shell(`REDISCLI_AUTH=${PASSWORD} ${b.config.bin}/redis-cli -p ${b.port} --pipe < ${keptIn}/commands.aof`);
+    await b.shell(
+      `REDISCLI_AUTH=${PASSWORD} ${b.config.bin}/redis-cli -p ${b.port} --pipe < ${keptIn}/commands.aof`,
+    );
     assert.deepEqual([await b.call("GET n"), await b.call("SELECT 3", "STRLEN big")], ["5", "299997"]);
   },
 
@@ -171,15 +183,22 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     const keeper = spawn("unshare", ["--user", "cat"]);
     try {
       for (const map of ["uid_map", "gid_map"])
-        await until("the namespace exists", () => writeFileSync(`/proc/${keeper.pid}/${map}`, "0 0 65536") ?? true);
+        await until(
+          "the namespace exists",
+          () => writeFileSync(`/proc/${keeper.pid}/${map}`, "0 0 65536") ?? true,
+        );
       await a.start("nsenter", "--user", `--target=${keeper.pid}`);
     } finally {
       keeper.kill();
     }
     await a.does(RESUME);
     await a.shell('kill -STOP $(cat "$0.pid")');
-    for (const site of [a, b]) await exec("setpriv", "--bounding-set=-sys_ptrace", ...site.database.stopCommand);
-    assert.deepEqual([(await a.database.read()).role, (await b.database.read()).role], ["stopped", "standby"]);
+    for (const site of [a, b])
+      await exec("setpriv", "--bounding-set=-sys_ptrace", ...site.database.stopCommand);
+    assert.deepEqual(
+      [(await a.database.read()).role, (await b.database.read()).role],
+      ["stopped", "standby"],
+    );
   },
 
   "a primary that is stuck in a script is stopped": async (a) => {
@@ -208,11 +227,15 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     assert.match(await told(a), /`data` is.*appendonly yes.*replicaof/);
     await a.restartAgent({ secretFile: null });
     assert.match(await told(a), /WRONGPASS.*secretFile/);
-    await a.call("ACL SETUSER default nopass").then(() => a.restartAgent({ secretFile: null, user: "default" }));
+    await a
+      .call("ACL SETUSER default nopass")
+      .then(() => a.restartAgent({ secretFile: null, user: "default" }));
     assert.equal((await a.database.read()).role, "primary");
     await a.kill();
     await b.kill();
-    await a.shell(`rm -r "$0"/*; sed -i 's/^include.*/cluster-enabled yes\\ncluster-port ${b.port}/' "$0.conf"`);
+    await a.shell(
+      `rm -r "$0"/*; sed -i 's/^include.*/cluster-enabled yes\\ncluster-port ${b.port}/' "$0.conf"`,
+    );
     await a.start();
     await a.restartAgent();
     assert.match(await told(a), /cluster mode/);

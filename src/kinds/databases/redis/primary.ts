@@ -120,8 +120,14 @@ export async function endHold(session: Session): Promise<string> {
 export async function verify(server: Server, heartbeat: Heartbeat, signal: AbortSignal): Promise<string> {
   const own = server.address();
   const host = server.place.addresses[0]?.split("/")[0] ?? own.host;
-  await heartbeat.write(await server.connect(signal, { ...own, host }));
-  return `a test write through ${host} was accepted`;
+  try {
+    await heartbeat.write(await server.connect(signal, { ...own, host }));
+    return `a test write through ${host} was accepted`;
+  } catch (error) {
+    // The other site is just as full, and clients must get in to delete keys.
+    if (!(error as Error).message.includes(": OOM ")) throw error;
+    return `the primary answers at ${host}, but has reached maxmemory`;
+  }
 }
 
 export async function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<string> {

@@ -176,16 +176,11 @@ export class Rejoining {
     await kept.requireConsent({ id, transactions: null, keptIn }, this.#job);
   }
 
+  /** Whether a file that the manifest lists is missing. Other damage may be repairable, so it is left to an operator. */
   async #isDamaged(): Promise<boolean> {
-    const server = this.#server;
-    if (await server.isRunning()) return false;
-    const script =
-      'for f in */*.manifest; do [ ! -e "$f" ] || "$1" "$f" >/dev/null 2>&1 || echo damaged; done';
-    const program = await server.program(`${server.config.kind}-check-aof`);
-    return (
-      (await server.shell("checking the append-only file", script, [program], { signal: this.#signal })) !==
-      ""
-    );
+    if (await this.#server.isRunning()) return false;
+    const script = `for f in $(awk '/^file [^"].* type [bi]/ { print $2 }' */*.manifest); do ls */"$f" >&2 || echo "$f"; done`;
+    return (await this.#server.shell("reading the manifest", script)) !== "";
   }
 
   async #startEmpty(): Promise<Session> {
