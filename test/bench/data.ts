@@ -5,7 +5,7 @@
  *
  *   --cases WORDS   with commas: the cases whose names start with one, such as sync/; a wrong word lists them
  *   --version NAME  debian (default), newest, or the directory with the server's programs
- *   --rounds N      instead of the cases: so many random faults in a row on one deployment, with `loss: none` or else 1MB
+ *   --rounds N      instead of the cases: so many random faults on one deployment, with `loss: none` or else 1MB
  *   --seed N        chooses those faults (default 1)
  *   --bail          stop at the first case that fails
  *

@@ -1,6 +1,6 @@
 /**
- * A restart loses the replication offset, so the primary's agent writes a numbered marker every second. It is a function
- * library: that is replicated and persisted in order with the writes, but is no key, and outlasts FLUSHALL and eviction.
+ * A restart loses the replication offset, so the primary's agent writes a numbered marker every second. It is a
+ * function library: replicated and persisted in order with the writes, but no key, so FLUSHALL and eviction spare it.
  */
 import { randomBytes } from "node:crypto";
 import type { Command, Info, Session } from "./session.js";

@@ -176,7 +176,7 @@ export class Rejoining {
     await kept.requireConsent({ id, transactions: null, keptIn }, this.#job);
   }
 
-  /** Whether a file that the manifest lists is missing. Other damage may be repairable, so it is left to an operator. */
+  /** Whether a file that the manifest lists is missing. An operator may be able to repair other damage. */
   async #isDamaged(): Promise<boolean> {
     if (await this.#server.isRunning()) return false;
     const script = `for f in $(awk '/^file [^"].* type [bi]/ { print $2 }' */*.manifest); do ls */"$f" >&2 || echo "$f"; done`;
