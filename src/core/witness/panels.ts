@@ -18,7 +18,7 @@ import {
   type PanelMember,
   unaidedHolders,
 } from "../model/failsafe.js";
-import { lookup } from "../model/group.js";
+import { lookup, runningPlan } from "../model/group.js";
 import { agentsAt, grantorWaitMs, holdersOf, type LeaseTerms, leaseTerms } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { GroupState } from "../model/state.js";
@@ -139,6 +139,9 @@ export class Panels {
     const wanted = hasUnknownPanels(state) ? UNCHANGED : this.wanted(group, state);
     if (wanted === UNCHANGED || JSON.stringify(wanted) === JSON.stringify(panel)) return;
     if (wanted !== null && former.length >= FORMER_MAX) return;
+    // The coming fence would wait for a silent holder again, although an operator has declared its host off.
+    const isLeaving = (runningPlan(state)?.to ?? state.ticket.site) !== state.ticket.site;
+    if (panel === null && isLeaving && holdersOf(group, state.ticket).some(this.isSilent)) return;
     // The floor rises before the first panel, so that a member never looks like an agent that has heard of none.
     this.propose(state, compareFloors(floor, NO_FLOOR) === 0 ? null : wanted);
   }
