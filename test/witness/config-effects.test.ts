@@ -14,7 +14,7 @@ import {
   type TargetConfig,
 } from "../../src/core/model/config.js";
 import type { ServiceEffect } from "../../src/protocol/admin/wire-config.js";
-import { effectsOf } from "../../src/witness/config/effects.js";
+import { effectsOf, unwatchedAgentsFilter } from "../../src/witness/config/effects.js";
 import { type Configured, stateUnder } from "../../src/witness/config/forecast.js";
 import { lookUpNames } from "../../src/witness/config/outlook.js";
 import { A, B, config, decideCommand, group, withPrimary } from "../core/model/fixture.js";
@@ -244,7 +244,7 @@ function apply(w: World, edit: Edit): void {
 }
 
 async function predict(w: World, edit: Edit): Promise<readonly ServiceEffect[]> {
-  const answer = ask(w, { kind: "status", linearizable: false });
+  const answer = ask(w, { kind: "status", linearizable: false, filter: unwatchedAgentsFilter(stateOf(w)) });
   assert.ok(answer.kind === "status");
   const { clusterTimeMs: nowMs, agents } = answer.status;
   const before = stateOf(w);

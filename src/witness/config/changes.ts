@@ -37,7 +37,7 @@ import type {
 import { mergeWarnings } from "../../schema/merge-warnings.js";
 import { formatPath, formatProblem } from "../../schema/problem.js";
 import type { Runtime } from "../runtime.js";
-import { effectsOf, hasUnwatchedAgents } from "./effects.js";
+import { effectsOf, unwatchedAgentsFilter } from "./effects.js";
 import { type Configured, stateUnder } from "./forecast.js";
 import {
   interruptionWarnings,
@@ -346,7 +346,7 @@ export class ConfigChanges implements ConfigBackend {
     results: TrialResults,
     signal: AbortSignal,
   ): Promise<readonly ServiceEffect[] | Refusal> {
-    const filter = hasUnwatchedAgents(base) ? { briefAbove: 0 } : NO_GROUPS;
+    const filter = unwatchedAgentsFilter(base);
     const answer = await this.#ask({ kind: "status", linearizable: false, filter }, signal);
     if (answer.kind === "refused") return answer;
     assert(answer.kind === "status", "a status is answered with a status");

@@ -6,12 +6,13 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { isSame } from "../../config/difference.js";
 import type { SiteId } from "../../core/base/ids.js";
 import { judgeGroup } from "../../core/health/health.js";
-import type { AgentHeard } from "../../core/model/admin.js";
+import type { AgentHeard, StatusFilter } from "../../core/model/admin.js";
 import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
 import { agentTarget, holdersOf } from "../../core/model/lease.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import type { GroupState } from "../../core/model/state.js";
+import { NO_GROUPS } from "../../core/model/status-filter.js";
 import { mayHold } from "../../core/witness/agent-reply.js";
 import type { ServiceEffect } from "../../protocol/admin/wire-config.js";
 import { listed } from "../../text/words.js";
@@ -34,7 +35,7 @@ export interface Transition {
 }
 
 export interface Knowledge extends Outlook {
-  /** Needed only where `hasUnwatchedAgents`. */
+  /** Needed only for the groups of `unwatchedAgentsFilter`. */
   readonly agents?: readonly AgentHeard[];
 }
 
@@ -69,11 +70,12 @@ export function affectedGroups({ before, after }: Transition): readonly string[]
   ];
 }
 
-/** Whether agents may still hold a ticket although `fence` no longer names them, so that the state has no verdict. */
-export function hasUnwatchedAgents({ config, groups }: Configured): boolean {
-  return config.groups.some(
+/** Selects the groups whose agents may hold a ticket although `fence` no longer names them: they have no verdict. */
+export function unwatchedAgentsFilter({ config, groups }: Configured): StatusFilter {
+  const unwatched = config.groups.filter(
     ({ id, fence }) => fence.kind !== "agent" && lookup(groups, id)?.ticket.lease !== undefined,
   );
+  return unwatched.length === 0 ? NO_GROUPS : { groups: unwatched.map(({ id }) => id) };
 }
 
 /** Interruptions first. */
