@@ -72,9 +72,9 @@ scenario("a spare that has not heard of the drain does not undo it", (seed) => {
 
 scenario("a failover takes every spare's right to be elected", (seed) => {
   const scene = pairs(seed, LONG_LEASE);
+  scene.jobs("a").faults.set("rejoin", "fails");
   scene.world.outside.set("shop/a/web", "refused");
   scene.writesAt("b");
-  scene.isolate("a");
   scene.stays();
 });
 

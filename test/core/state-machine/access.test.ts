@@ -38,3 +38,12 @@ test("a second revocation from a clock that is behind does not shorten the first
   const access = accessAfter({ ...revoke, untilWallMs: 2000 }, { ...revoke, untilWallMs: 1000 });
   assert.deepEqual(access?.revocations, [{ name: "operator/ben", untilWallMs: 2000 }]);
 });
+
+test("a revocation leaves those of other names in force", () => {
+  const revoke = { kind: "access_revoke", untilWallMs: 1000, by: "anna" } as const;
+  const access = accessAfter({ ...revoke, name: "agent/a" }, { ...revoke, name: "agent/b" });
+  assert.deepEqual(
+    access?.revocations.map(({ name }) => name),
+    ["agent/a", "agent/b"],
+  );
+});

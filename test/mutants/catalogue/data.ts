@@ -176,8 +176,7 @@ export const DATA: readonly Mutant[] = [
     "Z23",
     "C7: a silent leader goes on speaking for its site",
     "S12 DataRecovers",
-    "after its own election",
+    "leader's agent",
     health("data-speaker", "latestMs - atMonoMs <= silentMs", "true"),
-    health("data-speaker", " || other.position - one.position", ""),
   ),
 ];
