@@ -22,6 +22,7 @@ import type { Path } from "../schema/problem.js";
 import { formatDuration, plainHost } from "../schema/values.js";
 import { commandsOfGroup, commandsOfReceivers } from "./commands.js";
 import { CORES_ADVISED_MAX, MEMORY_ADVISED_MAX, witnessCost } from "./cost.js";
+import { adviseData } from "./data.js";
 import { adviseRecords } from "./record-advise.js";
 import { adviseRoutes } from "./route-advise.js";
 import { probesOfGroup, singleProbes } from "./single-probes.js";
@@ -235,6 +236,7 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
     const remedy = `Write a period longer than ${formatDuration(budget.switches * holdDownMs)}, or fewer switches.`;
     warn("budget_never_spent", [...path, "budget"], message, remedy);
   }
+  adviseData(group, path, warn);
   adviseRoutes(config, group, path, warn);
   for (const at of group.sites) {
     for (const target of at.targets)

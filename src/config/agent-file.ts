@@ -267,7 +267,7 @@ const groupSchema = z.strictObject({
   ),
   database: describe(
     databaseSchema.optional(),
-    "The [database](postgresql.md) on this host, which is writable only while the site is primary. The group needs `data` in the witnesses' configuration.",
+    "The [database](databases.md) on this host, which is writable only while the site is primary. The group needs `data` in the witnesses' configuration.",
   ),
   services: describe(
     oneOrMore(serviceSchema).optional(),

@@ -1,7 +1,9 @@
 /** A group's `data`: how much a failover of its database may lose. */
 import { z } from "zod";
+import { type GroupConfig, isRequiredOfPrimary } from "../core/model/config.js";
 import type { DataConfig } from "../core/model/data.js";
 import { BYTE_UNITS } from "../core/model/data-text.js";
+import type { Warn } from "../schema/advice-codes.js";
 import { DEFAULTS } from "../schema/defaults.js";
 import { describe, durationDefault } from "../schema/describe.js";
 import type { Finding, Path } from "../schema/problem.js";
@@ -74,4 +76,19 @@ export function checkData(fence: string, onDrainFailure: string | undefined, pat
       value: onDrainFailure,
     });
   return findings;
+}
+
+/** A site that elects its own leader is up while any of its servers is; its agents report a failed election. */
+export function adviseData({ data, sites }: GroupConfig, path: Path, warn: Warn): void {
+  for (const { site, anyAgent, targets } of data === undefined ? [] : sites) {
+    const required = targets.filter(isRequiredOfPrimary);
+    if (anyAgent !== true || required.length === 0) continue;
+    if (required.some(({ probe }) => probe.kind === "combined" && probe.listedAs !== "all")) continue;
+    warn(
+      "check_before_election",
+      [...path, "sites", site, "targets"],
+      "a check of one database server, or of the leader, turns a failover within the site into one between sites",
+      "Check all of its servers as one: any: [{ tcp: HOST1:5432 }, { tcp: HOST2:5432 }].",
+    );
+  }
 }

@@ -172,7 +172,7 @@ export const groupSchema = z.strictObject({
   ),
   data: describe(
     dataSchema.optional(),
-    "With `fence: agent`: the agents manage the group's [database](postgresql.md).",
+    "With `fence: agent`: the agents manage the group's [database](databases.md).",
   ),
   failsafe: describe(
     word(["standbys", "always", "off"]).optional(),

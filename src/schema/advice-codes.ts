@@ -28,6 +28,8 @@ export const ADVICE_CODES = {
   probe_timeout_over_interval: "the next probe is due before the last one may have ended",
   exec_probe_fast: "a process is started at a high rate",
   plugin_warning: "a service that only answers slowly counts neither as up nor as down",
+  check_before_election:
+    "the group may leave a site while [Patroni](databases.md#patroni) is still electing another leader there",
   duplicate_probe: "two targets are probed in the same way",
   false_alarm_extreme: "a silent target is marked down too early or too late",
   tls_unverified: "the probe accepts any certificate",

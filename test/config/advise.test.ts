@@ -127,6 +127,16 @@ const cases: { name: string; code: AdviceCode; path: string; line: number; text:
     text: changed([route, `    holdDown: 1m\n    budget: { switches: 3, within: 3m }\n${route}`]),
   },
   {
+    name: "a check of one server at a site that elects its own leader",
+    code: "check_before_election",
+    path: "groups.shop.sites.a.targets",
+    line: 20,
+    text: changed(
+      [route, `    fence: agent\n    data: { loss: 1MB }\n${route}`],
+      ["      a:\n", "      a:\n        agents: { any: [a-1, a-2] }\n"],
+    ),
+  },
+  {
     name: "a verify shorter than the time to live",
     code: "verify_below_ttl",
     path: "groups.shop.verify.timeout",

@@ -45,3 +45,17 @@ test("a change is named as the file has it", () => {
   const changes = differencesOf(accept(withLoss("16MB")).config, accept(withLoss("none")).config);
   assert.match(changes.map(({ text }) => text).join(), /loss 16 MB → none$/);
 });
+
+test("a site may need any one of its databases' agents, and should then check any of its servers", () => {
+  const elects = (fence: string): string =>
+    withKeys(fence, "data: { loss: 1MB }").replace("      a:\n", "$&        agents: { any: [a-1, a-2] }\n");
+  const isWarned = (text: string) =>
+    accept(text).warnings.some(({ code }) => code === "check_before_election");
+  const text = elects("fence: agent");
+  assert.equal(isWarned(text), true);
+  assert.equal(
+    isWarned(text.replace(/web: .*/, "web: { any: [{ tcp: h1:5432 }, { tcp: h2:5432 }] }")),
+    false,
+  );
+  assert.deepEqual(paths(elects("fence: { agent: { stop: 5s } }")), ["groups.shop.sites.a.agents"]);
+});

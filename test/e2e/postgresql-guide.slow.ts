@@ -26,7 +26,9 @@ const GUIDE = readFileSync(join(THIS, "docs/postgresql.md"), "utf8")
   .replaceAll("eth0", "lan0");
 const BLOCKS = [...GUIDE.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, text = ""]) => text);
 const [BOTH = "", AT_A = "", AT_B = "", INIT = "", DATA = "", DATABASE = "", ...REST] = BLOCKS;
-const [UNITS = "", CHECK = "", KILL = "", MOVE_BACK = "", DISCARD = "", BY_HAND = "", ...UNTESTED] = REST;
+const [UNITS = "", CHECK = "", KILL = "", MOVE_BACK = "", BY_HAND = "", ...UNTESTED] = REST;
+const DISCARD =
+  /^pointsman rejoin .*/m.exec(readFileSync(join(THIS, "docs/databases.md"), "utf8"))?.[0] ?? "";
 
 /** What installing the package leaves, and a way in for the test's client. */
 const INSTALL = `rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass
