@@ -40,14 +40,14 @@ export function checkDatabases(site: string, groups: readonly GroupResources[]):
         remedy,
       });
     // The schema has checked them.
-    const servers = new Map(
-      Object.entries(hosts).map(([name, text]) => [name, splitHostPort(text) as HostPort]),
+    const servers = Object.entries<string | readonly string[]>(hosts).flatMap(([name, texts]) =>
+      [texts].flat().map((text) => [name, splitHostPort(text) as HostPort] as const),
     );
-    const own = servers.get(site);
+    const [own, ...peers] = servers.filter(([name]) => name === site).map(([, address]) => address);
     if (own === undefined)
       add("missing", ["hosts"], null, `lacks this agent's site, ${site}`, "List the database of every site.");
     const service = unit && shortName(unit);
-    for (const [key, value] of Object.entries({ data, unit: service, hosts: hosts[site] })) {
+    for (const [key, value] of Object.entries({ data, unit: service, hosts: hosts[site]?.toString() })) {
       if (!value) continue;
       const owner = owners.get(value);
       owners.set(value, group);
@@ -70,7 +70,11 @@ export function checkDatabases(site: string, groups: readonly GroupResources[]):
       for (const [name, { host }] of servers) {
         if (addresses.some(({ address }) => isWithin(host, address)))
           add("invalid", ["hosts", name], host, `moves with group ${other}`, "Write the host's own address.");
-        else if (name !== site && own !== undefined && isShutOut(host, own.port, ports)) {
+        else if (
+          (name !== site || peers.length > 0) &&
+          own !== undefined &&
+          isShutOut(host, own.port, ports)
+        ) {
           const remedy = `Add it to \`ports.allow\` of group ${other}, or the fence cuts off replication.`;
           add(
             "invalid",

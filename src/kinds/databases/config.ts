@@ -16,8 +16,17 @@ export function name(pattern: RegExp, what: string): z.ZodType<string, unknown> 
 }
 
 export function hostsKey(port: number): z.ZodType<Record<string, string>, unknown> {
-  const hosts = named("site", hostPort(port), siteName).superRefine((sites, context) => {
-    for (const [, address] of repeated(Object.values(sites))) {
+  return describe(
+    bySite(hostPort(port)),
+    "For each site, the address at which the other sites reach its server.",
+  );
+}
+
+export function bySite<T extends string | string[]>(
+  addresses: z.ZodType<T, unknown>,
+): z.ZodType<Record<string, T>, unknown> {
+  return named("site", addresses, siteName).superRefine((sites, context) => {
+    for (const [, address] of repeated(Object.values<string | string[]>(sites).flat())) {
       const remedy = "Write each server's own address, not the one that moves.";
       report(
         context,
@@ -26,7 +35,6 @@ export function hostsKey(port: number): z.ZodType<Record<string, string>, unknow
       );
     }
   });
-  return describe(hosts, "For each site, the address at which the other sites reach its server.");
 }
 
 export function unitKey(example: string, defaultText: string): z.ZodOptional<z.ZodType<string, unknown>> {

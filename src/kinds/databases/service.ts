@@ -14,7 +14,7 @@ export interface Product {
   readonly processes: string;
 }
 
-interface ServiceConfig extends ServerConfig {
+interface ServiceConfig extends Omit<ServerConfig, "hosts"> {
   readonly bin: string | null;
 }
 

@@ -28,8 +28,7 @@ export function breakReplication({ on, kind }: DataScene, standby: HostName): ()
 }
 
 /** Ends every process of the host, and resets what its kernel held. Unflushed writes survive, unlike in a power cut. */
-export async function powerOff(scene: DataScene, site: HostName): Promise<void> {
-  const host = scene.on.host(site);
+export async function powerOff(scene: DataScene, site: HostName, host = scene.on.host(site)): Promise<void> {
   const pids = host.processes();
   // A zombie would still own its pid file.
   await until(

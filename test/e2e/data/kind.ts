@@ -52,6 +52,8 @@ export interface Server {
   /** The value of `database` in the agent's file. */
   readonly settings: object;
   readonly log: string;
+  /** That of a program that manages the server. */
+  readonly otherLog?: string;
   /** Starts a new primary, with the settings that the guide asks for. */
   create(): Promise<void>;
   /** Starts a standby of that site, without Pointsman. */

@@ -16,12 +16,12 @@ import type { HostName } from "../tickets/network.js";
 import type { Activity, Contents, Defect, Kind, Server, ServerPlace } from "./kind.js";
 import { open, PORT } from "./postgresql-client.js";
 
-const HOME = "/var/lib/postgresql";
-const DATA = `${HOME}/data`;
-const PASSWORD = "only-for-this-test";
+export const HOME = "/var/lib/postgresql";
+export const DATA = `${HOME}/data`;
+export const PASSWORD = "only-for-this-test";
 
 /** What the guide asks for, with smaller sizes. */
-const REQUIRED = {
+export const REQUIRED = {
   settings: `
 listen_addresses = '*'
 wal_log_hints = on
@@ -37,7 +37,7 @@ GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, 
 };
 
 /** What the test needs. The site's name is outside the data, which is copied between the sites. */
-const OWN = {
+export const OWN = {
   settings: `
 unix_socket_directories = '/run/postgresql'
 shared_buffers = 16MB
@@ -58,10 +58,10 @@ CREATE TABLE filling (text text);
 CREATE FUNCTION site() RETURNS text SECURITY DEFINER RETURN pg_read_file('${HOME}/site');`,
 };
 
-class Postgresql implements Server {
+export class Postgresql implements Server {
   readonly settings: object;
   readonly log: string;
-  private readonly place: ServerPlace;
+  protected readonly place: ServerPlace;
 
   constructor(place: ServerPlace) {
     const { host, site, bin, addresses } = place;
@@ -206,12 +206,12 @@ class Postgresql implements Server {
     return this.place.host.run([...asOwner, join(this.place.bin, program), "-D", DATA, ...words]);
   }
 
-  private async alter(change: string): Promise<void> {
+  protected async alter(change: string): Promise<void> {
     await this.sql(`ALTER SYSTEM ${change}`);
     await this.sql("SELECT pg_reload_conf()");
   }
 
-  private async sql(text: string): Promise<string> {
+  protected async sql(text: string): Promise<string> {
     const { query, close } = await open(this.place.managementAddress, "postgres");
     const timer = setTimeout(close, 30_000);
     try {

@@ -10,7 +10,7 @@ import type { AuditRecord } from "../../../src/core/model/state.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
 import { Deployment, PLACE, PLACES, type Place } from "../tickets/deployment.js";
-import { HOSTS, type HostName } from "../tickets/network.js";
+import { HOSTS, type HostName, type TicketsNetwork } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import { clockMs } from "../tickets/watched.js";
 import type { Kind, Server } from "./kind.js";
@@ -24,7 +24,10 @@ export interface Setup {
   /** Further keys of the group. */
   readonly group?: object;
   /** What exists before Pointsman starts. Default: a primary at a, and nothing at b. */
-  readonly databases?: (servers: Servers) => Promise<void>;
+  readonly databases?: (servers: Servers, on: Deployment) => Promise<void>;
+  /** For sites with several hosts: how many further machines there are, and the group's `sites`. */
+  readonly others?: number;
+  readonly sites?: (network: TicketsNetwork) => object;
 }
 
 export const other = (site: HostName): HostName => (site === "a" ? "b" : "a");
@@ -61,19 +64,21 @@ export class DataScene {
         const [host, managementAddress] = [on.host(site), lab.managementAddress(PLACE[site])];
         servers[site] = kind.server({ site, host, bin, addresses, managementAddress });
         on.otherLogs.set(`database-${site}`, servers[site].log);
+        if (servers[site].otherLog) on.otherLogs.set(`manager-${site}`, servers[site].otherLog);
         const file = host.outside("/etc/pointsman/agent.yaml");
         const document = parseDocument(readFileSync(file, "utf8"));
         document.setIn(["groups", GROUP, "database"], servers[site].settings);
         writeFileSync(file, String(document));
       }
-      await (setup.databases?.(servers) ?? servers.a.create());
+      await (setup.databases?.(servers, on) ?? servers.a.create());
     };
     const data = { loss: setup.lossBytes === null ? "none" : `${setup.lossBytes >> 20}MB` };
     const on = await Deployment.create({
       root: THIS,
       delayMs: 10,
+      others: setup.others,
       service: { port: kind.port, setUp },
-      edit: ({ groups }) => {
+      edit: ({ groups }, network) => {
         // The defaults would allow one move a minute.
         groups[GROUP] = {
           ...groups[GROUP],
@@ -82,6 +87,7 @@ export class DataScene {
           holdDown: "1s",
           ...kind.group,
           ...setup.group,
+          ...(setup.sites && { sites: setup.sites(network) }),
         };
       },
     });

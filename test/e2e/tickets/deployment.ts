@@ -64,6 +64,8 @@ export interface DeploymentOptions {
   readonly edit?: ((document: Written, network: TicketsNetwork) => void | Promise<void>) | undefined;
   /** True: witnesses run as an ordinary user, as their unit says. Default: as root, so hooks can use a test's files. */
   readonly unprivileged?: boolean;
+  /** How many further machines the network has. */
+  readonly others?: number | undefined;
   /** A folder on the disk that the tie-breaker uses. */
   readonly diskOfC?: string | undefined;
   /** With this, agents run under real systemd. It sets up a host's services, before the agent starts. */
@@ -84,7 +86,7 @@ export class Deployment extends Watched {
 
   /** Resolves when the processes are started; `ready` waits for the cluster. */
   static async create(options: DeploymentOptions): Promise<Deployment> {
-    const deployment = new Deployment(TicketsNetwork.create());
+    const deployment = new Deployment(TicketsNetwork.create(options.others));
     process.once("exit", deployment.removeFiles);
     try {
       await deployment.setUp(options);
@@ -114,6 +116,23 @@ export class Deployment extends Watched {
   /** Takes the place of `agent` and `service`, with `underSystemd`. */
   systemd(host: HostName): Systemd {
     return this.systemds.get(host) ?? assert.fail(host);
+  }
+
+  /** Sets up a further machine as a second host of that site. Its agent is not started. */
+  async addHost(name: string, number: number, site: HostName): Promise<{ host: Host; agent: Unit }> {
+    const { lab } = this.network;
+    const host = await Host.boot(lab, number, join(this.directory, name));
+    host.install(this.host(site).root);
+    this.network.join(number);
+    const { exit, stderr } = await command(["tls", "issue", "agent", name, "--dir", this.tlsFolder]);
+    assert.equal(exit, 0, stderr);
+    cpSync(join(this.tlsFolder, `agent-${name}`), host.outside("/etc/pointsman/tls"), { recursive: true });
+    const file = "/etc/pointsman/agent.yaml";
+    const model = parse(readFileSync(this.host(site).outside(file), "utf8"));
+    writeFileSync(host.outside(file), stringify({ ...model, agent: name, listen: lab.address(number) }));
+    const agent = new Unit(host, `agent-${name}`, () => host.unitFile("pointsman-agent.service"));
+    this.units.set(`agent-${name}`, agent);
+    return { host, agent };
   }
 
   /** Asks one witness. Throws when it gives no word. */
@@ -266,7 +285,7 @@ export class Deployment extends Watched {
     const { root, delayMs, edit, diskOfC, unprivileged, underSystemd, service } = options;
     const { directory } = this;
     const { lab } = this.network;
-    this.network.joinTieBreaker();
+    this.network.join(PLACE.c);
     if (delayMs !== undefined) await lab.delay(delayMs);
     const address = (place: Place): string => lab.address(PLACE[place]);
     const flags = {

@@ -132,6 +132,11 @@ export class Host {
     return pids.length;
   }
 
+  /** The file of its network namespace. */
+  get network(): string {
+    return `/proc/${this.keeper.pid}/ns/net`;
+  }
+
   /** What was typed at this host, and what it printed. */
   get transcript(): string {
     return join(this.directory, "terminal.log");

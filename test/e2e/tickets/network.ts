@@ -91,13 +91,14 @@ export class TicketsNetwork {
     ]);
   }
 
-  /** Puts the tie-breaker on the segment, so that its client check reaches the address that moves. */
-  joinTieBreaker(): void {
-    const inside = this.lab.namespace(3);
-    ip(["-n", this.middle, "link", "add", "h3", "type", "veth", "peer", "name", "lan0", "netns", inside]);
-    ip(["-n", this.middle, "link", "set", "h3", "master", "br0", "up"]);
-    ip(["-n", inside, "addr", "add", "10.60.0.3/24", "dev", "lan0"]);
+  /** Puts a machine on the segment. The tie-breaker needs that for its client check. */
+  join(number: number): void {
+    const inside = this.lab.namespace(number);
+    ip(["-n", this.middle, "link", "add", `h${number}`, "type", "veth", "peer", "lan0", "netns", inside]);
+    ip(["-n", this.middle, "link", "set", `h${number}`, "master", "br0", "up"]);
+    ip(["-n", inside, "addr", "add", `10.60.0.${number}/24`, "dev", "lan0"]);
     ip(["-n", inside, "link", "set", "lan0", "up"]);
+    ip(["-n", inside, "route", "add", "10.61.0.0/24", "via", "10.60.0.254"]);
   }
 
   destroy(): void {
@@ -141,24 +142,7 @@ export class TicketsNetwork {
     for (const host of HOSTS) {
       const number = HOST[host];
       const inside = lab.namespace(number);
-      ip([
-        "-n",
-        middle,
-        "link",
-        "add",
-        `h${number}`,
-        "type",
-        "veth",
-        "peer",
-        "name",
-        "lan0",
-        "netns",
-        inside,
-      ]);
-      ip(["-n", middle, "link", "set", `h${number}`, "master", "br0", "up"]);
-      ip(["-n", inside, "addr", "add", `10.60.0.${number}/24`, "dev", "lan0"]);
-      ip(["-n", inside, "link", "set", "lan0", "up"]);
-      ip(["-n", inside, "route", "add", "10.61.0.0/24", "via", "10.60.0.254"]);
+      this.join(number);
       const { near, far } = TicketsNetwork.lineTo(host);
       const line = `line${number}`;
       ip(["-n", client, "link", "add", line, "type", "veth", "peer", "name", "line0", "netns", inside]);

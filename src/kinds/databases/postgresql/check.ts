@@ -174,7 +174,7 @@ async function checkCatalog(server: Server, sql: Session, isSynchronous: boolean
   for (const line of await texts(`${place} WHERE error ~ '^(syntax|unrecognized)'`))
     add(`${line} has an error, so PostgreSQL cannot reload or start: correct it`, true);
   for (const line of await texts(
-    `${place} WHERE name = 'synchronous_standby_names' AND setting !~ '^$|pointsman_'`,
+    `${place} WHERE name = 'synchronous_standby_names' AND setting !~ '^$|pointsman_' AND ${server.ownsStandbyNames}`,
   ))
     add(
       `${line} sets synchronous_standby_names, which the agent overrides according to \`data.loss\`: remove that line`,

@@ -28,26 +28,7 @@ export class Postgresql extends Driver implements Database {
   }
 
   get writablePaths(): readonly string[] {
-    const { data } = this.#server.config;
-    const paths: string[] = [];
-    try {
-      // The parent, so that a replaced directory can be kept beside the new one without a copy.
-      const top = realpathSync(statSync(dirname(data)).uid === 0 ? data : dirname(data));
-      paths.push(top);
-      const links = [
-        "",
-        "pg_wal",
-        ...readdirSync(join(data, "pg_tblspc")).map((name) => `pg_tblspc/${name}`),
-      ];
-      paths.push(
-        ...links
-          .map((name) => realpathSync(join(data, name)))
-          .filter((path) => !`${path}/`.startsWith(`${top}/`)),
-      );
-    } catch {
-      // There is no database yet.
-    }
-    return paths.length === 0 ? [data] : paths;
+    return writablePaths(this.#server.config.data);
   }
 
   protected readServer(isJobRunning: boolean): Promise<DataFacts> {
@@ -88,4 +69,22 @@ export class Postgresql extends Driver implements Database {
     this.#reader.session.end();
     this.#server.sql.end();
   }
+}
+
+export function writablePaths(data: string): string[] {
+  const paths: string[] = [];
+  try {
+    // The parent, so that a replaced directory can be kept beside the new one without a copy.
+    const top = realpathSync(statSync(dirname(data)).uid === 0 ? data : dirname(data));
+    paths.push(top);
+    const links = ["", "pg_wal", ...readdirSync(join(data, "pg_tblspc")).map((name) => `pg_tblspc/${name}`)];
+    paths.push(
+      ...links
+        .map((name) => realpathSync(join(data, name)))
+        .filter((path) => !`${path}/`.startsWith(`${top}/`)),
+    );
+  } catch {
+    // There is no database yet.
+  }
+  return paths.length === 0 ? [data] : paths;
 }

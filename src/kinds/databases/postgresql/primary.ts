@@ -11,10 +11,10 @@ import { DETACHED, HOLD, IS_DURABLE, slotOf, standbyNames, storeSettings } from 
 import { historyFile, Log } from "./wal.js";
 
 /** A transaction that writes no log would not wait for standbys. */
-const WRITE = "SELECT pg_logical_emit_message(true, 'pointsman', '')";
+export const WRITE = "SELECT pg_logical_emit_message(true, 'pointsman', '')";
 /** A job that waited for a dead standby would hold up the `sync` that ends the wait. */
 const LOCAL_WRITE = `BEGIN; SET LOCAL synchronous_commit = local; ${WRITE}; COMMIT`;
-const NAMES = "SHOW synchronous_standby_names";
+export const NAMES = "SHOW synchronous_standby_names";
 const CATCH_UP_MS = 4000;
 
 /** Creates the sites' slots, and replaces those whose log is gone. */
@@ -42,7 +42,7 @@ export async function dropIdleSlots(server: Server, signal: AbortSignal): Promis
  * Commits wait only once the checkpointer has loaded the setting, which it does between checkpoints. The first of the
  * two may have overtaken the reload's signal.
  */
-async function proveWait(server: Server, signal: AbortSignal): Promise<void> {
+export async function proveWait(server: Server, signal: AbortSignal): Promise<void> {
   await server.sql.run("CHECKPOINT; CHECKPOINT", signal, 0);
 }
 
@@ -172,7 +172,10 @@ export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<
       const behind = (why: string): DatabaseError =>
         new DatabaseError(`site ${to} ${why}, so the primary was not stopped`, "database_behind");
       if (
-        !(await sql.holds(`EXISTS (SELECT FROM ${STREAMS} AND application_name = '${slotOf(to)}')`, signal))
+        !(await sql.holds(
+          `EXISTS (SELECT FROM ${STREAMS} AND ${server.streamName} = '${slotOf(to)}')`,
+          signal,
+        ))
       )
         throw behind("is not streaming");
       // The checkpoint shortens the one of the shutdown, during which nobody can write.

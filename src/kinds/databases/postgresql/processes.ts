@@ -15,12 +15,15 @@ const SERVER = "postgres|postmaster";
 /** SIGQUIT is PostgreSQL's immediate shutdown. */
 export const KILL_SERVER: string = killScript(SERVER, "QUIT");
 
-/** Spares a standby. The second kill is for a server that was started before standby.signal was there. */
-export function stopCommand(data: string): string[] {
+/**
+ * Spares a standby. The second kill is for a server that was started before standby.signal was there.
+ * `afterKill`: a script, which may call `end` to kill again.
+ */
+export function stopCommand(data: string, afterKill = ":"): string[] {
   const isStandby = `[ -e standby.signal ] && [ ! -e promote ] && [ $(od -An -j16 -N4 -tu4 global/pg_control) = 5 ] && ! grep -q ${PROMOTING} standby.signal`;
   return ownersCommand(
     data,
-    `if ${isStandby}; then exit 0; fi; end() { ${KILL_SERVER}; }; end; if [ -e PG_VERSION ] && [ ! -e standby.signal ]; then touch standby.signal; end; sync .; fi`,
+    `if ${isStandby}; then exit 0; fi; end() { ${KILL_SERVER}; }; end; ${afterKill}; if [ -e PG_VERSION ] && [ ! -e standby.signal ]; then touch standby.signal; end; sync .; fi`,
   );
 }
 

@@ -23,9 +23,10 @@ export function newest(pattern: string): string {
  * receiver at once, so a young receiver counts only when all is replayed. The subquery reads the source's position
  * after our own.
  */
-export const FOLLOWS = `EXISTS (SELECT FROM pg_stat_wal_receiver r JOIN pg_stat_activity a USING (pid)
-  WHERE status = 'streaming' AND slot_name = current_setting('primary_slot_name')
-  AND starts_with(current_setting('primary_conninfo'), format('host=%s port=%s ', sender_host, sender_port))
+export const followsSql = (
+  server: Server,
+): string => `EXISTS (SELECT FROM pg_stat_wal_receiver r JOIN pg_stat_activity a USING (pid)
+  WHERE status = 'streaming' AND ${server.isUpstream}
   AND received_tli >= coalesce(${newest(".history")}, 1)
   AND pg_last_wal_replay_lsn() <= (SELECT greatest(latest_end_lsn, receive_start_lsn) FROM pg_stat_wal_receiver)
   AND (greatest(latest_end_lsn, flushed_lsn) <= pg_last_wal_replay_lsn() OR abs(extract(epoch FROM now() - backend_start)) > 0.3))`;
@@ -49,16 +50,16 @@ interface Standby {
   readonly upstream: string | null;
 }
 
-const QUERY = `SELECT pg_is_in_recovery() AS standby \\gset
+const query = (server: Server): string => `SELECT pg_is_in_recovery() AS standby \\gset
 \\if :standby
 SELECT json_build_object('timeline', ${newest("[0-9A-F]{16}")},
   'replayed', pg_last_wal_replay_lsn() - '0/0', 'position', ${RECEIVED},
   'idle', EXISTS (SELECT FROM pg_stat_activity WHERE wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval')),
   'paused', pg_is_in_recovery() AND pg_is_wal_replay_paused(),
-  'upstream', CASE WHEN ${FOLLOWS} THEN current_setting('primary_conninfo') END);
+  'upstream', CASE WHEN ${followsSql(server)} THEN current_setting('primary_conninfo') END);
 \\else
 SELECT json_build_object('timeline', ${TIMELINE},
-  'streams', (SELECT json_object_agg(application_name, flush_lsn - '0/0') FROM ${STREAMS}),
+  'streams', (SELECT json_object_agg(${server.streamName}, flush_lsn - '0/0') FROM ${STREAMS}),
   'position', pg_current_wal_flush_lsn() - '0/0',
   'names', current_setting('synchronous_standby_names'), 'durable', ${IS_DURABLE},
   'served', EXISTS (SELECT FROM pg_stat_replication WHERE sync_priority > 0),
@@ -91,7 +92,7 @@ export class Reader {
       server.sql.close();
     }
     const wasOpen = this.session.isOpen;
-    const row = await this.session.run(QUERY).then(
+    const row = await this.session.run(query(server)).then(
       (text): Primary | Standby => JSON.parse(text),
       (error: Error) => error,
     );
@@ -101,9 +102,7 @@ export class Reader {
     if ("names" in row) return this.#primary(row);
     if (!isJobRunning && (await server.isPromoting()))
       return silent("unknown", "PostgreSQL is being promoted");
-    const following = server.others.find(
-      (site) => server.upstream(site)["primary_conninfo"] === row.upstream,
-    );
+    const following = server.followed(row.upstream ?? "");
     return {
       role: "standby",
       timeline: `${row.timeline}`,
@@ -115,7 +114,7 @@ export class Reader {
   }
 
   #primary({ timeline, position, streams, names, durable, served, retained }: Primary): DataFacts {
-    const { others } = this.#server;
+    const { others, ownsStandbyNames } = this.#server;
     const named = others.filter((site: SiteId) => names.split(/\W+/).includes(slotOf(site)));
     const isOurs = names === standbyNames(named);
     return {
@@ -127,7 +126,7 @@ export class Reader {
         .filter((one) => one.position > 0),
       waitsFor: isOurs && durable ? named : [],
       // The user's own setting matches nobody once their standby has been adopted under our name.
-      holdsCommits: names === HOLD || (names !== "" && !(isOurs && durable) && !served),
+      holdsCommits: names === HOLD || (ownsStandbyNames && names !== "" && !(isOurs && durable) && !served),
       retainedBytes: retained,
     };
   }

@@ -16,7 +16,7 @@ import type { Source } from "./compare.js";
 import { HALF_REBUILT } from "./installation.js";
 import { findProcesses, removeStaleLocks } from "./processes.js";
 import { type Server, SIGNAL } from "./server.js";
-import { HOLD, type Settings, slotOf, storeSettings } from "./settings.js";
+import { HOLD, type Settings, storeSettings } from "./settings.js";
 
 /** A copy arrives inside the data directory, which may be a mount point. Backups skip this name. */
 const STAGE = "pgsql_tmp.copy";
@@ -161,14 +161,14 @@ export class Rebuild {
   async #fetch(): Promise<void> {
     const server = this.#server;
     await this.#awaitRelease();
+    const slot = server.upstream(this.#from)["primary_slot_name"];
     const command = [
       await server.program("pg_basebackup", this.#source.version),
       "-D",
       ".",
       "-d",
       this.#source.conninfo,
-      "-S",
-      slotOf(server.place.site),
+      ...(slot ? ["-S", slot] : []),
       "-wP",
       "-c",
       "fast",

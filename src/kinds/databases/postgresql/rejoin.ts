@@ -8,7 +8,7 @@ import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
 import { compare, type Source, type Surplus, type Verdict } from "./compare.js";
 import { createSlots, dropIdleSlots } from "./primary.js";
-import { FOLLOWS, RECEIVED, TIMELINE } from "./reading.js";
+import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
 import { Rebuild } from "./rebuild.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
@@ -83,7 +83,7 @@ function keepLog(
   );
 }
 
-async function readSource(
+export async function readSource(
   server: Server,
   from: SiteId,
   session: Session,
@@ -132,14 +132,18 @@ async function judge(server: Server, source: Source, signal: AbortSignal): Promi
   return compare(server, source, signal);
 }
 
-async function follow(server: Server, from: SiteId, source: Source, signal: AbortSignal): Promise<void> {
-  const { sql } = server;
-  // The history of an abandoned promotion would lead it onto a timeline that the source does not have.
+/** The history of an abandoned promotion would lead it onto a timeline that the source does not have. */
+export async function staleHistory(server: Server, source: Source): Promise<string[]> {
   const newest = historyFile(source.timeline);
   const isOther = source.history !== (await server.text(newest));
-  const stale = (await list(server.path("pg_wal")))
+  return (await list(server.path("pg_wal")))
     .map((name) => `pg_wal/${name}`)
     .filter((name) => name.endsWith(".history") && (name > newest || (name === newest && isOther)));
+}
+
+async function follow(server: Server, from: SiteId, source: Source, signal: AbortSignal): Promise<void> {
+  const { sql } = server;
+  const stale = await staleHistory(server, source);
   if (stale.length > 0) {
     await server.halt(0, signal);
     await server.shell("removing a history file", 'rm "$@"', stale);
@@ -156,7 +160,7 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
   }
   await server.apply(settings, signal);
 
-  const follows = `${FOLLOWS} AND (SELECT received_tli = ${source.timeline} FROM pg_stat_wal_receiver)`;
+  const follows = `${followsSql(server)} AND (SELECT received_tli = ${source.timeline} FROM pg_stat_wal_receiver)`;
   if (!(await sql.holds("EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')", signal))) {
     // After a cut, the old connection holds the slot until wal_sender_timeout.
     const isOld = "backend_start < now() - interval '2 s'";

@@ -12,7 +12,6 @@ interface Standby {
   readonly system: string;
   readonly timeline: number;
   readonly replayed: number;
-  readonly settings: string;
 }
 
 /** Stops the server and rejects if one of its own standbys has log that it lacks. */
@@ -39,14 +38,12 @@ export async function refuseIfReplaced(server: Server, signal: AbortSignal): Pro
 
 async function isAhead(server: Server, session: Session, signal: AbortSignal): Promise<boolean> {
   const [theirs] = await session.rows<Standby>(
-    `system_identifier::text AS system, ${newest("[0-9A-F]{16}")} AS timeline, pg_last_wal_replay_lsn() - '0/0' AS replayed,
-    encode(pg_read_binary_file('postgresql.auto.conf'), 'escape') AS settings FROM pg_control_system() WHERE pg_is_in_recovery()`,
+    `system_identifier::text AS system, ${newest("[0-9A-F]{16}")} AS timeline, pg_last_wal_replay_lsn() - '0/0' AS replayed
+    FROM pg_control_system() WHERE pg_is_in_recovery()`,
     signal,
   );
-  const { host, port } = server.address(server.place.site);
   // A rejoin points a standby here only when its log is a part of ours.
-  const upstream = `primary_conninfo = 'host=${host} port=${port} `;
-  if (!theirs?.settings.split("\n").some((line) => line.startsWith(upstream))) return false;
+  if (theirs === undefined || !(await server.isFollowedBy(session, signal))) return false;
   const [{ system, checkpoint }, log] = await Promise.all([server.control(), Log.open(server, signal)]);
   if (theirs.system !== system || theirs.timeline > log.timeline) return true;
   if (theirs.timeline < log.timeline || theirs.replayed <= checkpoint) return false;

@@ -39,6 +39,13 @@ export class Server extends Installation {
   readonly others: readonly SiteId[];
   /** The connection of jobs. */
   readonly sql: Session = this.local();
+  /** SQL, in pg_stat_replication: what equals `slotOf` the site that streams. */
+  readonly streamName: string = "application_name";
+  /** SQL, in pg_stat_wal_receiver: it is connected as its current settings say. */
+  readonly isUpstream: string = `slot_name = current_setting('primary_slot_name')
+  AND starts_with(current_setting('primary_conninfo'), format('host=%s port=%s ', sender_host, sender_port))`;
+  /** Whether synchronous_standby_names is the agent's to set, apart from holding commits. */
+  readonly ownsStandbyNames: boolean = true;
   /** The checkpointer is known to have told the backends that commits wait. */
   isWaitProven = false;
   /** Identifies the last server that ran here, even if its directory is then moved or unreadable. */
@@ -87,6 +94,23 @@ export class Server extends Installation {
       primary_conninfo: `${this.conninfo(this.address(site))} application_name=${slot}`,
       primary_slot_name: slot,
     };
+  }
+
+  /** The site that a standby with this primary_conninfo follows. */
+  followed(conninfo: string): SiteId | undefined {
+    return this.others.find((site) => this.upstream(site)["primary_conninfo"] === conninfo);
+  }
+
+  /** Whether a rejoin has pointed that server at this site. */
+  async isFollowedBy(standby: Session, signal: AbortSignal): Promise<boolean> {
+    const { host, port } = this.address(this.place.site);
+    const settings = await standby.run(
+      "SELECT encode(pg_read_binary_file('postgresql.auto.conf'), 'escape')",
+      signal,
+    );
+    return settings
+      .split("\n")
+      .some((line) => line.startsWith(`primary_conninfo = 'host=${host} port=${port} `));
   }
 
   async remote<T>(address: HostPort, work: (session: Session) => Promise<T>, more = ""): Promise<T> {

@@ -1,0 +1,124 @@
+/** One member of a Patroni cluster. Each site has its own, and all but the primary site's are standby clusters. */
+import type { DataJob } from "../../../core/agent/data-job.js";
+import type { SiteId } from "../../../core/base/ids.js";
+import type { DataFacts } from "../../../core/model/data.js";
+import type { HostFault } from "../../../core/model/readiness.js";
+import { withDeadline } from "../../../io/deadline.js";
+import { oneLine } from "../../../io/log/printable.js";
+import type { Database, DatabasePlace } from "../contract.js";
+import { Driver, type Report, silent } from "../driver.js";
+import { DatabaseError } from "../error.js";
+import { writablePaths } from "../postgresql/driver.js";
+import { verify, WRITE } from "../postgresql/primary.js";
+import { stopCommand } from "../postgresql/processes.js";
+import { Reader } from "../postgresql/reading.js";
+import { check, whyUnusable } from "./check.js";
+import { PAUSED, promotesAlone } from "./cluster.js";
+import { findScript } from "./daemon.js";
+import { type PatroniConfig, readPatroniFile } from "./file.js";
+import { Member } from "./member.js";
+import { drain, promote, release, setHold, stop } from "./primary.js";
+import { rejoin } from "./rejoin.js";
+import { Survey } from "./survey.js";
+
+export class Patroni extends Driver implements Database {
+  readonly whyAsynchronous = "Patroni chooses synchronous standbys only among its own members";
+  readonly stopCommand: readonly string[];
+  readonly #config: PatroniConfig;
+  readonly #member: Member;
+  readonly #reader: Reader;
+  readonly #survey: Survey;
+  #isFirstReading = true;
+  /** The site whose log a rejoin has compared with ours. Patroni's own test can miss a difference. */
+  #joined: SiteId | undefined;
+
+  constructor(config: PatroniConfig, place: DatabasePlace) {
+    super("PostgreSQL", place);
+    this.stopCommand = stopCommand(config.data, `kill $(${findScript(config.config)}) 2>/dev/null; end`);
+    this.#config = config;
+    this.#member = new Member(config, readPatroniFile(config) ?? {}, place);
+    this.#reader = new Reader(this.#member);
+    this.#survey = new Survey(this.#member);
+  }
+
+  get writablePaths(): readonly string[] {
+    return writablePaths(this.#config.data);
+  }
+
+  protected async readServer(isJobRunning: boolean): Promise<DataFacts> {
+    const survey = this.#survey;
+    const asked = Promise.all([survey.view.refresh(1000), survey.askPeers(400)]);
+    const [{ following, startsWritable: _, ...facts }] = await Promise.all([
+      this.#reader.read(isJobRunning).catch((error: Error) => silent("unknown", oneLine(error.message, 300))),
+      this.#isFirstReading && withDeadline(asked, 500, null),
+    ]);
+    this.#isFirstReading = false;
+    if (facts.role === "primary") return { ...facts, member: "leader" };
+    const answer = survey.view.value;
+    const view = answer instanceof Error ? null : answer;
+    const problem = answer instanceof Error ? answer.message : view?.isPaused && PAUSED;
+    const told = { ...(problem && { problem }), ...facts };
+    if (view?.isStandby && !survey.hasWritablePeer) {
+      if (view.lock === "ours") return { ...told, member: "leader", ...(following && { following }) };
+      // As a spare it would get no rejoin.
+      if (this.#joined === undefined) return { ...told, member: "leaderless" };
+      return { ...told, member: "spare", ...(facts.role === "standby" && { following: this.#joined }) };
+    }
+    this.#joined = undefined;
+    const [loaded, hasLed] = await Promise.all([this.#member.cluster.loaded(), this.#member.hasLed()]);
+    return {
+      ...told,
+      member: survey.hasWritablePeer
+        ? "spare"
+        : hasLed || this.#member.peers.length === 0
+          ? "leader"
+          : "leaderless",
+      startsWritable: facts.role !== "empty" && promotesAlone(loaded),
+    };
+  }
+
+  protected staysReadOnly(): Promise<boolean> {
+    return this.#member.staysReadOnly();
+  }
+
+  protected async carryOut(job: DataJob, signal: AbortSignal, report: Report): Promise<string> {
+    const [member, survey] = [this.#member, this.#survey];
+    const why = job.kind === "stop" ? null : await whyUnusable(member, this.#config);
+    if (why !== null) throw new DatabaseError(why, "database_setup", false);
+    switch (job.kind) {
+      case "promote":
+        return promote(member, survey, job, signal);
+      case "sync":
+        await setHold(member, false, signal);
+        // It returns once the checkpointer has released the commits.
+        await member.sql.run(WRITE, signal, 0);
+        return "commits wait for no other site";
+      case "verify":
+        return verify(member, signal);
+      case "drain":
+        return drain(member, job.to, signal);
+      case "stop":
+        return stop(member, job.graceMs, signal);
+      case "start":
+        return member.startReadOnly(signal).then(() => "PostgreSQL is running");
+      case "rejoin": {
+        const message = await rejoin(member, survey, job, signal, report);
+        await survey.view.refresh();
+        this.#joined = job.from;
+        return message;
+      }
+      case "release":
+        return release(member, signal);
+    }
+  }
+
+  check(): Promise<readonly HostFault[]> {
+    return check(this.#member, this.#config, this.#reader.session);
+  }
+
+  async close(): Promise<void> {
+    this.#reader.session.end();
+    this.#member.sql.end();
+    this.#survey.close();
+  }
+}

@@ -1,0 +1,203 @@
+/** The jobs of a member whose site is, or becomes, primary. Patroni elects and promotes; the agent only allows it. */
+import type { DataJob } from "../../../core/agent/data-job.js";
+import type { SiteId } from "../../../core/base/ids.js";
+import { withDeadline } from "../../../io/deadline.js";
+import { DatabaseError } from "../error.js";
+import { poll } from "../poll.js";
+import { createSlots, drain as drainServer, NAMES, proveWait } from "../postgresql/primary.js";
+import { PROMOTING } from "../postgresql/processes.js";
+import { refuseIfReplaced } from "../postgresql/replaced.js";
+import { SIGNAL } from "../postgresql/server.js";
+import { HOLD, slotOf } from "../postgresql/settings.js";
+import { asksAgent, type Dynamic, PAUSED, promotesAlone } from "./cluster.js";
+import { ASK_SECONDS } from "./daemon.js";
+import type { Member } from "./member.js";
+import type { Survey } from "./survey.js";
+
+type Promote = Extract<DataJob, { kind: "promote" }>;
+
+/** For how long Patroni may hold the lock over a running standby without asking to promote it. */
+const STUCK_MS = 4000;
+
+/** postgresql.auto.conf overrides Patroni's own setting, which applies again afterwards. */
+export async function setHold(member: Member, isHeld: boolean, signal: AbortSignal): Promise<void> {
+  const { sql } = member;
+  const isLoaded = async (): Promise<boolean> => ((await sql.run(NAMES, signal)) === HOLD) === isHeld;
+  if (await isLoaded()) return;
+  if (isHeld)
+    return member.apply({ synchronous_standby_names: HOLD }, signal).then(() => proveWait(member, signal));
+  await sql.run("ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()", signal);
+  if (!(await poll(isLoaded, signal, 5000)))
+    throw new DatabaseError(
+      "PostgreSQL does not reload: look for errors in pg_file_settings",
+      "database_setup",
+    );
+}
+
+export async function promote(
+  member: Member,
+  survey: Survey,
+  job: Promote,
+  signal: AbortSignal,
+): Promise<string> {
+  const wasWritable = (await member.role(signal)) === "primary";
+  if (wasWritable) {
+    // A primary may outlive its DCS.
+    await makePrimaryCluster(member, job, signal).catch(async (error: Error) => {
+      if (!asksAgent(await member.cluster.loaded())) throw error;
+    });
+  } else {
+    const isResuming = !job.holdCommits && (member.peers.length === 0 || (await member.hasLed()));
+    if (isResuming) await survey.askPeers();
+    if (!survey.hasWritablePeer) {
+      await member.requireDatabase();
+      if (isResuming) {
+        await Promise.all(member.others.map((site) => member.locate(site, "standby", signal)));
+        await refuseIfReplaced(member, signal);
+      }
+      await awaitElection(member, survey, job, signal);
+    }
+  }
+  const leads = (await member.role(signal)) === "primary";
+  await member.recordLead(leads);
+  if (!leads) {
+    await member.daemon.start(signal);
+    return "another member is writable";
+  }
+  // Without slots a rejoin may need a copy, which is no reason to stay down.
+  await createSlots(member.sql, member.others, signal).catch(() => {});
+  return wasWritable ? "PostgreSQL is writable already" : "Patroni has made PostgreSQL writable";
+}
+
+async function makePrimaryCluster(member: Member, job: Promote, signal: AbortSignal): Promise<Dynamic> {
+  const { cluster } = member;
+  const dynamic = await cluster.dynamic(signal);
+  // Patroni restores a lost configuration from its own copy, once it has a leader.
+  if (dynamic === null && asksAgent(await cluster.loaded())) return {};
+  const drained = dynamic?.pointsman_drained;
+  if (drained !== undefined && drained !== member.file.name && !job.isOrdered)
+    throw new DatabaseError(`member ${drained} has been stopped for a planned move`);
+  const ours = cluster.takeOver(dynamic);
+  if (!asksAgent(dynamic)) {
+    await cluster.patch(ours, signal);
+    // Patroni acts on `standby_cluster` one cycle before it loads its other settings.
+    const isLoaded = async (): Promise<boolean> =>
+      !(await member.daemon.isRunning()) || asksAgent(await cluster.loaded());
+    if (dynamic?.standby_cluster) await poll(isLoaded, signal);
+  }
+  const missing = member.others.map(slotOf).filter((slot) => !(slot in (dynamic?.slots ?? {})));
+  if (dynamic?.standby_cluster || drained !== undefined || missing.length > 0) {
+    const slots = Object.fromEntries(missing.map((slot) => [slot, { type: "physical" }]));
+    await cluster.patch(
+      { standby_cluster: null, slots, ...(drained && { pointsman_drained: null }) },
+      signal,
+    );
+  }
+  return dynamic ?? {};
+}
+
+/** Ends when a member is writable. */
+async function awaitElection(
+  member: Member,
+  survey: Survey,
+  job: Promote,
+  signal: AbortSignal,
+): Promise<void> {
+  const { daemon, cluster } = member;
+  // This may take longer than `pre_promote` waits.
+  if (job.holdCommits && (await member.role(signal)) !== null) await setHold(member, true, signal);
+  const dynamic = await makePrimaryCluster(member, job, signal);
+  const {
+    ttl = 30,
+    loop_wait = 10,
+    master_start_timeout = 300,
+    primary_start_timeout = master_start_timeout,
+  } = dynamic;
+  const startMs = performance.now();
+  let [starts, busyAtMs] = [0, startMs];
+  const isElected = async (): Promise<boolean> => {
+    void survey.askPeers(200);
+    const role = await member.role(signal);
+    if (role === "primary" || survey.hasWritablePeer) return true;
+    if (!(await daemon.isRunning())) {
+      if (++starts > 2) throw new DatabaseError(`Patroni keeps exiting: see ${daemon.log}`);
+      await daemon.start(signal);
+      busyAtMs = performance.now();
+    }
+    const asking = await daemon.asking();
+    if (asking !== null && role !== null) return allow(member, job, asking, signal).then(() => true);
+    await cluster.wake();
+    const view = await survey.view.refresh(500);
+    const { lock = "free", isPaused = false } = view instanceof Error || view === null ? {} : view;
+    // An operator's own switchover works during a pause, so that is waited for too.
+    const seconds =
+      Number(ttl) + 2 * loop_wait + ASK_SECONDS + (lock === "free" ? 0 : Number(primary_start_timeout));
+    if (performance.now() - startMs > 1000 * seconds)
+      throw new DatabaseError(
+        isPaused ? PAUSED : `Patroni has promoted no member within ${seconds} s: see ${daemon.log}`,
+      );
+    if (lock !== "ours" || role === null || isPaused || (await member.isPromoting()))
+      busyAtMs = performance.now();
+    // Patroni 3.0 takes a primary that was restarted read-only behind its back for promoted.
+    if (performance.now() - busyAtMs > STUCK_MS && (await member.hasLed())) await member.halt(1000, signal);
+    return false;
+  };
+  await poll(isElected, signal);
+}
+
+/** Answers the `pre_promote` with that pid. */
+async function allow(member: Member, job: Promote, pid: string, signal: AbortSignal): Promise<void> {
+  const { daemon, place } = member;
+  // A drain may have begun since the job did.
+  await makePrimaryCluster(member, job, signal);
+  await setHold(member, job.holdCommits, signal);
+  await member.recordLead(true);
+  // In this order: when the lease ends after the test, `stopCommand` sees the mark.
+  await member.write(SIGNAL, PROMOTING);
+  const script = `if ${place.hasLease}; then kill -USR1 ${pid}; else echo "the lease has ended"; exit 1; fi`;
+  await member.shell("allowing the promotion", script, [], { signal });
+  const isPromoted = async (): Promise<boolean> => {
+    await member.wake(signal);
+    if (await member.sql.holds("NOT pg_is_in_recovery()", signal)) return true;
+    if ((await daemon.isRunning()) && [null, pid].includes(await daemon.asking())) return false;
+    throw new DatabaseError(`Patroni could not promote PostgreSQL: see ${daemon.log}`);
+  };
+  await poll(isPromoted, signal);
+}
+
+export async function drain(member: Member, to: SiteId, signal: AbortSignal): Promise<string> {
+  const mark = async (name: string | null, until: AbortSignal): Promise<void> => {
+    if (member.peers.length > 0) await member.cluster.patch({ pointsman_drained: name }, until);
+  };
+  await member.locate(to, "standby", signal);
+  try {
+    await mark(member.file.name ?? null, signal);
+    return await drainServer(member, to, signal);
+  } catch (error) {
+    const soon = AbortSignal.timeout(3000);
+    if ((await member.role(soon)) === "primary") await mark(null, soon);
+    throw error;
+  }
+}
+
+export async function stop(member: Member, graceMs: number, signal: AbortSignal): Promise<string> {
+  const { cluster, daemon } = member;
+  if (await daemon.isRebuilding().catch(() => false)) return "Patroni is rebuilding PostgreSQL as a standby";
+  // Until its first job, a cluster would promote another member.
+  const takenOver = cluster.loaded().then(async (loaded) => {
+    if (loaded !== null && promotesAlone(loaded)) await cluster.patch(cluster.takeOver(loaded), signal);
+  });
+  await withDeadline(Promise.allSettled([takenOver]), 100, null);
+  const message = await member.stop(graceMs, signal);
+  await takenOver;
+  return message;
+}
+
+export async function release(member: Member, signal: AbortSignal): Promise<string> {
+  const { cluster } = member;
+  if (asksAgent(await cluster.dynamic(signal)))
+    await cluster.patch({ postgresql: { pre_promote: null }, pointsman_drained: null }, signal);
+  await setHold(member, false, signal);
+  await member.recordLead(false);
+  return "Patroni promotes without asking";
+}

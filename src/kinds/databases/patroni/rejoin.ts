@@ -1,0 +1,163 @@
+/**
+ * Makes this site's cluster a standby cluster, and this member a part of it.
+ *
+ * Patroni would rewind without counting, believes equal timeline numbers, and cannot copy a standby leader anew. So a
+ * member that cannot simply follow is taken from Patroni, rejoins as a plain server does, and is then handed back.
+ */
+import type { SiteId } from "../../../core/base/ids.js";
+import { formatHostPort } from "../../../io/net/host-port.js";
+import type { Rejoin } from "../contract.js";
+import type { Report } from "../driver.js";
+import { DatabaseError } from "../error.js";
+import { Kept } from "../kept.js";
+import { poll } from "../poll.js";
+import { compare, type Source } from "../postgresql/compare.js";
+import { createSlots } from "../postgresql/primary.js";
+import { followsSql, RECEIVED } from "../postgresql/reading.js";
+import { readSource, rejoin as rejoinServer, staleHistory } from "../postgresql/rejoin.js";
+import { slotOf } from "../postgresql/settings.js";
+import { type Dynamic, PAUSED } from "./cluster.js";
+import type { Member } from "./member.js";
+import { setHold } from "./primary.js";
+import type { Survey } from "./survey.js";
+
+const FOLLOW_MS = 10_000;
+const ELECTION_MS = 2000;
+
+export async function rejoin(
+  member: Member,
+  survey: Survey,
+  job: Rejoin,
+  signal: AbortSignal,
+  report: Report,
+): Promise<string> {
+  const { cluster, daemon } = member;
+  await member.locate(job.from, "primary", signal);
+  return member.remote(member.address(job.from), async (session) => {
+    const startAndFail = async (error: Error): Promise<never> => {
+      await member.startReadOnly(signal).catch(() => {});
+      throw error;
+    };
+    const source = await readSource(member, job.from, session, signal).catch(startAndFail);
+    const dynamic =
+      (await cluster.dynamic(signal).catch(startAndFail)) ?? (await bootstrap(member, signal, report));
+    if (dynamic.pause) throw new DatabaseError(PAUSED);
+    const changes = { ...cluster.takeOver(dynamic), ...standbyOf(member, job.from, dynamic) };
+    // Patroni's own rewind or copy is never interrupted.
+    const isIdle = async (): Promise<boolean> => !(await daemon.isRebuilding());
+    await poll(isIdle, signal);
+
+    let how = "";
+    if (dynamic.standby_cluster && (await canFollow(member, source, signal))) {
+      const kept = new Kept(member.place);
+      if ((await kept.last())?.isWaiting) await kept.record(null);
+      await createSlots(session, [member.place.site], signal);
+    } else {
+      if (!dynamic.standby_cluster) await yieldToPeer(member, survey, signal);
+      await poll(isIdle, signal);
+      if (await daemon.isRunning()) await member.halt(0, signal);
+      if (await daemon.isRunning())
+        throw new DatabaseError(
+          "something restarts Patroni: set `unit` in the agent's file",
+          "database_setup",
+        );
+      how = /, after .*/.exec(await rejoinServer(member, job, signal, report))?.[0] ?? "";
+    }
+    await member.recordLead(false);
+    await cluster.patch(changes, signal);
+    await daemon.start(signal);
+    await awaitStream(member, source, signal);
+    // So that a promotion need not wait for it.
+    await setHold(member, true, signal);
+    return `Patroni follows site ${job.from}${how}`;
+  });
+}
+
+/** Patroni has one port for all hosts, and no timeout for a dead one, so the primary comes first. */
+function standbyOf(member: Member, from: SiteId, { slots }: Dynamic): object {
+  const primary = member.address(from);
+  const hosts = [primary, ...member.membersAt(from)]
+    .filter(({ port }) => port === primary.port)
+    .map(({ host }) => host);
+  return {
+    standby_cluster: {
+      host: [...new Set(hosts)].join(),
+      port: primary.port,
+      primary_slot_name: slotOf(member.place.site),
+    },
+    ...(slots && { slots: Object.fromEntries(member.others.map((site) => [slotOf(site), null])) }),
+    pointsman_drained: null,
+  };
+}
+
+/** Only Patroni can create a cluster. */
+async function bootstrap(member: Member, signal: AbortSignal, report: Report): Promise<Dynamic> {
+  const { cluster, daemon } = member;
+  if (
+    !member.file.bootstrap?.dcs?.standby_cluster ||
+    !((await daemon.isRunning()) || (await member.contents()) === "empty")
+  )
+    throw new DatabaseError(
+      `this site has no Patroni cluster: add \`bootstrap.dcs.standby_cluster\` to Patroni's file, set aside what ${member.config.data} has, and reload the agent`,
+      "database_setup",
+    );
+  report("Patroni is copying");
+  await daemon.start(signal);
+  let json = "";
+  await poll(async () => {
+    if (!(await daemon.isRunning())) throw new DatabaseError(`Patroni has exited: see ${daemon.log}`);
+    json = await cluster.ask("GET", "/config").catch(() => "");
+    return json !== "";
+  }, signal);
+  return JSON.parse(json);
+}
+
+async function canFollow(member: Member, source: Source, signal: AbortSignal): Promise<boolean> {
+  if (!(await member.daemon.isRunning()) || (await member.daemon.asking()) !== null) return false;
+  await member.startReadOnly(signal).catch(() => {});
+  return (
+    (await member.role(signal)) === "standby" &&
+    !(await member.isPromoting()) &&
+    (await staleHistory(member, source)).length === 0 &&
+    (await compare(member, source, signal)).way === "follow"
+  );
+}
+
+/** In a standby cluster, Patroni rewinds the members that it still runs. So the one with most log counts first. */
+async function yieldToPeer(member: Member, survey: Survey, signal: AbortSignal): Promise<void> {
+  if (await member.hasLed()) return;
+  await survey.askPeers();
+  const peer = survey.peerBeyond(Number(await member.sql.run(`SELECT ${RECEIVED}`, signal).catch(() => 0)));
+  if (peer !== undefined)
+    throw new DatabaseError(
+      `the member at ${formatHostPort(peer)} rejoins first, because it may have more log: if it has no agent, stop it`,
+    );
+}
+
+async function awaitStream(member: Member, source: Source, signal: AbortSignal): Promise<void> {
+  const { cluster, sql } = member;
+  const slot = slotOf(member.place.site);
+  const streams = `EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND slot_name = '${slot}')`;
+  let ledAtMs = performance.now();
+  const follows = async (): Promise<boolean> => {
+    const view = await cluster.view().catch(() => null);
+    if (view?.lock !== "free") ledAtMs = performance.now();
+    if (view === null || (await member.role(signal)) === null) return false;
+    if (view.lock === "theirs") return true;
+    // After a rewind, Patroni finds every member too far behind the former primary's last position.
+    if (performance.now() - ledAtMs > ELECTION_MS)
+      await cluster.ask("POST", "/failover", { candidate: member.file.name }).catch(() => {});
+    await Promise.all([cluster.wake(), member.wake(signal)]);
+    const isDone = (): Promise<boolean> => sql.holds(`${streams} AND ${followsSql(member)}`, signal);
+    if (await poll(isDone, signal, 300)) return view.lock === "ours";
+    // After a cut, the old connection holds the slot until wal_sender_timeout.
+    if (view.lock === "ours" && !(await sql.holds(streams, signal)))
+      await source.session.run(
+        `SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE ${member.streamName} = '${slot}' AND backend_start < now() - interval '2 s'`,
+        signal,
+      );
+    return false;
+  };
+  if (!(await poll(follows, signal, FOLLOW_MS)))
+    throw new DatabaseError(`Patroni has no standby leader that streams: see ${member.daemon.log}`);
+}

@@ -1,0 +1,14 @@
+/** Patroni, for the cases. The common ones have one member at each site. */
+import type { Kind } from "./kind.js";
+import { PatroniMember } from "./patroni-member.js";
+import { SITE_CASES } from "./patroni-site.js";
+import { POSTGRESQL } from "./postgresql.js";
+
+export const PATRONI: Kind = {
+  ...POSTGRESQL,
+  name: "patroni",
+  versions: { debian: "/usr/bin" },
+  whyAsynchronous: "Patroni chooses synchronous standbys only among its own members",
+  cases: SITE_CASES,
+  server: (place) => new PatroniMember(place),
+};
