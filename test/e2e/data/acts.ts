@@ -5,7 +5,7 @@ import type { StepName } from "../../../src/core/model/state.js";
 import { until } from "../../support/until.js";
 import { PLACE, PLACES } from "../tickets/deployment.js";
 import { HOSTS, type HostName } from "../tickets/network.js";
-import { boot, cutOff, powerOff, setHook, strike } from "./faults.js";
+import { boot, cutOff, powerOff, setHook, stallTestWrite, strike } from "./faults.js";
 import { type Act, settleAndJudge } from "./play.js";
 import { type DataScene, dataAt, other } from "./scene.js";
 
@@ -91,7 +91,9 @@ export function killedIn(
         victim === "leader" ? on.witness(leader) : on.agent(victim === "old-agent" ? primary : standby);
       const cause = (): Promise<void> | undefined =>
         isPlanned ? scene.beginMove(standby) : void servers[primary].kill();
-      if (await strike(scene, { step, leader, cause, fault: () => unit.crash() })) return;
+      // After a quick test write, the step is too short to hit.
+      const repair = step === "verify" && tries > 0 ? stallTestWrite(scene, standby) : undefined;
+      if (await strike(scene, { step, leader, cause, fault: () => unit.crash().finally(repair) })) return;
       if (!isPlanned) await settleAndJudge(scene);
       primary = await scene.settle();
     }

@@ -27,6 +27,14 @@ export function breakReplication({ on, kind }: DataScene, standby: HostName): ()
   return () => nft("delete table ip broken");
 }
 
+/** Keeps a host's own test write from reaching the virtual address. Returns the repair. */
+export function stallTestWrite({ on, kind }: DataScene, site: HostName): () => void {
+  const nft = (input: string): void => void on.network.lab.run(PLACE[site], "nft", ["-f", "-"], { input });
+  const rule = `iif lo ip daddr ${VIP} tcp dport ${kind.port} drop`;
+  nft(`table ip stalled { chain in { type filter hook input priority 0; ${rule}; }; }`);
+  return () => nft("delete table ip stalled");
+}
+
 /** Ends every process of the host, and resets what its kernel held. Unflushed writes survive, unlike in a power cut. */
 export async function powerOff(scene: DataScene, site: HostName, host = scene.on.host(site)): Promise<void> {
   const pids = host.processes();
