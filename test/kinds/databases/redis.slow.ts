@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Diverged } from "../../../src/core/model/data.js";
-import { PASSWORD } from "../../e2e/data/redis-client.js";
+import { open, PASSWORD } from "../../e2e/data/redis-client.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
 import { exec } from "./postgresql.fixture.js";
@@ -48,10 +48,16 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     assert.match(await b.call("CONFIG GET min-replicas-to-write"), /,1$/);
   },
 
-  "a drain leaves the primary alone if the replica is away": async (a, b) => {
+  "a drain leaves the primary alone if the replica is away, and confirms nothing after a restart": async (
+    a,
+    b,
+  ) => {
     await a.loseReplica();
     await a.refuses({ kind: "drain", to: b.id }, /not stopped/);
     await a.call("INCR n");
+    await a.kill();
+    await a.start();
+    await a.refuses({ kind: "drain", to: b.id }, /has restarted/);
   },
 
   "unreplicated writes are counted exactly, and can be loaded again": async (a, b) => {
@@ -149,6 +155,7 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
   },
 
   "an older primary is served only by hand, and even then not copied": async (a, b) => {
+    await a.call("CONFIG REWRITE");
     await a.shell('cp -a "$0" "$0.backup"');
     await a.does(...Array.from({ length: 6 }, () => VERIFY));
     await a.call(...times(20, "INCR n"), "WAIT 1 9000");
@@ -158,8 +165,8 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     await a.shell('rm -r "$0.state"');
     await a.refuses(RESUME, /site b has writes/);
     await a.call("REPLICAOF NO ONE");
-    await a.does(RESUME);
     await isTurnedAway(b);
+    await a.does(RESUME);
     await b.refuses(rejoin(a), /20 transactions/);
   },
 
@@ -222,6 +229,11 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
 
   "the check names what is wrong": async (a, b) => {
     const told = async (site: Site): Promise<string> => JSON.stringify(await site.database.check(false));
+    const sentinel = await open("127.0.0.1", b.port);
+    await sentinel
+      .client("SETNAME", "sentinel-1a2b3c4d-pubsub")
+      .then(() => sentinel.subscribe("__sentinel__:hello"));
+    assert.match(await told(b), /SENTINEL REMOVE/);
     await a.call("CONFIG SET appendonly no", "ACL SETUSER pointsman -replicaof");
     await a.restartAgent({ data: b.config.data });
     assert.match(await told(a), /`data` is.*appendonly yes.*replicaof/);

@@ -1,5 +1,6 @@
 /** What is missing for a failover, each with its remedy. Changes nothing. */
-import { realpath } from "node:fs/promises";
+import { realpath, stat } from "node:fs/promises";
+import { dirname } from "node:path";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { DatabaseError } from "../error.js";
 import { readMarker } from "./marker.js";
@@ -32,13 +33,16 @@ export async function check(server: Server, signal: AbortSignal): Promise<HostFa
   const { kind, config, unit } = server.config;
   try {
     await Promise.all([server.owner(), server.password(), unit ?? server.program(`${kind}-server`)]);
-    await readSeal(config).catch(() =>
-      add(`\`config\` is ${config}, which cannot be read: name the server's file`, true),
-    );
+    const { isSealed } = await readSeal(config).catch(() => {
+      throw new Error(`\`config\` is ${config}, which cannot be read: name the server's file`);
+    });
+    const [file, directory] = await Promise.all([stat(config), stat(dirname(config))]);
+    if (!isSealed && directory.uid !== 0 && (file.uid !== directory.uid || (file.mode & 0o200) === 0))
+      add(`the agent cannot append to ${config}: make it writable, and give it the owner of its directory`);
   } catch (error) {
     add((error as Error).message, true);
+    return faults;
   }
-  if (faults.length > 0) return faults;
   await Promise.all([
     server
       .connect(signal)

@@ -131,7 +131,7 @@ export class Redis extends Driver implements Database {
   }
 
   check(): Promise<readonly HostFault[]> {
-    return scoped(this.#closing.signal, (signal) => check(this.#server, signal));
+    return scoped(AbortSignal.timeout(5000), (signal) => check(this.#server, signal));
   }
 
   async close(): Promise<void> {

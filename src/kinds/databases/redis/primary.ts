@@ -7,7 +7,7 @@ import type { Heartbeat } from "./heartbeat.js";
 import { branchOff, commonPoint, isEmpty, isOlder, type Marker, markCommand, readMarker } from "./marker.js";
 import { NOWHERE, PROMOTED, readSeal, STANDBY, writeSeal } from "./seal.js";
 import { replicaUser, type Server } from "./server.js";
-import { covers, type Session } from "./session.js";
+import { covers, isRefused, type Session } from "./session.js";
 
 export const MIN_REPLICAS = "min-replicas-to-write";
 /** Added to that setting to hold commits, so that the user's own value needs no other record. */
@@ -29,6 +29,8 @@ export async function promote(
   if (!(await session.info()).isPrimary) await session.call("REPLICAOF", ...NOWHERE);
   const [info, last] = await Promise.all([session.info(), readMarker(session)]);
   const isOurs = info.isPrimary && last?.branch.startsWith(info.run) === true;
+  // CONFIG REWRITE and ACL SAVE let these users outlast a restart.
+  if (!isOurs) for (const site of server.others) await session.call("ACL", "DELUSER", replicaUser(site));
   // A sealed server that is writable was promoted by hand, which is how an operator keeps a restore.
   const isChosen = isOurs || (info.isPrimary && (await readSeal(config.config)).isSealed);
   let why = isEmpty(info, last) ? "this database is empty" : null;
@@ -56,14 +58,15 @@ export async function promote(
   const lag = Number(settings[MAX_LAG]);
   const own = lag === 0 ? 0 : Number(settings[MIN_REPLICAS]);
   const wanted = info.isPrimary ? own : (own % HOLD) + (holdCommits ? HOLD : 0);
-  for (const site of server.others) await session.call("ACL", "DELUSER", replicaUser(site));
+  // If this is not permitted, it must fail before the server is writable.
+  await session.call("CONFIG", "SET", MIN_REPLICAS, wanted, MAX_LAG, lag || 10);
   // Nothing may delay or refuse the marker, and no write may come before it.
   await session.atOnce(
     ["CLIENT", "UNPAUSE"],
     ["CONFIG", "SET", MIN_REPLICAS, 0, "maxmemory", 0],
     ["REPLICAOF", "NO", "ONE"],
     markCommand(marker),
-    ["CONFIG", "SET", MIN_REPLICAS, wanted, MAX_LAG, lag || 10, "maxmemory", settings["maxmemory"] ?? 0],
+    ["CONFIG", "SET", MIN_REPLICAS, wanted, "maxmemory", settings["maxmemory"] ?? 0],
   );
   await heartbeat.begin(marker);
   return `${product.name} is writable`;
@@ -131,16 +134,20 @@ export async function verify(server: Server, heartbeat: Heartbeat, signal: Abort
 }
 
 export async function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<string> {
-  const [session, standby] = await Promise.all([
-    server.connect(signal),
-    server.connect(signal, server.address(to)),
-  ]);
+  // Clients are waiting, and another attempt could not confirm more.
+  const unconfirmed = (why: string): DatabaseError =>
+    new DatabaseError(`site ${to} cannot confirm that it has every write: ${why}`, "database_behind", false);
+  const session = await server.connect(signal).catch((error: Error) => {
+    throw isRefused(error) ? unconfirmed("the primary is not running") : error;
+  });
+  const { isPrimary, hasPosition } = await session.info();
+  if (!isPrimary && !hasPosition) throw unconfirmed("the primary has restarted");
+  const standby = await server.connect(signal, server.address(to));
   const catchesUp = async (): Promise<boolean> => {
     const ours = await session.info();
     return poll(async () => covers(await standby.info(), ours), signal, CATCH_UP_MS);
   };
-  const { name } = server.product;
-  if ((await session.info()).isPrimary) {
+  if (isPrimary) {
     if (!(await standby.info()).isLinked || !(await catchesUp()))
       throw new DatabaseError(
         `site ${to} is not keeping up, so the primary was not stopped`,
@@ -149,12 +156,8 @@ export async function drain(server: Server, to: SiteId, signal: AbortSignal): Pr
     await server.demote(session);
   }
   await writeSeal(server.config.config, STANDBY);
-  if (await catchesUp()) return `${name} is read-only, and site ${to} has every write`;
-  throw new DatabaseError(
-    `${name} is read-only, but site ${to} did not confirm every write`,
-    "database_behind",
-    false,
-  );
+  if (!(await catchesUp())) throw unconfirmed("it has not caught up");
+  return `${server.product.name} is read-only, and site ${to} has every write`;
 }
 
 /** The included file stays, because the server's own may name a role that it no longer has. */
