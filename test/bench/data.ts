@@ -20,6 +20,7 @@ import { readOptions } from "../../sim/command-line.js";
 import { randomState } from "../../src/core/base/random.js";
 import { type Case, casesOf, inapplicableTo, randomCase } from "../e2e/data/cases.js";
 import { PATRONI } from "../e2e/data/patroni.js";
+import { MARIADB, MYSQL } from "../e2e/data/mysql.js";
 import { type Played, play } from "../e2e/data/play.js";
 import { POSTGRESQL } from "../e2e/data/postgresql.js";
 import { REDIS, VALKEY } from "../e2e/data/redis.js";
@@ -27,7 +28,7 @@ import { DataScene } from "../e2e/data/scene.js";
 import { netnsAvailable } from "../support/netns.js";
 import { raisePriority } from "./priority.js";
 
-const KINDS = [POSTGRESQL, PATRONI, REDIS, VALKEY];
+const KINDS = [POSTGRESQL, PATRONI, MYSQL, MARIADB, REDIS, VALKEY];
 
 const [kindName] = process.argv[2]?.startsWith("-") ? [] : process.argv.splice(2, 1);
 const values = readOptions(import.meta.url, {

@@ -1,10 +1,11 @@
 /** The registry of databases that an agent runs. They are not in the log, so they have no specs. */
 import type { Database, DatabasePlace } from "./contract.js";
+import { Mysql } from "./mysql/driver.js";
 import { Patroni } from "./patroni/driver.js";
 import { Postgresql } from "./postgresql/driver.js";
 import { Redis } from "./redis/driver.js";
 
-const DATABASE_DRIVERS = { postgresql: Postgresql, patroni: Patroni, redis: Redis, valkey: Redis };
+const DATABASE_DRIVERS = { postgresql: Postgresql, patroni: Patroni, mysql: Mysql<"mysql">, mariadb: Mysql<"mariadb">, redis: Redis, valkey: Redis };
 
 /** The settings of each kind. */
 export type DatabaseKinds = {

@@ -143,7 +143,7 @@ export const promotionUnseen: Act = async (scene, { primary, standby }) => {
     server.during("promotion").then(() => agent.signal("SIGSTOP")),
     scene.beginMove(standby),
   ]);
-  await until("the new site is promoted", () => server.isWritable());
+  await until("the new site is promoted", () => server.isPromoted?.() ?? server.isWritable());
   await assertRunning(scene, "promote");
   cutOff(scene, standby, true);
   agent.signal("SIGCONT");

@@ -1,0 +1,129 @@
+/** Finds what the server lacks for a failover and a rejoin. Each host tries its own login at all the others. */
+import type { SiteId } from "../../../core/base/ids.js";
+import type { HostFault } from "../../../core/model/readiness.js";
+import { DatabaseError } from "../error.js";
+import { missingGrants, requireCopyable } from "./copy.js";
+import { requireOneChannel } from "./replica.js";
+import { isOn, type Server } from "./server.js";
+import { isRefusal, type Row, type Session } from "./session.js";
+import { readState, type State } from "./state.js";
+
+/** Without the last two, a crash can leave the tables, the log and the replicas with different transactions. */
+const SETTINGS: Row = { log_bin: "ON", sync_binlog: "1", innodb_flush_log_at_trx_commit: "1" };
+const STRANDED_EVENTS = [
+  "SELECT CONCAT(event_schema, '.', event_name) FROM information_schema.events WHERE status LIKE '%SIDE_DISABLED' AND NOT @@read_only",
+  "events do not move with the primary: run `ALTER EVENT ... ENABLE` (or DISABLE) for",
+] as const;
+/** MySQL's limit for replication. */
+const PASSWORD_BYTES_MAX = 32;
+
+type Add = (message: string, blocks?: boolean) => void;
+
+export function requireDistinct(ours: State, theirs: State, site: SiteId): void {
+  if (ours.id !== theirs.id && ours.origin !== theirs.origin) return;
+  const [what, remedy] =
+    ours.id === theirs.id
+      ? [`server_id ${ours.id}`, "change it"]
+      : [`server_uuid ${ours.origin}`, "delete auto.cnf"];
+  throw new DatabaseError(
+    `the server at \`hosts.${site}\` also has ${what}: correct that address, or ${remedy} on the replica and restart it`,
+    "database_setup",
+  );
+}
+
+export async function check(server: Server): Promise<HostFault[]> {
+  const faults: HostFault[] = [];
+  const add: Add = (message, blocks = false) => void faults.push({ code: "database_setup", message, blocks });
+  const { config, dialect } = server;
+  // A server that is down shows in its readings.
+  const explain =
+    (grant: string, blocks: boolean) =>
+    (error: Error): null => {
+      if (error instanceof DatabaseError) add(error.message, blocks);
+      else if (isRefusal(error) && /denied|not allowed|blocked/.test(error.message))
+        add(
+          `${error.message}: it needs the password in ${config.secretFile}, and \`GRANT ${grant} ON *.*\``,
+          blocks,
+        );
+      return null;
+    };
+  const [session, signal] = [server.session(), AbortSignal.timeout(8000)];
+  try {
+    if (Buffer.byteLength(await server.password()) > PASSWORD_BYTES_MAX)
+      add(
+        `the password in ${config.secretFile} may be too long for replication: use at most ${PASSWORD_BYTES_MAX} bytes`,
+      );
+    await server.requireReadOnlyStart().catch((error: Error) => add(error.message, true));
+    const hasDatabase = (await server.contents()) === "database";
+    const ours = hasDatabase
+      ? await checkOwn(server, session, add, signal).catch(explain("ALL", true))
+      : null;
+    const checkSite = async (site: SiteId, remote: Session): Promise<void> => {
+      const theirs = await readState(server, remote, signal);
+      if (ours !== null) requireDistinct(ours, theirs, site);
+      await requireCopyable(server, site, remote, signal);
+    };
+    await Promise.all(
+      server.others.map((site) =>
+        server
+          .remote(site, (remote) => checkSite(site, remote))
+          .catch(explain(dialect.grants.join(", "), false)),
+      ),
+    );
+  } catch (error) {
+    add((error as Error).message, true);
+  }
+  session.end();
+  return faults.sort((one, other) => Number(other.blocks) - Number(one.blocks));
+}
+
+async function checkOwn(server: Server, session: Session, add: Add, signal: AbortSignal): Promise<State> {
+  const { dialect } = server;
+  const [rows = []] = await session.run("SHOW GLOBAL VARIABLES", signal);
+  const variables: Row = Object.fromEntries(rows.map(Object.values));
+  const { version = "", skip_name_resolve, max_connect_errors } = variables;
+  if (
+    version.includes("MariaDB") !== (dialect.name === "MariaDB") ||
+    version.localeCompare(dialect.since, "en", { numeric: true }) < 0
+  )
+    throw new DatabaseError(
+      `the server has version ${version}: this kind needs ${dialect.name} ${dialect.since} or later`,
+    );
+  const lines = Object.entries({ ...SETTINGS, ...dialect.settings })
+    .filter(([name, value]) => variables[name] !== value)
+    .map(([name, value]) => `\`${name} = ${name === "log_bin" ? "binlog" : value}\``);
+  // Without a log, every position is 0 and every comparison succeeds.
+  if (lines.length > 0)
+    add(
+      `a switch could lose data: add ${lines.join(", ")} to the server's option file, and restart it`,
+      /log_bin|gtid_mode/.test(lines.join()),
+    );
+  if (!isOn(skip_name_resolve) && Number(max_connect_errors) < 1e9)
+    add(
+      "the server will block hosts that run tcp checks: set `skip_name_resolve = ON` or `max_connect_errors = 4294967295`",
+    );
+  const filter = Object.keys(await server.options()).find((name) =>
+    /^(binlog|replicate)_(wild_)?(do|ignore)_/.test(name),
+  );
+  if (filter !== undefined)
+    add(`with ${filter}, a replica lacks data: remove it from the server's option file`);
+  const state = await server.state(signal, session);
+  requireOneChannel(state);
+  const { Source_SSL_CA_File, Source_SSL_Cert } = state.upstream?.status ?? {};
+  if (Source_SSL_CA_File || Source_SSL_Cert)
+    add(
+      "replication uses certificates, but after a switch it will encrypt without them: protect the link otherwise, and remove them",
+    );
+  if (state.isWritable && state.upstream !== null && state.upstream.site === undefined)
+    add(
+      "this primary replicates from a server that is not in `hosts`: end that with STOP REPLICA; RESET REPLICA ALL",
+      true,
+    );
+  if ((await missingGrants(session, ["SUPER", "RELOAD", "PROCESS", "DROP", "SHUTDOWN"], signal)) !== "")
+    add(`the agent lacks privileges: run \`GRANT ALL ON *.* TO ${server.config.user}@localhost\``);
+  for (const [query, message] of [...dialect.hazards, STRANDED_EVENTS]) {
+    const names = await session.column(`${query} LIMIT 5`, signal);
+    if (names.length > 0) add(`${message} ${names.join(", ")}`);
+  }
+  return state;
+}

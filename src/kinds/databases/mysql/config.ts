@@ -1,0 +1,46 @@
+/** The keys of a `mysql` or `mariadb` database. */
+import { resolve } from "node:path";
+import { z } from "zod";
+import { describe } from "../../../schema/describe.js";
+import { filePath } from "../../../schema/values.js";
+import { type DatabaseKindConfig, hostsKey, name, unitKey } from "../config.js";
+import type { MysqlConfig } from "./server.js";
+
+const USER = "pointsman";
+
+function configOf<Kind extends string>(kind: Kind, text: string): DatabaseKindConfig<MysqlConfig<Kind>> {
+  const keys = z.strictObject({
+    data: describe(filePath, "The data directory. The server's programs run as its owner."),
+    hosts: hostsKey(3306),
+    secretFile: describe(filePath, "The file with the password of `user`."),
+    unit: unitKey(kind, "none: the agent starts the server itself"),
+    config: describe(filePath.optional(), "The server's option file, as in `--defaults-file`.", {
+      defaultText: "the server's usual files",
+    }),
+    bin: describe(filePath.optional(), "The directory of the server's programs.", {
+      defaultText: "found in `PATH`",
+    }),
+    user: describe(
+      name(/^\w{1,32}$/, "a user such as replicator").optional(),
+      "The account for the agent and for replication.",
+      { default: USER },
+    ),
+  });
+  return {
+    schema: describe(keys, text),
+    build: ({ data, unit = null, config = null, bin = null, user = USER, ...rest }: Written) => ({
+      ...rest,
+      kind,
+      data: resolve(data),
+      unit,
+      config,
+      bin,
+      user,
+    }),
+  };
+}
+
+type Written = Partial<MysqlConfig> & Pick<MysqlConfig, "data" | "hosts" | "secretFile">;
+
+export const mysql = configOf("mysql", "MySQL 8.4 or later, with GTID replication.");
+export const mariadb = configOf("mariadb", "MariaDB 10.11 or later, with GTID replication.");

@@ -1,0 +1,48 @@
+/** What differs between MySQL and MariaDB. */
+import type { SiteId } from "../../../core/base/ids.js";
+import type { Product } from "../service.js";
+import type { Range } from "./gtids.js";
+import type { Server } from "./server.js";
+import type { Row } from "./session.js";
+
+/** Transactions that only this server has. */
+export interface Surplus {
+  readonly ranges: readonly Range[];
+  /** The paths of the binary logs, from the one with the first of them. */
+  readonly files: readonly string[];
+}
+
+export interface Dialect extends Product {
+  readonly program: string;
+  /** The oldest supported version. */
+  readonly since: string;
+  readonly whyAsynchronous: string;
+  /** The strictest variable that refuses writes. */
+  readonly readOnly: string;
+  /** Required variables, besides the common ones. */
+  readonly settings: Row;
+  /** What the other sites need. */
+  readonly grants: readonly string[];
+  /** Queries that list what is amiss, each with the message that the list completes. */
+  readonly hazards: readonly (readonly [query: string, message: string])[];
+  /** Three expressions and three statements. `unlogged`: GTIDs that it has, but not in a binary log. */
+  readonly sql: Readonly<
+    Record<"origin" | "executed" | "unlogged" | "upstreams" | "logEnd" | "replicas", string>
+  >;
+  /** The statements that set the source. The `options` lack their prefix. */
+  changeSource(options: readonly string[], executed: string): string;
+  /** The statements that start a stopped applier without losing the relay log. */
+  resume(status: Row): string;
+  /** The command with which a person lists these transactions, given binary logs. */
+  lister(ranges: readonly Range[]): string;
+  /** The command that creates a database and runs the SQL in `file`. */
+  initialize(server: Server, file: string): Promise<string[]>;
+  /** The plugin that `copy` needs at both ends. */
+  readonly plugin?: string;
+  /** Whether `copy` also replaces existing data. */
+  readonly copiesInPlace: boolean;
+  /** Fills the running server from that site. */
+  copy(server: Server, from: SiteId, signal: AbortSignal): Promise<void>;
+  /** Takes the transactions back, or rejects. Marks the directory before it changes anything. */
+  undo?(server: Server, surplus: Surplus, signal: AbortSignal): Promise<void>;
+}

@@ -1,0 +1,74 @@
+/** MySQL and MariaDB with GTID replication. */
+import type { DataJob } from "../../../core/agent/data-job.js";
+import type { DataFacts } from "../../../core/model/data.js";
+import type { HostFault } from "../../../core/model/readiness.js";
+import type { Database, DatabasePlace } from "../contract.js";
+import { Driver, type Report } from "../driver.js";
+import { killScript, ownersCommand } from "../programs.js";
+import { check } from "./check.js";
+import { MARIADB } from "./mariadb.js";
+import { MYSQL } from "./mysql.js";
+import { drain, open, promote, release, verify } from "./primary.js";
+import { Reader } from "./reading.js";
+import { Rejoining } from "./rejoin.js";
+import { MARK, type MysqlConfig, Server } from "./server.js";
+
+export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements Database {
+  readonly whyAsynchronous: string;
+  readonly stopCommand: readonly string[];
+  readonly writablePaths: readonly string[];
+  readonly #server: Server;
+  readonly #reader: Reader;
+
+  constructor(config: MysqlConfig<Kind>, place: DatabasePlace) {
+    const dialect = config.kind === "mysql" ? MYSQL : MARIADB;
+    super(dialect.name, place);
+    this.whyAsynchronous = dialect.whyAsynchronous;
+    this.stopCommand = ownersCommand(
+      config.data,
+      `if grep -qs '"role":"replica"' ${MARK}; then exit 0; fi; ${killScript(dialect.processes, "KILL")}`,
+    );
+    this.writablePaths = [config.data];
+    this.#server = new Server(dialect, config, place);
+    this.#reader = new Reader(this.#server);
+  }
+
+  protected readServer(): Promise<DataFacts> {
+    return this.#reader.read();
+  }
+
+  protected async staysReadOnly(): Promise<boolean> {
+    return (await this.#server.mark()).role === "replica";
+  }
+
+  protected carryOut(job: DataJob, signal: AbortSignal, report: Report): Promise<string> {
+    const server = this.#server;
+    switch (job.kind) {
+      case "promote":
+        return promote(server, job.holdCommits, signal);
+      case "sync":
+        return open(server, signal);
+      case "verify":
+        return verify(server, signal);
+      case "drain":
+        return drain(server, job.to, signal);
+      case "stop":
+        return server.stop(job.graceMs, signal);
+      case "start":
+        return server.start(signal).then(() => `${server.dialect.name} is running`);
+      case "rejoin":
+        return server.remote(job.from, (source) => new Rejoining(server, source, job, signal, report).run());
+      case "release":
+        return release(server, signal);
+    }
+  }
+
+  check(): Promise<readonly HostFault[]> {
+    return check(this.#server);
+  }
+
+  async close(): Promise<void> {
+    this.#reader.close();
+    this.#server.sql.end();
+  }
+}

@@ -1,0 +1,68 @@
+/** MySQL's dialect. It cannot take transactions back, so every rebuild is a clone. */
+import { DatabaseError } from "../error.js";
+import { addressOf } from "../hosts.js";
+import { poll } from "../poll.js";
+import type { Dialect } from "./dialect.js";
+import { codeOf, isRefusal, quote } from "./session.js";
+
+const SHUTDOWN_MS = 60_000;
+
+export const MYSQL: Dialect = {
+  name: "MySQL",
+  owner: "mysql",
+  processes: "mysqld",
+  program: "mysqld",
+  since: "8.4",
+  whyAsynchronous:
+    "MySQL's semi-synchronous replication accepts any replica's acknowledgement, and a replica that restarts drops what it has not applied",
+  readOnly: "super_read_only",
+  settings: {
+    gtid_mode: "ON",
+    enforce_gtid_consistency: "ON",
+    log_replica_updates: "ON",
+    relay_log_recovery: "ON",
+  },
+  grants: ["REPLICATION SLAVE", "REPLICATION CLIENT", "BACKUP_ADMIN", "SELECT"],
+  hazards: [],
+  sql: {
+    origin: "@@server_uuid",
+    executed: "@@global.gtid_executed",
+    unlogged: "@@global.gtid_purged",
+    upstreams: "SHOW REPLICA STATUS",
+    logEnd: "SHOW BINARY LOG STATUS",
+    replicas: "SHOW REPLICAS",
+  },
+  changeSource: (options) =>
+    `CHANGE REPLICATION SOURCE TO SOURCE_${options.join(", SOURCE_")}, SOURCE_AUTO_POSITION = 1, SOURCE_RETRY_COUNT = 86400, GET_SOURCE_PUBLIC_KEY = 1`,
+  resume: () => "START REPLICA SQL_THREAD",
+  lister: (ranges) =>
+    `mysqlbinlog -v --include-gtids=${ranges.map(({ stream, first, last }) => `${stream}:${first}-${last}`).join()}`,
+  initialize: async (server, file) => [
+    ...(await server.command()),
+    "--initialize",
+    `--init-file=${file}`,
+    "--skip-super-read-only",
+  ],
+  plugin: "mysql_clone.so",
+  copiesInPlace: true,
+
+  async copy(server, from, signal) {
+    const { sql, config } = server;
+    const { host, port } = addressOf(config, from);
+    const [pid = 0] = await server.processes(this.processes);
+    await server.closeClients(signal);
+    const clone = `STOP REPLICA; SET GLOBAL clone_valid_donor_list = ${quote(`${host}:${port}`)}, GLOBAL super_read_only = OFF;
+      CLONE INSTANCE FROM ${quote(config.user)}@${quote(host)}:${port} IDENTIFIED BY ${quote(await server.password())}`;
+    // A clone ends with a shutdown. Only a supervised server comes back by itself.
+    await sql.run(clone, signal, 0).catch((error: Error) => {
+      if (isRefusal(error) && !/RESTART_SERVER_FAILED|SERVER_SHUTDOWN/.test(codeOf(error))) throw error;
+    });
+    if (
+      !(await poll(async () => !(await server.processes(this.processes)).includes(pid), signal, SHUTDOWN_MS))
+    )
+      throw new DatabaseError("MySQL did not restart after the clone: see its error log");
+    await server.boot(signal);
+    const [outcome] = await sql.column("SELECT state FROM performance_schema.clone_status", signal);
+    if (outcome !== "Completed") throw new DatabaseError("the clone did not complete: see MySQL's error log");
+  },
+};

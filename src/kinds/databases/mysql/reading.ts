@@ -1,0 +1,136 @@
+/** Turns the server's state into the core's facts. The timeline is the site in whose binary log the position is. */
+import type { SiteId } from "../../../core/base/ids.js";
+import type { DataFacts, Follower } from "../../../core/model/data.js";
+import { withDeadline } from "../../../io/deadline.js";
+import { silent } from "../driver.js";
+import { addressOf } from "../hosts.js";
+import { isWithin } from "./gtids.js";
+import { followedSite } from "./replica.js";
+import type { Mark, Server } from "./server.js";
+import { codeOf, type Session } from "./session.js";
+import { FILE_BYTES, positionOf, readState, type State } from "./state.js";
+
+/** A later answer of a replica is used by the next reading. */
+const ASK_MS = 100;
+const BACKLOG_MAX = 3000;
+
+/** A source gets no acknowledgements, so the agent asks each replica how far it is. */
+interface Peer {
+  readonly site: SiteId;
+  readonly session: Session;
+  isAsked: boolean;
+  id: string;
+  position: number;
+}
+
+export class Reader {
+  readonly #server: Server;
+  readonly #session: Session;
+  readonly #peers: readonly Peer[];
+  /** The earlier readings whose transactions are not all applied yet. */
+  readonly #backlog: { readonly atMs: number; readonly received: string }[] = [];
+
+  constructor(server: Server) {
+    this.#server = server;
+    this.#session = server.session();
+    this.#peers = server.others.map((site) => {
+      const session = server.session(addressOf(server.config, site));
+      return { site, session, isAsked: false, id: "", position: 0 };
+    });
+  }
+
+  close(): void {
+    this.#session.end();
+    for (const { session } of this.#peers) session.end();
+  }
+
+  async read(): Promise<DataFacts> {
+    const server = this.#server;
+    const mark = await server.mark();
+    if (mark.role === "rebuilding") return silent("stopped", "a flashback or copy has not finished");
+    const ask = (): Promise<State> => server.state(undefined, this.#session);
+    const state = await ask()
+      .catch(ask)
+      .catch((error: Error) => error);
+    if (state instanceof Error) return this.#withoutAnswer(state, mark);
+    // Jobs get their connection before they need it: by then the server may be full.
+    if (!server.sql.isOpen) void server.sql.run("DO 0").catch(() => {});
+    const { isWritable, upstream, position } = state;
+    const applyMs = this.#applyMs(state);
+    if (isWritable || (mark.role === "held" && upstream === null)) {
+      const followers = (await Promise.all(this.#peers.map((peer) => this.#follower(peer, state)))).flat();
+      return { role: "primary", timeline: server.place.site, position, followers, holdsCommits: !isWritable };
+    }
+    for (const peer of this.#peers) peer.position = 0;
+    const [following, problem] = [followedSite(state, mark), problemOf(state, mark)];
+    return {
+      role: "standby",
+      timeline: (upstream ?? mark.source)?.site ?? "none",
+      position: (upstream ?? mark).position ?? 0,
+      applyMs,
+      ...(following && { following }),
+      ...(problem && { problem }),
+    };
+  }
+
+  async #follower(peer: Peer, own: State): Promise<Follower[]> {
+    if (!peer.isAsked && own.replicas.length > 0) await withDeadline(this.#ask(peer), ASK_MS, null);
+    if (!own.replicas.includes(peer.id)) {
+      peer.position = 0;
+      return [];
+    }
+    const { site } = peer;
+    const position = Math.min(peer.position, own.position);
+    const [from = 0, to = 0] = [position, own.position].map((one) => one - (one % FILE_BYTES));
+    if (from === to || position === 0) return [{ site, position }];
+    // It is in an earlier file, and only the source knows how much shorter than FILE_BYTES those are.
+    const [files = []] = await this.#session.run("SHOW BINARY LOGS").catch(() => []);
+    const unused = files
+      .filter(({ Log_name }) => positionOf(Log_name) >= from && positionOf(Log_name) < to)
+      .reduce((sum, { File_size }) => sum + FILE_BYTES - Number(File_size), 0);
+    return [{ site, position: Math.max(0, position + unused) }];
+  }
+
+  async #ask(peer: Peer): Promise<void> {
+    peer.isAsked = true;
+    const state = await readState(this.#server, peer.session).catch(() => null);
+    peer.id = state?.id ?? peer.id;
+    peer.position = state?.upstream?.site === this.#server.place.site ? state.upstream.position : 0;
+    peer.isAsked = false;
+  }
+
+  /** For how long the oldest unapplied transaction has waited. Seconds_Behind_Source is unknown without a source. */
+  #applyMs({ upstream, executed }: State): number {
+    const [backlog, atMs] = [this.#backlog, performance.now()];
+    if (upstream === null || isWithin(upstream.received, executed)) {
+      backlog.length = 0;
+      return 0;
+    }
+    if (backlog.length < BACKLOG_MAX) backlog.push({ atMs, received: upstream.received });
+    while (backlog[0] !== undefined && isWithin(backlog[0].received, executed)) backlog.shift();
+    return Math.round(Math.max(atMs - (backlog[0]?.atMs ?? 0), 1000 * Number(upstream.status["SQL_Delay"])));
+  }
+
+  async #withoutAnswer(error: Error, { role }: Mark): Promise<DataFacts> {
+    const server = this.#server;
+    if ((await server.contents()) === "empty") return silent("empty", `${server.path()} is empty`);
+    const startsWritable = !(await server.startsReadOnly());
+    if (!(await server.isRunning()))
+      return { ...silent("stopped", `${server.dialect.name} is not running`), startsWritable };
+    // Nobody listens on the socket of a crashed server while its successor recovers.
+    const isReadOnly = !startsWritable && (role === "replica" || codeOf(error) === "ECONNREFUSED");
+    return silent(isReadOnly ? "stopped" : "unknown", error.message);
+  }
+}
+
+function problemOf({ upstream, executed }: State, { source }: Mark): string | null {
+  if (source === undefined) return "its transactions have not been compared with the primary's";
+  if (!isWithin(executed, source.executed, source.origin))
+    return "it has errant transactions, which did not come from the primary";
+  if (upstream === null || upstream.isApplying) return null;
+  // The error's text can quote rows.
+  const { Last_SQL_Errno: errno } = upstream.status;
+  return errno === "0"
+    ? "replication is paused: run START REPLICA"
+    : `replication has stopped with error ${errno}: see SHOW REPLICA STATUS`;
+}

@@ -1,0 +1,255 @@
+/** This host's server: its files and connections, and how it is started and kept from writing. */
+import { realpath } from "node:fs/promises";
+import type { SiteId } from "../../../core/base/ids.js";
+import { withDeadline } from "../../../io/deadline.js";
+import { exists } from "../../../io/files.js";
+import type { HostPort } from "../../../io/net/host-port.js";
+import { resolveSecret } from "../../../io/secrets/secret.js";
+import type { DatabasePlace, ServerConfig } from "../contract.js";
+import { list } from "../directory.js";
+import { DatabaseError } from "../error.js";
+import { addressOf, otherSites } from "../hosts.js";
+import { poll } from "../poll.js";
+import { run } from "../programs.js";
+import { Service } from "../service.js";
+import type { Dialect } from "./dialect.js";
+import { codeOf, isRefusal, quote, type Row, Session } from "./session.js";
+import { readState, type State } from "./state.js";
+
+export interface MysqlConfig<Kind = string> extends ServerConfig {
+  readonly kind: Kind;
+  readonly secretFile: string;
+  readonly config: string | null;
+  readonly bin: string | null;
+  readonly user: string;
+}
+
+/** The agent's note in the data directory. */
+export const MARK = ".pointsman";
+
+export interface Mark {
+  /** `replica`: read-only, and not about to be opened. `held`: promoted, but still read-only. */
+  readonly role?: "replica" | "held" | "primary" | "rebuilding";
+  /** The source, at a time when it had everything that this server had. */
+  readonly source?: { readonly site: SiteId; readonly origin: string; readonly executed: string };
+  /** How far it had got in that source's log when it was detached. */
+  readonly position?: number;
+}
+
+/** Files in the data directory that belong to the host, and outlast a copy. */
+const HOST_FILES = /^(\.|lost\+found$|mysqld-auto\.cnf$|server\.log$)|\.(pem|flag|err)$/;
+
+export function isOn(value = ""): boolean {
+  return /^(1|on|true)$/i.test(value);
+}
+
+export class Server extends Service {
+  readonly dialect: Dialect;
+  readonly config: MysqlConfig;
+  readonly place: DatabasePlace;
+  readonly others: readonly SiteId[];
+  /** For jobs. */
+  readonly sql: Session;
+  #options: { readonly atMs: number; readonly values: Row } | null = null;
+
+  constructor(dialect: Dialect, config: MysqlConfig, place: DatabasePlace) {
+    super(dialect, config);
+    this.dialect = dialect;
+    this.config = config;
+    this.place = place;
+    this.others = otherSites(config, place);
+    this.sql = this.session();
+  }
+
+  async password(): Promise<string> {
+    return (
+      await resolveSecret({ kind: "file", path: this.config.secretFile }, {}, "password")
+    ).bytes.toString();
+  }
+
+  /** By default through this server's socket. */
+  session(at?: HostPort): Session {
+    return new Session(`${this.dialect.name}${at ? ` at ${at.host}` : ""}`, async () => ({
+      address: at ?? { path: await this.socket() },
+      user: this.config.user,
+      password: await this.password(),
+    }));
+  }
+
+  async remote<T>(at: SiteId | HostPort, use: (session: Session) => Promise<T>): Promise<T> {
+    const session = this.session(typeof at === "string" ? addressOf(this.config, at) : at);
+    return use(session).finally(() => session.end());
+  }
+
+  async state(signal?: AbortSignal, session = this.sql): Promise<State> {
+    const state = await readState(this, session, signal);
+    if ((await realpath(state.directory)) === (await realpath(this.path()))) return state;
+    throw new DatabaseError(
+      `\`data\` is ${this.path()}, but the server uses ${state.directory}: correct \`data\` or \`config\``,
+      "database_setup",
+    );
+  }
+
+  /** A program that reads the server's option files. */
+  async command(name = this.dialect.program): Promise<string[]> {
+    const { config } = this.config;
+    return [await this.program(name), ...(config === null ? [] : [`--defaults-file=${config}`])];
+  }
+
+  /** What the next start would use, including MySQL's SET PERSIST. */
+  async options(maxAgeMs = 5000): Promise<Row> {
+    if (this.#options !== null && performance.now() - this.#options.atMs < maxAgeMs)
+      return this.#options.values;
+    const command = [...(await this.owner()).prefix, ...(await this.command()), "--print-defaults"];
+    const printed = await run("reading the server's options", command, { timeoutMs: 5000 });
+    const values: Record<string, string> = {};
+    for (const option of printed.split(/\s--(?:loose[-_])?/).slice(1)) {
+      const [, negation, name = "", value = "ON"] =
+        /^(skip[-_]|disable[-_])?([\w-]*)(?:=(.*))?/.exec(option) ?? [];
+      const key = name.replaceAll("-", "_");
+      if (key === "plugin_load_add") values[key] = `${values[key] ?? ""};${value}`;
+      else values[key] = negation ? "OFF" : value;
+    }
+    JSON.parse((await this.text("mysqld-auto.cnf")) || "{}", (name, entry) => {
+      if (typeof entry?.Value === "string") values[name] = entry.Value;
+      return entry;
+    });
+    this.#options = { atMs: performance.now(), values };
+    return values;
+  }
+
+  async socket(): Promise<string> {
+    const { socket } = await this.options();
+    if (socket?.startsWith("/")) return socket;
+    throw new DatabaseError(
+      "the server's option file names no socket: add `socket =` with its full path",
+      "database_setup",
+    );
+  }
+
+  async startsReadOnly(maxAgeMs?: number): Promise<boolean> {
+    const options = await this.options(maxAgeMs);
+    return isOn(options[this.dialect.readOnly]) && isOn(options["read_only"] ?? "ON");
+  }
+
+  async requireReadOnlyStart(): Promise<void> {
+    const { name, readOnly } = this.dialect;
+    if (!(await this.startsReadOnly(0)))
+      throw new DatabaseError(
+        `${name} would start writable: add \`${readOnly} = ON\` to its option file, and remove any setting that turns read-only off`,
+        "database_setup",
+      );
+  }
+
+  async mark(): Promise<Mark> {
+    return JSON.parse((await this.text(MARK)) ?? "{}");
+  }
+
+  async setMark(mark: Mark): Promise<void> {
+    const stdinText = JSON.stringify(mark);
+    if (stdinText === (await this.text(MARK))) return;
+    await this.shell(`writing ${MARK}`, 'cat >"$1.new"; sync "$1.new"; mv "$1.new" "$1"; sync .', [MARK], {
+      stdinText,
+    });
+  }
+
+  async dataFiles(): Promise<string[]> {
+    return (await list(this.path())).filter((name) => !HOST_FILES.test(name));
+  }
+
+  async contents(): Promise<"database" | "empty" | "half rebuilt"> {
+    if ((await this.mark()).role === "rebuilding") return "half rebuilt";
+    const names = await this.dataFiles();
+    if (names.length === 0) return "empty";
+    if (names.includes("mysql")) return "database";
+    throw new DatabaseError(
+      `\`data\` is ${this.path()}, which has files but no database: correct it, or empty it`,
+      "database_setup",
+    );
+  }
+
+  /** Starts a whole database, unless it is running. */
+  async start(signal: AbortSignal): Promise<State> {
+    const contents = await this.contents();
+    if (contents !== "database")
+      throw new DatabaseError(`${this.path()} is ${contents}`, "database_failed", false);
+    return this.state(signal).catch(() => this.boot(signal));
+  }
+
+  /** Waits for an answer for as long as the process lives: crash recovery has no limit. */
+  async boot(signal: AbortSignal): Promise<State> {
+    const isNew = !(await this.isRunning());
+    if (isNew) {
+      await this.requireReadOnlyStart();
+      await this.#markReadOnly();
+      const fork = ["sh", "-c", 'cd "$0" && exec setsid -f "$@" </dev/null >>server.log 2>&1', this.path()];
+      await this.launch(async () => [...fork, ...(await this.command())], signal);
+      await poll(() => this.isRunning(), signal, 1000);
+    }
+    const waitOrFail = async (error: Error): Promise<false> => {
+      if (isRefusal(error) || "retriable" in error) throw error;
+      if (await this.isRunning()) return false;
+      throw new DatabaseError(`${this.dialect.name} does not start: see its error log`);
+    };
+    await poll(() => this.state(signal).then(() => true, waitOrFail), signal);
+    const state = await this.state(signal);
+    if (isNew) await this.#refuseWrites(signal);
+    if (!isNew || !state.isWritable) return state;
+    await this.halt(0, signal);
+    throw new DatabaseError(
+      `${this.dialect.name} started writable despite its option file: correct its unit or its init_file`,
+      "database_setup",
+    );
+  }
+
+  /** Makes it read-only, or kills it if that takes too long, as it can behind a running statement. */
+  async stop(graceMs: number, signal: AbortSignal): Promise<string> {
+    if (!(await exists(this.path()))) return "there is no database";
+    const { role } = await this.mark().catch((): Mark => ({}));
+    let isReplica = role === "replica" || role === "rebuilding";
+    const limitMs = Math.ceil(Math.max(graceMs, role === "primary" ? 100 : 1000));
+    const demote = async (soon: AbortSignal): Promise<boolean> => {
+      const { isWritable, upstream } = await this.state(soon);
+      isReplica = !isWritable && (isReplica || upstream !== null);
+      if (!isReplica) await this.closeClients(soon);
+      await this.#refuseWrites(soon);
+      if (!isReplica) await this.closeClients(soon);
+      return true;
+    };
+    const hasAnswered = await withDeadline(
+      demote(AbortSignal.timeout(limitMs)).catch(() => false),
+      limitMs,
+      false,
+    );
+    if (!hasAnswered && !isReplica) await this.halt(0, signal);
+    // A full disk must not fail the fence.
+    await this.#markReadOnly().catch(() => {});
+    return `${this.dialect.name} is ${hasAnswered || isReplica ? "not writable" : "stopped"}`;
+  }
+
+  /** A pool would otherwise keep its connections to a server whose role has changed. */
+  async closeClients(signal: AbortSignal): Promise<void> {
+    const ids = await this.sql.column(
+      `SELECT id FROM information_schema.processlist WHERE command NOT LIKE 'Binlog Dump%' AND command NOT IN ('Daemon', 'Killed')
+      AND user NOT IN ('system user', 'unauthenticated user', ${quote(this.config.user)})`,
+      signal,
+    );
+    for (const id of ids)
+      await this.sql.run(`KILL ${id}`, signal).catch((error: Error) => {
+        if (codeOf(error) !== "ER_NO_SUCH_THREAD") throw error;
+      });
+  }
+
+  async #refuseWrites(signal: AbortSignal): Promise<void> {
+    const { readOnly } = this.dialect;
+    await this.sql.run(`SET GLOBAL ${readOnly} = ON`, signal);
+    // An event has its definer's privileges, which may pass plain read_only.
+    if (readOnly === "read_only" && isOn((await this.sql.column("SELECT @@event_scheduler", signal))[0]))
+      await this.sql.run("SET GLOBAL event_scheduler = OFF", signal);
+  }
+
+  async #markReadOnly(): Promise<void> {
+    if ((await this.contents()) === "database")
+      await this.setMark({ ...(await this.mark()), role: "replica" });
+  }
+}

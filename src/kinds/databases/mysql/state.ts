@@ -1,0 +1,92 @@
+/** What a server, here or at another site, says about itself in one round trip. */
+import { type SiteId, siteId } from "../../../core/base/ids.js";
+import { addressOf } from "../hosts.js";
+import type { Server } from "./server.js";
+import type { Row, Session } from "./session.js";
+
+/** Each binary log counts as this long, because a replica does not know the sizes of its source's files. */
+export const FILE_BYTES = 2 ** 32;
+
+export interface State {
+  readonly id: string;
+  /** Its name in GTIDs. */
+  readonly origin: string;
+  readonly isWritable: boolean;
+  readonly executed: string;
+  readonly directory: string;
+  /** The end of its own binary log. */
+  readonly position: number;
+  /** The ids of the connected replicas. */
+  readonly replicas: readonly string[];
+  readonly upstream: Upstream | null;
+  readonly hasNamedChannel: boolean;
+}
+
+export interface Upstream {
+  /** Undefined: `hosts` does not have its address. */
+  readonly site: SiteId | undefined;
+  readonly isReceiving: boolean;
+  readonly isApplying: boolean;
+  /** The GTIDs of the whole transactions that have arrived. */
+  readonly received: string;
+  /** In the source's binary log. */
+  readonly position: number;
+  /** SHOW REPLICA STATUS, with MySQL's names. */
+  readonly status: Row;
+}
+
+export function positionOf(file = "", offset = "0"): number {
+  return file === ""
+    ? 0
+    : Number(file.split(".").at(-1)) * FILE_BYTES + Math.min(Number(offset), FILE_BYTES - 1);
+}
+
+export async function readState(server: Server, session: Session, signal?: AbortSignal): Promise<State> {
+  const { origin, executed, upstreams, logEnd, replicas } = server.dialect.sql;
+  const variables = `SELECT @@server_id id, ${origin} origin, @@read_only readOnly, ${executed} executed, @@datadir directory`;
+  const [channels = [], [own = {}] = [], [end = {}] = [], connected = []] = await session.run(
+    [upstreams, variables, logEnd, replicas].join(";"),
+    signal,
+  );
+  const unnamed = channels.find((row) => !row["Channel_Name"] && !row["Connection_name"]);
+  return {
+    id: own["id"] ?? "",
+    origin: own["origin"] ?? "",
+    isWritable: /^(0|OFF)$/.test(own["readOnly"] ?? ""),
+    executed: own["executed"] ?? "",
+    directory: own["directory"] ?? "",
+    position: positionOf(end["File"], end["Position"]),
+    replicas: connected.map((row) => row["Server_Id"] ?? row["Server_id"] ?? ""),
+    upstream: unnamed === undefined ? null : upstreamOf(server, unnamed),
+    hasNamedChannel: channels.some((row) => row !== unnamed),
+  };
+}
+
+function upstreamOf({ config }: Server, row: Row): Upstream {
+  const status: Row = Object.fromEntries(
+    Object.entries(row).map(([key, value]) => [
+      key.replace("Master", "Source").replace("Slave", "Replica"),
+      value,
+    ]),
+  );
+  const isSource = (site: SiteId): boolean => {
+    const { host, port } = addressOf(config, site);
+    return host === status["Source_Host"] && `${port}` === status["Source_Port"];
+  };
+  const isApplying = status["Replica_SQL_Running"] === "Yes";
+  const received = status["Retrieved_Gtid_Set"] ?? status["Gtid_IO_Pos"] ?? "";
+  const isReceiving = status["Replica_IO_Running"] === "Yes";
+  // A restart drops the relay log, but may remember how far it went.
+  const position =
+    isReceiving || received !== ""
+      ? positionOf(status["Source_Log_File"], status["Read_Source_Log_Pos"])
+      : positionOf(status["Relay_Source_Log_File"], status["Exec_Source_Log_Pos"]);
+  return {
+    site: Object.keys(config.hosts).map(siteId).find(isSource),
+    isReceiving,
+    isApplying,
+    received,
+    position,
+    status,
+  };
+}
