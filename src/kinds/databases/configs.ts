@@ -1,8 +1,8 @@
 /** How each kind of database is read. */
 import type { DatabaseKindConfig } from "./config.js";
 import type { DatabaseKinds } from "./drivers.js";
-import { patroni } from "./patroni/config.js";
 import { mariadb, mysql } from "./mysql/config.js";
+import { patroni } from "./patroni/config.js";
 import { postgresql } from "./postgresql/config.js";
 import { redis, valkey } from "./redis/config.js";
 

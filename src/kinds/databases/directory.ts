@@ -79,8 +79,8 @@ export class DataDirectory {
   }
 
   /** The pids of the programs with these names (`a|b`) that work in it. Unlike a pid file, this is never stale. */
-  async processes(names: string): Promise<number[]> {
-    const found = await this.shell("listing processes", `${finder(names)}; scan || :; echo $found`);
+  async processes(names: string, orElse?: string): Promise<number[]> {
+    const found = await this.shell("listing processes", `${finder(names, orElse)}; scan || :; echo $found`);
     return (found.match(/\d+/g) ?? []).map(Number);
   }
 }

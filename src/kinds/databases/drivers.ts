@@ -5,7 +5,14 @@ import { Patroni } from "./patroni/driver.js";
 import { Postgresql } from "./postgresql/driver.js";
 import { Redis } from "./redis/driver.js";
 
-const DATABASE_DRIVERS = { postgresql: Postgresql, patroni: Patroni, mysql: Mysql<"mysql">, mariadb: Mysql<"mariadb">, redis: Redis, valkey: Redis };
+const DATABASE_DRIVERS = {
+  postgresql: Postgresql,
+  patroni: Patroni,
+  mysql: Mysql<"mysql">,
+  mariadb: Mysql<"mariadb">,
+  redis: Redis,
+  valkey: Redis,
+};
 
 /** The settings of each kind. */
 export type DatabaseKinds = {

@@ -26,14 +26,19 @@ export async function run(
   throw new DatabaseError(`${what} failed: ${oneLine(why, 300)}`);
 }
 
-/** Defines `scan`, which sets `found` to the processes with these names (`a|b`) that work in the current directory. */
-export function finder(names: string): string {
-  return `scan() { found=; for p in /proc/[0-9]*; do if [ $p/cwd -ef . ] && read -r name < $p/comm; then case $name in ${names}) found="$found \${p#/proc/}";; esac; fi; done 2>/dev/null; [ -n "$found" ]; }`;
+/**
+ * Defines `scan`, which sets `found` to the processes with these names (`a|b`) that work in the current directory.
+ * `orElse`: a shell condition on `$p`, such as /proc/12, that also makes a process with such a name count.
+ */
+export function finder(names: string, orElse?: string): string {
+  const here = "[ $p/cwd -ef . ]";
+  const [before, after] = orElse === undefined ? [here, ":"] : [":", `${here} || ${orElse}`];
+  return `scan() { found=; for p in /proc/[0-9]*; do if ${before} && read -r name < $p/comm; then case $name in ${names}) ${after} && found="$found \${p#/proc/}";; esac; fi; done 2>/dev/null; [ -n "$found" ]; }`;
 }
 
 /** Ends those processes. SIGKILL follows `signal` for any that are frozen. */
-export function killScript(names: string, signal: "QUIT" | "KILL"): string {
-  return `${finder(names)}; n=0; signal=${signal}; while scan; do kill -$signal $found 2>/dev/null || :; n=$((n+1)); [ $n -lt 5 ] || signal=KILL; [ $n -lt 300 ] || { echo "processes$found do not end"; exit 1; }; sleep 0.01; done`;
+export function killScript(names: string, signal: "QUIT" | "KILL", orElse?: string): string {
+  return `${finder(names, orElse)}; n=0; signal=${signal}; while scan; do kill -$signal $found 2>/dev/null || :; n=$((n+1)); [ $n -lt 5 ] || signal=KILL; [ $n -lt 300 ] || { echo "processes$found do not end"; exit 1; }; sleep 0.01; done`;
 }
 
 /** A command that runs the script in `directory`, as its owner. It does nothing if the directory is missing. */

@@ -12,6 +12,8 @@ export interface Product {
   readonly owner: string;
   /** The names that its process may have, as in `a|b`. */
   readonly processes: string;
+  /** As for `finder`. */
+  readonly orElse?: string;
 }
 
 interface ServiceConfig extends Omit<ServerConfig, "hosts"> {
@@ -41,8 +43,12 @@ export class Service extends DataDirectory {
     );
   }
 
+  pids(): Promise<number[]> {
+    return this.processes(this.product.processes, this.product.orElse);
+  }
+
   async isRunning(): Promise<boolean> {
-    return (await this.processes(this.product.processes)).length > 0;
+    return (await this.pids()).length > 0;
   }
 
   /** Starts the unit, or else `command`, which must fork the server. It may not answer yet. */
@@ -59,12 +65,12 @@ export class Service extends DataDirectory {
 
   /** Ends the server, cleanly if `graceMs` is enough. */
   async halt(graceMs: number, signal: AbortSignal): Promise<void> {
-    const { name, processes } = this.product;
+    const { name, processes, orElse } = this.product;
     if (graceMs > 0) {
-      await this.shell(`stopping ${name}`, 'kill "$@" || :', (await this.processes(processes)).map(String));
+      await this.shell(`stopping ${name}`, 'kill "$@" || :', (await this.pids()).map(String));
       await poll(async () => !(await this.isRunning()), signal, graceMs);
     }
-    await this.shell(`stopping ${name}`, killScript(processes, "KILL"));
+    await this.shell(`stopping ${name}`, killScript(processes, "KILL", orElse));
     if (this.#config.unit !== null) this.#unitStopped = stopUnit(this.#config.unit);
   }
 }

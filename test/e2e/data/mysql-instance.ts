@@ -8,7 +8,7 @@ import mysql from "mysql2/promise";
 import { until } from "../../support/until.js";
 
 export const PASSWORD = "only 'for\\ this-test";
-const AS_OWNER = ["setpriv", "--reuid=mysql", "--regid=mysql", "--init-groups"];
+export const AS_OWNER = ["setpriv", "--reuid=mysql", "--regid=mysql", "--init-groups"];
 
 /** `required` and `grants` are what the guide asks for; `small` makes the server start quickly. */
 export const PRODUCTS = {
@@ -131,10 +131,10 @@ export class Instance {
     await until("the replica has the tables", () => this.sql("SELECT 1 FROM shop.filling"));
   }
 
-  async start(): Promise<void> {
+  async start(prefix: readonly string[] = AS_OWNER): Promise<void> {
     const { run, bin, kind } = this.#place;
-    const server = [join(bin, PRODUCTS[kind].server), `--defaults-file=${this.keys.config}`];
-    await run([...AS_OWNER, "sh", "-c", 'setsid -f "$@" >/dev/null 2>&1', "sh", ...server]);
+    const server = [join(bin, PRODUCTS[kind].server), `--defaults-file=${this.keys.config}`, "--user=mysql"];
+    await run([...prefix, "sh", "-c", 'setsid -f "$@" >/dev/null 2>&1', "sh", ...server]);
     await until("the server answers", () => this.sql("DO 0"));
   }
 

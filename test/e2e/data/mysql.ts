@@ -120,8 +120,7 @@ function kindOf(name: ProductName, rowBytes: number): Kind {
     versions: PRODUCTS[name].versions,
     rowBytes,
     client: new URL("./mysql-client.js", import.meta.url).href,
-    whyAsynchronous:
-      "any replica's acknowledgement counts, and a replica that restarts drops what it has not applied",
+    whyAsynchronous: "semi-synchronous replication cannot wait for a given site",
     server: (place) => new Mysql(name, place),
   };
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createConnection, createServer } from "node:net";
-import { exec } from "../../e2e/data/mysql-instance.js";
+import { AS_OWNER, exec } from "../../e2e/data/mysql-instance.js";
 import { until } from "../../support/until.js";
 import { alone, paired, rejoinJob, type Site } from "./mysql.fixture.js";
 
@@ -23,10 +23,16 @@ async function failOver(from: Site, to: Site, write: () => Promise<unknown>): Pr
 
 alone("an empty site is built, and planned moves need no restart and no copy", async ({ a, b }) => {
   await a.lead();
-  await a.insert(5);
+  await a.sql(`USE shop; CREATE TABLE blobs (b longblob, t text CHARSET utf8mb4, f float); CREATE VIEW v AS SELECT 1;
+    INSERT INTO blobs VALUES (REPEAT(x'ff', 9e6), '🚂', 1.2345678); CREATE PROCEDURE p() DO 0`);
   await b.reads(({ role }) => role === "empty");
   await b.refuses(HOLD, /empty/);
+  if (!a.isMysql) {
+    await b.refuses(rejoinJob(a), /would round.*blobs/);
+    await a.sql("UPDATE shop.blobs SET f = 1.23");
+  }
   assert.match(await b.join(a), /after a copy/);
+  await b.sql("CALL shop.p()");
   assert.deepEqual([await a.faults(), await b.faults()], ["", ""]);
   for (const [from, to] of [
     [a, b],
@@ -131,9 +137,7 @@ paired("half a transaction and a silent source do not hold up a promotion", asyn
   await a.sql(`BEGIN; ${"INSERT INTO shop.filling (text) VALUES (REPEAT('x', 10000));".repeat(100)} COMMIT`);
   await until("the line is cut", () => budget <= 0);
   await b.reads(({ following }) => following === undefined);
-  const t0 = performance.now();
   await b.lead();
-  console.log("DEBUG", performance.now() - t0);
   assert.deepEqual([await b.rows(), await b.sql("SELECT id FROM shop.filling")], [2, []]);
 });
 
@@ -179,9 +183,9 @@ paired(
     await b.kill();
     await b.start();
     const { position } = await b.reads(({ role }) => role === "standby");
-    console.log("DEBUG", position, applied.position);
     assert.ok(position <= applied.position);
     await b.lead();
+    // MySQL would have kept them without relay_log_recovery; MariaDB never does.
     assert.equal(await b.rows(), 1);
   },
 );
@@ -265,6 +269,17 @@ alone("a stop kills a server that cannot be made read-only, and none starts writ
   await a.kill();
   await a.refuses({ kind: "start" }, /would start writable/);
   await a.reads(({ startsWritable }) => startsWritable);
+});
+
+alone("a server whose working directory is hidden from its owner is still stopped", async ({ a }) => {
+  await a.kill();
+  // As Debian's unit starts it, and as mysqld_safe does.
+  for (const how of [[...AS_OWNER, "--inh-caps=+ipc_lock", "--ambient-caps=+ipc_lock"], []]) {
+    await a.start(how);
+    await a.must(RESUME);
+    await exec(a.database.stopCommand);
+    await assert.rejects(a.sql("SHUTDOWN"));
+  }
 });
 
 paired("check names what would break a switch", async ({ a, b }) => {

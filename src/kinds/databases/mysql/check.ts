@@ -107,7 +107,9 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
   );
   if (filter !== undefined)
     add(`with ${filter}, a replica lacks data: remove it from the server's option file`);
+  const isFound = await server.isRunning();
   const state = await server.state(signal, session);
+  if (!isFound) add("the agent cannot find the server's process, so it could not stop it: set `unit`", true);
   requireOneChannel(state);
   const { Source_SSL_CA_File, Source_SSL_Cert } = state.upstream?.status ?? {};
   if (Source_SSL_CA_File || Source_SSL_Cert)

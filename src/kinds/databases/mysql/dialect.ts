@@ -3,7 +3,7 @@ import type { SiteId } from "../../../core/base/ids.js";
 import type { Product } from "../service.js";
 import type { Range } from "./gtids.js";
 import type { Server } from "./server.js";
-import type { Row } from "./session.js";
+import type { Row, Session } from "./session.js";
 
 /** Transactions that only this server has. */
 export interface Surplus {
@@ -41,6 +41,8 @@ export interface Dialect extends Product {
   readonly plugin?: string;
   /** Whether `copy` also replaces existing data. */
   readonly copiesInPlace: boolean;
+  /** Rejects if `copy` would alter a value. It reads whole tables, which is too much for a check. */
+  requireExactCopy?(source: Session, signal: AbortSignal): Promise<void>;
   /** Fills the running server from that site. */
   copy(server: Server, from: SiteId, signal: AbortSignal): Promise<void>;
   /** Takes the transactions back, or rejects. Marks the directory before it changes anything. */

@@ -23,13 +23,13 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
   constructor(config: MysqlConfig<Kind>, place: DatabasePlace) {
     const dialect = config.kind === "mysql" ? MYSQL : MARIADB;
     super(dialect.name, place);
+    this.#server = new Server(dialect, config, place);
     this.whyAsynchronous = dialect.whyAsynchronous;
     this.stopCommand = ownersCommand(
       config.data,
-      `if grep -qs '"role":"replica"' ${MARK}; then exit 0; fi; ${killScript(dialect.processes, "KILL")}`,
+      `if grep -qs '"role":"replica"' ${MARK}; then exit 0; fi; ${killScript(dialect.processes, "KILL", this.#server.product.orElse)}`,
     );
     this.writablePaths = [config.data];
-    this.#server = new Server(dialect, config, place);
     this.#reader = new Reader(this.#server);
   }
 

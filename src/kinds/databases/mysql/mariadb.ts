@@ -1,6 +1,7 @@
 /** MariaDB's dialect. A copy is a dump, because mariadb-backup cannot reach another host's files. */
 import { basename } from "node:path";
 import { baseEnvironment } from "../../../io/exec/run-command.js";
+import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { usedBytes } from "../kept.js";
 import type { Dialect, Surplus } from "./dialect.js";
@@ -12,6 +13,10 @@ const PASSES_READ_ONLY =
   "SELECT CONCAT(user, '@', host) FROM mysql.global_priv WHERE CAST(JSON_VALUE(priv, '$.access') AS UNSIGNED) & 1 << 33";
 const DUMP =
   "--all-databases --single-transaction --master-data --gtid --routines --events --hex-blob --dump-history --max-allowed-packet=1G --ignore-table=mysql.gtid_slave_pos";
+/** MariaDB prints only six digits of these. */
+const FLOATS = `SELECT table_schema, table_name, column_name FROM information_schema.columns
+  WHERE data_type = 'float' AND numeric_scale IS NULL AND table_schema NOT IN ('sys', 'information_schema', 'performance_schema')`;
+const SCAN_MS = 3_600_000;
 /** A flashback is built in memory. */
 const FLASHBACK_BYTES_MAX = 256 * 2 ** 20;
 
@@ -69,7 +74,7 @@ export const MARIADB: Dialect = {
     ],
   ],
   sql: {
-    origin: "@@server_id",
+    origin: "@@global.server_id",
     executed: "TRIM(',' FROM CONCAT(@@gtid_binlog_state, ',', @@gtid_slave_pos))",
     unlogged: "IF(@@log_slave_updates AND @@gtid_binlog_state <> '', '', @@gtid_slave_pos)",
     upstreams: "SHOW ALL REPLICAS STATUS",
@@ -96,9 +101,24 @@ export const MARIADB: Dialect = {
   ],
   copiesInPlace: false,
 
+  async requireExactCopy(source, signal) {
+    const [columns = []] = await source.run(FLOATS, signal, SCAN_MS);
+    for (const row of columns) {
+      const [schema, table, column] = Object.values(row).map((name) => `\`${name?.replaceAll("`", "``")}\``);
+      const rounded = `SELECT 1 FROM ${schema}.${table} WHERE ${column} <> CAST(CONCAT(${column}) AS FLOAT) LIMIT 1`;
+      if ((await source.column(rounded, signal, SCAN_MS)).length > 0)
+        throw new DatabaseError(
+          `a dump would round the FLOAT values in ${schema}.${table}.${column}: make it DOUBLE, or build this replica with mariadb-backup`,
+          "database_setup",
+        );
+    }
+  },
+
   async copy(server, from, signal) {
     const { host, port } = addressOf(server.config, from);
     const login = [`--host=${host}`, `--port=${port}`, "--protocol=tcp", `--user=${server.config.user}`];
+    // The dump crashes if the source's current log has an event that exceeds max_allowed_packet.
+    await server.remote(from, (source) => source.run("FLUSH LOCAL BINARY LOGS", signal));
     await server.sql.run("RESET MASTER", signal, 0);
     await load(
       server,
@@ -159,7 +179,11 @@ async function load(server: Server, command: readonly string[], signal?: AbortSi
     ...["--binary-mode", "--comments", "--max-allowed-packet=1G", "--skip-print-query-on-error"],
     "--init-command=SET sql_log_bin = 0, max_statement_time = 0, autocommit = 1",
   ];
+  // A row is longer as SQL than the server may accept.
+  const [limit] = await server.sql.column("SELECT @@global.max_allowed_packet", signal);
+  await server.sql.run(`SET GLOBAL max_allowed_packet = ${2 ** 30}`, signal);
   await pipe(server, command, client, signal);
+  await server.sql.run(`SET GLOBAL max_allowed_packet = ${limit}`, signal);
 }
 
 /** Where the surplus begins, in its first file and as a GTID position. Rejects unless a flashback is certainly right. */

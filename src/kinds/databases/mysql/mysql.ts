@@ -14,7 +14,7 @@ export const MYSQL: Dialect = {
   program: "mysqld",
   since: "8.4",
   whyAsynchronous:
-    "MySQL's semi-synchronous replication accepts any replica's acknowledgement, and a replica that restarts drops what it has not applied",
+    "MySQL's semi-synchronous replication accepts any replica's acknowledgement, and cannot wait for a given site",
   readOnly: "super_read_only",
   settings: {
     gtid_mode: "ON",
@@ -49,7 +49,7 @@ export const MYSQL: Dialect = {
   async copy(server, from, signal) {
     const { sql, config } = server;
     const { host, port } = addressOf(config, from);
-    const [pid = 0] = await server.processes(this.processes);
+    const [pid = 0] = await server.pids();
     await server.closeClients(signal);
     const clone = `STOP REPLICA; SET GLOBAL clone_valid_donor_list = ${quote(`${host}:${port}`)}, GLOBAL super_read_only = OFF;
       CLONE INSTANCE FROM ${quote(config.user)}@${quote(host)}:${port} IDENTIFIED BY ${quote(await server.password())}`;
@@ -57,9 +57,7 @@ export const MYSQL: Dialect = {
     await sql.run(clone, signal, 0).catch((error: Error) => {
       if (isRefusal(error) && !/RESTART_SERVER_FAILED|SERVER_SHUTDOWN/.test(codeOf(error))) throw error;
     });
-    if (
-      !(await poll(async () => !(await server.processes(this.processes)).includes(pid), signal, SHUTDOWN_MS))
-    )
+    if (!(await poll(async () => !(await server.pids()).includes(pid), signal, SHUTDOWN_MS)))
       throw new DatabaseError("MySQL did not restart after the clone: see its error log");
     await server.boot(signal);
     const [outcome] = await sql.column("SELECT state FROM performance_schema.clone_status", signal);

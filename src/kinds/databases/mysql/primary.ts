@@ -5,7 +5,7 @@ import { addressOf } from "../hosts.js";
 import { poll } from "../poll.js";
 import { run } from "../programs.js";
 import { isWithin } from "./gtids.js";
-import { applyAll, detach, requireOneChannel } from "./replica.js";
+import { applyAll, requireOneChannel, stopReplica } from "./replica.js";
 import { isOn, type Server } from "./server.js";
 import { isRefusal } from "./session.js";
 import { readState } from "./state.js";
@@ -31,7 +31,7 @@ export async function promote(server: Server, holdCommits: boolean, signal: Abor
     requireOneChannel(state);
     const position = (await applyAll(server, signal)).upstream?.position ?? 0;
     if (!isWritable) await server.setMark({ ...mark, role: "replica", position });
-    await detach(server, signal);
+    await stopReplica(server, true, signal);
   }
   if (isWritable) return `${server.dialect.name} is writable already`;
   await server.closeClients(signal);

@@ -11,7 +11,7 @@ import { requireDistinct } from "./check.js";
 import { copy } from "./copy.js";
 import type { Surplus } from "./dialect.js";
 import { count, isComparable, isWithin, surplus } from "./gtids.js";
-import { applyAll, detach, follow, followedSite, requireOneChannel } from "./replica.js";
+import { applyAll, follow, followedSite, requireOneChannel, stopReplica } from "./replica.js";
 import type { Server } from "./server.js";
 import { quote, type Session } from "./session.js";
 import { readState, type State } from "./state.js";
@@ -63,7 +63,7 @@ export class Rejoining {
     // What it has received from an earlier source may exist nowhere else.
     if (upstream !== null && !isWithin(upstream.received, (await this.#readSource()).executed))
       await applyAll(server, signal);
-    await server.sql.run("STOP REPLICA", signal, 0);
+    await stopReplica(server, false, signal);
 
     const { executed, origin } = await server.state(signal);
     const known = (await this.#readSource()).executed;
@@ -76,7 +76,7 @@ export class Rejoining {
         !upstream?.isApplying && status["Replica_IO_Running"] !== "No" && status["Last_SQL_Errno"] === "0";
       return (await this.#follow(isPaused)) ? "" : this.#copy();
     }
-    await detach(server, signal);
+    await stopReplica(server, true, signal);
     const files = isRelated ? await this.#logsBeyond(known) : [];
     return files.length === 0
       ? this.#replace(executed)

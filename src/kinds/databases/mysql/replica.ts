@@ -10,7 +10,7 @@ import { isRefusal, quote } from "./session.js";
 import { FILE_BYTES, type State } from "./state.js";
 
 const CONNECT_MS = 8000;
-const STOP_MS = 3000;
+const STOP_MS = 500;
 /** The offset of a binary log's first event. */
 const HEADER_BYTES = 4;
 
@@ -47,14 +47,16 @@ export async function applyAll(server: Server, signal: AbortSignal): Promise<Sta
   );
 }
 
-/** Forgets the source and the relay log. */
-export async function detach(server: Server, signal: AbortSignal): Promise<void> {
-  const sql = "STOP REPLICA; RESET REPLICA ALL";
+/** Stops both threads. With `forget`, it also drops the source and the relay log. */
+export async function stopReplica(server: Server, forget: boolean, signal: AbortSignal): Promise<void> {
+  const sql = `STOP REPLICA${forget ? "; RESET REPLICA ALL" : ""}`;
   await server.sql.run(sql, signal, STOP_MS).catch(async (error: Error) => {
-    if (isRefusal(error) || signal.aborted || (await server.mark()).role !== "replica") throw error;
-    // The applier waits a minute for the rest of a transaction that has arrived in part.
-    await server.halt(0, signal);
-    await server.start(signal);
+    if (isRefusal(error)) throw error;
+    // MySQL's applier would wait a minute for the rest of a transaction that has arrived in part.
+    await server.killThreads(
+      "user = 'system user' AND state = 'Waiting for an event from Coordinator'",
+      signal,
+    );
     await server.sql.run(sql, signal, 0);
   });
 }

@@ -13,6 +13,7 @@ import { poll } from "../poll.js";
 import { run } from "../programs.js";
 import { Service } from "../service.js";
 import type { Dialect } from "./dialect.js";
+import { isHiddenServer } from "./processes.js";
 import { codeOf, isRefusal, quote, type Row, Session } from "./session.js";
 import { readState, type State } from "./state.js";
 
@@ -53,7 +54,7 @@ export class Server extends Service {
   #options: { readonly atMs: number; readonly values: Row } | null = null;
 
   constructor(dialect: Dialect, config: MysqlConfig, place: DatabasePlace) {
-    super(dialect, config);
+    super({ ...dialect, orElse: isHiddenServer(config.unit) }, config);
     this.dialect = dialect;
     this.config = config;
     this.place = place;
@@ -228,10 +229,14 @@ export class Server extends Service {
   }
 
   /** A pool would otherwise keep its connections to a server whose role has changed. */
-  async closeClients(signal: AbortSignal): Promise<void> {
+  closeClients(signal: AbortSignal): Promise<void> {
+    const spared = `'system user', 'unauthenticated user', ${quote(this.config.user)}`;
+    return this.killThreads(`command NOT RLIKE 'Binlog Dump|Daemon' AND user NOT IN (${spared})`, signal);
+  }
+
+  async killThreads(condition: string, signal: AbortSignal): Promise<void> {
     const ids = await this.sql.column(
-      `SELECT id FROM information_schema.processlist WHERE command NOT LIKE 'Binlog Dump%' AND command NOT IN ('Daemon', 'Killed')
-      AND user NOT IN ('system user', 'unauthenticated user', ${quote(this.config.user)})`,
+      `SELECT id FROM information_schema.processlist WHERE ${condition}`,
       signal,
     );
     for (const id of ids)

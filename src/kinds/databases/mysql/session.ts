@@ -1,6 +1,6 @@
 /** A connection that stays open. Any error ends it, and the next query connects again. */
 import { createConnection, type NetConnectOpts, type Socket } from "node:net";
-import type { Connection } from "mysql2";
+import type { Connection, QueryError } from "mysql2";
 import { oneLine } from "../../../io/log/printable.js";
 
 export type Row = Readonly<Record<string, string | undefined>>;
@@ -19,7 +19,8 @@ export function quote(text: string): string {
 }
 
 export function codeOf(error: unknown): string {
-  return (error as NodeJS.ErrnoException).code ?? "";
+  const { code, sqlState } = error as Partial<QueryError>;
+  return code ?? (sqlState === undefined ? "" : "ER_UNKNOWN_ERROR");
 }
 
 /** The server has answered, with an error. */

@@ -43,7 +43,7 @@ export function positionOf(file = "", offset = "0"): number {
 
 export async function readState(server: Server, session: Session, signal?: AbortSignal): Promise<State> {
   const { origin, executed, upstreams, logEnd, replicas } = server.dialect.sql;
-  const variables = `SELECT @@server_id id, ${origin} origin, @@read_only readOnly, ${executed} executed, @@datadir directory`;
+  const variables = `SELECT @@global.server_id id, ${origin} origin, @@read_only readOnly, ${executed} executed, @@datadir directory`;
   const [channels = [], [own = {}] = [], [end = {}] = [], connected = []] = await session.run(
     [upstreams, variables, logEnd, replicas].join(";"),
     signal,
