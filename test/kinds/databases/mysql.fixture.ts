@@ -9,7 +9,7 @@ import { type Epoch, type SiteId, siteId } from "../../../src/core/base/ids.js";
 import type { DataFacts, Diverged } from "../../../src/core/model/data.js";
 import { DATABASE_CONFIGS } from "../../../src/kinds/databases/configs.js";
 import type { Database } from "../../../src/kinds/databases/contract.js";
-import { type DatabaseConfig, openDatabase } from "../../../src/kinds/databases/drivers.js";
+import { type DatabaseKinds, openDatabase } from "../../../src/kinds/databases/drivers.js";
 import { killScript, ownersCommand } from "../../../src/kinds/databases/programs.js";
 import { exec, Instance, PRODUCTS, type ProductName } from "../../e2e/data/mysql-instance.js";
 import { freePort } from "../../support/ports.js";
@@ -21,7 +21,7 @@ type Hosts = Readonly<Record<string, string>>;
 export class Site extends Instance {
   readonly id: SiteId;
   readonly port: number;
-  readonly config: DatabaseConfig;
+  readonly config: DatabaseKinds[ProductName];
   database: Database;
 
   constructor(kind: ProductName, bin: string, top: string, id: string, hosts: Hosts) {

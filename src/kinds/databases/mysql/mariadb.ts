@@ -186,7 +186,7 @@ async function load(server: Server, command: readonly string[], signal?: AbortSi
   await server.sql.run(`SET GLOBAL max_allowed_packet = ${limit}`, signal);
 }
 
-/** Where the surplus begins, in its first file and as a GTID position. Rejects unless a flashback is certainly right. */
+/** Where the surplus begins, in its first file and as GTIDs. Rejects unless a flashback is certainly right. */
 async function requireReversible(
   server: Server,
   binlog: readonly string[],

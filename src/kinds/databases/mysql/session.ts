@@ -1,12 +1,15 @@
 /** A connection that stays open. Any error ends it, and the next query connects again. */
-import { createConnection, type NetConnectOpts, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import type { Connection, QueryError } from "mysql2";
 import { oneLine } from "../../../io/log/printable.js";
+import { type DialOptions, dial } from "../../../io/net/dial.js";
+
+const CONNECT_MS = 3000;
 
 export type Row = Readonly<Record<string, string | undefined>>;
 
 export interface Login {
-  readonly address: NetConnectOpts;
+  readonly address: DialOptions["to"];
   readonly user: string;
   readonly password: string;
 }
@@ -33,7 +36,7 @@ export class Session {
   readonly #name: string;
   readonly #login: () => Promise<Login>;
   #link: { readonly socket: Socket; readonly connection: Connection } | null = null;
-  #hasEnded = false;
+  readonly #ended = new AbortController();
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(name: string, login: () => Promise<Login>) {
@@ -63,17 +66,17 @@ export class Session {
 
   /** Closes it for good, also if it is just connecting. */
   end(): void {
-    this.#hasEnded = true;
+    this.#ended.abort();
     this.#link?.socket.destroy();
   }
 
   /** Uses TLS if the server offers it. */
   async #open(signal: AbortSignal | undefined, mayEncrypt = true): Promise<void> {
     const [{ address, ...account }, mysql] = await Promise.all([this.#login(), import("mysql2")]);
-    signal?.throwIfAborted();
-    if (this.#hasEnded) throw new Error(`${this.#name}: the connection is closed`);
+    const socket = await this.#await<Socket>(signal, CONNECT_MS, (finish) =>
+      dial({ to: address, timeoutMs: CONNECT_MS }, finish),
+    );
     this.isEncrypted = mayEncrypt && "port" in address;
-    const socket = createConnection(address).setNoDelay();
     const connection = mysql.default.createConnection({
       ...account,
       ...("path" in address && { socketPath: address.path }),
@@ -85,30 +88,44 @@ export class Session {
     });
     connection.on("error", () => socket.destroy());
     this.#link = { socket, connection };
-    await this.#ask(PREAMBLE, signal, 3000).catch((error: Error) =>
+    await this.#ask(PREAMBLE, signal, CONNECT_MS).catch((error: Error) =>
       codeOf(error) === "HANDSHAKE_NO_SSL_SUPPORT" ? this.#open(signal, false) : Promise.reject(error),
     );
   }
 
   #ask(sql: string, signal: AbortSignal | undefined, timeoutMs: number): Promise<Row[][]> {
-    signal?.throwIfAborted();
     const link = this.#link;
+    return this.#await(signal, timeoutMs, (finish) => {
+      // With a second statement, the result is always a list of results.
+      link?.connection.query(`${sql}; DO 0`, (error, results) => finish(error ?? (results as Row[][])));
+      return () => link?.socket.destroy();
+    });
+  }
+
+  /** `begin` returns what abandons its work. */
+  #await<T>(
+    signal: AbortSignal | undefined,
+    timeoutMs: number,
+    begin: (finish: (end: T | Error) => void) => () => void,
+  ): Promise<T> {
+    const signals = signal === undefined ? [this.#ended.signal] : [this.#ended.signal, signal];
     return new Promise((resolve, reject) => {
-      const finish = (error: Error | null, results?: unknown): void => {
+      const finish = (end: T | Error): void => {
         clearTimeout(timer);
-        signal?.removeEventListener("abort", giveUp);
-        if (error === null) return resolve(results as Row[][]);
-        link?.socket.destroy();
+        for (const one of signals) one.removeEventListener("abort", giveUp);
+        if (!(end instanceof Error)) return resolve(end);
+        abandon();
         // The library's own error holds the statement, which may hold the password.
         reject(
-          Object.assign(new Error(`${this.#name}: ${oneLine(error.message, 250)}`), { code: codeOf(error) }),
+          Object.assign(new Error(`${this.#name}: ${oneLine(end.message, 250)}`), { code: codeOf(end) }),
         );
       };
       const giveUp = (): void => finish(new Error("no answer"));
       const timer = timeoutMs === 0 ? undefined : setTimeout(giveUp, timeoutMs);
-      signal?.addEventListener("abort", giveUp);
-      // With a second statement, the result is always a list of results.
-      link?.connection.query(`${sql}; DO 0`, finish);
+      let abandon = (): void => void this.#link?.socket.destroy();
+      if (signals.some(({ aborted }) => aborted)) return giveUp();
+      for (const one of signals) one.addEventListener("abort", giveUp);
+      abandon = begin(finish);
     });
   }
 }
