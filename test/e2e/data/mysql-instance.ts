@@ -134,6 +134,8 @@ export class Instance {
   async start(prefix: readonly string[] = AS_OWNER): Promise<void> {
     const { run, bin, kind } = this.#place;
     const server = [join(bin, PRODUCTS[kind].server), `--defaults-file=${this.keys.config}`, "--user=mysql"];
+    // It may name a zombie.
+    rmSync(this.file("../s.lock"), { force: true });
     await run([...prefix, "sh", "-c", 'setsid -f "$@" >/dev/null 2>&1', "sh", ...server]);
     await until("the server answers", () => this.sql("DO 0"));
   }

@@ -1,5 +1,6 @@
 /** The ways in which MySQL and MariaDB lose data or hang without a word, each on real servers. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createConnection, createServer } from "node:net";
@@ -281,6 +282,25 @@ alone("a server whose working directory is hidden from its owner is still stoppe
     await assert.rejects(a.sql("SHUTDOWN"));
   }
 });
+
+alone(
+  "a killed server that nobody has reaped does not keep the next one from starting",
+  async ({ a }, t) => {
+    await a.kill();
+    const parent = spawn("setpriv", [
+      ...AS_OWNER.slice(1),
+      "sh",
+      "-c",
+      "sleep 0.1 & echo $!; exec sleep 600",
+    ]);
+    t.after(() => void parent.kill());
+    const pid = Number(`${await once(parent.stdout, "data")}`);
+    await until("it is a zombie", () => readFileSync(`/proc/${pid}/status`).includes("zombie"));
+    writeFileSync(a.file("../s.lock"), `${pid}\n`);
+    await a.must(RESUME);
+  },
+  ["mysql"],
+);
 
 paired("check names what would break a switch", async ({ a, b }) => {
   await a.sql(`CREATE USER mighty; GRANT ALL ON *.* TO mighty; CREATE TABLE shop.old (n int) ENGINE = MyISAM;

@@ -8,6 +8,7 @@ const HOLDS_LOCK = `stat -Lc '%d %i' ibdata1 aria_log_control | while read -r d 
 
 /** A condition for `finder`. */
 export function isHiddenServer(unit: string | null): string {
-  if (unit === null) return HOLDS_LOCK;
-  return `grep -qF '/${unit.replace(/\.service$/, "")}.service' $p/cgroup || ${HOLDS_LOCK}`;
+  const isInUnit =
+    unit === null ? "false" : `grep -qF '/${unit.replace(/\.service$/, "")}.service' $p/cgroup`;
+  return `{ [ ! -e $p/cwd ] && { ${isInUnit} || ${HOLDS_LOCK}; }; }`;
 }

@@ -183,6 +183,9 @@ export class Server extends Service {
     if (isNew) {
       await this.requireReadOnlyStart();
       await this.#markReadOnly();
+      // MySQL does not start while the pid in this file exists, even as a zombie.
+      const unlock = 'if grep -qs "^State:.Z" "/proc/$(cat "$1")/status"; then rm -f "$1" || :; fi';
+      await this.shell("removing a lock file", unlock, [`${await this.socket()}.lock`]);
       const fork = ["sh", "-c", 'cd "$0" && exec setsid -f "$@" </dev/null >>server.log 2>&1', this.path()];
       await this.launch(async () => [...fork, ...(await this.command())], signal);
       await poll(() => this.isRunning(), signal, 1000);

@@ -67,7 +67,9 @@ export class Session {
   /** Closes it for good, also if it is just connecting. */
   end(): void {
     this.#ended.abort();
-    this.#link?.socket.destroy();
+    // The server logs a warning for a client that leaves without a word.
+    if (this.isOpen) this.#link?.connection.end(() => {});
+    setImmediate(() => this.#link?.socket.destroy());
   }
 
   /** Uses TLS if the server offers it. */
