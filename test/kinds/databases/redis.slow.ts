@@ -227,6 +227,26 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     }
   },
 
+  "a replica that refuses stale reads can be promoted": async (a, b) => {
+    await b.call("CONFIG SET replica-serve-stale-data no");
+    await a.kill();
+    await b.does(PROMOTE, SYNC, VERIFY);
+    assert.match(await b.call("CONFIG GET replica-serve-stale-data"), /,no$/);
+  },
+
+  "IPv6 addresses work, once the servers bind them": async (a, b) => {
+    for (const site of [a, b]) {
+      await site.restartAgent({ hosts: { a: `[::1]:${a.port}`, b: `[::1]:${b.port}` } });
+      assert.match(JSON.stringify(await site.database.check(false)), /`bind`/);
+      await site.kill();
+      await site.shell(`sed -i 's/^bind.*/& ::1/' "$0.conf"`);
+    }
+    await a.does(RESUME, VERIFY);
+    await b.does(rejoin(a));
+    assert.equal((await b.database.read()).following, a.id);
+    await until("the replica is listed", async () => (await a.database.read()).followers?.length === 1);
+  },
+
   "the check names what is wrong": async (a, b) => {
     const told = async (site: Site): Promise<string> => JSON.stringify(await site.database.check(false));
     const sentinel = await open("127.0.0.1", b.port);

@@ -3,11 +3,12 @@ import { realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { DatabaseError } from "../error.js";
+import { poll } from "../poll.js";
 import { readMarker } from "./marker.js";
 import { NO_TLS } from "./rejoin.js";
 import { readSeal } from "./seal.js";
 import type { Server } from "./server.js";
-import type { Session } from "./session.js";
+import { isRefused, type Session } from "./session.js";
 
 type Add = (message: string, blocks?: boolean) => void;
 
@@ -30,7 +31,7 @@ export async function check(server: Server, signal: AbortSignal): Promise<HostFa
   const addIfSetup = (error: unknown, blocks: boolean): void => {
     if (error instanceof DatabaseError && error.code === "database_setup") add(error.message, blocks);
   };
-  const { kind, config, unit } = server.config;
+  const { kind, config, unit, hosts } = server.config;
   try {
     await Promise.all([server.owner(), server.password(), unit ?? server.program(`${kind}-server`)]);
     const { isSealed } = await readSeal(config).catch(() => {
@@ -47,12 +48,24 @@ export async function check(server: Server, signal: AbortSignal): Promise<HostFa
     server
       .connect(signal)
       .then((session) => checkServer(server, session, add))
-      .catch((error) => addIfSetup(error, true)),
+      .catch(async (error) => {
+        if (!isRefused(error)) return addIfSetup(error, true);
+        if (await listensElsewhere(server, signal).catch(() => false))
+          add(
+            `the server runs, but not at ${hosts[server.place.site]}: correct \`hosts\`, or \`bind\` and \`port\` in ${config}`,
+            true,
+          );
+      }),
     ...server.others.map((site) =>
       server.connect(signal, server.address(site), 1000).catch((error) => addIfSetup(error, false)),
     ),
   ]);
   return faults;
+}
+
+/** A server that is starting or ending refuses connections only for a moment. */
+async function listensElsewhere(server: Server, signal: AbortSignal): Promise<boolean> {
+  return !(await poll(async () => !(await server.isRunning()) || server.listens(signal), signal, 1000));
 }
 
 async function checkServer(server: Server, session: Session, add: Add): Promise<void> {

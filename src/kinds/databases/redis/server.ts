@@ -94,15 +94,17 @@ export class Server extends Service {
     await this.halt(0, signal);
   }
 
+  listens(signal: AbortSignal): Promise<boolean> {
+    return this.connect(signal).then(
+      () => true,
+      (error) => !isRefused(error),
+    );
+  }
+
   /** Starts it read-only unless it is running, and waits until it has loaded its data. */
   async start(signal: AbortSignal): Promise<Session> {
     const { kind, config } = this.config;
-    const listens = (): Promise<boolean> =>
-      this.connect(signal).then(
-        () => true,
-        (error) => !isRefused(error),
-      );
-    if (!(await listens())) {
+    if (!(await this.listens(signal))) {
       if (!(await this.isRunning())) {
         await writeSeal(config, STANDBY);
         await this.launch(
@@ -110,7 +112,7 @@ export class Server extends Service {
           signal,
         );
       }
-      await poll(listens, signal, 3000);
+      await poll(() => this.listens(signal), signal, 3000);
     }
     const session = await this.connect(signal).catch((error: Error) => {
       throw isRefused(error) ? new DatabaseError(`${error.message}: see the server's log`) : error;

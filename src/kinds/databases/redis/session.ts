@@ -37,7 +37,9 @@ export class Session {
   static async open({ host, port }: HostPort, timeoutMs: number, signal?: AbortSignal): Promise<Session> {
     const { Redis } = await import("ioredis");
     signal?.throwIfAborted();
-    const client = new Redis(port, host, {
+    const client = new Redis({
+      host,
+      port,
       protocol: 2,
       lazyConnect: true,
       retryStrategy: null,
@@ -55,16 +57,24 @@ export class Session {
     return session;
   }
 
-  call<T = string>(...[name, ...words]: Command): Promise<T> {
-    return this.#client.call(name, ...words).catch((error: Error) => this.#fail(name, error)) as Promise<T>;
+  async call<T = string>(...[name, ...words]: Command): Promise<T> {
+    try {
+      return (await this.#client.call(name, ...words)) as T;
+    } catch (error) {
+      if (!(error as Error).message.startsWith("MASTERDOWN")) this.#fail(name, error as Error);
+      // The user's setting is lifted for this command alone.
+      const stale = ["CONFIG", "SET", "replica-serve-stale-data"] as const;
+      return (await this.atOnce([...stale, "yes"], [name, ...words], [...stale, "no"]))[1] as T;
+    }
   }
 
   /** Sends one packet, which the server runs without turning to another client. An error skips no command. */
-  async atOnce(...commands: Command[]): Promise<void> {
+  async atOnce(...commands: Command[]): Promise<unknown[]> {
     const pipeline = this.#client.pipeline();
     for (const [name, ...words] of commands) pipeline.call(name, ...words);
-    for (const [at, [error]] of ((await pipeline.exec()) ?? []).entries())
-      if (error !== null) this.#fail(commands[at]?.[0] ?? "", error);
+    return ((await pipeline.exec()) ?? []).map(([error, answer], at) =>
+      error === null ? answer : this.#fail(commands[at]?.[0] ?? "", error),
+    );
   }
 
   async settings(...names: string[]): Promise<Fields> {
