@@ -10,6 +10,7 @@ import type { DataFacts, Diverged } from "../../../src/core/model/data.js";
 import { DATABASE_CONFIGS } from "../../../src/kinds/databases/configs.js";
 import type { Database } from "../../../src/kinds/databases/contract.js";
 import { type DatabaseKinds, openDatabase } from "../../../src/kinds/databases/drivers.js";
+import { isHiddenServer } from "../../../src/kinds/databases/mysql/processes.js";
 import { killScript, ownersCommand } from "../../../src/kinds/databases/programs.js";
 import { exec, Instance, PRODUCTS, type ProductName } from "../../e2e/data/mysql-instance.js";
 import { freePort } from "../../support/ports.js";
@@ -134,7 +135,7 @@ export class Site extends Instance {
   }
 
   async kill(): Promise<void> {
-    await exec(ownersCommand(this.keys.data, killScript("mysqld|mariadbd", "KILL")));
+    await exec(ownersCommand(this.keys.data, killScript("mysqld|mariadbd", "KILL", isHiddenServer(null))));
   }
 }
 

@@ -25,7 +25,7 @@ async function failOver(from: Site, to: Site, write: () => Promise<unknown>): Pr
 alone("an empty site is built, and planned moves need no restart and no copy", async ({ a, b }) => {
   await a.lead();
   await a.sql(`USE shop; CREATE TABLE blobs (b longblob, t text CHARSET utf8mb4, f float); CREATE VIEW v AS SELECT 1;
-    INSERT INTO blobs VALUES (REPEAT(x'ff', 9e6), '🚂', 1.2345678); CREATE PROCEDURE p() DO 0`);
+    INSERT INTO blobs VALUES (REPEAT(x'ff', 9e6), '🚂', 1.2345678); CREATE PROCEDURE p() SQL SECURITY INVOKER DO 0`);
   await b.reads(({ role }) => role === "empty");
   await b.refuses(HOLD, /empty/);
   if (!a.isMysql) {
@@ -153,6 +153,13 @@ paired("rotation, purging and restarts leave no false lag", async ({ a, b }) => 
     await b.equals(a);
     await a.reads(({ position, followers }) => followers?.[0]?.position === position);
   }
+  await a.insert(5);
+  await b.equals(a);
+  const before = await b.receives(a);
+  await a.kill();
+  await b.kill();
+  await b.start();
+  await b.reads(({ position }) => position === before.position);
 });
 
 paired(
@@ -314,6 +321,11 @@ paired("check names what would break a switch", async ({ a, b }) => {
   assert.deepEqual(await a.sql("SELECT @@event_scheduler"), [a.isMysql ? "ON" : "OFF"]);
   await b.lead();
   assert.match(await b.faults(), /ALTER EVENT.*shop.nightly/);
+  await b.sql("CREATE TABLE shop.m (n int) ENGINE = MEMORY; CREATE PROCEDURE shop.p() DELETE FROM shop.m");
+  await b.reopen({ b: `127.0.0.2:${b.port}` });
+  assert.match(await b.faults(), a.isMysql ? /bind_address.*MEMORY/s : /bind_address.*shop\.p\n.*MEMORY/s);
+  await a.reopen({ b: `[::ffff:127.0.0.1]:${b.port}` });
+  if (a.isMysql) assert.match(await a.faults(), /no IPv6 address/);
   await b.sql("REVOKE SELECT ON *.* FROM pointsman@'%'");
   assert.match(await a.faults(), /GRANT SELECT ON/);
   await a.sql(`SET GLOBAL server_id = ${b.port}`);

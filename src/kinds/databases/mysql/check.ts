@@ -5,14 +5,20 @@ import { DatabaseError } from "../error.js";
 import { missingGrants, requireCopyable } from "./copy.js";
 import { requireOneChannel } from "./replica.js";
 import { isOn, type Server } from "./server.js";
-import { isRefusal, type Row, type Session } from "./session.js";
+import { codeOf, isRefusal, type Row, type Session } from "./session.js";
 import { readState, type State } from "./state.js";
 
 /** Without the last two, a crash can leave the tables, the log and the replicas with different transactions. */
 const SETTINGS: Row = { log_bin: "ON", sync_binlog: "1", innodb_flush_log_at_trx_commit: "1" };
-const STRANDED_EVENTS = [
-  "SELECT CONCAT(event_schema, '.', event_name) FROM information_schema.events WHERE status LIKE '%SIDE_DISABLED' AND NOT @@read_only",
-  "events do not move with the primary: run `ALTER EVENT ... ENABLE` (or DISABLE) for",
+const HAZARDS = [
+  [
+    "SELECT CONCAT(event_schema, '.', event_name) FROM information_schema.events WHERE status LIKE '%SIDE_DISABLED' AND NOT @@read_only",
+    "events do not move with the primary: run `ALTER EVENT ... ENABLE` (or DISABLE) for",
+  ],
+  [
+    "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE engine = 'MEMORY' AND table_type = 'BASE TABLE'",
+    "a replica that restarts empties its MEMORY tables, and must then be copied: run `ALTER TABLE ... ENGINE = InnoDB` for",
+  ],
 ] as const;
 /** MySQL's limit for replication. */
 const PASSWORD_BYTES_MAX = 32;
@@ -107,9 +113,15 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
   );
   if (filter !== undefined)
     add(`with ${filter}, a replica lacks data: remove it from the server's option file`);
+  const { site } = server.place;
+  const reached = await server.remote(site, (own) => own.run("DO 0", signal)).catch(codeOf);
   const isFound = await server.isRunning();
   const state = await server.state(signal, session);
   if (!isFound) add("the agent cannot find the server's process, so it could not stop it: set `unit`", true);
+  if (reached === "ECONNREFUSED")
+    add(
+      `the server does not listen at ${server.config.hosts[site]}: correct \`hosts.${site}\`, or its \`bind_address\` and \`port\``,
+    );
   requireOneChannel(state);
   const { Source_SSL_CA_File, Source_SSL_Cert } = state.upstream?.status ?? {};
   if (Source_SSL_CA_File || Source_SSL_Cert)
@@ -123,7 +135,7 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
     );
   if ((await missingGrants(session, ["SUPER", "RELOAD", "PROCESS", "DROP", "SHUTDOWN"], signal)) !== "")
     add(`the agent lacks privileges: run \`GRANT ALL ON *.* TO ${server.config.user}@localhost\``);
-  for (const [query, message] of [...dialect.hazards, STRANDED_EVENTS]) {
+  for (const [query, message] of [...dialect.hazards, ...HAZARDS]) {
     const names = await session.column(`${query} LIMIT 5`, signal);
     if (names.length > 0) add(`${message} ${names.join(", ")}`);
   }

@@ -54,6 +54,8 @@ export async function requireCopyable(
   if (missing !== "")
     refuse(`${server.config.user} lacks privileges there: \`GRANT ${missing} ON *.*\` to it`);
   if (plugin !== undefined) {
+    if (server.config.hosts[from]?.startsWith("["))
+      refuse("the clone plugin takes no IPv6 address: write a host name in `hosts`");
     const loaded = await source.column("SELECT plugin_library FROM information_schema.plugins", signal);
     if (!loaded.includes(plugin) || !options["plugin_load_add"]?.includes(plugin))
       refuse(`a plugin is missing: add \`plugin_load_add = ${plugin}\` at every site, and restart`);

@@ -72,6 +72,10 @@ export const MARIADB: Dialect = {
       `SELECT CONCAT(db, '.', name) FROM mysql.event WHERE @@event_scheduler = 'ON' AND status = 'ENABLED' AND definer IN (${PASSES_READ_ONLY})`,
       "some events would write on a restarted old primary: choose a definer without READ_ONLY ADMIN for",
     ],
+    [
+      `SELECT CONCAT(db, '.', name) FROM mysql.proc WHERE type <> 'FUNCTION' AND security_type = 'DEFINER' AND db NOT IN ('sys', 'mysql') AND definer IN (${PASSES_READ_ONLY})`,
+      "some procedures let any caller write to a replica or an old primary: choose a definer without READ_ONLY ADMIN for",
+    ],
   ],
   sql: {
     origin: "@@global.server_id",

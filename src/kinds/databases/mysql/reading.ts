@@ -29,6 +29,8 @@ export class Reader {
   readonly #peers: readonly Peer[];
   /** The earlier readings whose transactions are not all applied yet. */
   readonly #backlog: { readonly atMs: number; readonly received: string }[] = [];
+  /** The last reading while it was receiving. `link` changes with each rejoin. */
+  #applied = { link: "", executed: "", position: 0 };
 
   constructor(server: Server) {
     this.#server = server;
@@ -66,7 +68,7 @@ export class Reader {
     return {
       role: "standby",
       timeline: (upstream ?? mark.source)?.site ?? "none",
-      position: (upstream ?? mark).position ?? 0,
+      position: this.#position(state, mark),
       applyMs,
       ...(following && { following }),
       ...(problem && { problem }),
@@ -97,6 +99,15 @@ export class Reader {
     peer.id = state?.id ?? peer.id;
     peer.position = state?.upstream?.site === this.#server.place.site ? state.upstream.position : 0;
     peer.isAsked = false;
+  }
+
+  /** After a crash, MariaDB knows its GTIDs, but not where they were in the source's log. */
+  #position({ upstream, executed }: State, mark: Mark): number {
+    if (upstream === null) return mark.position ?? 0;
+    const link = JSON.stringify([upstream.site, mark.source]);
+    if (upstream.isReceiving) this.#applied = { link, executed, position: upstream.applied };
+    const isStillTrue = this.#applied.link === link && isWithin(this.#applied.executed, executed);
+    return Math.max(upstream.position, isStillTrue ? this.#applied.position : 0);
   }
 
   /** For how long the oldest unapplied transaction has waited. Seconds_Behind_Source is unknown without a source. */

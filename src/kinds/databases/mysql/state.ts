@@ -29,8 +29,9 @@ export interface Upstream {
   readonly isApplying: boolean;
   /** The GTIDs of the whole transactions that have arrived. */
   readonly received: string;
-  /** In the source's binary log. */
+  /** How far it has received, and applied, the source's binary log. */
   readonly position: number;
+  readonly applied: number;
   /** SHOW REPLICA STATUS, with MySQL's names. */
   readonly status: Row;
 }
@@ -76,17 +77,19 @@ function upstreamOf({ config }: Server, row: Row): Upstream {
   const isApplying = status["Replica_SQL_Running"] === "Yes";
   const received = status["Retrieved_Gtid_Set"] ?? status["Gtid_IO_Pos"] ?? "";
   const isReceiving = status["Replica_IO_Running"] === "Yes";
+  const applied = positionOf(status["Relay_Source_Log_File"], status["Exec_Source_Log_Pos"]);
   // A restart drops the relay log, but may remember how far it went.
   const position =
     isReceiving || received !== ""
       ? positionOf(status["Source_Log_File"], status["Read_Source_Log_Pos"])
-      : positionOf(status["Relay_Source_Log_File"], status["Exec_Source_Log_Pos"]);
+      : applied;
   return {
     site: Object.keys(config.hosts).map(siteId).find(isSource),
     isReceiving,
     isApplying,
     received,
     position,
+    applied,
     status,
   };
 }
