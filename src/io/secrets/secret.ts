@@ -178,7 +178,7 @@ function decodeUrl(text: string, where: string): Buffer {
 
 /** One line; unlike a token it may be short, and contain spaces. */
 function decodePassword(text: string, where: string): Buffer {
-  const secret = text.replace(/\r?\n$/, "");
+  const secret = text.replace(/^\uFEFF|\r?\n$/g, "");
   if (!/^\P{Cc}+$/u.test(secret))
     throw new SecretError(
       "secret_malformed",

@@ -38,6 +38,11 @@ describe("a secret", () => {
     assert.fail("the secret was accepted");
   };
 
+  test("a password keeps its spaces, but not what a Windows editor adds", async () => {
+    const found = await resolveSecret(await inFile("\uFEFF open sesame \r\n"), {}, "password");
+    assert.equal(found.bytes.toString(), " open sesame ");
+  });
+
   test("comes from a file, with or without a line end, and from the environment", async () => {
     assert.deepEqual((await resolveSecret(await inFile(secret))).bytes, bytes);
     assert.deepEqual((await resolveSecret(await inFile(`${secret}\n`))).bytes, bytes);
