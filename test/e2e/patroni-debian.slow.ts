@@ -33,7 +33,8 @@ async function install(on: Deployment, site: HostName): Promise<void> {
     "patroni@.service": readFileSync("/lib/systemd/system/patroni@.service", "utf8"),
     "etcd.service": "[Service]\nType=notify\nExecStart=/usr/bin/etcd --enable-v2 --data-dir /var/lib/dcs",
   });
-  const standby = "s/^#    standby_cluster:/    standby_cluster: { host: 10.0.1.1, port: 5432 }/";
+  const standby =
+    "s/^#    standby_cluster:/    standby_cluster: { host: 10.0.1.1, port: 5432, create_replica_methods: [pg_clonecluster] }/";
   await host.run(`rm -rf /etc/postgresql/* /var/lib/postgresql/*
 install -d -o postgres -g postgres /run/postgresql
 hostname ${site}
@@ -91,6 +92,7 @@ test("Debian's Patroni fails over and rejoins under systemd", { skip, timeout: 6
         });
         await on.systemd("a").run("systemctl kill -s CONT pointsman-agent");
         await settled("b");
+        assert.match(await on.systemd("a").run(`patronictl -c ${FILE} show-config`), /pg_clonecluster/);
       });
       await act(t, "an emptied standby leader is copied anew", async () => {
         await on

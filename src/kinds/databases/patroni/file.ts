@@ -25,6 +25,8 @@ export interface PatroniFile extends Texts<"name" | "scope"> {
     "listen" | "connect_address" | "data_dir" | "config_dir" | "bin_dir" | "pre_promote"
   > & {
     authentication?: { replication?: Login };
+    create_replica_methods?: string[];
+    create_replica_method?: string[];
     parameters?: Texts<"hba_file" | "ident_file">;
   };
 }

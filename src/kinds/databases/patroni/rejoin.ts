@@ -74,13 +74,17 @@ export async function rejoin(
 }
 
 /** Patroni has one port for all hosts, and no timeout for a dead one, so the primary comes first. */
-function standbyOf(member: Member, from: SiteId, { slots }: Dynamic): object {
+function standbyOf(member: Member, from: SiteId, { slots, standby_cluster }: Dynamic): object {
   const primary = member.address(from);
   const hosts = [primary, ...member.membersAt(from)]
     .filter(({ port }) => port === primary.port)
     .map(({ host }) => host);
+  const { create_replica_method, create_replica_methods = create_replica_method } =
+    member.file.postgresql ?? {};
   return {
     standby_cluster: {
+      // A standby cluster ignores the members' own methods, without which Debian cannot add a member.
+      ...(!standby_cluster && { create_replica_methods }),
       host: [...new Set(hosts)].join(),
       port: primary.port,
       primary_slot_name: slotOf(member.place.site),
