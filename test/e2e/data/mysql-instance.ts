@@ -34,7 +34,7 @@ export const PRODUCTS = {
     required:
       "read_only=ON binlog_format=ROW sync_binlog=1 log_slave_updates=ON gtid_strict_mode=ON slave_net_timeout=5",
     grants:
-      "SELECT, SHOW VIEW, TRIGGER, EVENT, RELOAD, REPLICATION SLAVE, REPLICATION MASTER ADMIN, BINLOG MONITOR, SLAVE MONITOR",
+      "SELECT, SHOW VIEW, TRIGGER, EVENT, EXECUTE, RELOAD, REPLICATION SLAVE, REPLICATION MASTER ADMIN, BINLOG MONITOR, SLAVE MONITOR",
     small: "innodb_log_file_size=8M log_warnings=1",
   },
 } as const;
@@ -186,10 +186,11 @@ export class Instance {
     await this.sql(`SET sql_log_bin = 0; ${guard("OFF")}; ${text}; ${guard("ON")}`);
   }
 
-  async connect(user = "root"): Promise<mysql.Connection> {
+  async connect(user = "root", password = ""): Promise<mysql.Connection> {
     const connection = await mysql.createConnection({
       socketPath: join(this.#place.outside, "s"),
       user,
+      password,
       multipleStatements: true,
     });
     return connection.on("error", () => {});

@@ -6,7 +6,7 @@ import { until } from "../../support/until.js";
 import type { HostName } from "../tickets/network.js";
 import type { Activity, Contents, Defect, Kind, Server, ServerPlace } from "./kind.js";
 import { PORT } from "./mysql-client.js";
-import { Instance, PRODUCTS, type ProductName } from "./mysql-instance.js";
+import { Instance, PASSWORD, PRODUCTS, type ProductName } from "./mysql-instance.js";
 
 const HOME = "/var/lib/mysql";
 
@@ -72,18 +72,20 @@ class Mysql extends Instance implements Server {
   async during(activity: Activity): Promise<void> {
     const from = readFileSync(this.log).length;
     const logs = (text: string): boolean => readFileSync(this.log).includes(text, from);
-    const connection = activity === "shutdown" || activity === "promotion" ? await this.connect() : null;
+    // The agent closes the connections of other users.
+    const isBrief = activity === "shutdown" || activity === "promotion";
+    const connection = isBrief ? await this.connect("pointsman", PASSWORD) : null;
     const finds = async (query: string): Promise<boolean> =>
       `${(await connection?.query(query))?.[0]}` !== "";
     const isCloning = (): boolean => logs("Clone removing all user data for provisioning: Finished");
-    const isDumping = (): boolean => this.place.host.processes("mariadb-dump").length > 0;
+    const isLoading = (): boolean => this.place.host.processes("mariadb").length > 0;
     // A flashback is too short to be seen among the processes.
     const isUndoing = (): boolean => readFileSync(this.file(".pointsman"), "utf8").includes("rebuilding");
     const signs: Record<Activity, () => boolean | Promise<boolean>> = {
       shutdown: () => finds("SELECT 1 FROM dual WHERE @@read_only"),
       promotion: async () => !(await finds("SHOW REPLICA STATUS")),
       rewind: this.isMysql ? isCloning : isUndoing,
-      copy: this.isMysql ? isCloning : isDumping,
+      copy: this.isMysql ? isCloning : isLoading,
     };
     const everyMs = connection === null ? 10 : 1;
     await until(`a ${activity} at ${this.place.site}`, signs[activity], {

@@ -25,15 +25,27 @@ async function failOver(from: Site, to: Site, write: () => Promise<unknown>): Pr
 alone("an empty site is built, and planned moves need no restart and no copy", async ({ a, b }) => {
   await a.lead();
   await a.sql(`USE shop; CREATE TABLE blobs (b longblob, t text CHARSET utf8mb4, f float); CREATE VIEW v AS SELECT 1;
-    INSERT INTO blobs VALUES (REPEAT(x'ff', 9e6), '🚂', 1.2345678); CREATE PROCEDURE p() SQL SECURITY INVOKER DO 0`);
+    INSERT INTO blobs VALUES (REPEAT(x'ff', 9e6), '🚂', 1.2345678); CREATE PROCEDURE p() SQL SECURITY INVOKER DO 0;
+    CREATE TABLE größe (j char(2) CHARSET cp932, w text CHARSET utf16, e enum('ä', 'ö') CHARSET latin1, d char(2) CHARSET latin1 DEFAULT 'ü', o json) COMMENT 'é';
+    INSERT INTO größe VALUES (x'81E0', 'ß', 'ö', DEFAULT, '["é"]')`);
   await b.reads(({ role }) => role === "empty");
   await b.refuses(HOLD, /empty/);
   if (!a.isMysql) {
-    await b.refuses(rejoinJob(a), /would round.*blobs/);
-    await a.sql("UPDATE shop.blobs SET f = 1.23");
+    await b.refuses(rejoinJob(a), /would alter.*blobs/);
+    await a.sql("UPDATE shop.blobs SET f = 1.23; UPDATE shop.größe SET j = x'8790'");
+    await b.refuses(rejoinJob(a), /would alter.*größe/);
+    await a.sql("UPDATE shop.größe SET j = x'81E0'; CREATE TABLE shop.gone (n int)");
+    await a.sql("USE shop; CREATE VIEW stale AS SELECT n FROM gone; DROP TABLE gone");
+    await b.refuses(rejoinJob(a), /shop.stale. references invalid/);
+    await b.reads(({ role }) => role === "empty");
+    await a.sql(
+      "USE shop; CREATE DEFINER = app FUNCTION f() RETURNS int DETERMINISTIC RETURN 1; ALTER DEFINER = app VIEW stale AS SELECT f()",
+    );
   }
   assert.match(await b.join(a), /after a copy/);
   await b.sql("CALL shop.p()");
+  const definition = "SHOW CREATE TABLE shop.größe";
+  assert.deepEqual(await b.sql(definition, 1), await a.sql(definition, 1));
   assert.deepEqual([await a.faults(), await b.faults()], ["", ""]);
   for (const [from, to] of [
     [a, b],

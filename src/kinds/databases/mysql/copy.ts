@@ -72,7 +72,7 @@ export async function copy(
 ): Promise<void> {
   await server.requireReadOnlyStart();
   await requireCopyable(server, from, source, signal);
-  await server.dialect.requireExactCopy?.(source, signal);
+  await server.dialect.requireExactCopy?.(server, from, source, signal);
   report("copying");
   if (server.dialect.copiesInPlace && keep === undefined && (await server.contents()) === "database")
     await server.setMark({ role: "rebuilding" });

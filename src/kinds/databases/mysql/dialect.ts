@@ -41,8 +41,8 @@ export interface Dialect extends Product {
   readonly plugin?: string;
   /** Whether `copy` also replaces existing data. */
   readonly copiesInPlace: boolean;
-  /** Rejects if `copy` would alter a value. It reads whole tables, which is too much for a check. */
-  requireExactCopy?(source: Session, signal: AbortSignal): Promise<void>;
+  /** Rejects if `copy` would fail, or alter a value. It reads whole tables, which is too much for a check. */
+  requireExactCopy?(server: Server, from: SiteId, source: Session, signal: AbortSignal): Promise<void>;
   /** Fills the running server from that site. */
   copy(server: Server, from: SiteId, signal: AbortSignal): Promise<void>;
   /** Takes the transactions back, or rejects. Marks the directory before it changes anything. */

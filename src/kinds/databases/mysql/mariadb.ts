@@ -1,5 +1,6 @@
 /** MariaDB's dialect. A copy is a dump, because mariadb-backup cannot reach another host's files. */
 import { basename } from "node:path";
+import type { SiteId } from "../../../core/base/ids.js";
 import { baseEnvironment } from "../../../io/exec/run-command.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
@@ -12,10 +13,11 @@ import { quote } from "./session.js";
 const PASSES_READ_ONLY =
   "SELECT CONCAT(user, '@', host) FROM mysql.global_priv WHERE CAST(JSON_VALUE(priv, '$.access') AS UNSIGNED) & 1 << 33";
 const DUMP =
-  "--all-databases --single-transaction --master-data --gtid --routines --events --hex-blob --dump-history --max-allowed-packet=1G --ignore-table=mysql.gtid_slave_pos";
-/** MariaDB prints only six digits of these. */
-const FLOATS = `SELECT table_schema, table_name, column_name FROM information_schema.columns
-  WHERE data_type = 'float' AND numeric_scale IS NULL AND table_schema NOT IN ('sys', 'information_schema', 'performance_schema')`;
+  "--all-databases --single-transaction --flush-privileges --routines --events --hex-blob --default-character-set=utf8mb4 --dump-history --max-allowed-packet=1G --ignore-table=mysql.gtid_slave_pos";
+/** A dump has six digits of a FLOAT, and text in UTF-8. With the binary character set it would damage ENUM and UUID. */
+const INEXACT = `SELECT table_schema, table_name, column_name, character_set_name FROM information_schema.columns
+  WHERE (data_type = 'float' AND numeric_scale IS NULL OR character_set_name NOT RLIKE '^(utf|latin1|binary)')
+  AND table_schema NOT IN ('sys', 'information_schema', 'performance_schema')`;
 const SCAN_MS = 3_600_000;
 /** A flashback is built in memory. */
 const FLASHBACK_BYTES_MAX = 256 * 2 ** 20;
@@ -61,6 +63,7 @@ export const MARIADB: Dialect = {
     "SHOW VIEW",
     "TRIGGER",
     "EVENT",
+    "EXECUTE",
     "RELOAD",
   ],
   hazards: [
@@ -105,33 +108,33 @@ export const MARIADB: Dialect = {
   ],
   copiesInPlace: false,
 
-  async requireExactCopy(source, signal) {
-    const [columns = []] = await source.run(FLOATS, signal, SCAN_MS);
+  async requireExactCopy(server, from, source, signal) {
+    // An invalid view, for example, ends a dump.
+    await pipe(server, await dump(server, from, "--no-data"), ["sed", "d"], signal);
+    const [columns = []] = await source.run(INEXACT, signal, SCAN_MS);
     for (const row of columns) {
       const [schema, table, column] = Object.values(row).map((name) => `\`${name?.replaceAll("`", "``")}\``);
-      const rounded = `SELECT 1 FROM ${schema}.${table} WHERE ${column} <> CAST(CONCAT(${column}) AS FLOAT) LIMIT 1`;
-      if ((await source.column(rounded, signal, SCAN_MS)).length > 0)
+      const charset = row["character_set_name"];
+      const differs = charset
+        ? `HEX(${column}) <> HEX(CONVERT(CONVERT(${column} USING utf8mb4) USING ${charset}))`
+        : `${column} <> CAST(CONCAT(${column}) AS FLOAT)`;
+      const altered = `SELECT 1 FROM ${schema}.${table} WHERE ${differs} LIMIT 1`;
+      if ((await source.column(altered, signal, SCAN_MS)).length > 0)
         throw new DatabaseError(
-          `a dump would round the FLOAT values in ${schema}.${table}.${column}: make it DOUBLE, or build this replica with mariadb-backup`,
+          `a dump would alter values in ${schema}.${table}.${column}: make it ${charset ? "utf8mb4" : "DOUBLE"}, or build this replica with mariadb-backup`,
           "database_setup",
         );
     }
   },
 
   async copy(server, from, signal) {
-    const { host, port } = addressOf(server.config, from);
-    const login = [`--host=${host}`, `--port=${port}`, "--protocol=tcp", `--user=${server.config.user}`];
     // The dump crashes if the source's current log has an event that exceeds max_allowed_packet.
     await server.remote(from, (source) => source.run("FLUSH LOCAL BINARY LOGS", signal));
     await server.sql.run("RESET MASTER", signal, 0);
-    await load(
-      server,
-      [await server.program("mariadb-dump"), "--no-defaults", ...login, ...DUMP.split(" ")],
-      signal,
-    );
+    await load(server, await dump(server, from, "--master-data", "--gtid"), signal);
     // Assigning one of these variables to the other deadlocks the server.
     const [gtids] = await server.sql.column("SELECT @@gtid_slave_pos", signal);
-    await server.sql.run(`FLUSH LOCAL PRIVILEGES; SET GLOBAL gtid_binlog_state = '${gtids}'`, signal, 0);
+    await server.sql.run(`SET GLOBAL gtid_binlog_state = '${gtids}'`, signal, 0);
   },
 
   async undo(server, surplus, signal) {
@@ -153,6 +156,12 @@ export const MARIADB: Dialect = {
     );
   },
 };
+
+async function dump(server: Server, from: SiteId, ...options: string[]): Promise<string[]> {
+  const { host, port } = addressOf(server.config, from);
+  const login = [`--host=${host}`, `--port=${port}`, "--protocol=tcp", `--user=${server.config.user}`];
+  return [await server.program("mariadb-dump"), "--no-defaults", ...login, ...DUMP.split(" "), ...options];
+}
 
 /** Pipes one command into another, and fails if either does. */
 async function pipe(
