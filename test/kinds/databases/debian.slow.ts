@@ -22,7 +22,7 @@ printf '%s\\n' '[mysqld]' server_id=${id} bind_address=0.0.0.0 socket=/run/mysql
     create: `mariadb -e "SET GLOBAL read_only = OFF;
 CREATE USER pointsman@localhost IDENTIFIED BY 'SECRET', pointsman@'10.%' IDENTIFIED BY 'SECRET';
 GRANT ALL ON *.* TO pointsman@localhost;
-GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, RELOAD, REPLICATION SLAVE, REPLICATION MASTER ADMIN,
+GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, EXECUTE, RELOAD, REPLICATION SLAVE, REPLICATION MASTER ADMIN,
   BINLOG MONITOR, SLAVE MONITOR ON *.* TO pointsman@'10.%';
 CREATE DATABASE shop; CREATE TABLE shop.orders (id serial); CREATE USER app; GRANT ALL ON shop.* TO app"`,
     write: "mariadb -u app -e 'INSERT INTO shop.orders VALUES ()'",
