@@ -1,10 +1,12 @@
-/** The guide's path for PostgreSQL, on real servers. `npm run bench:data` plays the other cases. */
+/** The guides' paths for PostgreSQL and Redis, on real servers. `npm run bench:data` plays the other cases. */
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { skipWithout } from "../support/programs.js";
 import { databaseKilled } from "./data/acts.js";
 import { play } from "./data/play.js";
 import { POSTGRESQL } from "./data/postgresql.js";
+import { REDIS } from "./data/redis.js";
 import { DataScene } from "./data/scene.js";
 import { GROUP, skipTickets } from "./tickets/scene.js";
 
@@ -28,4 +30,23 @@ test("one PostgreSQL and an empty host fail over and back without losing a row",
   } finally {
     await scene.destroy();
   }
+});
+
+test("Redis fails over, and a change to `loss: none` is refused with its reason", {
+  skip: skipTickets() || skipWithout("redis-server"),
+}, async (t) => {
+  const scene = await DataScene.create(REDIS, REDIS.versions["debian"] ?? "", { lossBytes: 1 << 20 });
+  t.after(() => scene.destroy());
+  t.diagnostic(JSON.stringify(await play(scene, databaseKilled)));
+  const [host, file] = [scene.on.host("c"), "/etc/pointsman/next.yaml"];
+  const text = readFileSync(host.outside("/etc/pointsman/pointsman.yaml"), "utf8");
+  writeFileSync(host.outside(file), text.replace("1MB", "none"));
+  await scene.pointsman("config", "adopt");
+  const { exit, stdout, stderr } = await scene.on.command("c", ["config", "apply", file, "--yes"]);
+  assert.notEqual(exit, 0);
+  assert.match(
+    (stdout + stderr).replace(/\s+/g, " "),
+    /data\.loss: `loss: none` is refused.*before any replica has it/,
+  );
+  assert.equal((await scene.report()).data?.lossBytes, 1 << 20);
 });
