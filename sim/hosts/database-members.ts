@@ -1,6 +1,6 @@
 /**
- * A site whose servers elect a leader among themselves, as Patroni's do. They lose nothing to each other, so only the
- * leader has a log, which an election hands on.
+ * A site whose servers elect a leader among themselves, as Patroni's do. Only the leader has a log, which an
+ * election hands on.
  */
 import type { DataJob } from "../../src/core/agent/data-job.js";
 import type { DataFacts } from "../../src/core/model/data.js";
@@ -18,6 +18,8 @@ interface Store {
 }
 
 export class MemberJobs extends DatabaseJobs {
+  /** The writes that it lacks if it is elected. */
+  lag = 0;
   readonly #store: Store;
   readonly #hasAgent: () => boolean;
   /** The `promote` job that allows its election. */
@@ -88,7 +90,11 @@ export class MemberJobs extends DatabaseJobs {
     if (log.length === 0 || isHalfBuilt || startsWritable) return;
     const permit = upstream === null && this.database.leftMs > 0 ? this.#permit : null;
     if (permit === null && (leader.#hasAgent() || !this.#hasAgent())) return;
-    Object.assign(this.database, { log, upstream, diverged: leader.database.diverged });
+    Object.assign(this.database, {
+      log: log.slice(0, log.length - this.lag),
+      upstream,
+      diverged: leader.database.diverged,
+    });
     leader.#giveUpLog();
     this.#store.leader = this;
     this.database.start();

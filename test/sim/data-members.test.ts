@@ -70,6 +70,17 @@ scenario("a spare that has not heard of the drain does not undo it", (seed) => {
   scene.writesAt("b");
 });
 
+scenario("a server that is elected in the middle of a move is not promoted", (seed) => {
+  const scene = pairs(seed);
+  scene.switchover("b");
+  scene.untilFence();
+  scene.jobs("a").faults.set("start", "fails");
+  Object.assign(scene.host("b-2").databases.get("shop") ?? assert.fail(), { lag: 5 });
+  scene.host("b-1").powerOff();
+  scene.until("the move is given up", () => scene.group()?.plan?.kind === "rollback");
+  scene.writesAt("a");
+});
+
 scenario("a failover takes every spare's right to be elected", (seed) => {
   const scene = pairs(seed, LONG_LEASE);
   scene.jobs("a").faults.set("rejoin", "fails");

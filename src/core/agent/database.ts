@@ -54,6 +54,13 @@ const PATIENCE_MS = 3000;
 const GRACE_MS = 1000;
 /** A host pauses no longer than this between two readings. Unit: ms. */
 const READ_PAUSE_MS = 250;
+const NEW_LEADER: StepOutcome = {
+  kind: "failed",
+  code: "data_job_failed",
+  message: "the site has elected another leader during this switch, which may lack writes",
+  retriable: false,
+  detail: "",
+};
 
 export class Database {
   private readonly self: Identity;
@@ -75,6 +82,8 @@ export class Database {
   private isPromoted = false;
   /** Another server leads this site. */
   private isSpare = false;
+  /** The latest epoch that this host has known of as a spare. */
+  private spareIn: Epoch | null = null;
   /** Since when it has not been running; `isByOthers`: no job stopped it. */
   private stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
   private followed: { readonly site: SiteId; readonly atMonoMs: number } | null = null;
@@ -267,6 +276,7 @@ export class Database {
   /** Does what is due after every input. */
   update(monoMs: number, standing: DataStanding): void {
     const { jobs } = this;
+    if (this.isSpare) this.spareIn = standing.own;
     if (jobs.running?.kind === "stop") return;
     if (this.isStopDue(monoMs, standing)) return this.stop(monoMs);
     this.followLease(monoMs, standing);
@@ -365,7 +375,11 @@ export class Database {
       return false;
     const { key, to } = order;
     if (key.step === "promote" && leaseEndMonoMs === null) return false;
-    if (key.step === "promote" && this.isSpare && !this.isSource) return false;
+    // The drain and the witnesses have judged another server's log, and this one may have less.
+    if (key.step === "promote" && !this.isSource && this.spareIn === key.epoch) {
+      if (this.facts.member === "leader") this.step = { key, outcome: NEW_LEADER };
+      return false;
+    }
     // Only the leader knows where the site's log ends.
     if (key.step === "drain" && (this.facts.member ?? "leader") !== "leader") return false;
     this.step = { key, outcome: null };

@@ -179,4 +179,11 @@ export const DATA: readonly Mutant[] = [
     "leader's agent",
     health("data-speaker", "latestMs - atMonoMs <= silentMs", "true"),
   ),
+  bug(
+    "Z24",
+    "C7: whichever server leads by then is promoted",
+    LOST,
+    "in the middle of a move",
+    agent("database", "this.spareIn === key.epoch", "this.isSpare"),
+  ),
 ];
