@@ -435,15 +435,11 @@ function readAs(item: unknown): string {
 
 /** An absolute path of a file that every witness has. */
 export const filePath = leaf(
-  "an absolute path such as /etc/pointsman/tsig.key",
+  "an absolute path",
   (value) =>
     typeof value === "string" && /^\/[^\0]+$/.test(value)
       ? (suspiciousPath(value) ?? value)
-      : new Refused(
-          "is not an absolute path",
-          "Write a path that begins with a slash, such as /etc/pointsman/tsig.key.",
-          { hide: true },
-        ),
+      : new Refused("is not an absolute path", "Write a path that begins with a slash.", { hide: true }),
   { ...TEXT, title: "absolute path" },
 );
 
