@@ -6,6 +6,7 @@ import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { createSlots, drain as drainServer, NAMES, proveWait } from "../postgresql/primary.js";
 import { PROMOTING } from "../postgresql/processes.js";
+import { STREAMS } from "../postgresql/reading.js";
 import { refuseIfReplaced } from "../postgresql/replaced.js";
 import { SIGNAL } from "../postgresql/server.js";
 import { HOLD, slotOf } from "../postgresql/settings.js";
@@ -18,6 +19,7 @@ type Promote = Extract<DataJob, { kind: "promote" }>;
 
 /** For how long Patroni may hold the lock over a running standby without asking to promote it. */
 const STUCK_MS = 4000;
+const REJOIN_MS = 10_000;
 
 /** postgresql.auto.conf overrides Patroni's own setting, which applies again afterwards. */
 export async function setHold(member: Member, isHeld: boolean, signal: AbortSignal): Promise<void> {
@@ -169,6 +171,10 @@ export async function drain(member: Member, to: SiteId, signal: AbortSignal): Pr
   const mark = async (name: string | null, until: AbortSignal): Promise<void> => {
     if (member.peers.length > 0) await member.cluster.patch({ pointsman_drained: name }, until);
   };
+  // A rollback can come while that site is still starting Patroni. Writes go on meanwhile.
+  const streams = `EXISTS (SELECT FROM ${STREAMS} AND ${member.streamName} = '${slotOf(to)}')`;
+  if ((await member.role(signal)) === "primary")
+    await poll(() => member.sql.holds(streams, signal), signal, REJOIN_MS);
   await member.locate(to, "standby", signal);
   try {
     await mark(member.file.name ?? null, signal);
