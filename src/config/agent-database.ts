@@ -22,7 +22,7 @@ export function buildDatabase(section: z.output<typeof databaseSchema>): Databas
 export function checkDatabases(site: string, groups: readonly GroupResources[]): Finding[] {
   const findings: Finding[] = [];
   const owners = new Map<string, string>();
-  for (const { group, database } of groups) {
+  for (const { group, database, addresses: moving, routes, keepalived } of groups) {
     if (database === undefined) continue;
     const { kind, data, unit, hosts } = database;
     const add = (
@@ -46,6 +46,17 @@ export function checkDatabases(site: string, groups: readonly GroupResources[]):
     const [own, ...peers] = servers.filter(([name]) => name === site).map(([, address]) => address);
     if (own === undefined)
       add("missing", ["hosts"], null, `lacks this agent's site, ${site}`, "List the database of every site.");
+    const isOnLink = routes.length === 0 && moving.some((one) => one.interface !== "lo");
+    if (peers.length > 0 && isOnLink && keepalived === undefined) {
+      const remedy = "Add `keepalived`, so that only one of them has it, or remove `addresses`.";
+      add(
+        "contradiction",
+        ["hosts", site],
+        null,
+        "has several hosts, which would all take the group's address",
+        remedy,
+      );
+    }
     const service = unit && shortName(unit);
     for (const [key, value] of Object.entries({ data, unit: service, hosts: hosts[site]?.toString() })) {
       if (!value) continue;

@@ -272,6 +272,16 @@ test("what cannot follow the lease is refused", () => {
 describe("a database", () => {
   const database = `    database: { postgresql: { data: /srv/pg, unit: pg, hosts: { a: 10.1.0.10:5432, b: 10.2.0.10:5432 } } }\n`;
   const alone = `${GOOD.slice(0, GOOD.indexOf("    addresses"))}${database}`;
+  const members = `${alone}    addresses: { address: 192.0.2.10/24, interface: eth0 }\n`
+    .replace("postgresql: {", "patroni: { config: /etc/patroni.yml,")
+    .replace("a: 10.1.0.10:5432", "a: [10.1.0.10, 10.1.0.11]");
+
+  test("with several members may have an address that Keepalived places", () => {
+    assert.equal(
+      accept(`${members}    keepalived: /run/pointsman-agent/shop.lease\n`).groups[0]?.database?.kind,
+      "patroni",
+    );
+  });
 
   test("is enough for a group, and may have a fenced port that lets the other site in", () => {
     assert.equal(accept(alone).groups[0]?.database?.data, "/srv/pg");
@@ -286,6 +296,7 @@ describe("a database", () => {
     [`${alone}    watch: { unit: pg.service }\n`, "is also under `watch`"],
     [`${alone}    ports: { tcp: 5000-6000, allow: 10.1.0.0/16 }\n`, "is not allowed through the fence"],
     [`${alone}    addresses: { address: 10.1.0.10/24, interface: eth0 }\n`, "moves with group shop"],
+    [members, "would all take the group's address"],
   ] as const)
     test(`is refused: ${expected}`, () => {
       const result = parseAgentConfig(text, "agent.yaml", "start");
