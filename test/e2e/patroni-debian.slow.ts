@@ -80,7 +80,7 @@ test("Debian's Patroni fails over and rejoins under systemd", { skip, timeout: 6
       await act(t, "both clusters are adopted, and no setting is missing", async () => {
         await settled("a");
         for (const site of HOSTS)
-          assert.match(await on.systemd(site).run("pointsman agent check"), /database of shop +ok/);
+          assert.match(await on.systemd(site).run("pointsman agent check"), /database of shop.* ok$/m);
       });
       await act(t, "the primary and its Patroni stop although the agent is frozen", async () => {
         await on.systemd("a").run("systemctl kill -s STOP pointsman-agent");
