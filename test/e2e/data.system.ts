@@ -38,9 +38,10 @@ test("Redis fails over, and a change to `loss: none` is refused with its reason"
   const scene = await DataScene.create(REDIS, REDIS.versions["debian"] ?? "", { lossBytes: 1 << 20 });
   t.after(() => scene.destroy());
   t.diagnostic(JSON.stringify(await play(scene, databaseKilled)));
-  const [host, file] = [scene.on.host("c"), "/etc/pointsman/next.yaml"];
+  const host = scene.on.host("c");
+  const file = host.outside("/etc/pointsman/next.yaml");
   const text = readFileSync(host.outside("/etc/pointsman/pointsman.yaml"), "utf8");
-  writeFileSync(host.outside(file), text.replace("1MB", "none"));
+  writeFileSync(file, text.replace("1MB", "none"));
   await scene.pointsman("config", "adopt");
   const { exit, stdout, stderr } = await scene.on.command("c", ["config", "apply", file, "--yes"]);
   assert.notEqual(exit, 0);
