@@ -1,6 +1,7 @@
 /** MariaDB and Redis as Debian installs them, set up as in docs/databases.md. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Epoch } from "../../../src/core/base/ids.js";
 import { act } from "../../e2e/act.js";
 import { skipWithoutSystemd } from "../../e2e/tickets/systemd.js";
@@ -76,6 +77,9 @@ for (const kind of ["redis", "mariadb"] as const) {
       await b.reads(({ diverged }) => diverged === undefined);
     });
     await act(t, "the stop command ends writes, and systemd restarts the server read-only", async () => {
+      // Redis's count is exact only once a marker has followed the full sync.
+      await a.does(VERIFY);
+      await sleep(1000);
       await b.does(PROMOTE, SYNC, VERIFY);
       await a.run(write);
       await a.lapse();

@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createConnection, createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { AS_OWNER, exec } from "../../e2e/data/mysql-instance.js";
 import { until } from "../../support/until.js";
 import { alone, paired, rejoinJob, type Site } from "./mysql.fixture.js";
@@ -167,6 +168,8 @@ paired("rotation, purging and restarts leave no false lag", async ({ a, b }) => 
   }
   await a.insert(5);
   await b.equals(a);
+  // MySQL's applier publishes its position only every 300 ms.
+  await sleep(1000);
   const before = await b.receives(a);
   await a.kill();
   await b.kill();
