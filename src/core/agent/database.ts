@@ -82,7 +82,7 @@ export class Database {
   private isPromoted = false;
   /** Another server leads this site. */
   private isSpare = false;
-  /** The latest epoch that this host has known of as a spare. */
+  /** The last epoch during which it was a spare. */
   private spareIn: Epoch | null = null;
   /** Since when it has not been running; `isByOthers`: no job stopped it. */
   private stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;

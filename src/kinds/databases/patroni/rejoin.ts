@@ -1,7 +1,7 @@
 /**
  * Makes this site's cluster a standby cluster, and this member a part of it.
  *
- * Patroni would rewind without counting, believes equal timeline numbers, and cannot copy a standby leader anew. So a
+ * Patroni would rewind without counting, trusts equal timeline numbers, and cannot reinitialise a standby leader. So a
  * member that cannot simply follow is taken from Patroni, rejoins as a plain server does, and is then handed back.
  */
 import type { SiteId } from "../../../core/base/ids.js";
