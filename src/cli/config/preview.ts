@@ -8,8 +8,9 @@ import { AdminError } from "../../client/error.js";
 import type { Refusal } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { decodeState } from "../../core/model/snapshot.js";
+import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { ServiceEffect } from "../../protocol/admin/wire-config.js";
-import { effectsOf } from "../../witness/config/effects.js";
+import { effectsOf, unwatchedAgentsFilter } from "../../witness/config/effects.js";
 import { stateUnder } from "../../witness/config/forecast.js";
 
 export interface Preview {
@@ -27,8 +28,11 @@ export async function previewEffects(client: AdminClient, config: ClusterConfig)
     const state = decodeState(answer);
     if ("error" in state) return { problem: state.error };
     if (state.config === null) return { problem: "no configuration is replicated yet" };
-    const { clusterTimeMs: nowMs, agents } = await client.status({ filter: { briefAbove: 0 } });
     const before = { ...state, config: state.config };
+    const unwatched = unwatchedAgentsFilter(before);
+    // On the wire, an empty list of groups would select them all.
+    const filter = unwatched === NO_GROUPS ? { briefAbove: 0 } : unwatched;
+    const { clusterTimeMs: nowMs, agents } = await client.status({ filter });
     const after = stateUnder(before, config, nowMs);
     if (typeof after === "string") return { problem: `the cluster would refuse the change: ${after}` };
     return { effects: await effectsOf({ before, after }, { nowMs, agents }) };
