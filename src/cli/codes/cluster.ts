@@ -38,6 +38,11 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
         "`init`, `tls`: a file would have been overwritten; nothing was written",
       ],
       [
+        "machine_not_ready",
+        String(EXIT.unavailable),
+        "`init`, `join`: root, the user or a unit is missing, or the unit did not start; remove the cause and repeat the command",
+      ],
+      [
         "stage_incomplete",
         String(EXIT.refused),
         "`tls replace-ca`: the previous stage has not reached every machine; nothing was written",

@@ -5,6 +5,9 @@ import { isHostName } from "../../io/net/host-port.js";
 import { NAME_MAX, NAME_PATTERN } from "../../protocol/admin/requests.js";
 import { parseName } from "../request/options.js";
 
+/** Where the units look for their files. */
+export const ETC = "/etc/pointsman";
+
 /** The usual name of the folder with the certificate authority. */
 export const TLS_FOLDER = "pointsman-tls";
 

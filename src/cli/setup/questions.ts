@@ -1,11 +1,9 @@
 /** The inputs of `pointsman init`. Each is a flag, and is prompted for if the flag is missing. */
 import { isIP } from "node:net";
-import { createInterface } from "node:readline";
-import { InvalidArgumentError } from "commander";
 import { ID_PATTERN } from "../../core/base/ids.js";
 import { hostPortOf, isHostName, readHostPort } from "../../io/net/host-port.js";
-import { CliError, EXIT } from "../exit-codes.js";
 import { parseHost } from "./options.js";
+import { Prompter, refuse } from "./prompt.js";
 
 /** For the primary site, then for the standby. */
 type Pair<T> = readonly [T, T];
@@ -114,7 +112,7 @@ export async function completeAnswers(given: Partial<Answers>): Promise<Answers>
   const answers = { ...given } as Answers;
   const all = Object.entries(QUESTIONS) as [keyof Answers, Question<unknown>][];
   const isAsking = all.some(([key, { usual }]) => usual === undefined && given[key] === undefined);
-  const reader = new AnswerReader();
+  const reader = new Prompter();
   try {
     for (const [key, question] of all) {
       if (answers[key] !== undefined || question.isNeeded?.(answers) === false) continue;
@@ -127,45 +125,6 @@ export async function completeAnswers(given: Partial<Answers>): Promise<Answers>
   } finally {
     reader.close();
   }
-}
-
-/** Leaves the standard input alone until there is a question. */
-class AnswerReader {
-  #lines: AsyncIterator<string> | null = null;
-
-  async ask({ flag, text, parse }: Question<unknown>, usual: string | undefined): Promise<unknown> {
-    const { stdin, stderr } = process;
-    this.#lines ??= createInterface({ input: stdin, crlfDelay: Number.POSITIVE_INFINITY })[
-      Symbol.asyncIterator
-    ]();
-    for (;;) {
-      if (stdin.isTTY) stderr.write(`${text}${usual === undefined ? "" : ` [${usual}]`}\n> `);
-      const line = await this.#lines.next();
-      const typed = line.done && stdin.isTTY ? undefined : (line.done ? "" : line.value.trim()) || usual;
-      if (line.done && typed === undefined)
-        throw new CliError(EXIT.usage, "usage", `${flag} is missing (${text}); nothing was written`);
-      try {
-        return parse(typed ?? "");
-      } catch (error) {
-        if (!(error instanceof InvalidArgumentError)) throw error;
-        if (!stdin.isTTY)
-          throw new CliError(
-            EXIT.usage,
-            "usage",
-            `${flag} is ${JSON.stringify(typed ?? "")}. ${error.message}`,
-          );
-        stderr.write(`${error.message}\n`);
-      }
-    }
-  }
-
-  close(): void {
-    if (this.#lines !== null) process.stdin.destroy();
-  }
-}
-
-function refuse(remedy: string): never {
-  throw new InvalidArgumentError(remedy);
 }
 
 function splitValues(text: string, count: number): string[] {
