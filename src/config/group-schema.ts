@@ -69,8 +69,8 @@ const window = leaf(
 
 export const groupSchema = z.strictObject({
   mode: describe(
-    word(["automatic", "approve", "hold"]).default("automatic"),
-    "`approve`: [a person decides](operations.md#a-person-decides-mode-approve). `hold`: a new group [starts on hold](configuration.md#groupsname), and becomes automatic once you resume it.",
+    word(["automatic", "approve", "hold", "observe"]).default("automatic"),
+    "`observe`: a new group [changes nothing](operations.md#observe-first-mode-observe) until you enable it. `approve`: [a person decides](operations.md#a-person-decides-mode-approve). `hold`: a new group [starts on hold](configuration.md#groupsname), and becomes automatic once you resume it.",
   ),
   approveWithin: describe(
     duration({ minMs: 10_000 }).optional(),

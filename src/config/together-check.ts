@@ -66,6 +66,10 @@ function checkSameSettings(group: GroupConfig, first: GroupConfig, find: Find): 
     const remedy = `Give both the same sites in the same order: ${listNames(sitesOf(first))}.`;
     find("contradiction", ["groups", group.id, "sites"], `differs from the sites of ${other}`, remedy);
   }
+  if ((group.mode === "observe") !== (first.mode === "observe")) {
+    const remedy = "Write `mode: observe` for both, or link them only once both are enabled.";
+    find("contradiction", ["groups", group.id, "mode"], `differs from that of ${other}`, remedy, group.mode);
+  }
   if (JSON.stringify(group.failback) !== JSON.stringify(first.failback))
     find(
       "contradiction",

@@ -142,8 +142,18 @@ function checkOptions(options: RehearseOptions): void {
 async function readConfig({ config, configText = "" }: RehearseOptions): Promise<ClusterConfig> {
   const read =
     config === undefined ? parseConfig(configText, "configText", "start") : await loadConfig(config, "start");
-  if (read.kind === "accepted") return read.config;
+  if (read.kind === "accepted") return enabled(read.config);
   throw new RehearsalError(read.errors[0]?.code ?? "invalid", read.errors.map(formatProblem).join("\n"));
+}
+
+/** An observed group does nothing, so it is rehearsed as it will be once it is enabled. */
+function enabled(config: ClusterConfig): ClusterConfig {
+  return {
+    ...config,
+    groups: config.groups.map((group) =>
+      group.mode === "observe" ? { ...group, mode: "automatic" } : group,
+    ),
+  };
 }
 
 function readScenario(text: string, name: string, config: ClusterConfig): readonly Line[] {

@@ -290,8 +290,8 @@ async function run(
 
   const prober = createProber({
     primaryOf: (group) => {
-      const ticket = lookup(witness.state.groups, group)?.ticket;
-      return ticket?.status === "held" ? ticket.site : null;
+      const { ticket, observed } = lookup(witness.state.groups, group) ?? {};
+      return ticket?.status === "held" ? ticket.site : (observed?.site ?? null);
     },
     hasData: (group) => lookup(witness.state.groups, group)?.source !== undefined,
   });

@@ -10,6 +10,7 @@
  *           A check for promotion is not required: policy applies it only to a site that is to become primary.
  *           A check with `required: primary` is required only where the service should be running.
  *           The agents that hold the site's ticket are required: all of them, or one if configured as `any`.
+ *           A silent agent is not required while the site still serves without it.
  *           A new check is not required of the site that holds the ticket: if it fails, the check is more likely at
  *           fault than the site.
  */
@@ -121,11 +122,15 @@ export function judgeSite(
     if (verdict.isIdle) return verdict;
     return current?.newChecks?.includes(key) === true ? { ...verdict, isNew: true } : verdict;
   });
-  const targets = needsOneAgent(group, site)
-    ? [...all.slice(0, configured.length), ...requireBest(all.slice(configured.length))]
-    : all;
+  const ofAgents = all.slice(configured.length);
+  const targets = [
+    ...all.slice(0, configured.length),
+    ...(needsOneAgent(group, site) ? requireBest(ofAgents) : ofAgents).map((one) =>
+      isUnheard(one) && isAwaited(group, site, one, current) ? { ...one, required: false } : one,
+    ),
+  ];
   if (group.data !== undefined) targets.push(judgeData(config, group, site, witnesses, current));
-  const isServing = current?.ticket.site === site;
+  const isServing = (current?.mode === "observe" ? current.observed : current?.ticket)?.site === site;
   const required = targets.filter((target) => target.required && !(isServing && target.isNew === true));
   const down = required.filter((target) => target.verdict === "down");
   if (down.length > 0) return { site, verdict: "down", sinceMs: Math.min(...sinceOf(down)), targets };
@@ -133,6 +138,25 @@ export function judgeSite(
     return { site, verdict: "up", sinceMs: Math.max(...sinceOf(required)), targets };
   }
   return { site, verdict: "unknown", sinceMs: null, targets };
+}
+
+/** No majority hears the agent that this verdict is about. */
+export function isUnheard({ verdict, answer }: TargetVerdict): boolean {
+  return verdict !== "up" && answer === undefined;
+}
+
+/** The site serves without this agent so far. */
+function isAwaited(
+  group: GroupConfig,
+  site: SiteId,
+  { target }: TargetVerdict,
+  current?: GroupState,
+): boolean {
+  const ungated = current?.ticket.ungated?.agents ?? [];
+  return (
+    group.mode === "observe" ||
+    ungated.some((agent) => targetKey(group.id, site, agentTarget(agent)) === target)
+  );
 }
 
 /** Opinions about an earlier source do not count, and the log knows first that a site is no longer synced. */

@@ -23,6 +23,7 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   decide: true,
   decide_together: true,
   synced: true,
+  serving: true,
   rejoin: true,
   maintenance: true,
   propose: true,

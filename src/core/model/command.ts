@@ -170,7 +170,11 @@ export type Command =
       readonly code: string | null;
       readonly message: string;
       readonly evidence: readonly string[];
+      /** The failover that mode `observe` leaves undone. */
+      readonly withheld?: { readonly from: SiteId; readonly to: SiteId };
     }
+  /** An observed group is served by this site now. `signs`: how that is known. */
+  | { readonly kind: "serving"; readonly group: string; readonly site: SiteId; readonly signs: string }
   /**
    * The group is not ready for a failover (`code` and `message` of the worst obstacle), or is ready again (`code` is
    * null). Its audit record is a `note`, because released clients refuse a kind that they do not know.
@@ -225,6 +229,7 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "hold_timer",
   "resume",
   "note",
+  "serving",
   "readiness",
   "clients",
   "records_begin",

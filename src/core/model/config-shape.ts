@@ -98,7 +98,7 @@ const step = optional(
 
 const group = shape<GroupConfig>({
   id: name,
-  mode: oneOf(["automatic", "approve", "hold"]),
+  mode: oneOf(["automatic", "approve", "hold", "observe"], { observe: 11 }),
   approveWithinMs: amount,
   priority: since(3, optional(integer)),
   after: since(6, optional(list(name))),

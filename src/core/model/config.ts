@@ -128,7 +128,7 @@ export interface GroupConfig {
    * `automatic` and `approve` (policy's decisions wait for a person) are working modes; with `hold` the group starts on
    * hold, and is automatic once resumed. `hold` and `resume` change it at run time.
    */
-  readonly mode: "automatic" | "approve" | "hold";
+  readonly mode: "automatic" | "approve" | "hold" | "observe";
   /** A proposal left unanswered for this long is made again if its cause persists. */
   readonly approveWithinMs: number;
   /** When groups queue for a server, the higher priority moves first. Absent: 0. */

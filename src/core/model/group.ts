@@ -66,8 +66,16 @@ export function isLastPlanFailed(group: GroupState): boolean {
 /**
  * How the group works when it is not on hold. A group that is configured to start on hold is automatic once resumed.
  */
-export function workingMode(group: GroupConfig): "automatic" | "approve" {
-  return group.mode === "approve" ? "approve" : "automatic";
+export function workingMode(group: GroupConfig): Exclude<GroupConfig["mode"], "hold"> {
+  return group.mode === "hold" ? "automatic" : group.mode;
+}
+
+/** A first ticket for the site that was observed to serve moves nothing, so it needs no approval. */
+export function keepsServingSite(
+  { observed }: GroupState,
+  { plan, to }: Pick<Switch, "plan" | "to">,
+): boolean {
+  return plan === "initial" && observed?.site === to;
 }
 
 /** One switch, whoever wants it. */

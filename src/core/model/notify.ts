@@ -93,7 +93,7 @@ export interface Notice {
     readonly kind: PlanKind;
     readonly from: SiteId | null;
     readonly to: SiteId;
-    /** Null: it is only proposed. */
+    /** Null: it is only proposed, or withheld by mode `observe`. */
     readonly epoch: Epoch | null;
     readonly drill?: true;
   } | null;

@@ -75,8 +75,11 @@ export function ensureFiltered(status: StatusReport, filter: StatusFilter): Stat
 }
 
 /** The site has the ticket or had it last, or a switch from or to it is running. */
-function isAt({ ticket, plan }: GroupState, site: string): boolean {
-  return ticket.site === site || (plan?.status === "running" && (plan.from === site || plan.to === site));
+function isAt({ ticket, plan, observed }: GroupState, site: string): boolean {
+  return (
+    (ticket.site ?? observed?.site) === site ||
+    (plan?.status === "running" && (plan.from === site || plan.to === site))
+  );
 }
 
 /** False only for a group that is at rest on its primary, with every target up and nothing in the way of a failover. */
@@ -84,7 +87,7 @@ export function hasProblem({ group, sites, standing, readiness, failsafe, client
   const { ticket, plan, proposal, routed } = group;
   return (
     (clients !== undefined && clients.state !== "served") ||
-    ticket.status !== "held" ||
+    (ticket.status !== "held" && group.mode !== "observe") ||
     (routed !== null && routed.site !== ticket.site) ||
     (plan !== null && plan.status !== "done") ||
     group.mode === "hold" ||

@@ -10,7 +10,7 @@
 import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
-import { isExpired, isSameSwitch, type Switch } from "../model/group.js";
+import { isExpired, isSameSwitch, keepsServingSite, type Switch } from "../model/group.js";
 import type { Proposal } from "../model/state.js";
 import type { PolicyInput } from "./candidates.js";
 import { duration } from "./evidence-text.js";
@@ -32,7 +32,8 @@ export type Wanted =
 
 /** What should be done with a group now. */
 export type Decision =
-  | Wanted
+  /** `withheld`: the failover that mode `observe` leaves undone. */
+  | (Wanted & { readonly withheld?: { readonly from: SiteId; readonly to: SiteId } })
   /** Propose the switch to an operator, replacing any older proposal. */
   | ({ readonly kind: "propose"; readonly standing: PolicyStatus } & Move)
   /** The cause of the current proposal is gone. */
@@ -55,6 +56,7 @@ export function requireApproval(input: PolicyInput, wanted: Wanted): Decision {
     if (proposal === null || (SILENCE.has(standing.code) && !isOver)) return wanted;
     return { kind: "withdraw", proposal, reason: standing.message, standing };
   }
+  if (keepsServingSite(input.state, wanted)) return wanted;
   const what = `${wanted.plan} to ${wanted.to}`;
   const say = (code: string, message: string): PolicyStatus => {
     return { action: "stay", code, message, evidence: wanted.evidence, noteworthy: true };

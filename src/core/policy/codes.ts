@@ -35,6 +35,8 @@ export const POLICY_CODES = {
   apart: "groups that move together have different primaries",
   awaits_approval: "a switch is proposed and waits for a person to approve it",
   rejected: "a person rejected the proposed switch, and its cause is still there",
+  observing: "the group is in mode `observe`: nothing is changed until `pointsman enable`",
+  would_fail_over: "the serving site is down and another could take over, but the group only observes",
   hold: "on hold; no action is needed anyway",
   hold_blocks:
     "the group is on hold and needs attention: something is wrong, or the hold is preventing a switch",
@@ -57,6 +59,7 @@ export const NOTEWORTHY: ReadonlySet<PolicyCode> = new Set<PolicyCode>([
   "data_unclear",
   "initial_unknown",
   "hold_blocks",
+  "would_fail_over",
   "partner_blocks",
   "apart",
 ]);

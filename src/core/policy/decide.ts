@@ -11,6 +11,7 @@ import { degrading } from "./degraded.js";
 import { names } from "./evidence-text.js";
 import { decideAlone } from "./failover.js";
 import { whyPanelsRun, whyPrimaryMayServe } from "./failsafe.js";
+import { asIfEnabled, observing } from "./observing.js";
 import { runningPlanStatus } from "./plan-status.js";
 import { betterSites } from "./site-order.js";
 import { decideTogether, isPrimaryDown, membersOf } from "./together.js";
@@ -22,8 +23,12 @@ export function decide(input: PolicyInput): Decision {
   if (plan !== null) return { kind: "stay", standing: runningPlanStatus(input, plan) };
   const owed = rollbackOwed(state);
   if (owed !== null) return rollBack(input, owed);
-  const wanted = wantedOf(input);
-  switch (state.mode) {
+  // A hold on an observed group has nothing to stop.
+  const mode = input.group.mode === "observe" ? "observe" : state.mode;
+  const wanted = wantedOf(mode === "observe" ? asIfEnabled(input) : input);
+  switch (mode) {
+    case "observe":
+      return observing(input, wanted);
     case "automatic":
       return unlessPartnerNeedsApproval(input, wanted);
     case "approve":

@@ -7,6 +7,7 @@ import { firstCandidate, isAllDown, type PolicyInput, verdictOn, whyNotUp, whyUn
 import { decide, wantedOf } from "./decide.js";
 import { definiteAnswers, duration, names } from "./evidence-text.js";
 import { budgetLeftMs, describeBudget, whyUngated } from "./limits.js";
+import { asIfEnabled } from "./observing.js";
 import { describePlan } from "./plan-status.js";
 import { failbackObstacles } from "./planned-moves.js";
 import { otherSites } from "./site-order.js";
@@ -14,6 +15,11 @@ import { otherSites } from "./site-order.js";
 /** What must change for the group to move automatically, one line each; empty when it is about to move. */
 export function explainMissing(input: PolicyInput): readonly string[] {
   const { config, group, state } = input;
+  if (group.mode === "observe")
+    return [
+      `a person has to end the observation: \`pointsman enable ${group.id}\``,
+      ...explainMissing(asIfEnabled(input)),
+    ];
   const plan = runningPlan(state);
   if (plan !== null) return [`the running plan has to end: ${describePlan(plan)}`];
   const decision = decide(input);

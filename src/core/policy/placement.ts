@@ -8,8 +8,8 @@ import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
 import { DATA_TARGET } from "../model/data.js";
 import { agentTarget } from "../model/lease.js";
-import type { Opinion } from "../model/observation.js";
-import { type PolicyInput, verdictOn } from "./candidates.js";
+import type { Look, Opinion } from "../model/observation.js";
+import { type HeardView, type PolicyInput, verdictOn } from "./candidates.js";
 import { siteBecause, targetsBecause } from "./evidence-text.js";
 
 export type Placement =
@@ -33,9 +33,8 @@ export function placementOf(input: PolicyInput): Placement {
   const all = group.sites.map(({ site }) => site);
   if (group.data !== undefined) return placementOfData(input, all);
   if (heard === undefined) return { kind: "order", sites: all, because: [] };
-  // The names may have changed since a lost witness last read them.
-  const recent = heard.filter(({ ageMs }) => ageMs < input.config.timings.viewTimeoutMs);
-  const looks = recent.flatMap((view) => view.looks.filter((look) => look.group === group.id));
+  const recent = recentViews(input);
+  const looks = recentLooks(input);
   const found = looks.filter(({ problem }) => problem === "");
   if (found.length === 0) {
     const [first] = looks;
@@ -48,14 +47,9 @@ export function placementOf(input: PolicyInput): Placement {
     const soFar = first === undefined ? "" : `; one of them cannot: ${first.problem}`;
     return { kind: "waits", message: `the witnesses are looking up where its names point${soFar}` };
   }
-  const signs = all.flatMap((site) =>
-    [
-      ...new Set([
-        ...looks.flatMap((look) => look.signs.flatMap((sign) => (sign.site === site ? [sign.text] : []))),
-        ...checksOfPrimary(input, site, "up").map(({ id }) => `check ${id} passes there`),
-      ]),
-    ].map((text) => ({ site, text })),
-  );
+  const signs = all.flatMap((site) => signsAt(input, site).map((text) => ({ site, text })));
+  const last = input.state.observed?.site ?? null;
+  if (signs.length === 0 && last !== null) signs.push({ site: last, text: "it was the last one seen to" });
   const serving = all.filter((site) => signs.some((one) => one.site === site));
   const because = signs.map(({ site, text }) => `site ${site} serves already: ${text}`);
   const [only, ...others] = serving;
@@ -72,7 +66,44 @@ export function placementOf(input: PolicyInput): Placement {
   if (only === undefined) return { kind: "order", sites: all, because };
   if (!isGone(input, only)) return { kind: "order", sites: serving, because, isServing: true };
   const gone = `site ${only}, where it served, is down (${siteBecause(verdictOn(input, only))})`;
+  // It may only be cut off, and the agents of an observed group do not stop it.
+  if (input.state.observed !== undefined && group.fence.kind !== "none")
+    return { kind: "unknown", message: `${gone}, and cannot be fenced before it has been primary` };
   return { kind: "order", sites: all.filter((site) => site !== only), because: [gone] };
+}
+
+export interface ServingSite {
+  readonly site: SiteId;
+  readonly signs: string;
+}
+
+/** The sites that show signs of serving. Signs outlast a site, so one that is gone counts only if no other has any. */
+export function servingSites(input: PolicyInput): readonly ServingSite[] {
+  const all = input.group.sites.map(({ site }) => site);
+  if (input.group.data !== undefined) {
+    const placement = placementOfData(input, all);
+    if (placement.kind !== "order") return [];
+    return placement.sites.map((site) => ({ site, signs: placement.because.join() }));
+  }
+  const shown = all
+    .map((site) => ({ site, signs: signsAt(input, site).join(", ") }))
+    .filter(({ signs }) => signs !== "");
+  return shown.length > 1 ? shown.filter(({ site }) => !isGone(input, site)) : shown;
+}
+
+function signsAt(input: PolicyInput, site: SiteId): readonly string[] {
+  const found = recentLooks(input).flatMap(({ signs }) => signs.filter((sign) => sign.site === site));
+  const passing = checksOfPrimary(input, site, "up").map(({ id }) => `check ${id} passes there`);
+  return [...new Set([...found.map(({ text }) => text), ...passing])];
+}
+
+/** The names may have changed since a lost witness last read them. */
+function recentViews({ heard = [], config }: PolicyInput): readonly HeardView[] {
+  return heard.filter(({ ageMs }) => ageMs < config.timings.viewTimeoutMs);
+}
+
+function recentLooks(input: PolicyInput): readonly Look[] {
+  return recentViews(input).flatMap(({ looks }) => looks.filter(({ group }) => group === input.group.id));
 }
 
 function placementOfData(input: PolicyInput, all: readonly SiteId[]): Placement {

@@ -30,6 +30,7 @@ import { decide, isAtRest, standing } from "./decide.js";
 import { siteBecause } from "./evidence-text.js";
 import { explainMissing, whenHoldEnds } from "./explain.js";
 import { whyPanelsRun } from "./failsafe.js";
+import { asIfEnabled, newServingSite, whyServingUnclear } from "./observing.js";
 import { judgeApproval, judgeOwnSwitchover, judgeSwitchover } from "./requests.js";
 import { describeTakeover, isUpForAll, judgeTakeover } from "./takeover.js";
 import { hasOtherCandidate, ifPrimaryFailed } from "./what-if.js";
@@ -38,6 +39,7 @@ export type { Decision, Move } from "./approval.js";
 export type { HeardView, PolicyInput } from "./candidates.js";
 
 export {
+  asIfEnabled,
   decide,
   describeTakeover,
   explainMissing,
@@ -49,10 +51,12 @@ export {
   judgeOwnSwitchover,
   judgeSwitchover,
   judgeTakeover,
+  newServingSite,
   POLICY_CODES,
   siteBecause,
   standing,
   whenHoldEnds,
   whyPanelsRun,
+  whyServingUnclear,
   whyUnfit,
 };

@@ -66,6 +66,10 @@ export function judgeOwnSwitchover(
       `group ${group.id} has no site ${to}; it has ${names(group.sites.map(({ site }) => site))}`,
     );
   }
+  if (group.mode === "observe") {
+    const message = `${group.id} only observes, so nothing moves it: first run \`pointsman enable ${group.id} --approve\``;
+    return refuse("not_eligible", "repair", message);
+  }
   const plan = runningPlan(state);
   if (plan !== null) return refuse("plan_running", "wait", `${describePlan(plan)}; wait until it has ended`);
   const owed = rollbackOwed(state);
@@ -94,6 +98,13 @@ export function judgeOwnSwitchover(
       ? refuse("not_eligible", "wait", `site ${to} ${why}; wait until it is up and stable`)
       : refuse("not_eligible", "repair", `site ${to} ${why}; try again when it is up`);
   }
+  const served = state.observed?.site ?? to;
+  if (served !== to && group.fence.kind !== "none" && !despiteChecks)
+    return refuse(
+      "not_eligible",
+      "despite_checks",
+      `site ${served} served last, and is not fenced because it has never been primary; make sure that it has stopped, and add --despite-checks`,
+    );
   const unfit = whyUnfit(input, to);
   if (unfit !== null && !despiteChecks)
     return refuse(

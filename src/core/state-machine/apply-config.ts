@@ -74,9 +74,11 @@ export function newConfigRefusal(state: State, config: ClusterConfig): string | 
   if (refusal !== null) return refusal;
   // A group that was removed comes back with the state that it had.
   const modeOf = (id: string) => (lookup(state.groups, id) ?? lookup(state.retired ?? {}, id))?.mode;
-  const group = config.groups.find(({ id, mode }) => mode === "hold" && modeOf(id) === "approve");
+  const group = config.groups.find(
+    ({ id, mode }) => mode === "hold" && (modeOf(id) === "approve" || modeOf(id) === "observe"),
+  );
   if (group === undefined) return null;
-  return `groups.${group.id}.mode: "hold" pauses only a new group, so ${group.id} would fail over without approval. Keep "approve", and run \`pointsman hold ${group.id} --reason WHY\``;
+  return `groups.${group.id}.mode: "hold" pauses only a new group, so ${group.id} would fail over without approval. Keep "${modeOf(group.id)}", and run \`pointsman hold ${group.id} --reason WHY\``;
 }
 
 /** Replaces the configuration, and gives each witness and group its record, in the new order. */
@@ -115,6 +117,7 @@ export function configure(
         : {
             ...withDataOf(group, old),
             ...working(group, old),
+            ...observedUnder(group, old.observed),
             ticket: ticketUnderConfig(config, group, old.ticket, state.config),
             routed: routedUnder(group, old, state.config),
             failedSites: sitesIn(group, old.failedSites),
@@ -241,6 +244,9 @@ function groupRefusal(state: GroupState, next: GroupConfig | undefined): string 
       ? null
       : `group ${state.id} has a plan under way (epoch ${plan.epoch}): wait for its end`;
   }
+  // A ticket cannot be given back: agents, epoch records and fences all rely on it.
+  if (next.mode === "observe" && (state.ticket.site !== null || plan !== null))
+    return `groups.${state.id}.mode: "observe" is only for a group that has never had a primary. Write "approve", or run \`pointsman hold ${state.id} --reason WHY\``;
   const has = (site: SiteId): boolean => next.sites.some((at) => at.site === site);
   for (const site of [plan?.from, plan?.to]) {
     if (site != null && !has(site))
@@ -295,6 +301,11 @@ function working(group: GroupConfig, old: GroupState): Pick<GroupState, "mode" |
   return { mode, proposal: stays ? old.proposal : null };
 }
 
+function observedUnder(group: GroupConfig, old?: GroupState["observed"]): Pick<GroupState, "observed"> {
+  if (old === undefined && group.mode !== "observe") return {};
+  return { observed: { site: group.sites.find(({ site }) => site === old?.site)?.site ?? null } };
+}
+
 const NO_EPOCH: Epoch = epoch(0);
 
 function newGroup(group: GroupConfig): GroupState {
@@ -302,6 +313,7 @@ function newGroup(group: GroupConfig): GroupState {
     id: group.id,
     ticket: { status: "none", site: null, epoch: NO_EPOCH, grantedAtMs: 0 },
     mode: group.mode,
+    ...observedUnder(group),
     holdReason: group.mode === "hold" ? "the document starts the group on hold" : null,
     proposal: null,
     routed: null,

@@ -32,7 +32,9 @@ export function resume(state: State, command: Of<"resume">): Change {
   const failed = [...new Set([...group.failedSites, ...(group.failedServices ?? [])])];
   const forgiven = failed.length === 0 ? "" : `; forgiven: ${failed.join(", ")}`;
   const mode = workingMode(config);
-  const does = mode === "approve" ? "proposes switches" : "decides by itself";
+  const does = { approve: "proposes switches", automatic: "decides by itself", observe: "only observes" }[
+    mode
+  ];
   const {
     automaticAtMs: _,
     hold: _hold,
@@ -70,6 +72,17 @@ export function note(state: State, command: Of<"note">): Change {
     { ...group, notedCode: command.code },
     groupEvent(group, "note", `${group.id}: ${over}${command.message}`, command.evidence),
   );
+}
+
+/** Records which site serves a group that has no ticket yet. */
+export function serving(state: State, { group: id, site, signs }: Of<"serving">): Change {
+  const group = lookup(state.groups, id);
+  const config = state.config === null ? undefined : findGroup(state.config, id);
+  if (group?.observed === undefined) return refused(`${id} is not observed`);
+  if (!config?.sites.some((at) => at.site === site)) return refused(`${id} has no site ${site}`);
+  if (group.observed.site === site) return refused("that is noted already");
+  const event = groupEvent(group, "note", `${id} is served by site ${site}: ${signs}`);
+  return withGroup(state, { ...group, observed: { site } }, event);
 }
 
 /** Records, once, that the group is not ready for a failover, or is ready again. */

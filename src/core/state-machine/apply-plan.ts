@@ -25,6 +25,7 @@ import {
   isLeased,
   isPolicySwitchover,
   isSameSwitch,
+  keepsServingSite,
   lookup,
   rollbackOwed,
   runningPlan,
@@ -70,6 +71,7 @@ function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
+  if (config.mode === "observe") return refused(`${group.id} only observes`);
   const isAutomatic =
     (AUTOMATIC.has(command.plan) && !isTakeoverPlan(group, command.plan)) ||
     command.approves !== undefined ||
@@ -179,7 +181,7 @@ function approvalRefusal(
 ): string | null {
   const { approves } = command;
   if (approves === undefined) {
-    const needsOne = group.mode === "approve" && isAutomatic;
+    const needsOne = group.mode === "approve" && isAutomatic && !keepsServingSite(group, command);
     return needsOne ? `a ${command.plan} of ${group.id} has to be approved` : null;
   }
   const { proposal } = group;
@@ -311,7 +313,11 @@ export function grant(state: State, stamp: Stamp, command: Of<"grant">): Change 
     state.config === null || config === undefined ? undefined : leaseAt(state.config, config, plan.to);
   const kept = stays ? ticket.lease : undefined;
   const wider = kept === undefined || lease === undefined ? (kept ?? lease) : widerLease(kept, lease);
-  const ungated = ticket.site === plan.to ? ticket.ungated : undefined;
+  const { observed, ...managed } = group;
+  // The agents of an observed group have left its traffic alone, and do so here until their first lease.
+  const mayServe = observed !== undefined && (observed.site ?? plan.to) === plan.to;
+  const first = mayServe && lease !== undefined ? { agents: lease.agents } : undefined;
+  const ungated = ticket.site === plan.to ? ticket.ungated : first;
   const granted: Ticket = {
     status: "held",
     site: plan.to,
@@ -323,7 +329,7 @@ export function grant(state: State, stamp: Stamp, command: Of<"grant">): Change 
   };
   return withGroup(
     state,
-    { ...group, ticket: granted, ...(loss && { plan: { ...plan, loss } }) },
+    { ...managed, ticket: granted, ...(loss && { plan: { ...plan, loss } }) },
     planEvent(
       plan,
       "grant",

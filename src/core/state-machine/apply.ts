@@ -18,7 +18,7 @@ import { changeAccess } from "./apply-access.js";
 import { configure } from "./apply-config.js";
 import { changeData } from "./apply-data.js";
 import { hostsOff, panel, panelEnd } from "./apply-failsafe.js";
-import { clients, note, readiness, resume } from "./apply-group.js";
+import { clients, note, readiness, resume, serving } from "./apply-group.js";
 import { hold, holdTimer } from "./apply-hold.js";
 import { lease } from "./apply-lease.js";
 import { changeMaintenance } from "./apply-maintenance.js";
@@ -176,6 +176,8 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return resume(state, command);
     case "note":
       return note(state, command);
+    case "serving":
+      return serving(state, command);
     case "readiness":
       return readiness(state, command);
     case "clients":

@@ -33,6 +33,7 @@ export const BLOCKED: ReadonlySet<string | null> = new Set([
   "budget_spent",
   "no_candidate",
   "hold_blocks",
+  "would_fail_over",
   "partner_blocks",
   STEP_RETRIED,
   PRIMARY_SILENT,

@@ -142,9 +142,13 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
     const mayBeDown = command.code === PRIMARY_UNKNOWN && logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;
     return mayBeDown ? [change, { event: "switch_blocked", ...told }] : [change];
   }
+  if (command.kind === "note" && command.withheld !== undefined) {
+    const { from, to } = command.withheld;
+    return [{ event: "switch_blocked", ...told, switch: { kind: "failover", from, to, epoch: null } }];
+  }
   // Before a group has its first primary, every start would count as a blocked switch.
   if (command.kind === "note")
-    return BLOCKED.has(command.code) && group.ticket.site !== null
+    return BLOCKED.has(command.code) && (group.ticket.site ?? group.observed?.site) != null
       ? [{ event: "switch_blocked", ...told }]
       : [];
   const event = lookup(EVENT_OF_RECORD, kind);

@@ -71,6 +71,8 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
   });
   const groups = Object.entries(restored.groups).map(([id, group]): [string, GroupState] => {
     const before = lookup(state.groups, id);
+    if (before !== undefined && findGroup(config, id)?.mode === "observe")
+      return [id, { ...group, mode: before.mode, holdReason: before.holdReason }];
     const endsHold = before?.takeover?.endsHold ?? before?.mode !== "hold";
     const holdReason = endsHold ? group.holdReason : (before?.holdReason ?? null);
     // A plan that the restore has closed may have been completed, or rolled back.

@@ -34,7 +34,7 @@ import {
   retryNote,
   unlessSiteDown,
 } from "../plan/plan.js";
-import { decide, isAtRest, type PolicyInput, whyPanelsRun } from "../policy/policy.js";
+import { decide, isAtRest, newServingSite, type PolicyInput, whyPanelsRun } from "../policy/policy.js";
 import { newConfigRefusal } from "../state-machine/apply-config.js";
 import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
@@ -354,6 +354,11 @@ export class Conductor {
   private decide(input: PolicyInput, isComplete: boolean): boolean {
     const { group, state: current } = input;
     const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
+    const serving = isComplete ? newServingSite(input) : null;
+    if (serving !== null) {
+      propose({ kind: "serving", group: group.id, ...serving });
+      return false;
+    }
     const decision = decide(input);
     if (decision.kind === "switch") {
       const others = input.partners?.filter((one) =>
@@ -389,11 +394,11 @@ export class Conductor {
       propose({ kind: "withdraw", group: group.id, proposal: proposal.index, reason });
       return false;
     }
-    const { standing } = decision;
+    const { standing, withheld } = decision;
     const noted = standing.noteworthy ? standing.code : null;
     if (noted === current.notedCode) return true;
     const { message, evidence } = standing;
-    propose({ kind: "note", group: group.id, code: noted, message, evidence });
+    propose({ kind: "note", group: group.id, code: noted, message, evidence, ...(withheld && { withheld }) });
     return false;
   }
 

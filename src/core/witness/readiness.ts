@@ -30,7 +30,14 @@ import { isOutOfReach, lacksMeans } from "../model/step.js";
 import { formerVoters } from "../model/takeover.js";
 import { TRIES_OF_ONE } from "../model/turns.js";
 import { attemptLimit } from "../plan/plan.js";
-import { ifPrimaryFailed, type PolicyInput, standing, whenHoldEnds } from "../policy/policy.js";
+import {
+  asIfEnabled,
+  ifPrimaryFailed,
+  type PolicyInput,
+  standing,
+  whenHoldEnds,
+  whyServingUnclear,
+} from "../policy/policy.js";
 import { failsafeReadiness } from "./failsafe-status.js";
 import { monitorReadiness } from "./monitors.js";
 import { whyUnnoticed } from "./noticing.js";
@@ -45,6 +52,7 @@ interface Found extends Obstacle {
 /** `input.verdicts` must be those of `state.witnesses`. */
 export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing): Readiness {
   const { config, group, state: current } = input;
+  if (group.mode === "observe") return whileObserving(state, input);
   const primary = current.ticket.status === "held" ? current.ticket.site : null;
   const isSettled = primary !== null && current.plan?.status !== "rolled_back" && !isLastPlanFailed(current);
   if (!isSettled || runningPlan(current) !== null) return unsettled(input, "no_primary");
@@ -100,6 +108,28 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
     obstacles: [...stays, ...found.filter(({ passes }) => passes)].map(({ passes: _, ...one }) => one),
     warnings: [...preflight.warnings, ...failsafe.warnings],
     ...(cautions.length === 0 ? {} : { cautions }),
+  };
+}
+
+/**
+ * What would stand in the way once the group is enabled. It is never ready, and never an alarm. Preflight checks write
+ * test records and run rehearsals, so they have not begun.
+ */
+function whileObserving(state: State, input: PolicyInput): Readiness {
+  const { to, outage, obstacles } = readinessOf(state, asIfEnabled(input));
+  const own = `the group only observes: \`pointsman enable ${input.group.id}\``;
+  const doubt = whyServingUnclear(input);
+  return {
+    state: "pending",
+    to,
+    needsApproval: false,
+    outage,
+    obstacles: [
+      { code: "observing", message: own, witnesses: [] },
+      ...(doubt === null ? [] : [{ code: "initial_unclear", message: doubt, witnesses: [] }]),
+      ...obstacles.filter(({ code }) => code !== "unchecked" && code !== "plan_running"),
+    ],
+    warnings: [],
   };
 }
 

@@ -134,6 +134,7 @@ export class TakeoverHandler {
     const { state } = input;
     const { confirmed, by } = request;
     const { isSilent } = this.parts.panels;
+    if (input.group.mode === "observe") return preview(input, request);
     if (state.takeover === undefined) {
       const hold = state.mode === "hold" ? `, and the group stays on hold (${state.holdReason})` : "";
       return {
@@ -243,6 +244,8 @@ function notVouchedFor(needed: TakeoverConfirmation, confirmed: TakeoverConfirma
 }
 
 function preview(input: PolicyInput, request: TakeoverRequest): Outcome {
+  if (input.group.mode === "observe")
+    return { stage: "done", message: "only observes, and is left as it is" };
   const move = judgeTakeover(input, request);
   if (typeof move === "string") return { stage: "blocked", message: move };
   const { data } = input.group;

@@ -67,7 +67,7 @@ function clauseOf({ event, switch: move }: What, who: string, is: string): strin
     not_served: `${who} ${is} NOT SERVED`,
     no_leader: `NO LEADER heard by ${who}`,
     switch_failed: `${kind} FAILED for ${who}`,
-    switch_blocked: `${who} CANNOT FAIL OVER`,
+    switch_blocked: move === null ? `${who} CANNOT FAIL OVER` : `${who} would have failed over${way}`,
     proposal: `APPROVAL NEEDED for ${kind} of ${who}${way}`,
     on_hold: `${who} ${is} on hold`,
     not_ready: `${who} ${is} not ready to fail over`,

@@ -19,7 +19,7 @@ export interface AddedValue {
  * Every value that a set has gained, oldest first, such as `{ set: "AUDIT_KIND", value: "access", nearest: "note" }`.
  * Only append: clients count these rows.
  */
-export const ADDED: readonly AddedValue[] = [];
+export const ADDED: readonly AddedValue[] = [{ set: "MODE", value: "observe", nearest: "hold" }];
 
 /** Request metadata: a number, or "all". */
 export const VOCABULARY_KEY = "pointsman-vocabulary";

@@ -218,7 +218,8 @@ const groupState = message<
 >({
   id: string,
   ticket,
-  mode: openEnum(["automatic", "approve", "hold"], "MODE"),
+  mode: openEnum(["automatic", "approve", "hold", "observe"], "MODE"),
+  observed: optional(message<NonNullable<GroupState["observed"]>>({ site: nullable(site) })),
   holdReason: nullable(string),
   hold: optional(message<Omit<HoldTimes, "remindedAtMs">>({ sinceMs: millis, untilMs: optional(millis) })),
   proposal: nullable(proposal),

@@ -212,7 +212,7 @@ function expected(next: Group, { moves, standing }: Forecast, anyway: Forecast, 
     return moves
       .filter((move) => move.from === null || !anyway.moves.some((other) => covers(other, move)))
       .map((move) => effectOfMove(move, next.config, present));
-  if (standing === null) return [];
+  if (standing === null || next.config.mode === "observe") return [];
   if (site === null) {
     const where =
       next.config.data === undefined

@@ -8,7 +8,15 @@ import type { SiteId } from "../../core/base/ids.js";
 import type { PolicyStatus } from "../../core/model/admin.js";
 import { type ClusterConfig, findGroup, type GroupConfig, type TargetKey } from "../../core/model/config.js";
 import { DATA_TARGET } from "../../core/model/data.js";
-import { grantEpoch, lookup, rollbackOwed, runningPlan, workingMode } from "../../core/model/group.js";
+import {
+  grantEpoch,
+  keepsServingSite,
+  lookup,
+  rollbackOwed,
+  runningPlan,
+  type Switch,
+  workingMode,
+} from "../../core/model/group.js";
 import { leaseAt, watchedOf } from "../../core/model/lease.js";
 import type { Look, Opinion } from "../../core/model/observation.js";
 import { primaryChecks } from "../../core/model/primary-checks.js";
@@ -126,7 +134,7 @@ export function forecast(whole: Configured, id: string, outlook: Outlook): Reado
       input,
       ...(input.partners ?? []).filter((one) => others.some((move) => move.group === one.group.id)),
     ];
-    const waitsFor = waitOf(whole, movers) ?? (isNow && moves.length === 0 ? "nothing" : "time");
+    const waitsFor = waitOf(whole, movers, decision) ?? (isNow && moves.length === 0 ? "nothing" : "time");
     for (const mover of movers) {
       const { id: moved, ticket } = mover.state;
       const from = ticket.site;
@@ -151,12 +159,17 @@ export function forecast(whole: Configured, id: string, outlook: Outlook): Reado
 }
 
 /** What the modes of these groups make their switch wait for. */
-function waitOf({ groups }: State, movers: readonly PolicyInput[]): ExpectedMove["waitsFor"] | null {
+function waitOf(
+  { groups }: State,
+  movers: readonly PolicyInput[],
+  move: Switch,
+): ExpectedMove["waitsFor"] | null {
   const held = movers
     .flatMap(({ group }) => lookup(groups, group.id) ?? [])
     .filter(({ mode }) => mode === "hold");
   if (held.some(({ hold }) => hold?.untilMs === undefined)) return "resume";
-  if (movers.some(({ group }) => workingMode(group) === "approve")) return "approval";
+  if (movers.some(({ group, state }) => workingMode(group) === "approve" && !keepsServingSite(state, move)))
+    return "approval";
   return held.length > 0 ? "time" : null;
 }
 

@@ -4,6 +4,7 @@
  */
 import type { SiteId } from "../../core/base/ids.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
+import { lookup } from "../../core/model/group.js";
 import { isZoneRoute } from "../../core/model/route.js";
 import type { GroupState } from "../../core/model/state.js";
 import type { Configured, Outlook } from "./forecast.js";
@@ -23,6 +24,8 @@ export function servingFinder(
   return (group) => {
     const signs = looks?.get(group.id)?.signs ?? [];
     if (signs.length > 0) return signs.map(({ site, text }) => ({ site, how: text }));
+    const site = lookup(after.groups, group.id)?.observed?.site ?? null;
+    if (site !== null) return [{ site, how: "as observed" }];
     byTrait ??= primariesByTrait(before, after);
     return [...traitsOf(group), ...identityOf(group)].flatMap((trait) => byTrait?.get(trait) ?? []);
   };
