@@ -7,6 +7,7 @@ import { Command, Help, type Option } from "commander";
 import type { Cli } from "../text/terminal.js";
 import { packageVersion } from "../version.js";
 import { exitCodeHelp } from "./exit-codes.js";
+import { everydayHelp } from "./help.js";
 
 export interface Verb {
   /** Its section in the help. */
@@ -61,6 +62,11 @@ const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
     notify: async () => (await import("./verbs/notify.js")).registerNotify,
     sim: async () => (await import("./verbs/sim.js")).registerSim,
     demo: async () => (await import("./verbs/demo.js")).registerDemo,
+    completion: async () => {
+      const { registerCompletion } = await import("./verbs/completion.js");
+      return (program, cli) =>
+        registerCompletion(program, cli, async (verb) => programWith(await loadVerbs(verb), cli));
+    },
   },
 };
 
@@ -88,8 +94,11 @@ export function programWith(verbs: readonly Verb[], cli: Cli): Command {
       writeErr: (text) => cli.note(text.replace(/\n$/, "")),
     })
     .configureHelp({ optionDescription })
-    .showHelpAfterError("(for help: pointsman --help, or pointsman COMMAND --help)")
-    .addHelpText("after", exitCodeHelp());
+    .showHelpAfterError("(for help: pointsman --help, or pointsman COMMAND --help)");
+  // `--all` is not an option of the program, which would take it away from the verbs.
+  const wholeHelp = program.helpInformation.bind(program);
+  program.helpInformation = (context) =>
+    program.args.includes("--all") ? wholeHelp(context) + exitCodeHelp() : everydayHelp(program);
   const user = currentUser(cli);
 
   for (const { heading, register } of verbs) register(program.commandsGroup(heading), cli, user);

@@ -168,7 +168,7 @@ describe("exit codes", () => {
   });
 
   it("exits 0 for help, which lists the exit codes, and for the version", async () => {
-    const help = await run(["--help"]);
+    const help = await run(["--help", "--all"]);
     assert.equal(help.exit, 0);
     assert.match(help.stdout, /Exit codes:\n {3}0 .*\n {3}1 /);
     const version = await run(["--version"]);

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { buildProgram } from "../../src/cli/program.js";
 import { loadVerbs, programWith } from "../../src/cli/verb-table.js";
 import { terminal } from "../../src/text/terminal.js";
+import { run } from "./command.js";
 
 const cli = terminal();
 const whole = buildProgram(cli);
@@ -21,4 +22,22 @@ test("each verb is loaded alone under its name, with the same options", async ()
 test("any other first word gets all verbs", async () => {
   for (const word of [undefined, "help", "--help", "stauts", "constructor"])
     assert.equal((await loadVerbs(word)).length, whole.commands.length, word);
+});
+
+test("the help fits one screen, however it is asked for", async () => {
+  for (const words of [["--help"], ["-h"], ["help"], []]) {
+    const { stdout, stderr, exit } = await run(words);
+    assert.equal(exit, words.length === 0 ? 2 : 0);
+    assert.match(stdout + stderr, /^(.{0,80}\n){1,23}$/);
+    assert.match(stdout + stderr, / init .* status .*--help --all/s);
+  }
+});
+
+test("the verbs that it leaves out are in the whole help, and are suggested after a typo", async () => {
+  for (const line of ["--help --all", "--all -h", "help --all"]) {
+    const { stdout } = await run(line.split(" "));
+    for (const verb of whole.commands) assert.ok(stdout.includes(`\n  ${verb.name()} `), verb.name());
+  }
+  assert.match((await run(["bakcup"])).stderr, /Did you mean backup/);
+  assert.match((await run(["help", "backup"])).stdout, /^Usage: pointsman backup/);
 });
