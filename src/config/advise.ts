@@ -103,7 +103,9 @@ function adviseWitnesses(config: ClusterConfig, warn: Warn): void {
   if (count < 3) {
     const names =
       count === 1 ? "one witness decides alone" : "two witnesses need each other for every decision";
-    warn("few_witnesses", ["witnesses"], names, "Use three: one at each site and one anywhere else.");
+    // Nothing is decided while every group only observes.
+    if (config.groups.some(({ mode }) => mode !== "observe"))
+      warn("few_witnesses", ["witnesses"], names, "Use three: one at each site and one anywhere else.");
   } else if (count % 2 === 0) {
     const message = `${count} witnesses tolerate the loss of ${count - needed}, as do ${count - 1}`;
     warn("even_witnesses", ["witnesses"], message, "Use an odd number.");
@@ -115,7 +117,8 @@ function adviseWitnesses(config: ClusterConfig, warn: Warn): void {
     const message = `site ${site.id} holds ${here.length} of ${count} witnesses: without it there is no majority`;
     if (remedy !== null) warn("site_holds_majority", ["witnesses"], message, remedy);
   }
-  for (const witness of count < 2 ? [] : witnesses) {
+  // Only a cluster that has several carriers can have forgotten one.
+  for (const witness of witnesses.some(({ peers }) => peers.length > 1) ? witnesses : []) {
     if (witness.peers.length > 1) continue;
     const message = `witness ${witness.id} has one address: a failure of that carrier cuts it off`;
     warn(
@@ -219,7 +222,7 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
   if (group.fence.kind === "none") {
     const message = "nothing stops a cut-off site from continuing to serve";
     const remedy =
-      "Give a command that takes the old site out of service (fence: { exec: [...] }), let agents hold its addresses (fence: agent), or accept it for stateless services.";
+      "Give a command that takes the old site out of service (fence: { exec: [...] }), let agents hold its addresses (fence: agent), or accept it for a stateless service (fence: none).";
     warn("unfenced", [...path, "fence"], message, remedy);
   }
   if (group.route.length === 0 && group.promote === null && group.fence.kind !== "agent") {

@@ -78,7 +78,11 @@ export function parseConfig(
   if (config !== null) findings.push(...checkReplicatedSize(config));
   if (config === null || findings.some((finding) => isError(finding, use)))
     return { kind: "refused", errors: inOrder(withPlacesOfKeys(findings, rootSchema).map(document.locate)) };
-  const warnings = [...findings, ...adviseConfig(config)].map(({ code, path, message, remedy, ...rest }) => ({
+  // A `fence: none` that is written out is a decision, not an oversight.
+  const advice = adviseConfig(config).filter(
+    ({ code, path }) => code !== "unfenced" || valueAt(document.value, path) === undefined,
+  );
+  const warnings = [...findings, ...advice].map(({ code, path, message, remedy, ...rest }) => ({
     code,
     path,
     message,
@@ -88,6 +92,10 @@ export function parseConfig(
   }));
   warnings.sort((a, b) => a.line - b.line);
   return { kind: "accepted", config, hash: hashConfig(config), warnings };
+}
+
+function valueAt(root: unknown, path: Advice["path"]): unknown {
+  return path.reduce<unknown>((value, key) => (isObject(value) ? value[key] : undefined), root);
 }
 
 /** Reads each section on its own, so that all mistakes show at once. Null when there are errors at a start. */

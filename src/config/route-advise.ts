@@ -42,7 +42,9 @@ function adviseCaches(group: GroupConfig, ttlMs: number, path: Path, warn: Warn)
     warn("hold_down_below_ttl", [...path, "holdDown"], message, `Write at least ${ttl}.`);
   }
   if (group.verify.resolvers.length === 0) {
-    const message = "no resolvers are listed: only the authoritative servers are queried";
+    // Unless `servers` narrows them, all of the zone's name servers are verified, and resolvers can only follow.
+    if (group.verify.servers.length === 0) return;
+    const message = "only the listed servers are queried, and clients' resolvers may ask others";
     warn(
       "no_resolvers",
       [...path, "verify"],

@@ -12,7 +12,7 @@ import { ADVICE_CODES, type AdviceCode } from "../../src/schema/advice-codes.js"
 import { formatPath } from "../../src/schema/problem.js";
 import { accept, changed, GOOD } from "./fixture.js";
 
-const QUIET: readonly AdviceCode[] = ["unfenced", "no_resolvers", "no_tls"];
+const QUIET: readonly AdviceCode[] = ["unfenced", "no_tls"];
 const route = "    route:";
 const web = 'http: "http://10.1.0.10/health"';
 
@@ -87,6 +87,13 @@ const cases: { name: string; code: AdviceCode; path: string; line: number; text:
     path: "groups.shop.sites.a.targets.web.http.expectBody.matches",
     line: 20,
     text: changed([web, `http: { url: "http://10.1.0.10/", expectBody: { matches: '<p.*<p.*ready' } }`]),
+  },
+  {
+    name: "a check of only some name servers, and of no resolver",
+    code: "no_resolvers",
+    path: "groups.shop.verify",
+    line: 32,
+    text: changed([route, `    verify: { servers: [10.0.0.53] }\n${route}`]),
   },
   {
     name: "one address of a witness",
@@ -271,7 +278,14 @@ describe("config check warns of", () => {
     });
   }
 
-  test("an unfenced group, the lack of resolvers and of TLS, and of nothing else in a sound document", () => {
+  test("nothing for one carrier, a chosen `fence: none`, or few witnesses that only observe", () => {
+    const plain = `${GOOD.replace(/, 10\.9\.\d\.5:7400/g, "")}    fence: none\ntls: {}\n`;
+    assert.deepEqual(accept(plain).warnings, []);
+    const alone = plain.replace(/ {2}w-[bc].*\n/g, "").replace(route, `    mode: observe\n${route}`);
+    assert.deepEqual(accept(alone.replace("- embedded: gtm.example.com", "")).warnings, []);
+  });
+
+  test("an unfenced group, the lack of TLS, and of nothing else in a sound document", () => {
     assert.deepEqual(
       accept(GOOD)
         .warnings.map((warning) => warning.code)

@@ -145,12 +145,12 @@ describe("a right document", () => {
   });
 
   for (const name of ["two-sites-and-cloud-witness", "three-sites"]) {
-    test(`examples/${name} is accepted, with no warning but the fence that it leaves out on purpose`, async () => {
+    test(`examples/${name} is accepted without a warning`, async () => {
       const result = await loadConfig(join(examples, name, "pointsman.yaml"));
       assert.ok(result.kind === "accepted", JSON.stringify(result));
       assert.deepEqual(
         result.warnings.map((warning) => warning.code),
-        ["unfenced"],
+        [],
       );
     });
   }

@@ -7,7 +7,7 @@ import type { ClusterConfig, TargetConfig } from "../../src/core/model/config.js
 import type { Advice } from "../../src/schema/advice-codes.js";
 import type { ConfigProblem } from "../../src/schema/problem.js";
 
-/** Right, with the warnings `unfenced` and `no_resolvers`. The lines are counted by tests. */
+/** Right, with the warnings `unfenced` and `no_tls`. The lines are counted by tests. */
 export const GOOD = `cluster: acme
 version: 1
 witnesses:

@@ -144,7 +144,10 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     errors: [],
     // Validate again only if the measurements may have changed the findings.
     warnings: [
-      ...(measured.length === 0 ? result.warnings : adviseConfig(config, measured)),
+      ...result.warnings,
+      ...(measured.length === 0 ? [] : adviseConfig(config, measured)).filter(
+        ({ code }) => code === "election_below_rtt",
+      ),
       ...secrets,
       ...here,
     ].map((advice) => ({
