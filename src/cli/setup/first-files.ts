@@ -100,7 +100,7 @@ function groupOf(answers: Answers): object {
 }
 
 /** The first site's check, sent to the name or address that moves. */
-function clientOf({ services: [{ target }], move }: Answers): object {
+export function clientOf({ services: [{ target }], move }: Pick<Answers, "services" | "move">): object {
   const [host = move] = move.split("/");
   if (!target.includes("://"))
     return { tcp: formatHostPort({ host, port: Number(target.split(":").at(-1)) }) };

@@ -87,7 +87,7 @@ function routeNotes(answers: Answers, delegation: readonly string[]): string[] {
   ];
 }
 
-function refusal(errors: readonly ConfigProblem[]): CliError {
+export function refusal(errors: readonly ConfigProblem[]): CliError {
   const lines = errors.map(
     ({ path, message, value, remedy }) =>
       `  ${path} ${message}${value === null ? "" : ` (${value})`}. ${remedy}`,

@@ -15,6 +15,12 @@ export function refuse(remedy: string): never {
   throw new InvalidArgumentError(remedy);
 }
 
+/** The text that was given to `refuse`; throws any other error again. */
+export function reasonOf(error: unknown): string {
+  if (error instanceof InvalidArgumentError) return error.message;
+  throw error;
+}
+
 /** Leaves the standard input alone until there is a question. Call `close` at the end. */
 export class Prompter {
   #lines: AsyncIterator<string> | null = null;

@@ -103,6 +103,30 @@ export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Ke
   },
 };
 
+/** The flags that only the guided `init` has. */
+export const GUIDED = {
+  check: { flag: "--check <how>", text: "health check: a URL, a path or a port" },
+  serving: {
+    flag: "--serving <addresses>",
+    text: "the service at the first site; default: the name's records",
+  },
+  standby: { flag: "--standby <addresses>", text: "the service at the standby site, or a name for a CNAME" },
+  keyFile: { flag: "--key-file <file>", text: "the DNS key, as tsig-keygen prints it" },
+  keyName: { flag: "--key-name <name>", text: "its name, if the file holds only the secret" },
+  site: { flag: "--site <name>", text: "site of this machine, or none for the tie-breaker" },
+  host: { flag: "--host <address>", text: "address of this machine for the other witnesses" },
+  despiteChecks: { flag: "--despite-checks", text: "go on even if a site fails the health check" },
+} as const;
+
+export interface GuidedOptions
+  extends Partial<Answers>,
+    Partial<Record<Exclude<keyof typeof GUIDED, "despiteChecks">, string>> {
+  readonly despiteChecks?: boolean;
+  readonly admin: string;
+  readonly out?: string | undefined;
+  readonly json: boolean;
+}
+
 /**
  * Fills in missing flags from the defaults if those suffice, otherwise by prompting on standard input. Throws
  * `CliError` if the input ends first.

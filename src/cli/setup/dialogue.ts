@@ -1,0 +1,265 @@
+/** The dialogue of the guided `init`. It looks before it asks, tries each answer at once, and writes no file. */
+
+import { existsSync } from "node:fs";
+import { isIP, SocketAddress } from "node:net";
+import { homedir } from "node:os";
+import { resolve } from "node:path";
+import { parseConfig } from "../../config/config.js";
+import type { TsigKey } from "../../io/dns/tsig.js";
+import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
+import { dnsName } from "../../schema/values.js";
+import { listed } from "../../text/words.js";
+import { checkUnappliedConfig } from "../../witness/preflight/preflight.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { clientOf } from "./first-files.js";
+import { guidedFile, type KeyFile, type Setup, type Site } from "./guided-file.js";
+import { refusal } from "./init.js";
+import { findPrimary, isFromWildcard, type Records, readRecords, type Zone, zoneAt } from "./look-dns.js";
+import { type Check, checksFor, failureOf, firstPassing, targetOf } from "./look-service.js";
+import { parseHost } from "./options.js";
+import { ownAddresses, requireFreePorts } from "./own-address.js";
+import { type Prompter, reasonOf, refuse } from "./prompt.js";
+import { EMBEDDED, GUIDED, type GuidedOptions, QUESTIONS } from "./questions.js";
+
+interface Talk {
+  readonly move: string;
+  readonly options: GuidedOptions;
+  readonly prompter: Prompter;
+  readonly say: (text: string) => void;
+  /** Where the DNS key will be installed. */
+  readonly keyPath: string;
+}
+
+/** A key that the name server knows, and the records that it shows to that key. */
+interface Signed {
+  readonly key: KeyFile;
+  readonly records: Records;
+}
+
+const ALGORITHMS: readonly TsigKey["algorithm"][] = ["hmac-sha256", "hmac-sha512"];
+
+/** Throws `CliError`. */
+export async function askSetup(talk: Talk): Promise<Setup> {
+  const { move, options, prompter } = talk;
+  const isAddress = move.includes("/");
+  const service = await (isAddress ? askSites(talk, []) : askName(talk));
+  const label = isAddress ? undefined : /^(?:www\.)?([a-z][a-z\d-]{0,49})\./.exec(move)?.[1];
+  const cluster = await prompter.ask(
+    { ...QUESTIONS.cluster, text: "Name of the service in commands and messages?" },
+    label ?? "service",
+    options.cluster,
+  );
+  return { ...service, move, cluster, ...(await askWitness(talk, service.sites)) };
+}
+
+async function askName(talk: Talk): Promise<Pick<Setup, "sites" | "client" | "route">> {
+  const { move, options, say } = talk;
+  const zone = await askZone(talk);
+  // A server may show the key another view of the zone, or answer nobody else.
+  const open = options.keyFile === undefined ? await readRecords(zone, move, null).catch(reasonOf) : "";
+  const early = typeof open === "string" ? await askKey(talk, zone, async () => {}) : { records: open };
+  const { values, ttl } = early.records;
+  const state = values.length === 0 ? "has no records yet" : `points to ${listed(values)}, TTL ${ttl}`;
+  say(`${move} ${state}, in zone ${zone.zone} at ${zone.server}.`);
+  const service = await askSites(talk, values);
+  const given = "key" in early ? { keyFile: early.key.secretFile, keyName: early.key.name } : {};
+  const { key } = await askKey({ ...talk, options: { ...options, ...given } }, zone, async (signed) => {
+    if (signed.records.values.join() !== values.join())
+      throw usage(`${zone.server} shows this key other records: run init again with --key-file`);
+    await preflight(talk, service.sites, { ...zone, key: signed.key });
+  });
+  return { ...service, route: { ...zone, key } };
+}
+
+async function askZone({ move, options, prompter, say }: Talk): Promise<Zone> {
+  const { nameServer, zone } = options;
+  if (zone !== undefined && !`.${move}`.endsWith(`.${zone}`)) throw usage(`${move} is not in --zone ${zone}`);
+  if (nameServer === undefined) {
+    const found = await findPrimary(zone ?? move).catch(reasonOf);
+    if (typeof found !== "string") return found;
+    say(found);
+  }
+  const parse = (text: string): Promise<Zone> => {
+    if (text === EMBEDDED)
+      refuse("Witnesses cannot serve a name while they only observe: use `init --move`.");
+    QUESTIONS.nameServer.parse(text);
+    return zoneAt(text, move, zone);
+  };
+  const text = "Name server that accepts signed updates?";
+  return prompter.ask({ ...QUESTIONS.nameServer, text, parse }, undefined, nameServer);
+}
+
+/** `current`: what the name points to now. */
+async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Setup, "sites" | "client">> {
+  const { move, options, prompter, say } = talk;
+  const { sites: [a, b] = ["a", "b"], services, despiteChecks } = options;
+  const [name = move] = move.split("/");
+  const given = options.addresses ?? services?.map(({ host }) => host);
+  const [givenA, givenB] = [options.serving ?? given?.[0], options.standby ?? given?.[1]];
+  const read = (text: string): readonly string[] => {
+    const hosts = parseHosts(text);
+    if (hosts.includes(name)) refuse(`${name} is what moves: give the site's own address.`);
+    return hosts.every((host) => current.includes(host)) ? current : hosts;
+  };
+  const first = await prompter.ask(
+    { ...GUIDED.serving, text: `Address of the service at site ${a}, which serves now?`, parse: read },
+    undefined,
+    givenA ?? (current.join() || undefined),
+  );
+  const check = services === undefined ? await askCheck(talk, name, first) : services;
+  const siteOf = async (at: 0 | 1, hosts: readonly string[]): Promise<Site> => {
+    const id = at === 0 ? a : b;
+    const target = isCheck(check) ? targetOf(check, hosts) : { [check[at].kind]: check[at].target };
+    const failure = await failureOf(target);
+    if (failure !== null && !despiteChecks)
+      refuse(`Site ${id} fails the check: ${failure}. If you expect that, add --despite-checks.`);
+    say(`Site ${id} ${failure === null ? "passes the check" : `FAILS the check: ${failure}`}.`);
+    return { id, hosts, target };
+  };
+  const serving = await siteOf(0, first);
+  const parse = (text: string): Promise<Site> => {
+    const hosts = read(text);
+    if (hosts.some((host) => first.includes(host)))
+      refuse(
+        `Site ${a} has that address. If ${name} points to both sites, remove the standby's record first.`,
+      );
+    if (current.length > 0 && first !== current && hosts !== current)
+      throw usage(`${name} points to ${listed(current)}, which is neither site: correct the addresses`);
+    return siteOf(1, hosts);
+  };
+  const both = new Set(first.map(isIP)).size > 1 ? " (IPv4 and IPv6)" : "";
+  const text = `Address of the standby, site ${b}${both}?`;
+  const sites = [serving, await prompter.ask({ ...GUIDED.standby, text, parse }, undefined, givenB)];
+  const client = isCheck(check) ? targetOf(check, [name]) : clientOf({ services: check, move });
+  // A name without records is not looked up, since resolvers would remember that it has none.
+  const failure = current.length > 0 || name !== move ? await failureOf(client) : null;
+  if (failure === null) return { sites, client };
+  const isKept = name !== move || despiteChecks;
+  say(`${name} itself fails from here${isKept ? "" : ", so the group gets no `client` check"}: ${failure}.`);
+  return isKept ? { sites, client } : { sites };
+}
+
+async function askCheck(talk: Talk, name: string, hosts: readonly string[]): Promise<Check> {
+  const { options, prompter, say } = talk;
+  let usual: string | undefined;
+  if (options.check === undefined) {
+    const pages = ["/health", "/healthz", "/"].flatMap((path) => checksFor(path, name));
+    const found = await firstPassing(pages, hosts);
+    if (typeof found === "string") say(`Found no health page at ${listed(hosts)}:${found}`);
+    else usual = String(found);
+  }
+  const parse = async (text: string): Promise<Check> => {
+    const checks = checksFor(text, name);
+    const found = await firstPassing(checks, hosts);
+    if (typeof found !== "string") return found;
+    if (options.despiteChecks && checks.length === 1) return checks[0];
+    return refuse(`It fails:${found}\nIf you expect that, give a whole URL or a port, and --despite-checks.`);
+  };
+  const text = "Health check: a URL, a path or a port?";
+  return prompter.ask({ ...GUIDED.check, text, parse }, usual, options.check);
+}
+
+/** Asks until the server knows the key and `accept` does not refuse it. */
+async function askKey(talk: Talk, zone: Zone, accept: (signed: Signed) => Promise<void>): Promise<Signed> {
+  const { move, options, prompter, keyPath } = talk;
+  const parse = async (typed: string): Promise<Signed> => {
+    const secretFile = resolve(typed.replace(/^~(?=\/)/, homedir()));
+    if (typed === "" || !existsSync(secretFile))
+      refuse("There is no such file. `tsig-keygen pointsman` makes a key; docs/deploy.md has the steps.");
+    const { bytes: secret, key: printed } = await resolveSecret({ kind: "file", path: secretFile }).catch(
+      (error: unknown) =>
+        error instanceof SecretError ? refuse(`The ${error.message}.`) : Promise.reject(error),
+    );
+    const name = await prompter.ask(
+      {
+        ...GUIDED.keyName,
+        text: "Name of the key at the server? The file does not say.",
+        parse: (text) => (dnsName.safeParse(text).success ? text : refuse("Give a name such as pointsman.")),
+      },
+      "pointsman",
+      options.keyName ?? printed?.name,
+    );
+    let problem: string | undefined;
+    for (const algorithm of ALGORITHMS.filter((one) => one === (printed?.algorithm ?? one))) {
+      const records = await readRecords(zone, move, { name, algorithm, secret }).catch(reasonOf);
+      if (typeof records === "string") problem ??= records;
+      else {
+        // An update requires the records that it has read, and a wildcard's do not count.
+        if (!options.despiteChecks && (await isFromWildcard(zone, move, { name, algorithm, secret })))
+          throw usage(
+            `a wildcard seems to answer for ${move}: give the name its own records or, if it has them, add --despite-checks`,
+          );
+        const signed = { key: { name, algorithm, secretFile }, records };
+        await accept(signed);
+        return signed;
+      }
+    }
+    return refuse(problem ?? `The key uses ${printed?.algorithm}: make one with ${ALGORITHMS.join(" or ")}.`);
+  };
+  const usual = [keyPath, "tsig.key"].find((path) => existsSync(path));
+  return prompter.ask({ ...GUIDED.keyFile, text: "File with the DNS key?", parse }, usual, options.keyFile);
+}
+
+/** Runs a witness's own preflight check, which changes none of the service's records. */
+async function preflight({ move, say }: Talk, sites: readonly Site[], route: Setup["route"]): Promise<void> {
+  const parsed = parseConfig(guidedFile({ move, sites, route, cluster: "service", host: "127.0.0.1" }), "");
+  if (parsed.kind === "refused") throw refusal(parsed.errors);
+  const { config } = parsed;
+  const found = await checkUnappliedConfig(
+    config,
+    config.groups,
+    { config, groups: {} },
+    { witness: "init" },
+  );
+  const faults = [...found.values()].flat().filter(({ stops }) => stops !== "nobody");
+  const fatal = faults.find(({ step }) => step === "route");
+  if (fatal !== undefined) refuse(`A failover would fail: ${fatal.message}.`);
+  say(`The key may update ${move}.`);
+  for (const { message } of faults) say(`warning: a move could not be verified: ${message}.`);
+}
+
+async function askWitness(talk: Talk, sites: readonly Site[]): Promise<Pick<Setup, "host" | "site">> {
+  const { move, options, prompter } = talk;
+  const isFixed = (host: string): boolean => ![move.replace(/\/.*/, ""), "0.0.0.0", "::"].includes(host);
+  const own = (await ownAddresses(sites[1]?.hosts[0] ?? "")).filter(isFixed);
+  const ids = sites.map(({ id }) => id);
+  const choice = `${ids.join(", ")}, or none for the tie-breaker`;
+  const site = await prompter.ask(
+    {
+      ...GUIDED.site,
+      text: `Site of this machine: ${choice}?`,
+      parse: (text) => (ids.includes(text) ? text : text === "none" ? undefined : refuse(`Give ${choice}.`)),
+    },
+    sites.find(({ hosts }) => hosts.some((host) => own.includes(host)))?.id ?? ids[0],
+    options.site,
+  );
+  const parse = async (text: string): Promise<string> => {
+    const host = parseHost(text);
+    if (!isFixed(host)) refuse("Give a fixed address at which the other witnesses reach this machine.");
+    await requireFreePorts(host);
+    return host;
+  };
+  const text = `Address of this machine for the other witnesses? It has ${listed(own) || "none"}.`;
+  const given = options.host ?? (own.length === 1 ? own[0] : undefined);
+  return { site, host: await prompter.ask({ ...GUIDED.host, text, parse }, own[0], given) };
+}
+
+function parseHosts(text: string): readonly string[] {
+  const hosts = text
+    .trim()
+    .split(/[\s,]+/)
+    .map(parseHost)
+    .map((address) =>
+      isIP(address) === 6 ? new SocketAddress({ address, family: "ipv6" }).address : address,
+    );
+  if (hosts.length > 1 && !hosts.every(isIP)) refuse("Give IP addresses, or a single name.");
+  return [...new Set(hosts)];
+}
+
+function isCheck(check: unknown): check is Check {
+  return !Array.isArray(check);
+}
+
+function usage(message: string): CliError {
+  return new CliError(EXIT.usage, "usage", `${message}; nothing was written`);
+}

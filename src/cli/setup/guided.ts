@@ -1,0 +1,155 @@
+/**
+ * The guided `init`: holds the dialogue, installs the first witness, and has the cluster adopt its configuration.
+ *
+ * The configuration is written first, and all later steps follow from it. So a repeated run asks nothing, and only does
+ * what is left.
+ */
+import { readFile, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { stringify } from "yaml";
+import { AdminClient } from "../../client/admin-client.js";
+import { parseConfig } from "../../config/config.js";
+import type { ClusterConfig } from "../../core/model/config.js";
+import { printableLine } from "../../io/log/printable.js";
+import { pathsIn } from "../../io/tls/credentials.js";
+import { formatPath } from "../../schema/problem.js";
+import { columns } from "../../text/table.js";
+import type { Cli } from "../../text/terminal.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { loadConfigOrThrow } from "../load-config.js";
+import { pathExists } from "../path-exists.js";
+import { shellWord } from "./copy-lines.js";
+import { askSetup } from "./dialogue.js";
+import { guidedFile, movedIn } from "./guided-file.js";
+import { refusal } from "./init.js";
+import { Machine } from "./machine.js";
+import { Prompter, reasonOf } from "./prompt.js";
+import { type GuidedOptions, QUESTIONS } from "./questions.js";
+import { createFolder, refuseToReplace } from "./tls-folder.js";
+
+const IN_USE =
+  "this machine is already set up. To add a service to its cluster, use `pointsman config apply` (docs/changing.md)";
+
+/** `wanted`: the name or address, if the command line has it. Throws `CliError`. */
+export async function guidedInit(
+  wanted: string | undefined,
+  options: GuidedOptions,
+  cli: Cli,
+): Promise<void> {
+  const machine = await Machine.open("witness", options.out);
+  const { paths } = machine;
+  const begun = movedIn(await readFile(paths.config, "utf8").catch(() => ""));
+  const isRepeated = begun !== undefined && begun === (wanted ?? begun);
+  const move = isRepeated ? begun : await writeConfig(machine, wanted, options, cli);
+  const config = await loadConfigOrThrow(paths.config);
+  const [witness, ...others] = config.witnesses;
+  // A witness that joined has the same first line.
+  if (witness === undefined || others.length > 0) return refuseToReplace(paths.config, IN_USE);
+  if (isRepeated) cli.note(`Continuing with the earlier answers in ${paths.config}; new ones are ignored.`);
+  if (!(await machine.hasData())) await installCertificates(machine, config, witness.id, options.admin);
+
+  const client = new AdminClient({ address: paths.socket });
+  const isReady = async (): Promise<boolean> => (await client.getConfig()).version > 0;
+  await machine.start(machine.witnessUnit(witness.id), isReady, cli.note);
+  const { source, version } = await client.getConfig();
+  if (version > config.version) return refuseToReplace(paths.config, IN_USE);
+  if (source === "files") await client.adoptConfig({ source: "cluster", reason: "pointsman init" });
+
+  const next = nextCommands(machine, config, move);
+  const notes = [
+    `${witness.id} runs at ${witness.peers[0]}. It only observes ${config.cluster}: nothing changes until you enable it.`,
+    ...(move.includes("/")
+      ? []
+      : [
+          "There is no fence: without agents, a site that is cut off keeps serving the clients that reach it.",
+        ]),
+    `Copy ${paths.authority} to your secret store: replacing this machine needs it.`,
+  ];
+  if (options.json) {
+    const [files, commands] = [[paths.config, paths.tls, paths.authority], next.map(([command]) => command)];
+    cli.json({ cluster: config.cluster, witness: witness.id, files, commands, notes });
+  } else cli.out([...notes, "", "Next:", ...columns(next).map((line) => `  ${line}`)].join("\n"));
+}
+
+/** Returns the name or address that moves. */
+async function writeConfig(
+  machine: Machine,
+  wanted: string | undefined,
+  options: GuidedOptions,
+  cli: Cli,
+): Promise<string> {
+  const { paths } = machine;
+  await refuseToReplace(paths.config, IN_USE);
+  const data = (await machine.hasData()) ? [paths.data] : [];
+  for (const path of [...data, paths.authority, ...Object.values(pathsIn(paths.tls, "witness"))])
+    await refuseToReplace(path, "it belongs to an earlier cluster; move it away if you no longer need that");
+  const prompter = new Prompter();
+  try {
+    const text = "DNS name that clients use, or a virtual address such as 10.0.0.10/24?";
+    const move = await prompter.ask({ ...QUESTIONS.move, flag: "the name", text }, undefined, wanted);
+    const keyPath = join(paths.etc, "tsig.key");
+    const say = (lines: string): void => cli.note(lines.split("\n").map(printableLine).join("\n"));
+    const setup = await askSetup({ move, options, prompter, say, keyPath }).catch(reasonOf);
+    if (typeof setup === "string") throw new CliError(EXIT.usage, "usage", setup);
+    const { route } = setup;
+    const file = guidedFile({
+      ...setup,
+      route: route && { ...route, key: { ...route.key, secretFile: keyPath } },
+    });
+    const parsed = parseConfig(file, paths.config);
+    if (parsed.kind === "refused") throw refusal(parsed.errors);
+    for (const { path, message, remedy } of parsed.warnings)
+      say(`warning: ${formatPath(path)} ${message}. ${remedy}`);
+    if (route !== undefined) await machine.copySecret(route.key.secretFile, keyPath, "base64");
+    await machine.install(paths.config, file, "everyone");
+    return move;
+  } finally {
+    prompter.close();
+  }
+}
+
+async function installCertificates(
+  machine: Machine,
+  config: ClusterConfig,
+  witness: string,
+  admin: string,
+): Promise<void> {
+  const { authority, tls, local } = machine.paths;
+  const [from, to] = [pathsIn(join(authority, witness), "witness"), pathsIn(tls, "witness")];
+  if (!machine.isStandard && !(await pathExists(local)))
+    await machine.install(local, stringify({ tls: { directory: tls } }), "everyone");
+  if (await pathExists(to.key)) return;
+  if (!(await pathExists(authority))) {
+    // The folder appears whole or not at all.
+    const draft = `${authority}.unfinished`;
+    await rm(draft, { recursive: true, force: true });
+    await createFolder(draft, config, admin);
+    await rename(draft, authority);
+  }
+  for (const part of ["ca", "cert", "key"] as const)
+    await machine.install(
+      to[part],
+      await readFile(from[part], "utf8"),
+      part === "key" ? "witness" : "everyone",
+    );
+}
+
+/** Each with a comment. */
+function nextCommands({ isStandard, paths }: Machine, config: ClusterConfig, move: string): string[][] {
+  const own = config.witnesses[0]?.site ?? null;
+  const sites = config.sites.map(({ id }) => id);
+  const invite = (words: string, why: string): string[] => [
+    `pointsman invite ${words}${isStandard ? "" : ` --dir ${shellWord(paths.authority)}`}`,
+    `# ${why}`,
+  ];
+  return [
+    ...(isStandard ? [] : [[`export POINTSMAN_ADDRESS=${shellWord(paths.socket)}`]]),
+    ...sites
+      .filter((id) => id !== own)
+      .map((id) => invite(`witness --site ${id}`, `for a machine at site ${id}`)),
+    ...(own === null ? [] : [invite("witness", "for the tie-breaker, at a third location")]),
+    ...(move.includes("/") ? sites : []).map((id) =>
+      invite(`agent --site ${id} --address ${move}`, `for the service's host at site ${id}`),
+    ),
+  ];
+}
