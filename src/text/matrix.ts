@@ -5,12 +5,13 @@
  * unknown, so the cell says `stale` or `abstains`.
  */
 import type { GroupReport } from "../core/model/admin.js";
-import type { Evidence, SiteVerdict } from "../core/model/observation.js";
+import type { Evidence, SiteVerdict, TargetVerdict } from "../core/model/observation.js";
 import { IDLE_TEXT } from "../core/model/primary-checks.js";
 import type { WitnessRecord } from "../core/model/state.js";
 import { span } from "./format.js";
 import { type Cell, columns, indent } from "./table.js";
 import type { Paint } from "./terminal.js";
+import { reworded } from "./words.js";
 
 /** The lines of the matrix. `nowMs` is cluster time. */
 export function renderMatrix(
@@ -38,17 +39,8 @@ export function renderMatrix(
         ]);
         continue;
       }
-      const optional = target.isNew
-        ? " (new, and has not passed yet)"
-        : target.required
-          ? ""
-          : target.forPromotion
-            ? " (for promotion)"
-            : target.atPrimary
-              ? " (does not count now)"
-              : ` (${target.weight === undefined ? "not required" : `weight ${target.weight}`})`;
       rows.push([
-        `  ${shortTarget(target.target)}${optional}`,
+        `  ${shortTarget(target.target)}${roleOf(target)}`,
         opinionCell(target.verdict, true, paint),
         ...witnesses.map((record) => witnessCell(record, target.target, paint)),
       ]);
@@ -57,6 +49,48 @@ export function renderMatrix(
     }
   }
   return columns(rows).flatMap((line, at) => [line, ...(below.get(at) ?? [])]);
+}
+
+function roleOf({ isNew, required, forPromotion, atPrimary, weight }: TargetVerdict): string {
+  if (isNew) return " (new, and has not passed yet)";
+  if (required) return "";
+  if (forPromotion) return " (for promotion)";
+  if (atPrimary) return " (does not count now)";
+  return weight === undefined ? " (not required)" : ` (weight ${weight})`;
+}
+
+/** The matrix in short: only the checks that fail for some witness. Those of a site that fail alike share a line. */
+export function failingChecks(
+  { sites }: GroupReport,
+  witnesses: readonly WitnessRecord[],
+  nowMs: number,
+): string[] {
+  const lines = new Map<string, { readonly names: readonly string[]; readonly text: string }>();
+  for (const { site, targets } of sites)
+    for (const target of targets.filter(({ isIdle }) => !isIdle)) {
+      const seen = failuresOf(witnesses, target.target);
+      if (seen.length === 0 && target.verdict === "up") continue;
+      const causes = new Map<string, string[]>();
+      for (const { witness, evidence } of seen) {
+        // Witnesses count their probes differently.
+        const cause = evidence.text
+          .replace(/^no answer.*? in a row \((.*)\), a healthy target .*/, "$1")
+          .replace(/, \d+ in a row$/, "");
+        causes.set(reworded(cause), [...(causes.get(reworded(cause)) ?? []), witness]);
+      }
+      const why = [...causes].map(([cause, who]) => `${cause} (${who.join(", ")})`).join("; ");
+      const state =
+        { up: "up for a majority, but failing", down: "DOWN", unknown: "no verdict" }[target.verdict] ??
+        target.verdict;
+      const since =
+        seen.length === 0
+          ? ""
+          : ` for ${span(nowMs - Math.max(...seen.map(({ sinceMs }) => sinceMs)))}: ${why}`;
+      const key = `${site} ${state} ${why}`;
+      const { names = [], text = `at ${site}: ${state}${since}` } = lines.get(key) ?? {};
+      lines.set(key, { names: [...names, shortTarget(target.target) + roleOf(target)], text });
+    }
+  return [...lines.values()].map(({ names, text }) => `${names.join(", ")} ${text}`);
 }
 
 function siteCell(site: SiteVerdict, isPrimary: boolean, nowMs: number, paint: Paint): Cell {
@@ -93,17 +127,23 @@ function witnessCell(record: WitnessRecord, target: string, paint: Paint): Cell 
  * failure, how often, and since when.
  */
 function evidenceBelow(witnesses: readonly WitnessRecord[], target: string, nowMs: number): string[] {
-  const rows: string[][] = [];
-  for (const record of witnesses) {
-    const observation = record.observations[target];
-    if (record.stale || record.abstaining || observation === undefined) continue;
-    if (observation.opinion === "up" || observation.evidence.kind === "start") continue;
-    rows.push([
-      record.witness,
-      `${evidenceText(observation.evidence)}, for ${span(nowMs - observation.sinceMs)}`,
-    ]);
-  }
-  return columns(rows);
+  return columns(
+    failuresOf(witnesses, target).map(({ witness, evidence, sinceMs }) => [
+      witness,
+      `${evidenceText(evidence)}, for ${span(nowMs - sinceMs)}`,
+    ]),
+  );
+}
+
+function failuresOf(
+  witnesses: readonly WitnessRecord[],
+  target: string,
+): (WitnessRecord["observations"][string] & { readonly witness: string })[] {
+  return witnesses.flatMap(({ witness, stale, abstaining, observations: { [target]: seen } }) =>
+    stale || abstaining || seen === undefined || seen.opinion === "up" || seen.evidence.kind === "start"
+      ? []
+      : { ...seen, witness },
+  );
 }
 
 /** An observation's evidence in one line. */

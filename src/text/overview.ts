@@ -27,21 +27,22 @@ export interface Overview {
 }
 
 export function overviewOf(status: StatusReport): Overview {
-  const troubled = status.groups
-    .filter(isTroubled)
-    .map((report) => ({ report, rank: rankOf(report, status) }))
-    .sort((one, other) => one.rank - other.rank);
+  const troubled = worstFirst(status.groups.filter(isTroubled), status);
   if (troubled.length <= FEW_GROUPS)
-    return { shown: troubled.map(({ report }) => ({ example: report, others: [] })), listed: [] };
+    return { shown: troubled.map((report) => ({ example: report, others: [] })), listed: [] };
   const byState = new Map<string, { readonly example: GroupReport; readonly others: string[] }>();
-  for (const { report, rank } of troubled) {
-    const key = `${rank} ${stateKey(report)}`;
+  for (const report of troubled) {
+    const key = `${rankOf(report, status)} ${stateKey(report)}`;
     const known = byState.get(key);
     if (known === undefined) byState.set(key, { example: report, others: [] });
     else known.others.push(report.group.id);
   }
   const all = [...byState.values()];
   return { shown: all.slice(0, EXAMPLES_MAX), listed: all.slice(EXAMPLES_MAX) };
+}
+
+export function worstFirst(groups: readonly GroupReport[], status: StatusReport): GroupReport[] {
+  return groups.toSorted((one, other) => rankOf(one, status) - rankOf(other, status));
 }
 
 /** The worst group has the lowest rank. */

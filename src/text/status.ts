@@ -1,5 +1,5 @@
 /**
- * `pointsman status`: what an engineer at 3 am needs on one screen.
+ * `pointsman status --verbose`, and the parts that short-status.ts shares with it.
  *
  * First a summary, then who answers and how old that is, then what is wrong, then each group: primary, why, plan, and
  * what each witness sees. Pure: a report and colours in, text out; every age counts from the report's own cluster time.
@@ -35,20 +35,34 @@ export function renderStatus(report: StatusReport, paint: Paint): string {
   for (const group of status.groups) {
     lines.push("", ...renderGroup(group, status, paint));
   }
-  if (isEmpty(status)) lines.push("", "no group is configured");
-  else if (status.groups.length === 0) lines.push("", "no group matches");
-  return reworded(lines.join("\n").trimStart());
+  return reworded([...lines, ...noGroupLines(status)].join("\n").trimStart());
+}
+
+export function noGroupLines(status: StatusReport): string[] {
+  return status.groups.length > 0
+    ? []
+    : ["", isEmpty(status) ? "no group is configured" : "no group matches"];
 }
 
 /** The screen for many groups. `report` may have them in brief; `full` has those that `overviewOf` shows. */
 export function renderOverview(report: StatusReport, full: StatusReport, paint: Paint): string {
   const [status, details] = [printable(report), printable(full)];
+  const groups = overviewLines(status, details, paint, (one) => renderGroup(one, details, paint));
+  return reworded([...clusterLines(status, paint), ...groups].join("\n"));
+}
+
+export function overviewLines(
+  status: StatusReport,
+  details: StatusReport,
+  paint: Paint,
+  render: (report: GroupReport) => string[],
+): string[] {
   const { shown, listed } = overviewOf(status);
-  const lines = clusterLines(status, paint);
+  const lines: string[] = [];
   for (const { example, others } of shown) {
     const whole = details.groups.find(({ group }) => group.id === example.group.id);
     // A new configuration may have removed it between the two answers.
-    if (whole !== undefined) lines.push("", ...renderGroup(whole, details, paint));
+    if (whole !== undefined) lines.push("", ...render(whole));
     if (others.length > 0)
       lines.push(
         paint.yellow(`  ${plural(others.length, "more group")} in the same state: ${someNames(others)}`),
@@ -59,7 +73,7 @@ export function renderOverview(report: StatusReport, full: StatusReport, paint: 
   const left = listed.slice(LISTED_MAX).reduce((sum, { others }) => sum + 1 + others.length, 0);
   if (left > 0) lines.push(paint.yellow(`  and ${plural(left, "more group")}`));
   lines.push("", paint.dim("To see more: pointsman status GROUP, --problems --all, or --all"));
-  return reworded(lines.join("\n"));
+  return lines;
 }
 
 function alikeLine({ example, others }: Alike, status: StatusReport): string {
@@ -112,11 +126,7 @@ function renderGroup(whole: GroupReport, status: StatusReport, paint: Paint): st
     `GROUP ${paint.bold(group.id)}`,
     formatPrimary(report, paint),
     `epoch ${group.ticket.epoch}`,
-    group.mode === "hold" ? paint.yellow("HOLD") : group.mode,
-    formatFence(report, paint),
-    ...(report.together === undefined
-      ? []
-      : [`with ${report.together.filter((id) => id !== group.id).join(", ")}`]),
+    ...groupFields(report, paint),
   ];
   const lines = [fields.join("   "), ...indent(clientLines(report, paint), 2)];
   const warnings = groupWarnings(report, nowMs);
@@ -135,17 +145,33 @@ function renderGroup(whole: GroupReport, status: StatusReport, paint: Paint): st
   return lines;
 }
 
-function renderLeaderlessGroup(report: GroupReport, status: StatusReport, paint: Paint): string[] {
-  const { id, ticket, mode, plan } = report.group;
+/** The mode, the fence and the partners. */
+export function groupFields(report: GroupReport, paint: Paint): string[] {
+  const { group, together } = report;
+  return [
+    group.mode === "hold" ? paint.yellow("HOLD") : group.mode,
+    formatFence(report, paint),
+    ...(together === undefined ? [] : [`with ${together.filter((id) => id !== group.id).join(", ")}`]),
+  ];
+}
+
+/** What was wrong when the leader was lost. */
+export function pastLines(report: GroupReport, status: StatusReport, paint: Paint): string[] {
+  const { plan } = report.group;
   const past = [
     ...(plan?.status === "running" ? [`a ${plan.kind} to ${plan.to} was under way`] : []),
     ...groupWarnings(report),
   ];
+  return past.map((text) => paint.yellow(`! ${lastLed(status)}: ${text}`));
+}
+
+function renderLeaderlessGroup(report: GroupReport, status: StatusReport, paint: Paint): string[] {
+  const { id, ticket, mode } = report.group;
   const lines = [
     ...clientLines(report, paint),
     ...failsafeLines(report, status, paint),
     `why   ${paint.yellow("! nothing moves: there is no leader")} ${paint.dim("[no_leader]")}`,
-    ...past.map((text) => paint.yellow(`! ${lastLed(status)}: ${text}`)),
+    ...pastLines(report, status, paint),
     ...dataLines(report, paint),
     ...renderOwnProbes(report, status, paint),
   ];

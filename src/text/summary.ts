@@ -23,38 +23,46 @@ const NAMED_MAX = 5;
 /** With many groups, the maximum number of distinct statements in one line. */
 const STATEMENTS_MAX = 4;
 
-/** The first lines of `pointsman status`. */
+/** The first lines of `pointsman status --verbose`. */
 export function renderSummary(report: StatusReport, paint: Paint): string[] {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
-  const leaderless = leaderlessLine(status);
-  const lines = [...unservedLines(status), ...(leaderless === null ? [] : [leaderless])].map(paint.red);
-  const hasLeader = isLed(status);
-  const outcomes = status.groups.flatMap((one) => outcomeOf(one, status.clusterTimeMs) ?? []);
-  // Good news must not hide bad news.
-  if (hasLeader && outcomes.length > 0 && lines.length === 0 && worst?.level !== "critical")
-    lines.push(paint.bold(`${formatOutcomes(outcomes)}.`));
-  const isMany = status.groups.length > FEW_GROUPS;
-  const { matching = status.groups.length, configured = matching } = status.selection ?? {};
-  if (hasLeader && (isMany || matching > status.groups.length)) {
-    const troubled = status.groups.filter(isTroubled).length;
-    const left = configured === matching ? "" : ` (of ${configured} in all)`;
-    const counts = `${matching - troubled} fine, ${troubled} not${left}`;
-    lines.push(`groups    ${counts}`);
-  }
-  if (status.groups.length > 0) {
-    const primary = groupByText(status.groups, (one) => primaryOf(one) ?? "NONE");
-    lines.push(hasLeader ? `primary   ${primary}` : `primary   last known, ${lastLed(status)}: ${primary}`);
-    if (hasLeader)
-      lines.push(
-        `failover  ${groupByText(status.groups, (one) => formatFailover(one, status.clusterTimeMs, isMany))}`,
-      );
-  }
+  const lines = [...headlines(status, paint), ...countLines(status), ...primaryLines(status)];
   if (worst !== undefined) {
     const colour = worst.level === "critical" ? paint.red : paint.yellow;
     lines.push(colour(`${worst.level.padEnd(8)}  ${worst.text}${more(others.length)}`));
   }
-  return hasLeader ? lines : [...lines, "", ...renderNextSteps(status, paint)];
+  return isLed(status) ? lines : [...lines, "", ...renderNextSteps(status, paint)];
+}
+
+/** What is not served, or else what has just moved. */
+export function headlines(status: StatusReport, paint: Paint): string[] {
+  const leaderless = leaderlessLine(status);
+  const lines = [...unservedLines(status), ...(leaderless === null ? [] : [leaderless])].map(paint.red);
+  const outcomes = status.groups.flatMap((one) => outcomeOf(one, status.clusterTimeMs) ?? []);
+  // Good news must not hide bad news.
+  const isBad = !isLed(status) || lines.length > 0 || findingsOf(status)[0]?.level === "critical";
+  return isBad || outcomes.length === 0 ? lines : [paint.bold(`${formatOutcomes(outcomes)}.`)];
+}
+
+export function countLines(status: StatusReport): string[] {
+  const { groups, selection } = status;
+  const { matching = groups.length, configured = matching } = selection ?? {};
+  if (!isLed(status) || (groups.length <= FEW_GROUPS && matching <= groups.length)) return [];
+  const troubled = groups.filter(isTroubled).length;
+  const left = configured === matching ? "" : ` (of ${configured} in all)`;
+  return [`groups    ${matching - troubled} fine, ${troubled} not${left}`];
+}
+
+export function primaryLines(status: StatusReport): string[] {
+  const { groups, clusterTimeMs } = status;
+  if (groups.length === 0) return [];
+  const primary = groupByText(groups, (one) => primaryOf(one) ?? "NONE");
+  if (!isLed(status)) return [`primary   last known, ${lastLed(status)}: ${primary}`];
+  const failover = groupByText(groups, (one) =>
+    formatFailover(one, clusterTimeMs, groups.length > FEW_GROUPS),
+  );
+  return [`primary   ${primary}`, `failover  ${failover}`];
 }
 
 /** What a monitoring plugin prints and how it exits. */
@@ -93,7 +101,7 @@ function more(count: number): string {
 }
 
 /** Whether the group would move automatically if its primary failed now. `isMany` omits the times, which all differ. */
-function formatFailover(report: GroupReport, nowMs: number, isMany: boolean): string {
+export function formatFailover(report: GroupReport, nowMs: number, isMany: boolean): string {
   const { group, fence } = report;
   if (group.plan?.status === "running") return `under way to ${group.plan.to}`;
   if (report.readiness !== undefined) return readinessInBrief(report.readiness);

@@ -41,3 +41,26 @@ test("the verbs that it leaves out are in the whole help, and are suggested afte
   assert.match((await run(["bakcup"])).stderr, /Did you mean backup/);
   assert.match((await run(["help", "backup"])).stdout, /^Usage: pointsman backup/);
 });
+
+test("completion offers what may follow, and nothing where only the user knows", async () => {
+  const offered = async (line: string): Promise<string> => {
+    const { stdout } = await run(["completion", "bash", "--line", `pointsman ${line}`]);
+    return stdout
+      .replace(/(?<=.):.*/g, "")
+      .trim()
+      .replaceAll("\n", " ");
+  };
+  assert.equal(await offered(""), [...whole.commands.map((verb) => verb.name()), "help"].join(" "));
+  for (const [line, expected] of [
+    ["help sw", "switchover"],
+    ["members --j", "--json"],
+    ["tls replace-ca --dir x ", "trust issue finish"],
+    ["config diff 3 ", ":file"],
+    ["config apply 'my ", ":file"],
+    ["config apply my\\ ", ":file"],
+    ["config apply file ", ""],
+    ["switchover shop --to ", ""],
+    ["nonsense ", ""],
+  ] as const)
+    assert.equal(await offered(line), expected, line);
+});

@@ -17,6 +17,7 @@ import type { Deadline } from "../../io/net/deadline.js";
 import { isGlob, isRefusal } from "../../protocol/admin/requests.js";
 import { FEW_GROUPS, overviewOf } from "../../text/overview.js";
 import { isLed } from "../../text/service.js";
+import { renderShortStatus } from "../../text/short-status.js";
 import { renderOverview, renderStatus } from "../../text/status.js";
 import { type CheckResult, checkResult, checkStatus } from "../../text/summary.js";
 import { type Cli, printable } from "../../text/terminal.js";
@@ -28,6 +29,7 @@ interface StatusOptions extends ClientOptions {
   readonly problems: boolean;
   readonly site?: string;
   readonly all: boolean;
+  readonly verbose: boolean;
   readonly linearizable: boolean;
   readonly check: boolean;
 }
@@ -36,11 +38,12 @@ interface StatusOptions extends ClientOptions {
 export function registerStatus(program: Command, cli: Cli): void {
   const command = program
     .command("status")
-    .description("show the leader, the primary site of each group, and what each witness sees")
+    .description("show which site serves each group, whether it could fail over, and what is wrong")
     .argument("[group]", "only this group, or those that match a pattern such as 'shop-*'")
     .option("--problems", "only groups with problems", false)
     .option("--site <site>", "only groups that are primary at this site, or moving from or to it", parseName)
-    .option("--all", `show each group in full, even if there are more than ${FEW_GROUPS}`, false)
+    .option("--all", `show each group, even if there are more than ${FEW_GROUPS}`, false)
+    .option("-v, --verbose", "also show the last switch, the databases, and what each witness sees", false)
     .option("--linearizable", "have a majority confirm that the answer is current", false)
     .option(
       "--check",
@@ -83,6 +86,7 @@ export function registerStatus(program: Command, cli: Cli): void {
     });
     const { status, details } = answer;
     if (options.json) cli.json(status);
+    else if (!options.verbose) cli.out(renderShortStatus(status, details, cli.paint));
     else if (status.selection?.brief) cli.out(renderOverview(status, details, cli.paint));
     else cli.out(renderStatus(status, cli.paint));
   });

@@ -1,0 +1,186 @@
+/**
+ * `pointsman status` without `--verbose`: two or three lines for a healthy group, and each problem once, with its
+ * evidence and its remedy. Only what is known to be healthy or a repetition is left out. Pure.
+ */
+import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import type { Obstacle } from "../core/model/readiness.js";
+import { dataLines, dataPoints, formatAllowedLoss, withoutDataReasons } from "./data.js";
+import { failsafeLines, leaderlessLine } from "./failsafe.js";
+import { isTroubled, primaryOf } from "./findings.js";
+import { lastLed, renderNextSteps, renderOwnProbes } from "./leaderless.js";
+import { failingChecks } from "./matrix.js";
+import { outcomeOf } from "./outcome.js";
+import { FEW_GROUPS, worstFirst } from "./overview.js";
+import { renderPlan, stepTrouble } from "./plan.js";
+import { formatExpected, renderReadiness } from "./readiness.js";
+import { formatClients, isLed } from "./service.js";
+import {
+  clientLines,
+  formatPolicyStatus,
+  formatPrimary,
+  groupFields,
+  noGroupLines,
+  overviewLines,
+  pastLines,
+} from "./status.js";
+import { countLines, formatFailover, headlines, primaryLines } from "./summary.js";
+import { indent } from "./table.js";
+import { type Paint, printable } from "./terminal.js";
+import { tlsLines } from "./tls.js";
+import { clusterWarnings, groupWarnings } from "./warnings.js";
+import { plural, reworded, span } from "./words.js";
+
+/** Cautions are permanent, so each gets at most one line. */
+const CAUTIONS: Readonly<Record<string, string>> = {
+  failsafe_always: "a silent primary must be powered off first",
+  cold_standby: "only a drill shows that the standby would start",
+  agent_in_witness: "an agent inside a witness stops with it",
+};
+
+/** If `report` has its groups in brief, `full` has those that `overviewOf` shows. */
+export function renderShortStatus(report: StatusReport, full: StatusReport, paint: Paint): string {
+  const [status, details] = [printable(report), printable(full)];
+  const news = headlines(status, paint);
+  const render = (one: GroupReport): string[] => groupLines(one, details, paint, news.join());
+  const lines = [
+    ...news,
+    ...(isLed(status) || leaderlessLine(status) !== null
+      ? []
+      : [paint.red("NO LEADER; no failover is possible")]),
+    ...countLines(status),
+    ...(status.groups.length > FEW_GROUPS ? primaryLines(status) : []),
+    ...(isLed(status) ? [] : ["", ...renderNextSteps(status, paint), ""]),
+    ...(status.selection?.brief
+      ? overviewLines(status, details, paint, render)
+      : worstFirst(status.groups, status).flatMap(render)),
+    ...noGroupLines(status),
+    ...clusterLines(status, paint),
+  ];
+  const troubled = worstFirst(status.groups.filter(isTroubled), status)[0]?.group.id;
+  if (troubled !== undefined && isLed(status) && !status.selection?.brief)
+    lines.push(paint.dim(`To see more: pointsman explain ${troubled}, or pointsman status --verbose`));
+  return reworded(lines.join("\n").replaceAll("\n\n\n", "\n\n").trimStart());
+}
+
+function clusterLines(status: StatusReport, paint: Paint): string[] {
+  const { raft, witnesses, members, tls } = status;
+  const silent = witnesses.filter(({ stale }) => stale && isLed(status));
+  const isHeard = ({ witness }: { readonly witness: string }): boolean =>
+    !silent.some((one) => one.witness === witness);
+  const replace = tls?.mode === "require" ? "invite witness --replace" : "members replace";
+  const warnings = [
+    ...silent.map(
+      ({ witness, sinceMs }) =>
+        `witness ${witness} has been silent for ${span(status.clusterTimeMs - sinceMs)}. Start it, or check its network. If it is lost for good: pointsman ${replace} ${witness}`,
+    ),
+    ...clusterWarnings({
+      ...status,
+      witnesses: witnesses.filter(isHeard),
+      raft: { ...raft, peers: raft.peers.filter(isHeard) },
+    }),
+  ];
+  const voters = members.filter(({ member }) => member.role === "voter").length;
+  const fields = [
+    `cluster ${paint.bold(status.cluster)}`,
+    ...(voters === 0 ? [] : [plural(voters, "witness", "witnesses")]),
+    ...(isLed(status) ? [`leader ${raft.leader}`] : []),
+  ];
+  return [
+    fields.join("   "),
+    ...warnings.map((warning) => paint.yellow(`! ${warning}`)),
+    ...(tls?.mode === "off" ? tlsLines(tls, paint) : []),
+  ];
+}
+
+/** `news`: the headlines above. */
+function groupLines(whole: GroupReport, status: StatusReport, paint: Paint, news: string): string[] {
+  const report = withoutDataReasons(whole);
+  const { group, sites, failsafe, readiness } = report;
+  const hasLeader = isLed(status);
+  const isDown =
+    hasLeader && sites.some(({ site, verdict }) => site === primaryOf(report) && verdict === "down");
+  const isServed = hasLeader && !isDown && formatClients(report)?.startsWith("served") === true;
+  const head = [
+    `GROUP ${paint.bold(group.id)}`,
+    `${hasLeader ? "" : `${lastLed(status)}: `}${formatPrimary(report, paint)}${isDown ? paint.red(" is DOWN") : ""}`,
+    ...groupFields(report, paint),
+    ...(isServed ? ["clients served"] : []),
+  ];
+  const isFailsafeTold = hasLeader
+    ? ["available", "pending", "off"].includes(failsafe?.state ?? "") ||
+      readiness?.warnings.some(({ code }) => code === "failsafe_unavailable")
+    : failsafe?.state === "in_use";
+  const isDataFine = dataPoints(whole).every(({ tone, notes }) => tone === "fine" && notes.length === 0);
+  const lines = [
+    ...(isServed ? [] : clientLines(report, paint)),
+    ...(hasLeader
+      ? [
+          ...[...policyLines(report, status, paint), ...readinessLines(report, status, paint, news)].map(
+            withoutEvidence,
+          ),
+          ...failingChecks(report, status.witnesses, status.clusterTimeMs).map(paint.yellow),
+        ]
+      : [...pastLines(report, status, paint), ...renderOwnProbes(report, status, paint)]),
+    ...(isFailsafeTold ? [] : failsafeLines(report, status, paint)),
+    ...(whole.data !== undefined && isDataFine && hasLeader
+      ? [`data: ${formatAllowedLoss(whole.data.lossBytes)}`]
+      : dataLines(whole, paint)),
+  ];
+  return [head.join("   "), ...indent(lines, 2)];
+}
+
+/** The group's first line and `failingChecks` say these things. */
+function withoutEvidence(text: string): string {
+  return text
+    .replace(/ \([^()]* seen down by [^()]*\)/g, "")
+    .replace(/: site \S+ is primary and down; site \S+ is up and stable/, "");
+}
+
+/** What the group does or waits for, unless it is at rest. */
+function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport, paint: Paint): string[] {
+  const { group, standing } = report;
+  const { plan } = group;
+  const warnings = groupWarnings(report, nowMs).filter((text) => !text.startsWith("no site is primary"));
+  const isAtRest = primaryOf(report) !== null && ["primary_up", "hold"].includes(standing.code);
+  const why =
+    standing.action === "plan"
+      ? [...standing.message.matchAll(/, (when .*); begun |\. It is waiting: (.*)/g)].map(
+          ([, when, what]) => what ?? `it goes on ${when}`,
+        )
+      : [`${formatPolicyStatus(report).replace(/^on hold; /, "")} [${standing.code}]`];
+  const question = standing.code === "awaits_approval" ? /^a switch to \S+ waits for your answer/ : /^$/;
+  const told =
+    group.mode === "hold" ? [...warnings, ...(isAtRest ? [] : why)] : [...(isAtRest ? [] : why), ...warnings];
+  const lines = told.map((text) => paint.yellow(`! ${text.replace(question, "to answer")}`));
+  if (plan === null || (plan.status === "done" && outcomeOf(report, nowMs) === null)) return lines;
+  if (plan.status !== "done" || plan.kind === "rollback") {
+    const [first = "", ...rest] = renderPlan(plan, nowMs, paint, told.join("\n"));
+    return [...lines, first, ...indent(rest, 2)];
+  }
+  return [...lines, ...plan.steps.flatMap((step) => stepTrouble(step) ?? []).map(paint.red)];
+}
+
+/** Whether it would fail over, without the obstacles that the lines above have named. */
+function readinessLines(report: GroupReport, status: StatusReport, paint: Paint, news: string): string[] {
+  const { readiness, standing } = report;
+  if (readiness === undefined) return [`failover: ${formatFailover(report, status.clusterTimeMs, false)}`];
+  const { state, to, outage, needsApproval, cautions: [caution, ...more] = [] } = readiness;
+  const lacksStandby = news.includes("No standby") && outcomeOf(report, status.clusterTimeMs) !== null;
+  const isTold = ({ code, message }: Obstacle): boolean =>
+    message === standing.message ||
+    ["hold", "plan_running"].includes(code) ||
+    (code === "no_candidate" && lacksStandby);
+  const obstacles = readiness.obstacles.filter((one) => !isTold(one));
+  const [first = "", ...rest] = renderReadiness({ ...readiness, obstacles, cautions: [] }, paint);
+  const when = needsApproval || outage === null ? "after your approval" : formatExpected(outage);
+  const answer = state === "ready" ? `ready: would fail over to ${to} ${when}` : first;
+  return [
+    ...(obstacles.length === 0 && readiness.obstacles.length > 0 ? [] : [answer]),
+    ...rest.map((line) => line.replace("  ", "")),
+    ...(caution === undefined
+      ? []
+      : [
+          `caution: ${CAUTIONS[caution.code] ?? caution.message}${more.length === 0 ? "" : ` (and ${more.length} more)`}`,
+        ]),
+  ];
+}
