@@ -29,7 +29,7 @@ groups:
           action: pointsman explain {{ $labels.group }}
 
       - alert: PointsmanNoPrimary
-        expr: sum by (group) (max by (group, site) (pointsman_group_primary)) < 1
+        expr: sum by (group) (max by (group, site) (pointsman_group_primary)) < 1 unless max by (group) (pointsman_group_observing) == 1
         for: 2m
         labels: { severity: critical }
         annotations:

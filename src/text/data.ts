@@ -138,7 +138,8 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
     notes,
   });
   if (progress !== undefined) return point(false, `rejoining, ${progress}`);
-  if (role === "primary") return point(site === data.source, formatPrimary(facts));
+  if (role === "primary")
+    return point(site === (data.source ?? report.group.observed?.site), formatPrimary(facts));
   if (role !== "standby")
     return point(
       false,

@@ -15,6 +15,7 @@ import { formatInUse } from "./failsafe.js";
 import { listed, span } from "./format.js";
 import { formatHold } from "./hold.js";
 import { lastHeard } from "./leaderless.js";
+import { type Observed, observedOf } from "./observing.js";
 import { formatObstacle } from "./readiness.js";
 import { isElection, isLed } from "./service.js";
 import { clusterWarnings, UNRECOGNIZED_WARNING } from "./warnings.js";
@@ -58,6 +59,8 @@ export function isEmpty({ selection, groups }: StatusReport): boolean {
 
 /** What is wrong with one group. */
 export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
+  const observed = observedOf(report);
+  if (observed !== null) return observedFindings(report, observed, nowMs);
   const { group, sites, standing, failsafe } = report;
   const { failedSites, plan, proposal, routed } = group;
   const primary = primaryOf(report);
@@ -114,6 +117,24 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   else if (fault !== undefined) found.push(warning(formatObstacle(fault)));
   if (hasUnrecognized(report)) found.push(warning(UNRECOGNIZED_WARNING));
   return found;
+}
+
+/** Only observing is no problem in itself. */
+function observedFindings(
+  report: GroupReport,
+  { site, isDown, serving, outlook }: Observed,
+  nowMs: number,
+): Finding[] {
+  const { group, sites, standing, readiness } = report;
+  if (isDown) return [critical(`${serving}, and the group only observes; it ${outlook} [${standing.code}]`)];
+  const isUp = sites.some((one) => one.site === site && one.verdict === "up");
+  return [
+    ...(isUp ? [] : [`no majority knows whether ${site} is up`]),
+    ...(readiness?.to === null ? ["no site could take over"] : []),
+    ...(standing.noteworthy ? [standing.message] : []),
+    ...(group.mode === "hold" ? [`${formatHold(group, nowMs)}: ${group.holdReason}`] : []),
+    ...(hasUnrecognized(report) ? [UNRECOGNIZED_WARNING] : []),
+  ].map(warning);
 }
 
 /** A name does not have the primary's records. `foreign_change` also covers records that only block the next switch. */

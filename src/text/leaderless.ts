@@ -74,7 +74,8 @@ function takeoverStep(status: StatusReport): NextStep | null {
     const lost = ownProbes.flatMap(({ site, opinion }) =>
       opinion === "down" && !alive.has(site) ? [site] : [],
     );
-    if (lost.length === 0 || unservedOf(report, status) === null) continue;
+    // A takeover moves no observed group.
+    if (group.observed !== undefined || lost.length === 0 || unservedOf(report, status) === null) continue;
     const primary = group.ticket.site;
     // A primary that survives needs a takeover only if its agents have lost their lease.
     const survives = primary !== null && !lost.includes(primary);

@@ -74,7 +74,7 @@ export function failingChecks(
       for (const { witness, evidence } of seen) {
         // Witnesses count their probes differently.
         const cause = evidence.text
-          .replace(/^no answer.*? in a row \((.*)\), a healthy target .*/, "$1")
+          .replace(/^no answer.*? in a row[^(]*\((.*)\), a healthy target .*/, "$1")
           .replace(/, \d+ in a row$/, "");
         causes.set(reworded(cause), [...(causes.get(reworded(cause)) ?? []), witness]);
       }

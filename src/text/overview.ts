@@ -57,7 +57,7 @@ function stateKey(report: GroupReport): string {
   const { group, sites, standing } = report;
   const { plan } = group;
   return JSON.stringify([
-    primaryOf(report),
+    primaryOf(report) ?? group.observed?.site,
     group.routed?.site,
     group.mode,
     group.failedSites,

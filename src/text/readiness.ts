@@ -7,6 +7,8 @@ import type { Paint } from "./terminal.js";
 
 /** "ready: b in about 4 s", or the worst obstacle. */
 function formatReadiness({ state, to, needsApproval, outage, obstacles: [worst] }: Readiness): string {
+  if (worst?.code === "observing")
+    return `${outage === null ? "" : `it would fail over to ${to} ${formatExpected(outage)}, but `}${worst.message}`;
   if (worst !== undefined)
     return `${state === "pending" ? "not ready yet" : "NOT READY"}: ${formatObstacle(worst)}`;
   if (hasUnrecognized(state)) return `readiness: ${state}`;

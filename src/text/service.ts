@@ -41,7 +41,7 @@ export function unservedOf(report: GroupReport, status: StatusReport): Unserved 
     verdict,
     evidence,
   });
-  const probe = ownProbes?.find(({ site }) => site === group.ticket.site);
+  const probe = ownProbes?.find(({ site }) => site === (group.ticket.site ?? group.observed?.site));
   if (probe?.opinion === "down")
     return doubt(
       "probably not served",
@@ -49,6 +49,7 @@ export function unservedOf(report: GroupReport, status: StatusReport): Unserved 
     );
   if (group.ticket.status === "revoked")
     return doubt("possibly not served", "the leader was lost while no site was primary");
+  if (group.observed !== undefined) return null;
   if (failsafe === undefined || failsafe.state === "in_use" || failsafe.state === "available") return null;
   return doubt(
     "possibly not served",

@@ -4,15 +4,16 @@
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import type { Obstacle } from "../core/model/readiness.js";
-import { dataLines, dataPoints, formatAllowedLoss, withoutDataReasons } from "./data.js";
+import { dataLines, dataPoints, fitnessAt, formatAllowedLoss, withoutDataReasons } from "./data.js";
 import { failsafeLines, leaderlessLine } from "./failsafe.js";
 import { isTroubled, primaryOf } from "./findings.js";
 import { lastLed, renderNextSteps, renderOwnProbes } from "./leaderless.js";
 import { failingChecks } from "./matrix.js";
+import { isAwaitedAgent, nextSetupStep, type Observed, observedOf, WITNESSES_MIN } from "./observing.js";
 import { outcomeOf } from "./outcome.js";
 import { FEW_GROUPS, worstFirst } from "./overview.js";
 import { renderPlan, stepTrouble } from "./plan.js";
-import { formatExpected, renderReadiness } from "./readiness.js";
+import { formatExpected, formatObstacle, renderReadiness } from "./readiness.js";
 import { formatClients, isLed } from "./service.js";
 import {
   clientLines,
@@ -34,6 +35,7 @@ import { plural, reworded, span } from "./words.js";
 const CAUTIONS: Readonly<Record<string, string>> = {
   failsafe_always: "a silent primary must be powered off first",
   cold_standby: "only a drill shows that the standby would start",
+  primary_unseen: "only monitors watch the primary",
   agent_in_witness: "an agent inside a witness stops with it",
 };
 
@@ -57,7 +59,9 @@ export function renderShortStatus(report: StatusReport, full: StatusReport, pain
     ...clusterLines(status, paint),
   ];
   const troubled = worstFirst(status.groups.filter(isTroubled), status)[0]?.group.id;
-  if (troubled !== undefined && isLed(status) && !status.selection?.brief)
+  const next = isLed(status) ? nextSetupStep(status) : null;
+  if (next !== null) lines.push(`Next: ${next}`);
+  else if (troubled !== undefined && isLed(status) && !status.selection?.brief)
     lines.push(paint.dim(`To see more: pointsman explain ${troubled}, or pointsman status --verbose`));
   return reworded(lines.join("\n").replaceAll("\n\n\n", "\n\n").trimStart());
 }
@@ -97,22 +101,27 @@ function groupLines(whole: GroupReport, status: StatusReport, paint: Paint, news
   const report = withoutDataReasons(whole);
   const { group, sites, failsafe, readiness } = report;
   const hasLeader = isLed(status);
+  const observed = observedOf(report);
   const isDown =
     hasLeader && sites.some(({ site, verdict }) => site === primaryOf(report) && verdict === "down");
-  const isServed = hasLeader && !isDown && formatClients(report)?.startsWith("served") === true;
+  const isServed =
+    hasLeader && !isDown && !observed?.isDown && formatClients(report)?.startsWith("served") === true;
   const head = [
     `GROUP ${paint.bold(group.id)}`,
     `${hasLeader ? "" : `${lastLed(status)}: `}${formatPrimary(report, paint)}${isDown ? paint.red(" is DOWN") : ""}`,
     ...groupFields(report, paint),
     ...(isServed ? ["clients served"] : []),
-  ];
+  ].join("   ");
+  const clients = isServed ? [] : clientLines(report, paint);
+  if (hasLeader && observed !== null)
+    return [head, ...indent([...clients, ...observedLines(whole, observed, status, paint)], 2)];
   const isFailsafeTold = hasLeader
     ? ["available", "pending", "off"].includes(failsafe?.state ?? "") ||
       readiness?.warnings.some(({ code }) => code === "failsafe_unavailable")
     : failsafe?.state === "in_use";
   const isDataFine = dataPoints(whole).every(({ tone, notes }) => tone === "fine" && notes.length === 0);
   const lines = [
-    ...(isServed ? [] : clientLines(report, paint)),
+    ...clients,
     ...(hasLeader
       ? [
           ...[...policyLines(report, status, paint), ...readinessLines(report, status, paint, news)].map(
@@ -126,14 +135,44 @@ function groupLines(whole: GroupReport, status: StatusReport, paint: Paint, news
       ? [`data: ${formatAllowedLoss(whole.data.lossBytes)}`]
       : dataLines(whole, paint)),
   ];
-  return [head.join("   "), ...indent(lines, 2)];
+  return [head, ...indent(lines, 2)];
+}
+
+function observedLines(
+  report: GroupReport,
+  { outlook }: Observed,
+  status: StatusReport,
+  paint: Paint,
+): string[] {
+  const { standing, readiness } = report;
+  const { members, witnesses, clusterTimeMs } = status;
+  // `nextSetupStep` asks for the missing witnesses and agents.
+  const told = ["observing", ...(members.length < WITNESSES_MIN ? ["no_majority"] : [])];
+  const obstacles = readiness?.obstacles.filter(({ code }) => !told.includes(code)) ?? [];
+  const isTold = standing.code === "would_fail_over" || obstacles.some(({ code }) => code === "primary_down");
+  const sites = report.sites.map((at) => ({
+    ...at,
+    targets: at.targets.filter((one) => !isAwaitedAgent(one) && one !== fitnessAt(report, at.site)),
+  }));
+  const problems = [
+    ...groupWarnings(report, clusterTimeMs),
+    ...(standing.noteworthy && !isTold ? [standing.message] : []),
+    ...obstacles.map(formatObstacle),
+    ...dataPoints(report).flatMap(({ tone, text }) => (tone === "care" ? `database at ${text}` : [])),
+  ];
+  return [
+    `changes nothing; ${outlook}`,
+    ...problems.map((text) => paint.yellow(`! ${withoutEvidence(text)}`)),
+    ...failingChecks({ ...report, sites }, witnesses, clusterTimeMs).map(paint.yellow),
+  ];
 }
 
 /** The group's first line and `failingChecks` say these things. */
 function withoutEvidence(text: string): string {
   return text
     .replace(/ \([^()]* seen down by [^()]*\)/g, "")
-    .replace(/: site \S+ is primary and down; site \S+ is up and stable/, "");
+    .replace(/: site \S+ is primary and down; site \S+ is up and stable/, "")
+    .replace(/(?<=! |^)site \S+ is primary and down(, and|;) /, "");
 }
 
 /** What the group does or waits for, unless it is at rest. */
@@ -157,7 +196,13 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
     const [first = "", ...rest] = renderPlan(plan, nowMs, paint, told.join("\n"));
     return [...lines, first, ...indent(rest, 2)];
   }
-  return [...lines, ...plan.steps.flatMap((step) => stepTrouble(step) ?? []).map(paint.red)];
+  const mayReturn =
+    plan.kind === "failover" && isAtRest && plan.from !== null && report.readiness?.to === plan.from;
+  return [
+    ...lines,
+    ...plan.steps.flatMap((step) => stepTrouble(step) ?? []).map(paint.red),
+    ...(mayReturn ? [`to move back: pointsman switchover ${group.id} --to ${plan.from} --wait`] : []),
+  ];
 }
 
 /** Whether it would fail over, without the obstacles that the lines above have named. */

@@ -14,6 +14,7 @@ import { groupFindings, isEmpty } from "./findings.js";
 import { plural, span } from "./format.js";
 import { lastLed, renderOwnProbes } from "./leaderless.js";
 import { renderMatrix } from "./matrix.js";
+import { observedOf } from "./observing.js";
 import { type Alike, overviewOf } from "./overview.js";
 import { renderPlan } from "./plan.js";
 import { renderReadiness } from "./readiness.js";
@@ -149,8 +150,9 @@ function renderGroup(whole: GroupReport, status: StatusReport, paint: Paint): st
 export function groupFields(report: GroupReport, paint: Paint): string[] {
   const { group, together } = report;
   return [
-    group.mode === "hold" ? paint.yellow("HOLD") : group.mode,
-    formatFence(report, paint),
+    group.mode === "hold" ? paint.yellow("HOLD") : group.mode.replace("observe", "OBSERVING"),
+    // Nothing fences an observed group yet.
+    ...(observedOf(report) === null ? [formatFence(report, paint)] : []),
     ...(together === undefined ? [] : [`with ${together.filter((id) => id !== group.id).join(", ")}`]),
   ];
 }
@@ -199,6 +201,8 @@ export function withoutHold({ group }: GroupReport, sentence: string): string {
 /** "primary lyon", or why there is none. */
 export function formatPrimary(report: GroupReport, paint: Paint): string {
   const { ticket } = report.group;
+  const observed = observedOf(report);
+  if (observed !== null) return observed.isDown ? paint.red(observed.serving) : observed.serving;
   if (ticket.status === "held") return `primary ${paint.bold(ticket.site ?? "(nameless)")}`;
   if (hasUnrecognized(ticket.status)) return paint.red(`ticket ${ticket.status}`);
   return paint.red(ticket.status === "none" ? "NO PRIMARY YET" : "NO PRIMARY");

@@ -9,6 +9,7 @@ import { leaderlessLine } from "./failsafe.js";
 import { findingsOf, isTroubled, primaryOf, successorOf } from "./findings.js";
 import { plural, span } from "./format.js";
 import { lastLed, renderNextSteps } from "./leaderless.js";
+import { observedOf } from "./observing.js";
 import { formatOutcomes, outcomeOf } from "./outcome.js";
 import { FEW_GROUPS } from "./overview.js";
 import { readinessInBrief } from "./readiness.js";
@@ -57,7 +58,7 @@ export function countLines(status: StatusReport): string[] {
 export function primaryLines(status: StatusReport): string[] {
   const { groups, clusterTimeMs } = status;
   if (groups.length === 0) return [];
-  const primary = groupByText(groups, (one) => primaryOf(one) ?? "NONE");
+  const primary = groupByText(groups, formatSite);
   if (!isLed(status)) return [`primary   last known, ${lastLed(status)}: ${primary}`];
   const failover = groupByText(groups, (one) =>
     formatFailover(one, clusterTimeMs, groups.length > FEW_GROUPS),
@@ -86,14 +87,18 @@ export function checkStatus(report: StatusReport): CheckResult {
       worst === undefined ? unserved : `${unserved}; ${worst.text}${more(others.length)}`,
     );
   if (worst === undefined && status.groups.length === 0) return checkResult("ok", "no group matches");
-  if (worst === undefined)
-    return checkResult("ok", `primary ${groupByText(status.groups, (one) => primaryOf(one) ?? "")}`);
+  if (worst === undefined) return checkResult("ok", `primary ${groupByText(status.groups, formatSite)}`);
   return checkResult(worst.level, `${worst.text}${more(others.length)}`);
 }
 
 /** A result with its exit code. */
 export function checkResult(state: CheckResult["state"], message: string): CheckResult {
   return { state, exit: CHECK_EXIT[state], message: reworded(message) };
+}
+
+function formatSite(report: GroupReport): string {
+  const observed = observedOf(report);
+  return observed === null ? (primaryOf(report) ?? "NONE") : `only observing, ${observed.serving}`;
 }
 
 function more(count: number): string {
@@ -103,6 +108,8 @@ function more(count: number): string {
 /** Whether the group would move automatically if its primary failed now. `isMany` omits the times, which all differ. */
 export function formatFailover(report: GroupReport, nowMs: number, isMany: boolean): string {
   const { group, fence } = report;
+  const observed = observedOf(report);
+  if (observed !== null) return `off, ${observed.outlook}`;
   if (group.plan?.status === "running") return `under way to ${group.plan.to}`;
   if (report.readiness !== undefined) return readinessInBrief(report.readiness);
   if (group.ticket.site === null) return "impossible, there is no primary yet";

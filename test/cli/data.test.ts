@@ -34,7 +34,10 @@ async function withData(context: TestContext, dataLoss: number | "none", shape: 
 for (const sites of [2, 3])
   test(`${sites} sites: writes that a cut-off primary took are never lost without a word`, async (context) => {
     const { world, command, printed, page, notes, metric } = await withData(context, 1 << 20, { sites });
-    assert.match(await printed("status"), /a: primary, writable.*\n +b: standby of a, \d+ B behind.*, fit\n/);
+    assert.match(
+      await printed("status -v"),
+      /a: primary, writable.*\n +b: standby of a, \d+ B behind.*, fit\n/,
+    );
     const heal = world.network.impose("site a", ANYWHERE, { cut: true });
     world.run(25_000);
     assert.match(
@@ -86,7 +89,7 @@ test("a rejoin that makes no sense is refused", async (context) => {
 
 test("a primary that writes alone does not look synchronous, nor its dead standby up to date", async (context) => {
   const { world, standby, printed, notes, metric } = await withData(context, "none");
-  assert.match(await printed("status"), /synchronous: every acknowledged write is also at b/);
+  assert.match(await printed("status -v"), /synchronous: every acknowledged write is also at b/);
   assert.match(await printed("plan shop --to b"), /confirm that b has every write.*commit a test write/s);
   standby.powerOff();
   world.run(20_000);

@@ -8,7 +8,7 @@ import { cluster } from "./simulated-cluster.js";
 
 test("status and agents say who promises, and status says so without a leader too", async (context) => {
   const { world, standby, command, printed, page } = await cluster(context);
-  for (const verb of ["status", "agents"])
+  for (const verb of ["status -v", "agents"])
     assert.ok((await printed(verb)).includes(`failsafe: ${standby.agent} answers (direct)`), verb);
   assert.equal((await command("status --check")).exit, 0);
 
@@ -31,7 +31,7 @@ test("status and agents say who promises, and status says so without a leader to
 
 test("a path through witnesses alone gets advice, but is no warning", async (context) => {
   const { command, printed } = await cluster(context, { relayedOnly: true });
-  assert.match(await printed("status"), /answers \(through witnesses only\); to outlive all witnesses, /);
+  assert.match(await printed("status -v"), /answers \(through witnesses only\); to outlive all witnesses, /);
   assert.equal((await command("status --check")).exit, 0);
 });
 
@@ -65,7 +65,7 @@ test("neither a reload nor a switch raises a warning, but a silent standby does"
 test("`failsafe: always` is ready with a caution, and --primary-off starts the failover", async (context) => {
   const { world, hosts, primary, command, printed } = await cluster(context, { failsafe: "always" });
   assert.match(
-    await printed("status"),
+    await printed("status -v"),
     /caution: if all of site a falls silent.*--primary-off.*\[failsafe_always\]/,
   );
   assert.equal((await command("status --check")).exit, 0);

@@ -110,7 +110,7 @@ test("status counts the groups and shows those that are not fine, the worst firs
   const [text, fromOld] = await Promise.all([ask(current, "status"), ask(old, "status")]);
   assert.match(text.stdout, /^groups {4}297 fine, 3 not\nprimary {3}299 groups: lyon; mail: paris\n/);
   assert.deepEqual(text.stdout.match(/^GROUP \S+/gm), ["GROUP broken", "GROUP shop", "GROUP held"]);
-  assert.match(text.stdout, /^ {6}w1 .*refused/m, "with the evidence");
+  assert.match(text.stdout, /^ {2}db at paris: DOWN .*refused.*\(w1\)/m, "with the evidence");
   assert.equal(fromOld.stdout, text.stdout);
   assert.deepEqual(
     current.requests.map((request) => request.kind === "status" && request.filter),
@@ -130,7 +130,7 @@ test("filters go to the witness, and a misspelt name is an error, not an empty a
   assert.deepEqual([site.exit, group.exit, elsewhere.exit], [1, 1, 0]);
   assert.match(site.stderr, /no group has a site pari \[unknown_site\]/);
   assert.match(group.stderr, /there are: g0, .*g19 and 280 more \[unknown_group\]/);
-  assert.match(elsewhere.stdout, /\nno group matches\n$/);
+  assert.match(elsewhere.stdout, /^no group matches$/m);
   assert.doesNotMatch(elsewhere.stdout, /no group is configured/);
 });
 

@@ -69,7 +69,7 @@ test("status says why a group is stuck only once", async (context) => {
   primary.powerOff();
   world.run(5000);
   const end = report().standing.message.slice(-40);
-  for (const line of ["status", "explain shop"]) {
+  for (const line of ["status -v", "explain shop"]) {
     const [text = ""] = (await printed(line)).split("What would have to change");
     assert.equal(text.split(end).length, 2, text);
   }

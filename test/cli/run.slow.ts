@@ -36,7 +36,7 @@ it("moves to no site that fails its check for promotion, until it passes or a pe
   const run = startWitness(file, data);
   const ask = askerOf(admin);
   const told = (what: RegExp): Promise<boolean> =>
-    until(`the status matches ${what}`, async () => what.test((await ask("status")).output), {
+    until(`the status matches ${what}`, async () => what.test((await ask("status", "--verbose")).output), {
       everyMs: 200,
     });
   await told(/GROUP shop +primary a/);

@@ -5,6 +5,7 @@ import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document
 import { Hosts } from "../../sim/hosts/hosts.js";
 import { probeDatabases } from "../../sim/world/database-checks.js";
 import { World } from "../../sim/world.js";
+import { siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, GroupReport } from "../../src/core/model/admin.js";
 import { NO_GROUPS } from "../../src/core/model/status-filter.js";
 import { Renderer } from "../../src/dashboard/server/renderer.js";
@@ -14,13 +15,14 @@ import { SampleBackend, SILENT_LOG } from "../witness/admin/samples.js";
 import { run } from "./command.js";
 
 /** A cluster in which site a serves. Commands go to w-b, and virtual time passes with each request. */
-export async function cluster(context: TestContext, shape: Partial<ClusterShape> = {}) {
-  const config = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
+export async function cluster(context: TestContext, shape: Partial<ClusterShape> = {}, isObserved = false) {
+  const plain = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
+  const groups = plain.groups.map((group) => ({ ...group, mode: isObserved ? "observe" : group.mode }));
+  const config = { ...plain, groups };
   const world = new World({ seed: 3, config, loss: 0, delayMs: [1, 5] });
   const hosts = new Hosts(world);
   if (shape.dataLoss !== undefined) probeDatabases(world, hosts);
   hosts.hasDirectPath = shape.relayedOnly !== true;
-  const [primary = assert.fail(), standby = assert.fail()] = hosts.all;
   const answer = (request: AdminRequest): AdminResponse => {
     const answers: AdminResponse[] = [];
     world.request(world.process("w-b"), request, (one) => answers.push(one));
@@ -45,7 +47,8 @@ export async function cluster(context: TestContext, shape: Partial<ClusterShape>
     world.run(8000);
     await command("approve shop");
   }
-  assert.ok(world.runUntil(() => hosts.open("shop").join() === "a", 30_000));
+  if (isObserved) world.outside.serve("shop", siteId("a"));
+  else if (shape.agents !== 0) assert.ok(world.runUntil(() => hosts.open("shop").join() === "a", 30_000));
   world.run(8000);
   /** Looks only now and then, because a status costs more than an event. */
   const happens = (holds: () => boolean, withinMs: number): boolean => {
@@ -67,5 +70,5 @@ export async function cluster(context: TestContext, shape: Partial<ClusterShape>
     JSON.parse(
       `{${Buffer.from(renderer.frame().whole)},"detail":${renderer.detail({ group: "shop", epoch: null })}}`,
     );
-  return { world, hosts, primary, standby, command, printed, report, happens, page };
+  return { world, hosts, get primary() { return hosts.host("a-1"); }, get standby() { return hosts.host("b-1"); }, command, printed, report, happens, page };
 }

@@ -28,7 +28,7 @@ test("a follower holds callers to their roles, and a revocation outlasts the res
     await command(["tls", "issue", "operator", "anna", "--dir", cluster.tlsFolder]);
     writeFileSync(at("token"), await run("access grant grafana --role viewer", admin));
 
-    assert.match(await run("status", grafana), /^TLS required; certificates valid until/m);
+    assert.match(await run("status --verbose", grafana), /^TLS required; certificates valid until/m);
     assert.match(
       await run("hold shop --reason x", grafana, 1),
       /needs the role operator, and token grafana has the role viewer/,

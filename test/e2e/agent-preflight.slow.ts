@@ -498,7 +498,10 @@ test("what a standby's host lacks is said before a failover needs it", {
         command(["status", "three", "-a", address]),
         command(["plan", "three", "--to", "b", "-a", address]),
       ]);
-      assert.match(status.stdout, /ready: c in about.*\n.*warning: .*interface lan4: it has no carrier/);
+      assert.match(
+        status.stdout,
+        /ready: would fail over to c in about.*\n.*warning: .*interface lan4: it has no carrier/,
+      );
       assert.match(plan.stdout, /would be refused now: .*interface lan4: it has no carrier/);
       // An agent that is stopped lets go at once.
       await cluster.stop("agent-a");

@@ -26,7 +26,7 @@ function edit(document: Written): void {
 
 async function statusSays(on: Deployment, place: Place, line: RegExp): Promise<void> {
   await until(`status says ${line}`, async () => {
-    const { stdout, stderr } = await on.command(place, ["status"]);
+    const { stdout, stderr } = await on.command(place, ["status", "--verbose"]);
     assert.match(stdout + stderr, line);
     return true;
   });

@@ -8,6 +8,7 @@ import { AGENT_OLD_MS, failsafeLines } from "../../text/failsafe.js";
 import { listed, span } from "../../text/format.js";
 import { lastLed } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
+import { observedOf } from "../../text/observing.js";
 import { isLed, unservedLines } from "../../text/service.js";
 import { formatPrimary } from "../../text/status.js";
 import { renderSummary } from "../../text/summary.js";
@@ -37,11 +38,14 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
   const { ticket, id } = report.group;
   const { lease } = ticket;
   const hasLeader = isLed(status);
+  const isObserved = observedOf(report) !== null;
   const since = `for ${span(status.clusterTimeMs - ticket.grantedAtMs)}`;
   const head = [
     `GROUP ${paint.bold(id)}`,
     `${hasLeader ? "" : `${lastLed(status)}: `}${formatPrimary(report, paint)}`,
-    `epoch ${ticket.epoch}${hasLeader && ticket.status === "held" ? ` ${since}` : ""}`,
+    isObserved
+      ? "OBSERVING"
+      : `epoch ${ticket.epoch}${hasLeader && ticket.status === "held" ? ` ${since}` : ""}`,
     ...(lease === undefined ? [] : [`lease ${span(lease.leaseMs)}`]),
     ...(lease?.stopMs === undefined ? [] : [`stop ${span(lease.stopMs)}`]),
     paint.dim(`answered by ${status.witness}`),
@@ -58,7 +62,7 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
       rows.push([
         agent,
         site.site,
-        gateCell(heard, id, status.witness, paint),
+        isObserved && isHeard ? "not in use" : gateCell(heard, id, status.witness, paint),
         hasLeader
           ? heardByCell(target, status, paint)
           : `${isHeard ? "" : "not by "}${status.witness}; others unknown`,

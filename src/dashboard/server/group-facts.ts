@@ -15,6 +15,7 @@ import { groupFindings, isMisdirected, primaryOf } from "../../text/findings.js"
 import { listed, plural, span } from "../../text/format.js";
 import { formatHold } from "../../text/hold.js";
 import { shortTarget } from "../../text/matrix.js";
+import { type Observed, observedOf } from "../../text/observing.js";
 import {
   formatOutcomes,
   JUST_MOVED_MS,
@@ -71,17 +72,20 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
   const { id, plan, ticket } = report.group;
   const running = runningPlan(report.group);
   const unserved = failedClientCheck(report);
+  const observed = observedOf(report);
   const withoutService = report.clients?.state !== "served" && isWithoutService(report);
   const movedAtMs = plan !== null && plan.kind !== "initial" ? plan.endedAtMs : null;
   const justMoved = plan?.status === "done" && movedAtMs !== null && nowMs - movedAtMs < JUST_MOVED_MS;
   const inside =
-    running === null
-      ? atRest(report, withoutService, justMoved, nowMs)
-      : moving(report, history, running, nowMs);
+    observed !== null
+      ? observing(report, observed, nowMs)
+      : running === null
+        ? atRest(report, withoutService, justMoved, nowMs)
+        : moving(report, history, running, nowMs);
   const wording = unserved === null ? inside : notServed(unserved, inside);
   const { state, status } = wording;
   const onHold = report.group.mode === "hold";
-  const site = running?.to ?? ticket.site;
+  const site = running?.to ?? observed?.site ?? ticket.site;
   const readiness = running === null ? readinessOf(report) : null;
   return {
     ...wording,
@@ -91,6 +95,7 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
       site,
       withoutService: withoutService || unserved !== null,
       onHold,
+      ...(observed && { isObserved: true }),
       justMoved,
       status,
       readiness,
@@ -123,7 +128,7 @@ function notServed({ group, verdict, evidence }: Unserved, inside: Wording): Wor
 /** Clients are sent to a site that is down, or that was told to stop serving. */
 function isWithoutService({ group, sites, fence }: GroupReport): boolean {
   const { ticket, routed, plan } = group;
-  const reached = routed?.site ?? ticket.site;
+  const reached = routed?.site ?? ticket.site ?? group.observed?.site ?? null;
   if (reached === null) return sites.every(({ verdict }) => verdict === "down");
   if (sites.find(({ site }) => site === reached)?.verdict === "down") return true;
   if (plan === null || plan.kind === "initial" || plan.status === "done") return false;
@@ -187,6 +192,30 @@ function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan
     advice: `Correct what makes ${name} fail. It is retried automatically.`,
     output: lastLines(failure.detail),
     progress,
+  };
+}
+
+function observing(
+  report: GroupReport,
+  { site, isDown, serving, outlook }: Observed,
+  nowMs: number,
+): Wording {
+  const { id, mode } = report.group;
+  const [worst] = groupFindings(report, nowMs);
+  const common = { ...PLAIN, status: `only observing; ${outlook}` };
+  if (isDown)
+    return {
+      ...common,
+      state: "down",
+      headline: `${id} is only observed; it ${outlook}`,
+      detail: `The ${serving}. Pointsman changes nothing.`,
+      advice: `Repair ${site}, or move the service by your own means.`,
+    };
+  return {
+    ...common,
+    state: mode === "hold" ? "hold" : worst === undefined ? "fine" : "warning",
+    headline: `${id} is ${serving}, and is only observed`,
+    detail: `${sentence(worst?.text ?? `it ${outlook}`)} Nothing is changed until you run \`pointsman enable ${id}\`.`,
   };
 }
 
@@ -357,6 +386,7 @@ function readinessOf(report: GroupReport): Row["readiness"] {
   if (readiness === undefined) return null;
   const { state, to, obstacles, warnings } = readiness;
   const problems = [...obstacles, ...warnings].map(({ message }) => message);
+  if (observedOf(report) !== null) return { state, text: "no: it is only observed", problems };
   const { mode, proposal } = report.group;
   const cause =
     mode === "hold"

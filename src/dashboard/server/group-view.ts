@@ -16,6 +16,7 @@ import { dataPoints, withoutDataReasons } from "../../text/data.js";
 import { primaryOf } from "../../text/findings.js";
 import { listed, span } from "../../text/format.js";
 import { shortTarget } from "../../text/matrix.js";
+import { observedOf } from "../../text/observing.js";
 import { renderOutage } from "../../text/readiness.js";
 import { formatClients } from "../../text/service.js";
 import { formatPolicyStatus, withoutHold } from "../../text/status.js";
@@ -130,13 +131,15 @@ function addressesAt(config: GroupConfig, site: string): string {
 function entryOf(config: GroupConfig, state: GroupState): GroupView["entry"] {
   const names = [...new Set(config.sites.flatMap(({ records }) => records.map(({ name }) => name)))];
   const to = runningPlan(state)?.to;
-  const site = state.routed?.site ?? state.ticket.site;
+  const site = state.routed?.site ?? state.ticket.site ?? state.observed?.site ?? null;
   const at = (site: string): string => addressesAt(config, site) || `site ${site}`;
   const text =
     to !== undefined && to !== site
       ? `being pointed at ${at(to)}`
       : site === null
-        ? "not pointed anywhere yet"
+        ? state.observed === undefined
+          ? "not pointed anywhere yet"
+          : "left as it is"
         : `points at ${at(site)}`;
   return { names: names.length === 0 ? [config.id] : names, text };
 }
@@ -148,12 +151,12 @@ function siteView(
   state: State,
   nowMs: number,
 ): SiteView {
-  const { ticket, routed, plan } = report.group;
+  const { ticket, routed, plan, observed } = report.group;
   const health =
     verdict === "unknown"
       ? "no majority knows whether it is up"
       : `${verdict} for ${span(nowMs - (sinceMs ?? nowMs))}`;
-  const isReached = (routed?.site ?? ticket.site) === site;
+  const isReached = (routed?.site ?? ticket.site ?? observed?.site) === site;
   const hasFailed = plan?.status === "failed" && plan.to === site;
   const [track, badge]: [SiteView["track"], string] =
     runningPlan(report.group)?.to === site
@@ -164,7 +167,10 @@ function siteView(
           ? ["down", "✕ failed to take over"]
           : primaryOf(report) === site
             ? [report.clients?.state === "not_served" ? "down" : "held", "primary"]
-            : [isReached ? "held" : "off", verdict === "up" ? "standby" : "unknown"];
+            : [
+                isReached ? "held" : "off",
+                verdict === "up" ? (observed?.site === site ? "serves" : "standby") : "unknown",
+              ];
   const failing = targets
     .filter((target) => target.verdict === "down")
     .map(({ target }) => shortTarget(target));
@@ -174,7 +180,7 @@ function siteView(
     failing.length === 0 ? "" : `${listed(failing)} ${failing.length === 1 ? "fails" : "fail"}`,
     ...targets.map(({ target, isIdle }) => (isIdle ? `${shortTarget(target)} is ${IDLE_TEXT}` : "")),
     primaryOf(report) === site ? `epoch ${ticket.epoch}` : "",
-    isReached && primaryOf(report) !== site ? "clients are still sent here" : "",
+    isReached && observed === undefined && primaryOf(report) !== site ? "clients are still sent here" : "",
   ];
   return {
     site,
@@ -328,14 +334,15 @@ function actionsOf(
   const aborted = input && judgeAbort({ ...input, state: current, verdicts: report.sites }, "", "");
   const refusal = aborted?.kind === "refused" ? aborted : null;
   const isDown = report.sites.some(({ site, verdict }) => site === proposal?.from && verdict === "down");
+  const isObserved = observedOf(report) !== null;
   return {
     moveTo:
-      plan !== null
+      plan !== null || isObserved
         ? []
         : config.sites.map(({ site }) => site).filter((site) => !isSettled || site !== ticket.site),
     moveEffect: moveEffect(config, current, report),
     hold:
-      mode === "hold"
+      mode === "hold" || isObserved
         ? null
         : `${plan === null ? "" : `The move to ${plan.to} goes on. `}From now on ${id} is not moved automatically, even if ${plan?.to ?? ticket.site ?? "its site"} fails, until the hold ends.`,
     resume:

@@ -116,15 +116,18 @@ function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause
   const served =
     only === undefined
       ? `All ${groups.length} groups are served`
-      : `${only.row.id} is served from ${only.row.site}`;
+      : only.row.isObserved
+        ? only.headline
+        : `${only.row.id} is served from ${only.row.site}`;
   const warned = groups.filter(({ row }) => row.state === "warning");
   const unplaced = groups.filter(({ row }) => row.site === null).map(({ row }) => row.id);
   const unready = warned.filter(({ row }) => row.readiness?.state === "not_ready");
   const ready = groups.filter(({ row }) => row.readiness?.state === "ready").length;
   const silent = cluster.witnesses.filter(({ responds }) => !responds).map(({ id }) => id);
+  const observed = counted(groups.filter(({ row }) => row.isObserved).length, "is", "are");
   const text =
     only === undefined
-      ? `${ready} could fail over now.`
+      ? `${ready} could fail over now${observed === null ? "" : `, and ${observed} only observed`}.`
       : `Could it fail over now? ${capital(only.row.readiness?.text ?? "not known")}.`;
   const care = (title: string, headline: string): Answer => ({
     tone: "care",

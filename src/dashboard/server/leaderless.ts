@@ -11,7 +11,7 @@ import { stopped } from "./words.js";
 export function leaderlessFacts(report: GroupReport, status: StatusReport): GroupFacts {
   const facts = groupFacts(report, [], status.clusterTimeMs);
   const unserved = unservedOf(report, status);
-  const { site } = report.group.ticket;
+  const site = report.group.ticket.site ?? report.group.observed?.site ?? null;
   const opinion = report.ownProbes?.find((one) => one.site === site)?.opinion;
   const seen =
     opinion === "up" || opinion === "down" ? `${status.witness} sees ${site} ${opinion}` : "unknown";
@@ -80,7 +80,7 @@ export function leaderlessGroup(
   cluster: ClusterView,
   status: StatusReport,
 ): GroupView {
-  const { ticket, routed } = report.group;
+  const { ticket, routed, observed } = report.group;
   const isUnserved = unservedOf(report, status) !== null;
   const siteNow = ({ site }: SiteView): SiteView => {
     const { opinion = "unknown", text = "no result" } =
@@ -100,7 +100,7 @@ export function leaderlessGroup(
     answer: leaderlessAnswer(cluster, { ...status, groups: [report] }),
     entry: {
       ...view.entry,
-      text: `${lastLed(status)}, it led to ${routed?.site ?? ticket.site ?? "no site"}`,
+      text: `${lastLed(status)}, it led to ${routed?.site ?? ticket.site ?? observed?.site ?? "no site"}`,
     },
     sites: view.sites.map(siteNow),
     why: { ...view.why, points: [] },

@@ -91,6 +91,8 @@ export interface Row {
   readonly withoutService: boolean;
   /** True for every group on hold, even if `state` shows something more urgent. */
   readonly onHold: boolean;
+  /** It is in mode `observe`. */
+  readonly isObserved?: true;
   /** It came to its site a few minutes ago. */
   readonly justMoved: boolean;
   readonly status: string;

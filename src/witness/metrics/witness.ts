@@ -14,6 +14,7 @@ import { refusedConnections } from "../../io/listener/refusals.js";
 import { type Family, oneOf, type Sample, type Tally } from "../../io/metrics-text.js";
 import { authoritiesOf, warningTimeOf } from "../../io/tls/warnings.js";
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
+import { observedOf } from "../../text/observing.js";
 import type { DnsServerStats } from "../name-server/server.js";
 import { dataFamilies } from "./data.js";
 
@@ -247,6 +248,11 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
       "group_unfenced",
       "1 when nothing keeps the old primary from serving.",
       each(({ fence }) => fence === "none"),
+    ),
+    gauge(
+      "group_observing",
+      "1 while the group is in mode observe: it has no primary, and never moves.",
+      each((report) => observedOf(report) !== null),
     ),
     gauge(
       "group_on_hold",

@@ -1,0 +1,58 @@
+/** A group in mode `observe`, in the same words wherever it is shown. Pure. */
+import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { agentTarget } from "../core/model/lease.js";
+import type { TargetVerdict } from "../core/model/observation.js";
+import { formatExpected } from "./readiness.js";
+
+/** Fewer cannot outlive the loss of a site. */
+export const WITNESSES_MIN = 3;
+
+export interface Observed {
+  /** The site that serves, or that policy assumes to. */
+  readonly site: string;
+  readonly isDown: boolean;
+  /** "served by a". */
+  readonly serving: string;
+  /** "would fail over to b in about 4 s". */
+  readonly outlook: string;
+}
+
+/** Null unless the group only observes. A hold hides that mode, but not its obstacle. */
+export function observedOf({ group, sites, standing, readiness }: GroupReport): Observed | null {
+  if (readiness?.obstacles[0]?.code !== "observing") return null;
+  const known = group.observed?.site ?? null;
+  const site = known ?? sites[0]?.site ?? "";
+  const isDown = sites.some((one) => one.site === site && one.verdict === "down");
+  const serving = isDown
+    ? `${known === null ? "preferred" : "serving"} site ${site} is DOWN`
+    : `${known === null ? "presumably " : ""}served by ${site}`;
+  const { to, outage } = readiness;
+  const withheld = /^would have failed over from \S+ (to [^,]+)/.exec(standing.message)?.[1];
+  const outlook =
+    withheld !== undefined
+      ? `would have failed over ${withheld}`
+      : to === null || outage === null
+        ? "could not fail over now"
+        : `would fail over to ${to} ${formatExpected(outage)}`;
+  return { site, isDown, serving, outlook };
+}
+
+/** In an observed group, an agent that does not run is a step still to take, and no fault. */
+export function isAwaitedAgent({ target, verdict, required }: TargetVerdict): boolean {
+  return target.includes(`/${agentTarget("")}`) && verdict !== "up" && !required;
+}
+
+/** The next step towards enabling the first observed group that is served; null if there is none. */
+export function nextSetupStep({ groups, members }: StatusReport): string | null {
+  const report = groups.find((one) => observedOf(one)?.isDown === false);
+  if (report === undefined) return null;
+  const { group, sites } = report;
+  if (members.length < WITNESSES_MIN) {
+    const bare = sites.find(({ site }) => !members.some(({ member }) => member.site === site));
+    return `you need ${WITNESSES_MIN} witnesses: pointsman invite witness${bare === undefined ? "" : ` --site ${bare.site}`}`;
+  }
+  const site = sites.find(({ targets }) => targets.some(isAwaitedAgent))?.site;
+  return site === undefined
+    ? `pointsman enable ${group.id} --approve`
+    : `start the agent at ${site}, or add it: pointsman invite agent --site ${site}`;
+}
