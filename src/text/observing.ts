@@ -42,10 +42,10 @@ export function isAwaitedAgent({ target, verdict, required }: TargetVerdict): bo
   return target.includes(`/${agentTarget("")}`) && verdict !== "up" && !required;
 }
 
-/** The next step towards enabling the first observed group that is served; null if there is none. */
+/** The next step towards enabling the first observed group; null if there is none, or a site needs repair first. */
 export function nextSetupStep({ groups, members }: StatusReport): string | null {
-  const report = groups.find((one) => observedOf(one)?.isDown === false);
-  if (report === undefined) return null;
+  const report = groups.find((one) => observedOf(one) !== null);
+  if (report === undefined || report.sites.some(({ verdict }) => verdict === "down")) return null;
   const { group, sites } = report;
   if (members.length < WITNESSES_MIN) {
     const bare = sites.find(({ site }) => !members.some(({ member }) => member.site === site));

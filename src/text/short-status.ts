@@ -53,17 +53,16 @@ export function renderShortStatus(report: StatusReport, full: StatusReport, pain
     ...(status.groups.length > FEW_GROUPS ? primaryLines(status) : []),
     ...(isLed(status) ? [] : ["", ...renderNextSteps(status, paint), ""]),
     ...(status.selection?.brief
-      ? overviewLines(status, details, paint, render)
-      : worstFirst(status.groups, status).flatMap(render)),
+      ? [...clusterLines(status, paint), ...overviewLines(status, details, paint, render)]
+      : [...worstFirst(status.groups, status).flatMap(render), ...clusterLines(status, paint)]),
     ...noGroupLines(status),
-    ...clusterLines(status, paint),
   ];
   const troubled = worstFirst(status.groups.filter(isTroubled), status)[0]?.group.id;
   const next = isLed(status) ? nextSetupStep(status) : null;
   if (next !== null) lines.push(`Next: ${next}`);
   else if (troubled !== undefined && isLed(status) && !status.selection?.brief)
     lines.push(paint.dim(`To see more: pointsman explain ${troubled}, or pointsman status --verbose`));
-  return reworded(lines.join("\n").replaceAll("\n\n\n", "\n\n").trimStart());
+  return reworded(lines.join("\n"));
 }
 
 function clusterLines(status: StatusReport, paint: Paint): string[] {

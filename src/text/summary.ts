@@ -87,7 +87,8 @@ export function checkStatus(report: StatusReport): CheckResult {
       worst === undefined ? unserved : `${unserved}; ${worst.text}${more(others.length)}`,
     );
   if (worst === undefined && status.groups.length === 0) return checkResult("ok", "no group matches");
-  if (worst === undefined) return checkResult("ok", `primary ${groupByText(status.groups, formatSite)}`);
+  const label = status.groups.every(observedOf) ? "" : "primary ";
+  if (worst === undefined) return checkResult("ok", label + groupByText(status.groups, formatSite));
   return checkResult(worst.level, `${worst.text}${more(others.length)}`);
 }
 

@@ -86,7 +86,7 @@ describe("reads", () => {
   it("prints the status as text without colours into a pipe, and whole as JSON", async () => {
     const text = await start(["status", "-a", address]).done;
     assert.equal(text.exit, 0, text.stderr);
-    assert.match(text.stdout, /^primary {3}shop: lyon\n[\s\S]*^cluster acme {3}leader w2/m);
+    assert.match(text.stdout, /^GROUP shop {3}primary lyon[\s\S]*^cluster acme .* leader w2/m);
     assert.ok(!text.stdout.includes("\u001b"));
     const json = await run(["status", "--json", "--linearizable"], { POINTSMAN_ADDRESS: address });
     assert.equal(json.exit, 0, json.stderr);

@@ -130,7 +130,7 @@ test("filters go to the witness, and a misspelt name is an error, not an empty a
   assert.deepEqual([site.exit, group.exit, elsewhere.exit], [1, 1, 0]);
   assert.match(site.stderr, /no group has a site pari \[unknown_site\]/);
   assert.match(group.stderr, /there are: g0, .*g19 and 280 more \[unknown_group\]/);
-  assert.match(elsewhere.stdout, /^no group matches$/m);
+  assert.match(elsewhere.stdout, /\nno group matches\n$/);
   assert.doesNotMatch(elsewhere.stdout, /no group is configured/);
 });
 

@@ -70,5 +70,19 @@ export async function cluster(context: TestContext, shape: Partial<ClusterShape>
     JSON.parse(
       `{${Buffer.from(renderer.frame().whole)},"detail":${renderer.detail({ group: "shop", epoch: null })}}`,
     );
-  return { world, hosts, get primary() { return hosts.host("a-1"); }, get standby() { return hosts.host("b-1"); }, command, printed, report, happens, page };
+  return {
+    world,
+    hosts,
+    get primary() {
+      return hosts.host("a-1");
+    },
+    get standby() {
+      return hosts.host("b-1");
+    },
+    command,
+    printed,
+    report,
+    happens,
+    page,
+  };
 }

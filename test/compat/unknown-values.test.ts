@@ -10,6 +10,7 @@ import type { MessageCodec } from "../../src/protocol/protobuf/codec.js";
 import { findingsOf } from "../../src/text/findings.js";
 import { renderReadiness } from "../../src/text/readiness.js";
 import { renderWatchMessage } from "../../src/text/record.js";
+import { renderShortStatus } from "../../src/text/short-status.js";
 import { renderStatus } from "../../src/text/status.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { UNRECOGNIZED_WARNING } from "../../src/text/warnings.js";
@@ -33,6 +34,7 @@ test("an unknown value anywhere in a status is a finding", () => {
   assert.ok(!renderStatus(STATUS, PLAIN).includes(UNRECOGNIZED_WARNING));
   for (const status of withEachEnumUnknown("Status", statusReport, STATUS)) {
     assert.ok(findingsOf(status).some(({ text }) => text.includes(UNRECOGNIZED_WARNING)));
+    assert.ok(renderShortStatus(status, status, PLAIN).includes(UNRECOGNIZED_WARNING));
     const text = renderStatus(status, PLAIN);
     assert.ok(text.includes(UNRECOGNIZED_WARNING), text);
     assert.doesNotMatch(text, /undefined|rolled back|· +·/);

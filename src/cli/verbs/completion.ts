@@ -64,7 +64,7 @@ export function registerCompletion(
       const words = typed.flatMap((word) => /^(--[\w-]+)=(.*)/.exec(word)?.slice(1) ?? word);
       const last = words.pop() ?? "";
       for (const one of candidates(await programFor(words[0]), words, last))
-        if (one.startsWith(":") || one.startsWith(last)) cli.out(one);
+        if (one.startsWith(":") || one.startsWith(last)) cli.out(one.replace(/\n.*/s, ""));
     });
 }
 

@@ -10,6 +10,7 @@ import type { GroupReport, StatusReport } from "../../../src/core/model/admin.js
 import { instant, listed, plural, span } from "../../../src/text/format.js";
 import { memberWarnings, renderMembers } from "../../../src/text/members.js";
 import { renderRecords, renderWatchMessage } from "../../../src/text/record.js";
+import { renderShortStatus } from "../../../src/text/short-status.js";
 import { renderStatus } from "../../../src/text/status.js";
 import { PLAIN, printable, wantsColour } from "../../../src/text/terminal.js";
 import { clusterWarnings, groupWarnings } from "../../../src/text/warnings.js";
@@ -106,7 +107,7 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
         ? { status: "failed" as const, outcome: { ...failure, detail: `zone a at ns1: failed: ${sentence}` } }
         : {}),
     }));
-    const text = renderStatus(
+    const status = (
       withGroup(
         {
           mode: "hold",
@@ -121,10 +122,10 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
             noteworthy: true,
           },
         },
-      ),
-      PLAIN,
-    );
-    assert.equal(text.split(sentence).length - 1, 1, text);
+      ));
+    const [text, short] = [renderStatus(status, PLAIN), renderShortStatus(status, status, PLAIN)];
+    for (const one of [text, short]) assert.equal(one.split(sentence).length - 1, 1, one);
+    assert.match(short, /pointsman resume shop.*failed after.*route: zone a at ns1: failed/s);
     assert.ok(
       text.includes(`  ! on hold, no automatic switch before \`pointsman resume shop\`: ${hold}\n`),
       text,

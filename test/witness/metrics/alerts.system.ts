@@ -6,7 +6,9 @@ import { skipWithout } from "../../support/programs.js";
 
 const RULES = fileURLToPath(new URL("../../../../examples/prometheus/alerts.yaml", import.meta.url));
 
-test("a group without a primary raises an alert unless it only observes", { skip: skipWithout("promtool") }, () => {
+test("a group without a primary raises an alert unless it only observes", {
+  skip: skipWithout("promtool"),
+}, () => {
   const input = `
 rule_files: [${JSON.stringify(RULES)}]
 tests:
