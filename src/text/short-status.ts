@@ -78,7 +78,7 @@ function clusterLines(status: StatusReport, paint: Paint): string[] {
     ),
     ...clusterWarnings({
       ...status,
-      witnesses: witnesses.filter(isHeard),
+      witnesses: witnesses.map((one) => (one.stale ? { ...one, stale: false, abstaining: false } : one)),
       raft: { ...raft, peers: raft.peers.filter(isHeard) },
     }),
   ];

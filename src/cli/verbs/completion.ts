@@ -44,8 +44,8 @@ end
 complete -c pointsman -f -a '(__pointsman)'`,
 } as const;
 
-/** A shell word, which may end inside quotes; or the empty word after a final space. */
-const WORD = /(?:\\.?|"[^"]*"?|'[^']*'?|[^\s\\"'])+|(?<=(?<!\\)\s)$/g;
+/** A shell word, which may end inside quotes. */
+const WORD = /(?:\\.?|"[^"]*"?|'[^']*'?|[^\s\\"'])+/g;
 
 /** Adds the verb. `programFor`: the program as it is loaded for a first word. */
 export function registerCompletion(
@@ -60,9 +60,10 @@ export function registerCompletion(
     .addOption(new Option("--line <text>", "complete the last word of this line").hideHelp())
     .action(async (shell: keyof typeof SCRIPTS, { line }: { readonly line?: string }) => {
       if (line === undefined) return cli.out(SCRIPTS[shell]);
-      const [, ...typed] = line.replaceAll("\\\n", "").match(WORD) ?? [];
+      // The dot stands for the cursor, so that an empty last word counts too.
+      const [, ...typed] = `${line}.`.replaceAll("\\\n", "").match(WORD) ?? [];
       const words = typed.flatMap((word) => /^(--[\w-]+)=(.*)/.exec(word)?.slice(1) ?? word);
-      const last = words.pop() ?? "";
+      const last = words.pop()?.slice(0, -1) ?? "";
       for (const one of candidates(await programFor(words[0]), words, last))
         if (one.startsWith(":") || one.startsWith(last)) cli.out(one.replace(/\n.*/s, ""));
     });

@@ -107,22 +107,21 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
         ? { status: "failed" as const, outcome: { ...failure, detail: `zone a at ns1: failed: ${sentence}` } }
         : {}),
     }));
-    const status = (
-      withGroup(
-        {
-          mode: "hold",
-          holdReason: hold,
-          plan: { ...PLAN, status: "failed", endReason: why, reason: `a switch failed: ${sentence}`, steps },
+    const status = withGroup(
+      {
+        mode: "hold",
+        holdReason: hold,
+        plan: { ...PLAN, status: "failed", endReason: why, reason: `a switch failed: ${sentence}`, steps },
+      },
+      {
+        standing: {
+          ...GROUP.standing,
+          code: "hold_blocks",
+          message: `on hold (${hold}); without it: failover`,
+          noteworthy: true,
         },
-        {
-          standing: {
-            ...GROUP.standing,
-            code: "hold_blocks",
-            message: `on hold (${hold}); without it: failover`,
-            noteworthy: true,
-          },
-        },
-      ));
+      },
+    );
     const [text, short] = [renderStatus(status, PLAIN), renderShortStatus(status, status, PLAIN)];
     for (const one of [text, short]) assert.equal(one.split(sentence).length - 1, 1, one);
     assert.match(short, /pointsman resume shop.*failed after.*route: zone a at ns1: failed/s);
