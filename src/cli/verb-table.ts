@@ -35,6 +35,7 @@ const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
     abort: async () => (await import("./verbs/abort.js")).registerAbort,
     approve: async () => (await import("./verbs/approve.js")).registerApprove,
     reject: async () => (await import("./verbs/reject.js")).registerReject,
+    enable: async () => (await import("./verbs/enable.js")).registerEnable,
     hold: async () => (await import("./verbs/hold.js")).registerHold,
     resume: async () => (await import("./verbs/resume.js")).registerResume,
     rejoin: async () => (await import("./verbs/rejoin.js")).registerRejoin,

@@ -49,7 +49,7 @@ export async function applyVersion(version: number, options: ApplyOptions, cli: 
   });
 }
 
-function requireAnswer({ yes, dryRun, json }: ApplyOptions, readsInput: boolean): void {
+export function requireAnswer({ yes, dryRun, json }: ApplyOptions, readsInput: boolean): void {
   if (yes || dryRun || (process.stdin.isTTY && !json && !readsInput)) return;
   throw new CliError(
     EXIT.usage,
@@ -69,12 +69,7 @@ async function apply(
   const say = (text: string): void => (json ? undefined : cli.out(text));
   const request = { document, by, reason, despiteTrial, allowInterruption };
   const trial = await client.tryConfig({ ...request, baseVersion: ifVersion });
-  if (trial.errors.length > 0) {
-    const errors = trial.errors.map((problem) => ({ ...problem, file }));
-    throw new CliError(EXIT.config, errors[0]?.code ?? "invalid", errors.map(formatProblem).join("\n"), {
-      errors,
-    });
-  }
+  requireValid(trial, file);
   const { baseVersion, refusal } = trial;
   const inForce = (await client.getConfig()).versions.find(({ version }) => version === baseVersion);
   say(renderTrial(trial, inForce, cli.paint));
@@ -135,7 +130,17 @@ async function apply(
   else say("every witness uses this version, and the DNS records match it");
 }
 
-function refusalError({ code, message }: NonNullable<ConfigTrial["refusal"]>, trial: ConfigTrial): CliError {
+/** Throws `CliError` if the witness found errors in the configuration, which is called `file`. */
+export function requireValid(trial: ConfigTrial, file: string): void {
+  const errors = trial.errors.map((problem) => ({ ...problem, file }));
+  if (errors[0] !== undefined)
+    throw new CliError(EXIT.config, errors[0].code, errors.map(formatProblem).join("\n"), { errors });
+}
+
+export function refusalError(
+  { code, message }: NonNullable<ConfigTrial["refusal"]>,
+  trial: ConfigTrial,
+): CliError {
   const remedy = code === "trial_failed" ? ". Correct that, or add --despite-trial if it is expected" : "";
   return new CliError(EXIT.refused, code, `${message}${remedy}`, { trial });
 }

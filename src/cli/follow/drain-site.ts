@@ -126,7 +126,7 @@ async function statusAtRest(
 }
 
 function isAt({ group }: GroupReport, site: string): boolean {
-  return group.ticket.site === site || runningPlan(group)?.to === site;
+  return (group.ticket.site ?? group.observed?.site) === site || runningPlan(group)?.to === site;
 }
 
 /** The switchovers that are needed, in the order of the configuration. */

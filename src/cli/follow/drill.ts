@@ -29,7 +29,7 @@ import type { WriteOptions } from "../request/options.js";
 import { outageSince } from "./client-outage.js";
 
 export interface DrillOptions extends WriteOptions {
-  readonly to: string;
+  readonly to?: string;
   readonly by: string;
   readonly reason?: string;
   /** Unit: ms. */
@@ -46,6 +46,7 @@ const PASS_WITHIN_MS = 15_000;
 
 interface Start {
   readonly home: string;
+  readonly to: string;
   readonly before: GroupState;
   /** The longest TTL among the groups that move. Unit: ms. */
   readonly cacheMs: number;
@@ -73,8 +74,14 @@ export async function runDrill(
   }
 }
 
+/** If none would take over, any other site: the plan for it will say what is wrong. */
+function standbyOf({ group, sites, readiness }: GroupReport): string {
+  return readiness?.to ?? (sites.find(({ site }) => site !== group.ticket.site) ?? sites[0])?.site ?? "";
+}
+
 /** Refuses a drill that could not begin, or could not come back. */
-async function checkStart(client: AdminClient, group: string, to: string): Promise<Start> {
+async function checkStart(client: AdminClient, group: string, wanted?: string): Promise<Start> {
+  const to = wanted ?? standbyOf((await client.explain({ group })).report);
   const { refusal } = await client.plan({ group, to });
   if (refusal !== null) throw notBegun(exitOfRefusal(refusal.code), refusal.code, refusal.message);
   if (!(await client.moves({ group })).kept) {
@@ -102,7 +109,7 @@ async function checkStart(client: AdminClient, group: string, to: string): Promi
         `${id}, which moves together with ${group}, is not at ${home} or could not come back there`,
       );
   }
-  return { home, before, cacheMs, clients };
+  return { home, to, before, cacheMs, clients };
 }
 
 function notBegun(exit: number, code: string, why: string): CliError {
@@ -122,7 +129,7 @@ class Drill {
   readonly #start: Start;
   readonly #group: string;
   readonly #home: string;
-  readonly #options: DrillOptions;
+  readonly #options: DrillOptions & Pick<Start, "to">;
   readonly #cli: Cli;
   readonly #interrupted: AbortSignal;
   /** The moves that have ended, successfully or not. */
@@ -135,7 +142,7 @@ class Drill {
     this.#start = start;
     this.#group = start.before.id;
     this.#home = start.home;
-    this.#options = options;
+    this.#options = { ...options, to: start.to };
     this.#cli = cli;
     this.#interrupted = cli.interrupted;
   }

@@ -1,5 +1,5 @@
 /**
- * `pointsman drill GROUP --to SITE`: move a group to another site and back, and measure both moves.
+ * `pointsman drill GROUP`: move a group to another site and back, and measure both moves.
  */
 import { type Command, Option } from "commander";
 import type { Cli } from "../../text/terminal.js";
@@ -21,7 +21,9 @@ export function registerDrill(program: Command, cli: Cli, user: string): void {
     .command("drill")
     .description("move a group to another site and back, and time both moves; interrupts the service twice")
     .addArgument(groupArgument())
-    .addOption(new Option("--to <site>", "site to test").argParser(parseName).makeOptionMandatory())
+    .addOption(
+      new Option("--to <site>", "site to test (default: the one that would take over)").argParser(parseName),
+    )
     .addOption(reasonOption())
     .addOption(
       new Option("--stay <duration>", "stay at that site for at least this long")

@@ -67,6 +67,8 @@ export const judgeTarget = verdict.judgeTarget;
 export const judgeSite = verdict.judgeSite;
 /** The verdicts on all sites of a group, in priority order (verdict.ts). */
 export const judgeGroup = verdict.judgeGroup;
+/** Whether no majority hears an agent (verdict.ts). */
+export const isUnheard = verdict.isUnheard;
 /** Whether a target was last seen down (verdict.ts). */
 export const wasLastDown = verdict.wasLastDown;
 

@@ -199,7 +199,8 @@ function switchProcedureOf(group: GroupConfig): object {
     client: 0,
   };
   const settings = Object.entries(group).filter(([key]) => !Object.hasOwn(when, key) && key !== "sites");
-  return [settings, group.sites.map((at) => ({ ...at, targets: [] }))];
+  // No preflight check runs while a group observes, so its end needs one.
+  return [settings, group.mode === "observe", group.sites.map((at) => ({ ...at, targets: [] }))];
 }
 
 function groupJobs(

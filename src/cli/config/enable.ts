@@ -1,0 +1,137 @@
+/** The steps of `enable`: change the mode in the stored configuration, try that, confirm, and wait for the primary. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { AdminClient } from "../../client/admin-client.js";
+import { AdminError } from "../../client/error.js";
+import { isUnheard } from "../../core/health/health.js";
+import type { GroupReport } from "../../core/model/admin.js";
+import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
+import { workingMode } from "../../core/model/group.js";
+import { agentsAt, agentTarget } from "../../core/model/lease.js";
+import { setOf } from "../../core/model/together.js";
+import { Deadline } from "../../io/net/deadline.js";
+import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
+import { type Cli, printable } from "../../text/terminal.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { renderTrial } from "../render/config-change.js";
+import { type EnabledMode, renderEnabled, renderEnabling } from "../render/enable.js";
+import { withClient } from "../request/ask.js";
+import { confirmed } from "../request/confirm.js";
+import { type ApplyOptions, refusalError, requireAnswer, requireValid } from "./apply.js";
+import { settingsOf } from "./documents.js";
+import { editedConfig } from "./edit.js";
+
+export interface EnableOptions extends ApplyOptions {
+  readonly approve: boolean;
+}
+
+const POLL_MS = 200;
+
+export async function enable(id: string, options: EnableOptions, cli: Cli): Promise<void> {
+  requireAnswer(options, false);
+  const mode = options.approve ? "approve" : "automatic";
+  await withClient(options, cli.note, async (client) => {
+    // Refuses an unknown group, and names the known ones.
+    await client.explain({ group: id });
+    const stored = await client.getConfig({ withDocument: true });
+    const config = settingsOf(stored);
+    const set = setOf(config, id);
+    const groups = set.length > 0 ? set : [findGroup(config, id) ?? []].flat();
+    const due = groups.filter((group) => workingMode(group) !== mode);
+    if (due.length > 0 && stored.source === "files") {
+      const message = `this cluster takes its configuration from files: write \`mode: ${mode}\` for ${id} there, or run \`pointsman config adopt\` and repeat this command`;
+      throw new CliError(EXIT.refused, "config_in_files", message);
+    }
+    const trial = due.length === 0 ? null : await changeMode(client, due, mode, options, cli);
+    const result = { group: id, mode, changed: trial !== null && !options.dryRun, trial };
+    if (options.dryRun) return options.json ? cli.json(result) : cli.out("dry run: nothing was changed");
+    const reports = await untilPlaced(client, groups, Deadline.in(options.wait));
+    const primary = reports.find(({ group }) => group.id === id)?.group.ticket.site ?? null;
+    if (options.json) cli.json({ ...result, primary });
+    else for (const report of reports) cli.out(renderEnabled(report, mode));
+  });
+}
+
+/** Shows the change and, unless this is a dry run, applies it. Throws `CliError` if it is refused or called off. */
+async function changeMode(
+  client: AdminClient,
+  groups: readonly GroupConfig[],
+  mode: EnabledMode,
+  options: EnableOptions,
+  cli: Cli,
+): Promise<ConfigTrial> {
+  const { by, reason = "pointsman enable", despiteTrial, allowInterruption, json } = options;
+  const edited = await editedConfig(client, (yaml) => {
+    for (const { id } of groups) yaml.setIn(["groups", id, "mode"], mode);
+  });
+  const request = { ...edited, by, reason, despiteTrial, allowInterruption };
+  const trial = await client.tryConfig(request);
+  requireValid(trial, "the configuration in force");
+  if (trial.refusal !== null) {
+    if (!json) cli.out(renderTrial(trial, undefined, cli.paint));
+    throw refusalError(trial.refusal, trial);
+  }
+  const reports = await reportsOf(client, groups);
+  for (const group of groups) refuseWithoutAgents(group, reports);
+  if (!json) cli.out(renderEnabling(groups, reports, mode, trial, cli.paint));
+  if (options.dryRun) return trial;
+  if (!options.yes && !(await confirmed("Enable it? [y/N] ")))
+    throw new CliError(EXIT.unfinished, "called_off", "nothing was changed");
+  await client.applyConfig(request);
+  return trial;
+}
+
+/** Only an agent can tell that its host serves, and only it can stop that. */
+function refuseWithoutAgents(config: GroupConfig, reports: readonly GroupReport[]): void {
+  if (config.mode !== "observe") return;
+  for (const { site, targets } of reports.find(({ group }) => group.id === config.id)?.sites ?? []) {
+    const isHeard = (agent: string): boolean =>
+      targets.some((one) => one.target === targetKey(config.id, site, agentTarget(agent)) && !isUnheard(one));
+    const silent = agentsAt(config, site).find((agent) => !isHeard(agent));
+    if (silent === undefined) continue;
+    const message = `agent ${silent} of site ${site} does not report, so ${config.id} keeps observing: start that agent, or add it with \`pointsman invite agent --site ${site}\``;
+    throw new CliError(EXIT.refused, "agents_missing", message);
+  }
+}
+
+async function reportsOf(
+  client: AdminClient,
+  groups: readonly GroupConfig[],
+): Promise<readonly GroupReport[]> {
+  const filter = { groups: groups.map(({ id }) => id) };
+  return printable((await client.status({ linearizable: true, filter })).groups);
+}
+
+/** Waits until each group has a primary and could be moved, or needs a person. */
+async function untilPlaced(
+  client: AdminClient,
+  groups: readonly GroupConfig[],
+  deadline: Deadline,
+): Promise<readonly GroupReport[]> {
+  let why = "no witness answers";
+  do {
+    const reports = await reportsOf(client, groups).catch((error: unknown) => {
+      if (!(error instanceof AdminError)) throw error;
+      return null;
+    });
+    for (const { group } of reports ?? []) {
+      if (group.plan?.kind !== "initial" || group.plan.status !== "failed") continue;
+      const message = `${group.id} is enabled, but making site ${group.plan.to} its primary failed: ${group.plan.endReason}. See \`pointsman status\``;
+      throw new CliError(EXIT.unfinished, "plan_failed", message);
+    }
+    const open = reports?.find(isUnderWay);
+    if (reports !== null && open === undefined) return reports;
+    why = open === undefined ? why : `${open.group.id}: ${open.standing.message}`;
+    await sleep(POLL_MS);
+  } while (deadline.leftMs > 0);
+  throw new CliError(
+    EXIT.unknown,
+    "still_running",
+    `the mode is changed, but has not taken effect yet (${why})`,
+  );
+}
+
+function isUnderWay({ group: { mode, ticket, plan, proposal }, standing }: GroupReport): boolean {
+  if (plan?.status === "running" || standing.action === "switch") return true;
+  if (ticket.site !== null) return false;
+  return mode !== "hold" && proposal === null && standing.code !== "initial_unclear";
+}

@@ -1,0 +1,53 @@
+/** `pointsman enable` against a real witness. */
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { until } from "../support/until.js";
+import { run } from "./command.js";
+import { document, startWitness } from "./run-fixture.js";
+
+test("enable shows what will change, and no hook runs before that is confirmed", async () => {
+  const { file, data, metrics } = await document("enable");
+  const promoted = `${file}.promoted`;
+  const keys = ["mode: observe", "stability: 0s", `promote: { exec: [/bin/sh, -c, "echo > ${promoted}"] }`];
+  // The witness's own metrics port is the service.
+  const text = (await readFile(file, "utf8"))
+    .replaceAll(/tcp: "[^"]+"/g, `tcp: "127.0.0.1:${metrics}"`)
+    .replace(/( *)mode: hold/, keys.map((key) => `$1${key}`).join("\n"));
+  await writeFile(file, text);
+  startWitness(file, data);
+  const ask = async (expected: number, ...words: string[]): Promise<string> => {
+    const { exit, stdout, stderr } = await run([...words, "-a", join(data, "admin.sock"), "--timeout", "1m"]);
+    assert.equal(exit, expected, stdout + stderr);
+    return stdout + stderr;
+  };
+  await until(
+    "b could take over",
+    async () => JSON.parse(await ask(0, "status", "--json")).groups[0].readiness.to === "b",
+  );
+
+  assert.match(await ask(1, "enable", "shop", "--yes"), /config adopt/);
+  await ask(0, "config", "adopt");
+  assert.match(await ask(1, "enable", "shob", "--yes"), /shop/);
+  assert.match(await ask(2, "enable", "shop"), /add --yes/);
+  assert.match(await ask(1, "drill", "shop"), /pointsman enable shop/);
+  const shown = await ask(0, "enable", "shop", "--dry-run");
+  for (const line of [
+    /first primary at a/,
+    /promote hook runs for a/,
+    /Nothing fences/,
+    /invite witness/,
+    /a is assumed to serve/,
+  ])
+    assert.match(shown, line);
+  assert.ok(!existsSync(promoted));
+
+  assert.match(await ask(0, "enable", "shop", "--yes"), /site a is primary\. Automatic failover is on/);
+  assert.ok(existsSync(promoted));
+  const again = JSON.parse(await ask(0, "enable", "shop", "--yes", "--json"));
+  assert.deepEqual(again, { group: "shop", mode: "automatic", changed: false, trial: null, primary: "a" });
+  assert.match(await ask(0, "enable", "shop", "--approve", "--yes"), /Failovers wait for your approval/);
+  assert.match(await ask(1, "config", "rollback", "1", "--yes"), /never had a primary/);
+});
