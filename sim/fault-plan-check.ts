@@ -89,6 +89,7 @@ const ENDINGS: Readonly<Record<string, Shape>> = {
   readiness: { rounds: isList },
   takeover: {},
   restore: {},
+  enable: { from: oneOf("observe", "unfenced") },
   data: {},
   none: {},
 };

@@ -61,6 +61,8 @@ export type Ending =
   | { readonly kind: "takeover" }
   /** All witnesses are replaced from a backup (restore-rounds.ts). */
   | { readonly kind: "restore" }
+  /** A live service gets agents, and is enabled (enable-rounds.ts). */
+  | { readonly kind: "enable"; readonly from: "observe" | "unfenced" }
   /** Everything is healed, and the databases must recover (data-rounds.ts). */
   | { readonly kind: "data" }
   /** It ends with the storm. */

@@ -13,6 +13,7 @@ import { DATA_KINDS, FAILSAFE_KINDS, FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KI
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
 
 export function drawPlan(seed: number): Plan {
+  if (new Dice(seed, "live service").chance(1 / 25)) return drawLivePlan(seed);
   return withData(withColdStandbys(drawWarmPlan(seed)));
 }
 
@@ -288,6 +289,19 @@ const LASTING_KINDS: readonly FaultKind[] = [
   "join",
   "document",
 ];
+
+/** A live service gets agents during a storm that leaves the members as they are. */
+function drawLivePlan(seed: number): Plan {
+  const dice = new Dice(seed, "live plan");
+  const mixed = drawMixedPlan(seed);
+  const plan = withFailsafe({ ...mixed, cluster: { ...mixed.cluster, agents: mixed.cluster.agents || 1 } });
+  return {
+    ...plan,
+    faults: plan.faults.filter(({ kind }) => !LASTING_KINDS.includes(kind) && kind !== "agent_older"),
+    served: dice.pick(faultTargetsOf(plan.cluster, dice).sites),
+    ending: { kind: "enable", from: dice.pick(["observe", "unfenced"] as const) },
+  };
+}
 
 /** A short storm that leaves the members as they are; then a takeover. */
 export function drawTakeoverPlan(seed: number): Plan {

@@ -29,6 +29,7 @@ import { watchHolds } from "./checks/holds.js";
 import { watchHooks } from "./checks/hooks.js";
 import { hasOnlyOutsiderFaults, watchHostileOutsiders } from "./checks/hostile-outsiders.js";
 import { LeaderAlarms } from "./checks/leader-alarm.js";
+import { watchLiveService } from "./checks/live-service.js";
 import { watchLogs } from "./checks/logs.js";
 import { watchMoves } from "./checks/moves.js";
 import { watchNameServer } from "./checks/name-server.js";
@@ -53,6 +54,7 @@ import { Clients } from "./clients.js";
 import { OUTLIVED, type Seen, watchCoverage } from "./coverage.js";
 import { operate, playData } from "./data-rounds.js";
 import { documentOf } from "./document.js";
+import { beforeEnabling, playEnable } from "./enable-rounds.js";
 import type { Plan } from "./fault-plan.js";
 import { FaultPlayer } from "./fault-player.js";
 import { Hosts } from "./hosts/hosts.js";
@@ -126,12 +128,13 @@ function run(plan: Plan, options: RunOptions): SimResult {
       for (const { id } of world.options.config.groups) world.coldServices.serve(id, served);
       watchFirstPrimary(world, served);
     }
-    const hosts = new Hosts(world);
+    const hosts = new Hosts(world, documentOf(plan.cluster));
     hosts.hasDirectPath = plan.cluster.relayedOnly !== true;
     probeDatabases(world, hosts);
     options.attach?.(world, hosts);
     if (plan.ending.kind === "takeover") playTakeover(plan, world, hosts);
     else if (plan.ending.kind === "restore") playRestored(plan, world, hosts);
+    else if (plan.ending.kind === "enable") playEnabled(plan, world, hosts);
     else if (play(plan, world, hosts).longestAloneMs > ALONE_MS) seen.marks.add(OUTLIVED);
   } catch (thrown) {
     const { checker, what } =
@@ -151,11 +154,21 @@ function run(plan: Plan, options: RunOptions): SimResult {
   };
 }
 
-function worldOf({ cluster, seed, loss, delayMs, diskMs, turnMs = 0, firstRelease = false }: Plan): World {
+function worldOf({
+  cluster,
+  seed,
+  loss,
+  delayMs,
+  diskMs,
+  turnMs = 0,
+  firstRelease = false,
+  ending,
+}: Plan): World {
   const limits = cluster.smallLogs ? { limits: { snapshotBytes: 6000, keepEntries: 3 } } : {};
   const release = firstRelease ? FIRST_RELEASE : THIS_RELEASE;
   const parts = cluster.smallParts === true ? { smallView: 1 } : {};
-  const config = documentOf(cluster);
+  const whole = documentOf(cluster);
+  const config = ending.kind === "enable" ? beforeEnabling(whole, ending.from) : whole;
   return new World({ seed, config, loss, delayMs, diskMs, turnMs, release, ...limits, ...parts });
 }
 
@@ -189,6 +202,19 @@ function playRestored(plan: Plan, world: World, hosts: Hosts): void {
   playRestore(scene);
   if (hasData) playData(scene);
   checkServices();
+}
+
+/** Many checkers rely on the first configuration's mode and fence. */
+function playEnabled(plan: Plan, world: World, hosts: Hosts): void {
+  keepOperatorsHonest(world, hosts.all);
+  watchStates(world);
+  watchEpochs(world);
+  watchNameServer(world);
+  watchOnePrimary(world, hosts);
+  watchLiveService(world, hosts);
+  const clients = new Clients(world);
+  const storm = new FaultPlayer(plan, { world, clients, hosts });
+  playEnable({ world, clients, hosts, play: storm }, documentOf(plan.cluster), plan.stormMs);
 }
 
 /** Every checker watches from the first event to the last. */

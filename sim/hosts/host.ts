@@ -5,6 +5,7 @@
  * when the process resumes. A killed agent's pending orders may or may not run. The kernel keeps running in any case.
  */
 import { Holder } from "../../src/core/agent/agent.js";
+import { mayStartBypassed } from "../../src/core/agent/bypass.js";
 import type { AgentEffect, AgentInput, Memory } from "../../src/core/agent/contract.js";
 import type { HandoverNote } from "../../src/core/agent/note.js";
 import type { SiteId } from "../../src/core/base/ids.js";
@@ -20,7 +21,7 @@ import { KernelGate } from "./kernel.js";
 import { olderReply, olderReport } from "./older-agent.js";
 import { SERVICES_STOP_MS, ServiceManager } from "./service-manager.js";
 
-type Order = Extract<AgentEffect, { kind: "arm" | "open" | "close" }>;
+type Order = Extract<AgentEffect, { kind: "arm" | "open" | "close" | "bypass" }>;
 
 /** How long the watched process of a host may be absent. Unit: ms. */
 export const PROCESS_CONFIRM_MS = 200;
@@ -257,6 +258,9 @@ export class Host {
       const door = gate.door(this.#around.agenda.nowMs);
       return door === null ? [] : [[group, door] as const];
     });
+    const bypassed = this.groups.filter(
+      (group) => this.gates.get(group)?.isBypassed && mayStartBypassed(this.memory[group]),
+    );
     const note = this.#note === null ? {} : { note: this.#note };
     this.#note = null;
     this.#input(incarnation, {
@@ -264,6 +268,7 @@ export class Host {
       monoMs: this.#monoMs,
       memory: this.memory,
       doors: Object.fromEntries(doors),
+      ...(bypassed.length > 0 && { bypassed }),
       deadlines: Object.fromEntries([...this.services].map(([group, one]) => [group, one.untilMonoMs])),
       databases: Object.fromEntries(
         [...this.databases].map(([group, { database }]) => [
@@ -293,8 +298,21 @@ export class Host {
       database.kill();
       if (Number.isFinite(database.leftMs)) database.leftMs = Number.NEGATIVE_INFINITY;
     }
-    for (const gate of this.gates.values()) gate.close();
+    for (const [group, gate] of this.gates) {
+      gate.close();
+      gate.isBypassed = this.memory[group]?.ungated === true;
+    }
     this.#note = null;
+  }
+
+  /** Makes it a host that serves without an agent, and never had one. `start` adds the agent. */
+  removeAgent(): void {
+    this.kill();
+    this.memory = {};
+    for (const gate of this.gates.values()) {
+      gate.close();
+      gate.isBypassed = true;
+    }
   }
 
   #disturb(): void {
@@ -442,6 +460,7 @@ export class Host {
       case "arm":
       case "open":
       case "close":
+      case "bypass":
         this.#orders.push(effect);
         if (effect.kind === "arm") this.#armedForMs = effect.forMs;
         if (this.#orders.length === 1) this.#next(incarnation);
@@ -543,7 +562,8 @@ export class Host {
     const gate = this.gates.get(order.group);
     if (order.kind === "arm") gate?.arm(order.slot, order.forMs, this.#around.agenda.nowMs);
     else if (order.kind === "open") gate?.open(order.slot, order.epoch);
-    else gate?.close();
+    else if (order.kind === "close") gate?.close();
+    else if (gate !== undefined) gate.isBypassed = true;
     this.#around.changed(this, order);
   }
 }

@@ -22,6 +22,8 @@ export class KernelGate {
   #slots: readonly [SlotState, SlotState] = [shut(), shut()];
   /** Under which epoch a door was opened last. */
   epoch = 0;
+  /** Everything passes: no agent has run here yet, or it leaves the traffic alone. */
+  isBypassed = false;
 
   constructor(clock: MachineClock, dice: Dice) {
     this.#clock = clock;
@@ -39,10 +41,12 @@ export class KernelGate {
     this.#slots[slot].isOpen = true;
     this.#slots[slot === 0 ? 1 : 0].isOpen = false;
     this.epoch = epoch;
+    this.isBypassed = false;
   }
 
   close(): void {
     this.#slots = [shut(), shut()];
+    this.isBypassed = false;
   }
 
   /** Both clocks of a machine share one oscillator, so they have the same drift. */
@@ -58,7 +62,7 @@ export class KernelGate {
     return this.passes(nowMs) ? { slot, leftMs: Math.floor(leftMs) } : null;
   }
 
-  /** Traffic passes now. */
+  /** Traffic passes now under a lease. */
   passes(nowMs: number): boolean {
     const [monoMs, wallMs] = [this.#clock.monoMs(nowMs), this.#wallMs(nowMs)];
     return this.#slots.some((one) => one.isOpen && monoMs < one.endsAtMonoMs && wallMs < one.endsAtWallMs);

@@ -22,6 +22,14 @@ export function epochPath(directory: string): string {
   return join(directory, NAME);
 }
 
+/** The groups whose gates the leader has let this host bypass. Writes nothing; none if the file cannot be read. */
+export async function ungatedGroups(directory: string, owner: Owner): Promise<readonly string[]> {
+  const read = await readEpochs(epochPath(directory), owner).catch(() => null);
+  return Object.entries(read?.memory ?? {}).flatMap(([group, { ungated }]) =>
+    ungated === true ? [group] : [],
+  );
+}
+
 export interface OpenedEpochs {
   readonly file: EpochFile;
   /** Empty on a blank disk. */
@@ -67,9 +75,17 @@ export class EpochFile {
   /** Makes them durable; one call at a time. Rejects with a StorageError. */
   async write(memory: Memory): Promise<void> {
     const all = { ...this.#known, ...memory };
-    const each = (of: keyof GroupMemory): Content["epochs"] =>
+    const each = (of: "seen" | "own"): Content["epochs"] =>
       Object.fromEntries(Object.entries(all).map(([group, epochs]) => [group, epochs[of]]));
-    const content: Content = { ...this.#owner, epochs: each("seen"), own: each("own") };
+    const marks = Object.entries(all).flatMap(([group, { ungated }]) =>
+      ungated === undefined ? [] : [[group, ungated]],
+    );
+    const content: Content = {
+      ...this.#owner,
+      epochs: each("seen"),
+      own: each("own"),
+      ...(marks.length > 0 && { ungated: Object.fromEntries(marks) }),
+    };
     try {
       await replaceFile(this.#path, `${JSON.stringify(content)}\n`);
     } catch (thrown) {
@@ -104,7 +120,9 @@ async function readEpochs(path: string, owner: Owner): Promise<Omit<OpenedEpochs
     );
   }
   const memory = Object.entries(found.epochs).map(([group, seen]): [string, GroupMemory] => {
-    return [group, { seen: epoch(seen), own: epoch(ownValue(found.own, group) ?? 0) }];
+    const ungated = ownValue(found.ungated ?? {}, group);
+    const own = epoch(ownValue(found.own, group) ?? 0);
+    return [group, { seen: epoch(seen), own, ...(typeof ungated === "boolean" && { ungated }) }];
   });
   return { memory: Object.fromEntries(memory), notice: null };
 }
@@ -116,6 +134,7 @@ interface Content {
   readonly epochs: Readonly<Record<string, number>>;
   /** This host's own epoch, as long as there is something to undo. */
   readonly own: Readonly<Record<string, number>>;
+  readonly ungated?: Readonly<Record<string, unknown>> | undefined;
 }
 
 /** Parses the file; null if it is not in this program's format. */
@@ -126,10 +145,10 @@ function contentOf(text: string): Content | null {
   } catch {
     return null;
   }
-  const { cluster, agent, epochs, own = {} } = value ?? {};
+  const { cluster, agent, epochs, own = {}, ungated } = value ?? {};
   if (typeof cluster !== "string" || typeof agent !== "string") return null;
   if (!areEpochs(epochs) || !areEpochs(own)) return null;
-  return { cluster, agent, epochs, own };
+  return { cluster, agent, epochs, own, ungated };
 }
 
 function areEpochs(value: unknown): value is Readonly<Record<string, number>> {

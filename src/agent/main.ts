@@ -10,6 +10,7 @@ import { randomInt } from "node:crypto";
 import type { AgentConfig } from "../config/agent-file.js";
 import { commandsOfAgent } from "../config/commands.js";
 import { Holder } from "../core/agent/agent.js";
+import { mayStartBypassed } from "../core/agent/bypass.js";
 import type { AgentEvent } from "../core/agent/contract.js";
 import type { HandoverNote } from "../core/agent/note.js";
 import { lookup } from "../core/model/group.js";
@@ -28,7 +29,7 @@ import { forgetRemovedDatabases, HostedDatabase, openDatabases } from "./databas
 import { EpochFile, epochPath, type OpenedEpochs } from "./epoch-file.js";
 import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
-import { addressesFound } from "./host/found-addresses.js";
+import { addressesFound, followAddresses } from "./host/found-addresses.js";
 import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
@@ -130,7 +131,7 @@ export async function startAgent(
     release ??= await claimName(`${cluster}/${agent}`, NAME_MS);
     isHostTaken = true;
     forgetRemovedDatabases(config);
-    const { turn, doors } = await host.start();
+    const { turn, doors, bypassed = [] } = await host.start(await newGroups(config));
     const deadlines: Record<string, number> = {};
     for (const [group, services] of host.services) deadlines[group] = await services.adopt();
     const saved = loadNote(config, turn);
@@ -143,7 +144,10 @@ export async function startAgent(
     );
     for (const problem of await balancers.prepare()) log.warn({ code: "balancer_failed" }, problem);
     const isResuming = saved !== null || doors.size > 0;
-    const until = groups.length === 0 ? "" : "; it lets no traffic in until the witnesses give it a ticket";
+    const until =
+      groups.length === 0 || bypassed.length > 0
+        ? ""
+        : "; it lets no traffic in until the witnesses give it a ticket";
     log.info(
       { site, groups: groups.map(({ group }) => group), data: config.dataDir },
       `agent ${agent} of site ${site} started${isResuming ? "; it continues where the previous process left off" : until}`,
@@ -152,7 +156,7 @@ export async function startAgent(
       [...opened].map(([group, one]) => [group, new HostedDatabase(config, group, one, log)]),
     );
     const parts = { host, databases, balancers, epochs, release, found, tls, pins, links, incarnation };
-    return run(config, log, { ...parts, doors, deadlines, note: saved?.note });
+    return run(config, log, { ...parts, doors, bypassed, deadlines, note: saved?.note });
   } catch (thrown) {
     links?.transport.close();
     // Until then the host may be another process's.
@@ -160,6 +164,22 @@ export async function startAgent(
     release?.();
     throw thrown;
   }
+}
+
+/**
+ * The groups whose gates have never taken effect here. After a damaged file, or beside a group that has been removed
+ * and may only be renamed, nothing counts as new.
+ */
+async function newGroups(config: AgentConfig): Promise<readonly string[]> {
+  const { memory, notice } = await EpochFile.read(config.dataDir, config);
+  const names = config.groups.map(({ group }) => group);
+  const isInDoubt =
+    notice !== null ||
+    Object.entries(memory).some(([name, one]) => !names.includes(name) && !mayStartBypassed(one));
+  return names.filter((name) => {
+    const known = lookup(memory, name);
+    return isInDoubt ? known?.ungated === true : mayStartBypassed(known);
+  });
 }
 
 interface Parts {
@@ -175,6 +195,7 @@ interface Parts {
   /** What served the groups here until now. */
   readonly found: Readonly<Record<string, string>>;
   readonly doors: HostStart["doors"];
+  readonly bypassed: readonly string[];
   readonly deadlines: Readonly<Record<string, number>>;
   readonly note: HandoverNote | undefined;
 }
@@ -186,13 +207,14 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const { transport } = links;
   const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
   const unleased = Object.keys(deadlines).filter((group) => deadlines[group] === Number.POSITIVE_INFINITY);
+  const running = Object.fromEntries(unleased.map((group) => [group, "runs the group's services"]));
   const holder = new Holder({
     agent,
     site,
     incarnation,
     groups: groups.map(({ group }) => group),
     ...(config.listen === undefined ? {} : { address: config.listen }),
-    found: { ...Object.fromEntries(unleased.map((group) => [group, "runs the group's services"])), ...found },
+    found: { ...running, ...found },
     watches,
     services: Object.fromEntries([...host.services].map(([group, { needMs }]) => [group, needMs])),
   });
@@ -282,6 +304,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     kind: "restored",
     monoMs: monoMs(),
     memory: epochs.memory,
+    bypassed: parts.bypassed,
     deadlines,
     databases: Object.fromEntries([...databases].map(([group, one]) => [group, one.adopt()])),
     doors: Object.fromEntries(
@@ -301,6 +324,13 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
       runtime.post({ kind: "data_read", group, facts });
     }, ending.signal);
   }
+  void followAddresses(
+    groups,
+    (group) => host.isBypassed(group),
+    found,
+    (now) => runtime.post({ kind: "found", found: { ...running, ...now } }),
+    ending.signal,
+  );
   const headStart = setTimeout(
     () => {
       preflight.start();
@@ -363,6 +393,11 @@ function monoMs(): number {
 
 function logEvent(log: Log, event: AgentEvent): void {
   if (event.kind === "warning") return log.warn({ code: event.code }, event.message);
+  if (event.kind === "bypassed")
+    return log.info(
+      { group: event.group },
+      `${event.group}: the traffic of this host is left alone until it has a lease, or another site is primary`,
+    );
   if (event.kind === "services")
     return log.info(
       { event: "services", group: event.group },

@@ -17,7 +17,7 @@ import type { Host } from "./host/contract.js";
 
 /** What the effects need from the environment. */
 export interface AgentWorld {
-  readonly host: Pick<Host, "arm" | "open" | "close" | "runServices" | "hook">;
+  readonly host: Pick<Host, "arm" | "open" | "close" | "bypass" | "runServices" | "hook">;
   readonly databases?: ReadonlyMap<string, Pick<HostedDatabase, "run" | "setDeadline">>;
   /** Rejects when the disk fails: then it is tried again. */
   persist(memory: Memory): Promise<void>;
@@ -129,6 +129,8 @@ export class AgentRuntime {
         return this.carryOut(effect.op, world.host.open(effect));
       case "close":
         return this.carryOut(effect.op, world.host.close(effect));
+      case "bypass":
+        return this.carryOut(effect.op, world.host.bypass(effect));
       case "deadline":
         return void world.host.runServices(effect);
       case "start":

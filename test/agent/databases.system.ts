@@ -185,7 +185,14 @@ test("a handover cancels a long rejoin, and waits for its end", options, async (
   const runtime: AgentRuntime = new AgentRuntime(
     new Holder({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] }),
     {
-      host: { arm: obey, open: obey, close: obey, runServices: obey, hook: async () => done("") },
+      host: {
+        arm: obey,
+        open: obey,
+        close: obey,
+        bypass: async () => null,
+        runServices: obey,
+        hook: async () => done(""),
+      },
       databases: new Map([["shop", open()]]),
       persist: async () => {},
       onDiskFailed() {},

@@ -27,6 +27,7 @@ function stage(
         arm: () => done("arm"),
         open: ({ epoch: at }) => done(`open ${at}`),
         close: () => done("close"),
+        bypass: async () => null,
         hook,
       },
       persist: async (memory) => {

@@ -10,6 +10,7 @@ import { ELECTIONS } from "./catalogue/elections.js";
 import { FAILSAFE } from "./catalogue/failsafe.js";
 import { HEARTBEATS_AND_WEIGHTS } from "./catalogue/heartbeats-and-weights.js";
 import { HOLDS } from "./catalogue/holds.js";
+import { LIVE_SERVICE } from "./catalogue/live-service.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
 import { MOVES } from "./catalogue/moves.js";
@@ -46,6 +47,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FAILSAFE,
   ...SERVICES,
   ...DATA,
+  ...LIVE_SERVICE,
   ...TAKEOVER,
   ...OUTSIDERS,
   ...UPGRADES,

@@ -57,6 +57,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   S: "The failsafe",
   X: "Services under the lease",
   Z: "Databases",
+  I: "Observed groups, and new agents on a live service",
   O: "Takeovers",
   H: "Hostile services, name servers, strangers and clients",
   U: "Upgrades, and members of two releases",

@@ -33,6 +33,8 @@ export interface HostStart {
   readonly turn: number | null;
   /** By group: the doors that it adopted. */
   readonly doors: ReadonlyMap<string, AdoptedDoor>;
+  /** The groups whose traffic it leaves alone. */
+  readonly bypassed?: readonly string[];
 }
 
 type Order<K extends AgentEffect["kind"]> = Omit<Extract<AgentEffect, { readonly kind: K }>, "kind" | "op">;
@@ -47,8 +49,9 @@ export interface Host {
   /**
    * Adopts the open gates of unchanged groups, shuts all others, and begins to remove what was behind those. Rejects
    * with a HostError when the host cannot hold a gate at all (no nftables, no permission): then nothing may be served.
+   * `fresh`: the groups whose gates are bypassed instead, unless they are in effect already.
    */
-  start(): Promise<HostStart>;
+  start(fresh?: readonly string[]): Promise<HostStart>;
   /** After `start`: ends what the previous process left running and this one's file no longer names. */
   inherit(note: HostNote): void;
   /** Resolves when the timer runs in the kernel: only then may the lease be requested. Null, or what went wrong. */
@@ -59,6 +62,8 @@ export interface Host {
    * Null as soon as nothing passes any more; failed cleanup behind the gate is reported as a problem, not a failure.
    */
   close(order: Order<"close">): Promise<string | null>;
+  /** Null, or what went wrong. */
+  bypass(order: Order<"bypass">): Promise<string | null>;
   /** Moves the deadline of a group's services, or starts or stops them. Null, or what went wrong. */
   runServices(
     effect: Extract<AgentEffect, { readonly kind: "deadline" | "start" | "stop" }>,

@@ -26,6 +26,7 @@ export interface ListedDoor {
 export interface ListedGroup {
   readonly addresses: readonly GuardedAddress[];
   readonly door: ListedDoor | null;
+  readonly isBypassed?: true;
 }
 
 export interface GateListing {
@@ -50,7 +51,11 @@ export function readListing(text: string): GateListing {
   for (const [name, rules] of chains) {
     if (!name.startsWith("gate-")) continue;
     const group = name.slice("gate-".length);
-    groups.set(group, { addresses: [], door: doorOf(group, rules, sets) });
+    groups.set(group, {
+      addresses: [],
+      door: doorOf(group, rules, sets),
+      ...(rules[0] === "return" && { isBypassed: true }),
+    });
   }
   for (const rule of chains.get("arrive") ?? []) {
     const [, device = "", several, one = "", group = ""] = GUARD.exec(rule) ?? [];

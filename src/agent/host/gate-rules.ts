@@ -151,6 +151,11 @@ export class GateRules {
     return this.#rewrite(group, [`meta protocol @${leaseSet(group.group, slot)}${time} return`]);
   }
 
+  /** Lets all traffic of these groups pass. */
+  bypass(names: ReadonlySet<string>): string[] {
+    return this.groups.flatMap((group) => (names.has(group.group) ? this.#rewrite(group, ["return"]) : []));
+  }
+
   /** Blocks all traffic. */
   shut(group: GroupResources): string[] {
     return this.#rewrite(group, []);

@@ -58,18 +58,19 @@ export interface GateStart {
 /**
  * Covers the time between boot and the agent's start: installs the tables with all gates shut. If they already exist,
  * changes nothing and returns false, since an agent may be serving through them. Rejects with `hands_no_nft`.
+ * `bypassed`: the groups whose traffic the agent leaves alone.
  */
-export async function installShutGate({
-  cluster,
-  agent,
-  groups,
-}: Pick<GateOptions, "cluster" | "agent" | "groups">): Promise<boolean> {
+export async function installShutGate(
+  { cluster, agent, groups }: Pick<GateOptions, "cluster" | "agent" | "groups">,
+  bypassed: readonly string[] = [],
+): Promise<boolean> {
   // Optional kernel features only matter to a gate that opens; the agent detects them and installs its own.
   const rules = new GateRules(tableName(cluster, agent), groups, { egress: false, time: false });
   const shell = new NftShell();
   try {
     const turn = randomTurn();
-    const answer = await shell.ask(`${oneLine(rules.buildFirst(turn))}\nlist set inet ${rules.table} turn`);
+    const text = [rules.buildFirst(turn), ...rules.bypass(new Set(bypassed))].join("\n");
+    const answer = await shell.ask(`${oneLine(text)}\nlist set inet ${rules.table} turn`);
     const found = turnIn(answer);
     if (found === null) throw refusedHost(answer);
     return found === turn;
@@ -91,6 +92,8 @@ export class Gate {
   readonly #open = new Map<string, Slot>();
   /** By group and slot: the wall-clock time at which the slot expires. */
   readonly #until = new Map<string, number>();
+  /** The groups whose traffic passes without a lease, also when the tables are installed again. */
+  #bypassed = new Set<string>();
   #features: GateFeatures | null = null;
   #rules: GateRules | null = null;
   #turn = 0;
@@ -115,8 +118,12 @@ export class Gate {
     });
   }
 
-  /** Takes the tables over, or installs them. Rejects with `hands_no_nft` when it cannot hold a gate at all. */
-  async start(): Promise<GateStart> {
+  /**
+   * Takes the tables over, or installs them. Rejects with `hands_no_nft` when it cannot hold a gate at all. `fresh`:
+   * the groups whose gates are bypassed, unless they are in effect already.
+   */
+  async start(fresh: readonly string[] = []): Promise<GateStart> {
+    this.#bypassed = new Set(fresh);
     const found = await this.#enqueue(() => this.#takeOver());
     if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
     this.#checkTimer = setInterval(() => {
@@ -165,15 +172,30 @@ export class Gate {
   /** Lets traffic in while the timer of this slot runs, ignoring the other slot. */
   open(group: GroupResources, slot: Slot): Promise<void> {
     return this.#enqueue(async () => {
+      this.#bypassed.delete(group.group);
       await this.#change(this.#installed().open(group, slot, this.#until.get(`${group.group} ${slot}`) ?? 0));
       this.#open.set(group.group, slot);
     });
+  }
+
+  /** Lets everything in, until the next `open` or `shut`. */
+  bypass({ group }: GroupResources): Promise<void> {
+    return this.#enqueue(async () => {
+      if (this.isBypassed(group)) return;
+      await this.#change(this.#installed().bypass(new Set([group])));
+      this.#bypassed.add(group);
+    });
+  }
+
+  isBypassed(group: string): boolean {
+    return this.#bypassed.has(group);
   }
 
   /** Lets nothing in, and ends both timers. */
   shut(group: GroupResources): Promise<void> {
     return this.#enqueue(async () => {
       const rules = this.#installed();
+      this.#bypassed.delete(group.group);
       await this.#change([...rules.shut(group), ...rules.disarm(group)]);
       this.#open.delete(group.group);
     });
@@ -186,7 +208,9 @@ export class Gate {
   async stop(isTidy: boolean): Promise<void> {
     if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
     await this.#enqueue(async () => {
-      const fenced = this.#options.groups.filter(({ ports }) => ports !== null);
+      const fenced = this.#options.groups.filter(
+        ({ group, ports }) => ports !== null && !this.isBypassed(group),
+      );
       try {
         if (this.#rules === null || !isTidy) return;
         if (fenced.length === 0) await this.#ask(removeTables(this.#table).join("; "));
@@ -226,6 +250,7 @@ export class Gate {
     const turn = await this.#takeTurn();
     if (turn === null) return { features: await this.#installAll(), turn, doors: new Map() };
     const { listing, doors } = await this.#survey();
+    for (const [name, { isBypassed }] of listing.groups) if (!isBypassed) this.#bypassed.delete(name);
     const features = await this.#keepTables(listing, doors);
     if (features === null) return { features: await this.#installAll(), turn, doors: new Map() };
     for (const [name, { door }] of listing.groups) if (door !== null) this.#open.set(name, door.slot);
@@ -277,7 +302,12 @@ export class Gate {
           const door = doors.get(group.group);
           return door === undefined ? [] : rules.open(group, door.slot, door.untilWallMs);
         });
-        const text = [rules.rewrite(listing.tables, kept), rules.sign(fingerprints(rules)), ...reopen];
+        const text = [
+          rules.rewrite(listing.tables, kept),
+          rules.sign(fingerprints(rules)),
+          ...reopen,
+          ...rules.bypass(this.#bypassed),
+        ];
         try {
           await this.#change([oneLine(text.join("\n"))]);
         } catch (error) {
@@ -305,7 +335,9 @@ export class Gate {
   async #install(features: GateFeatures, groups = this.#options.groups): Promise<GateFeatures> {
     const rules = new GateRules(this.#table, groups, features);
     const turn = randomTurn();
-    const text = `${rules.build(turn)}\n${rules.sign(fingerprints(rules))}`;
+    const text = [rules.build(turn), rules.sign(fingerprints(rules)), ...rules.bypass(this.#bypassed)].join(
+      "\n",
+    );
     const answer = await this.#ask(`${oneLine(text)}\n${this.#turnQuery()}`);
     if (turnIn(answer) !== turn) throw refusedHost(answer);
     this.#turn = turn;

@@ -63,11 +63,12 @@ export class LinuxHost implements Host {
       for (const { message } of await services.faults()) throw new HostError("hands_unit_unfit", message);
   }
 
-  async start(): Promise<HostStart> {
+  async start(fresh: readonly string[] = []): Promise<HostStart> {
     // An agent that only changes balancers needs no nftables.
     if (this.#groups.size === 0) return { turn: await this.#gate.dismantle(), doors: new Map() };
     // The gate comes first: once it is ours, the rest may take its time.
-    const { features, turn, doors } = await this.#gate.start();
+    const { features, turn, doors } = await this.#gate.start(fresh);
+    const bypassed = fresh.filter((name) => this.isBypassed(name));
     const { egress, time } = features;
     if (!egress)
       this.#weak(
@@ -77,17 +78,17 @@ export class LinuxHost implements Host {
       this.#weak("a host that wakes up from sleep may serve for a moment: preventing that needs Linux 5.4");
     for (const [name, group] of this.#groups) {
       const door = doors.get(name);
-      if (door === undefined) group.start();
-      else group.adopt(door.untilMs);
+      if (door !== undefined) group.adopt(door.untilMs);
+      else if (!this.isBypassed(name)) group.start();
     }
-    if (this.#watchdog === null) return { turn, doors };
+    if (this.#watchdog === null) return { turn, doors, bypassed };
     await this.#watchdog.start();
     this.#feeding = setInterval(() => {
       // If a lease has expired and its gate is not confirmed shut, only a reset is certain to stop traffic.
       if (![...this.#groups.values(), ...this.services.values()].some((one) => one.isOverdue))
         this.#watchdog?.feed();
     }, FEED_MS);
-    return { turn, doors };
+    return { turn, doors, bypassed };
   }
 
   inherit({ watchdog, bird }: HostNote): void {
@@ -112,6 +113,14 @@ export class LinuxHost implements Host {
 
   close({ group }: Parameters<Host["close"]>[0]): Promise<string | null> {
     return this.#carryOut(group, (work) => work.close());
+  }
+
+  bypass({ group }: Parameters<Host["bypass"]>[0]): Promise<string | null> {
+    return this.#carryOut(group, (work) => work.bypass());
+  }
+
+  isBypassed(group: string): boolean {
+    return this.#gate.isBypassed(group);
   }
 
   runServices(effect: Parameters<Host["runServices"]>[0]): Promise<string | null> {
@@ -151,12 +160,13 @@ export class LinuxHost implements Host {
   async stop(): Promise<void> {
     if (this.#groups.size === 0) return;
     const groups = [...this.#groups.values()];
-    await Promise.all(groups.map((group) => group.close().catch(() => {})));
+    const gated = [...this.#groups].filter(([name]) => !this.isBypassed(name));
+    await Promise.all(gated.map(([, group]) => group.close().catch(() => {})));
     const isTidy = (await Promise.all(groups.map((group) => group.end()))).every((one) => one);
     await this.#gate.stop(isTidy);
     // Without a watchdog they are left to their deadline, so that an agent that is back in time has restarted nothing.
     if (this.#feeding !== null)
-      await Promise.allSettled([...this.services.values()].map((one) => one.stop()));
+      await Promise.allSettled(gated.map(([name]) => this.services.get(name)?.stop()));
     if (this.#feeding !== null) clearInterval(this.#feeding);
     if (!groups.some((group) => group.isOverdue) && !this.#mayServicesRun) this.#watchdog?.stop();
   }
@@ -179,7 +189,7 @@ export class LinuxHost implements Host {
   }
 
   get #mayServicesRun(): boolean {
-    return [...this.services.values()].some(({ mayRun }) => mayRun);
+    return [...this.services].some(([name, { mayRun }]) => mayRun && !this.isBypassed(name));
   }
 
   #bird(): HostNote["bird"] {

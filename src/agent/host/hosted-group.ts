@@ -132,7 +132,7 @@ export class HostedGroup {
       this.#armed.set(slot, { forMs, untilMs });
       // The ticket is held here already: the addresses are added behind the shut gate while the lease request is in
       // flight.
-      if (this.#lease === null) {
+      if (this.#lease === null && !this.#gate.isBypassed(this.#group.group)) {
         if (hostMs() < this.#answerByMs) this.#answerByMs = hostMs() + forMs * UNANSWERED_SHARE;
         soon(() => {
           this.#addresses.take(forMs).catch(() => {
@@ -171,6 +171,10 @@ export class HostedGroup {
     });
     void this.#enqueue(() => new Promise<void>((resolve) => soon(() => resolve(this.#release()))));
     return shut;
+  }
+
+  bypass(): Promise<void> {
+    return this.#enqueue(() => this.#gate.bypass(this.#group));
   }
 
   /** A link has recovered. */

@@ -133,9 +133,13 @@ async function installRules(config: AgentConfig): Promise<string> {
   const { tableName } = await import("../../agent/host/gate-rules.js");
   const { HostError } = await import("../../agent/host/host-error.js");
   const table = tableName(config.cluster, config.agent);
+  const { ungatedGroups } = await import("../../agent/epoch-file.js");
+  const bypassed = await ungatedGroups(config.dataDir, config);
+  const except =
+    bypassed.length === 0 ? "" : `, except that of ${bypassed.join(", ")} (only observed so far)`;
   try {
-    return (await installShutGate(config))
-      ? `table inet ${table} is installed and blocks the traffic; an agent opens it`
+    return (await installShutGate(config, bypassed))
+      ? `table inet ${table} is installed and blocks the traffic${except}; an agent opens it`
       : `table inet ${table} already exists and was not changed`;
   } catch (error) {
     if (error instanceof HostError) throw new CliError(EXIT.unavailable, error.code, error.message);

@@ -7,7 +7,7 @@
  * docs/protocol.md has the proof.
  *
  * Invariants: an epoch is on disk before anything is requested or done under it; nothing from a lower epoch is obeyed,
- * even after a restart; after a start, every gate is adopted or closed before any lease is requested.
+ * even after a restart; after a start, every gate is adopted, bypassed or closed before any lease is requested.
  */
 import { assert, assertNever } from "../base/assert.js";
 import { type Epoch, epoch, type LogIndex, logIndex, type SiteId } from "../base/ids.js";
@@ -15,6 +15,7 @@ import type { AgentGroupReply, AgentGroupReport, AgentReply, AgentReport, Order 
 import { lookup } from "../model/group.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/lease.js";
 import { cutFaultText, FAULTS_MAX, type HostFault } from "../model/readiness.js";
+import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, withBypass } from "./bypass.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
 import { Database } from "./database.js";
 import { Gate } from "./gate.js";
@@ -94,7 +95,9 @@ export class Holder {
   private groups: readonly HeldGroup[] = [];
   private exchange: PanelExchange;
   private terms: LeaseTerms = LEASE_DEFAULTS.wan;
+  private found: Readonly<Record<string, string>>;
   private monoMs = 0;
+  private startedAtMonoMs = 0;
   private asleepMs: number | null = null;
   private seq = 0;
   private writes = 0;
@@ -110,6 +113,7 @@ export class Holder {
 
   constructor(options: HolderOptions) {
     this.options = options;
+    this.found = options.found ?? {};
     this.exchange = new PanelExchange(options, this.context, [], 0);
   }
 
@@ -190,6 +194,9 @@ export class Holder {
         for (const { database } of this.groups)
           database?.onDone(input.run, input.outcome, input.facts, monoMs);
         return;
+      case "found":
+        this.found = input.found;
+        return;
       case "checked":
         return this.onChecked(input.group, input.faults);
       case "watched":
@@ -213,6 +220,7 @@ export class Holder {
     const { monoMs, doors = {}, note } = restored;
     assert(this.groups.length === 0, "restored twice");
     this.monoMs = monoMs;
+    this.startedAtMonoMs = monoMs;
     this.heardIndex = note?.heardIndex ?? this.heardIndex;
     this.terms = note?.terms ?? this.terms;
     const noted = new Map(note?.groups.map((one) => [one.group, one]));
@@ -221,7 +229,8 @@ export class Holder {
     for (const group of this.groups) {
       const door = lookup(doors, group.id);
       const { own } = group.memory;
-      if (door === undefined || own === NONE) group.gate.close("a new incarnation of the agent begins");
+      if (restored.bypassed?.includes(group.id)) group.gate.bypass();
+      else if (door === undefined || own === NONE) group.gate.close("a new incarnation of the agent begins");
       else group.gate.adopt(door, own, monoMs);
       const reply = noted.get(group.id)?.reply ?? null;
       if (reply !== null)
@@ -250,7 +259,7 @@ export class Holder {
   }
 
   private closeAll(reason: string): void {
-    for (const { gate } of this.groups) gate.close(reason);
+    for (const { gate } of this.groups) gate.dropLeases(reason);
   }
 
   /** A reply to another incarnation, or from an older state than the last one, is dropped. */
@@ -287,6 +296,12 @@ export class Holder {
     group.reply = kept;
     group.database?.onReply(kept, this.monoMs);
     if (group.promises.onReply(reply, this.monoMs)) this.context.isReportDue = true;
+    const { gate } = group;
+    const isBypassed = isBypassedAfter(reply, this.options.site, group.memory, gate.isBypassed);
+    if (isBypassed && !gate.isBypassed) gate.bypass();
+    if (gate.isBypassed && !isBypassed) gate.close("from now on it needs a lease");
+    if (isBypassed && group.memory.ungated !== true)
+      this.context.publish({ kind: "bypassed", group: group.id });
     const { seen, own } = group.memory;
     const isPast = reply.held !== null && reply.held < seen;
     if (isPast !== group.isRefusing) this.refuse(group, isPast ? reply.held : null);
@@ -295,7 +310,11 @@ export class Holder {
     // An ended epoch stays ended, even if the witnesses are restored to an earlier state.
     const next = reply.over === NONE ? NONE : reply.over + 1;
     const mine = isPast ? NONE : (reply.held ?? coming);
-    group.memory = { seen: epoch(Math.max(seen, mine, next)), own: epoch(Math.max(own, mine)) };
+    group.memory = {
+      ...group.memory,
+      seen: epoch(Math.max(seen, mine, next)),
+      own: epoch(Math.max(own, mine)),
+    };
     // A planned move waits for the report that names its epoch.
     if (coming > seen) this.context.isReportDue = true;
     group.ended = group.gate.onReply(reply, isPast ? null : reply.held, this.monoMs) ?? group.ended;
@@ -344,8 +363,7 @@ export class Holder {
   private runServices({ services, database, gate, orders, reply, memory }: HeldGroup): void {
     if (services === undefined) return;
     const { monoMs } = this;
-    const isBeforeTicket = reply?.over === NONE && reply.primary === null;
-    const isElsewhere = reply !== null && !isBeforeTicket && reply.primary !== this.options.site;
+    const isElsewhere = reply !== null && !isBeforeTicket(reply) && reply.primary !== this.options.site;
     services.update(monoMs, {
       leaseEndMonoMs: gate.leaseEnd(monoMs),
       stopMs: reply === null ? null : (reply.stopMs ?? 0),
@@ -354,6 +372,18 @@ export class Holder {
       mayServe: reply?.serve === true && database?.blocksClients !== true,
       promotion: orders.promotion,
     });
+  }
+
+  /** A bypass lasts only with the leader's consent, which is remembered. */
+  private noteBypass(group: HeldGroup): void {
+    const { gate } = group;
+    group.memory = withBypass(group.memory, gate.isBypassed, group.reply);
+    if (
+      gate.isBypassed &&
+      group.memory.ungated !== true &&
+      this.monoMs - this.startedAtMonoMs >= FIRST_WORD_MS
+    )
+      gate.close("no leader has answered since the agent started");
   }
 
   /** An epoch that is over and undone need not be remembered after a restart. */
@@ -382,7 +412,10 @@ export class Holder {
   private advance(): void {
     const { monoMs, terms } = this;
     if (this.stoppingUntilMonoMs !== null) return this.stop(this.stoppingUntilMonoMs);
-    for (const group of this.groups) this.forget(group);
+    for (const group of this.groups) {
+      this.forget(group);
+      this.noteBypass(group);
+    }
     this.persist();
     for (const group of this.groups) {
       group.gate.tick(monoMs, terms, group.durable.own);
@@ -411,8 +444,8 @@ export class Holder {
   private persist(): void {
     const last = [...this.writing.values()].at(-1);
     const isWritten = ({ id, memory, durable }: HeldGroup): boolean => {
-      const { seen, own } = last?.[id] ?? durable;
-      return seen === memory.seen && own === memory.own;
+      const { seen, own, ungated } = last?.[id] ?? durable;
+      return seen === memory.seen && own === memory.own && ungated === memory.ungated;
     };
     if (this.groups.every(isWritten)) return;
     const write = ++this.writes;
@@ -443,6 +476,7 @@ export class Holder {
     orders,
     watches,
     memory: { seen },
+    durable,
     services,
     database,
     ordered,
@@ -458,10 +492,13 @@ export class Holder {
     // After the first epoch, anything left by an earlier incarnation is Pointsman's own.
     // Beside running services, `found` says that they have never had a lease. That must not depend on the disk.
     const isFound = services?.isStopped === false ? services.isOpenEnded : seen === NONE;
-    const found = isFound ? lookup(this.options.found ?? {}, id) : undefined;
+    const found = isFound ? lookup(this.found, id) : undefined;
     const outcomes =
       services === undefined || promotion === undefined ? orders.outcomes : services.outcomesOf(promotion);
+    const onDisk = [durable, ...[...this.writing.values()].map((memory) => memory[id])];
+    const isUngated = !gate.isInEffect || onDisk.some((one) => one?.ungated === true);
     return {
+      ...(isUngated && { ungated: true }),
       ...(found === undefined ? {} : { found }),
       ...(faults.length === 0 ? {} : { faults }),
       ...services?.claim,
@@ -502,12 +539,15 @@ export class Holder {
   }
 
   private stop(untilMonoMs: number): void {
-    const isShut = this.groups.every(({ gate }) => gate.isShut);
+    const isShut = this.groups.every(({ gate }) => gate.isShut || gate.isBypassed);
     if (!isShut && this.monoMs < untilMonoMs) return;
     this.report();
     this.isHalted = true;
+    const rest = this.groups.some(({ gate }) => gate.isBypassed)
+      ? ", except those that never took effect"
+      : "";
     const reason = isShut
-      ? "stopped; all gates are shut"
+      ? `stopped; all gates are shut${rest}`
       : "stopped; any gate that could not be shut closes when its lease expires";
     this.context.emit({ kind: "halt", reason });
   }

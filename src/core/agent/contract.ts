@@ -10,7 +10,7 @@
  * Suspending the machine must not extend the timer in real time. If the kernel's timers stop during suspend, a second
  * condition that keeps counting (such as nftables' `meta time`) must close the gate too.
  *
- * Ordering: the `arm`, `open` and `close` effects of one group are performed one at a time, in the order given, and
+ * Ordering: the `arm`, `open`, `close` and `bypass` effects of one group are performed one at a time, in order, and
  * each is answered by `performed`. Each is self-contained and may be repeated.
  */
 import type { Epoch } from "../base/ids.js";
@@ -43,6 +43,8 @@ export interface GroupMemory {
   readonly seen: Epoch;
   /** The epoch under which this host has the ticket, is about to get it, or had it and is not yet demoted. 0: none. */
   readonly own: Epoch;
+  /** True: the leader has let the gate be bypassed. False: never again, which a `seen` above 0 otherwise implies. */
+  readonly ungated?: boolean;
 }
 
 export type AgentInput =
@@ -56,6 +58,8 @@ export type AgentInput =
       readonly monoMs: number;
       readonly memory: Memory;
       readonly doors?: Readonly<Record<string, OpenDoor>>;
+      /** The groups whose gates are bypassed instead (bypass.ts). */
+      readonly bypassed?: readonly string[];
       readonly note?: HandoverNote;
       /** By group: the services' deadline, on the clock of `monoMs`; infinite if they ran before any lease. */
       readonly deadlines?: Readonly<Record<string, number>>;
@@ -89,6 +93,8 @@ export type AgentInput =
       readonly outcome: StepOutcome;
       readonly facts: DataFacts;
     }
+  /** By group: what serves it on this host without the agent. Replaces what was found before. */
+  | { readonly kind: "found"; readonly found: Readonly<Record<string, string>> }
   /** The latest result of the host's preflight check for the group. */
   | { readonly kind: "checked"; readonly group: string; readonly faults: readonly HostFault[] }
   /** A watched process of the group, by index. `absent`: why it is considered absent; null if it is running. */
@@ -126,6 +132,8 @@ export type AgentEffect =
     }
   /** Close both doors, stop both timers, and remove addresses and routes, including an earlier incarnation's. */
   | { readonly kind: "close"; readonly op: number; readonly group: string; readonly reason: string }
+  /** Let all traffic pass, as if there were no gate, until the next `open` or `close`. */
+  | { readonly kind: "bypass"; readonly op: number; readonly group: string }
   /** From that time on, the host stops the group's services by itself, and refuses to start them. Set at once. */
   | { readonly kind: "deadline"; readonly group: string; readonly untilMonoMs: number }
   /** Start the services that are not running, in order. With a `refusal`, fail with it instead of starting any. */
@@ -190,5 +198,6 @@ export type AgentEvent =
       readonly epoch: Epoch | null;
       readonly reason: string;
     }
+  | { readonly kind: "bypassed"; readonly group: string }
   | { readonly kind: "services"; readonly group: string; readonly areRunning: boolean }
   | { readonly kind: "warning"; readonly code: string; readonly message: string };

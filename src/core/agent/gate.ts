@@ -35,7 +35,7 @@ interface Lease {
 }
 
 interface Failure {
-  readonly verb: "arm" | "open" | "close";
+  readonly verb: "arm" | "open" | "close" | "bypass";
   readonly text: string;
   readonly atMonoMs: number;
   /** The number of failures of that operation since it last succeeded. */
@@ -68,6 +68,10 @@ export class Gate {
   private mayBeOpen = true;
   /** The `close` that has not been answered. */
   private closing: number | null = null;
+  /** `ending`: the kernel has yet to confirm an `open` or a `close`. */
+  private bypassed: "yes" | "ending" | "no" = "no";
+  /** The last `bypass`. */
+  private bypassing: number | null = null;
   private failure: Failure | null = null;
   /** Leases up to this ask are renewed at once. An adopted one has the number 0. */
   private dueAsk = 0;
@@ -90,6 +94,24 @@ export class Gate {
     this.open = { slot, ask: 0, epoch, leaseMs: 0, sinceMonoMs: monoMs, forMs: leftMs, stage: "open", op: 0 };
     const reason = "taken over from the previous process";
     this.context.publish({ kind: "gate", group: this.group, epoch, reason });
+  }
+
+  /** Lets all traffic pass until a lease opens a door, or the gate is closed. */
+  bypass(): void {
+    this.bypassed = "yes";
+    this.mayBeOpen = true;
+    this.closing = null;
+    this.bypassing = this.context.nextOp();
+    this.context.emit({ kind: "bypass", op: this.bypassing, group: this.group });
+  }
+
+  get isBypassed(): boolean {
+    return this.bypassed === "yes";
+  }
+
+  /** The kernel lets nothing pass without a lease. */
+  get isInEffect(): boolean {
+    return this.bypassed === "no";
   }
 
   /** Renews the open lease now, so that a successor has a whole lease to start in. */
@@ -190,7 +212,7 @@ export class Gate {
     const { over, served } = this;
     const isOver = served > NONE && served <= over;
     const hasAny = this.open !== null || this.granted !== null || this.asking !== null;
-    if (hasAny) this.close(isOver ? `epoch ${served} is over` : "the ticket is not held here");
+    if (hasAny) this.dropLeases(isOver ? `epoch ${served} is over` : "the ticket is not held here");
     if (!isOver) return null;
     this.served = NONE;
     return served;
@@ -206,15 +228,24 @@ export class Gate {
     granted.stage = "opening";
     granted.op = this.context.nextOp();
     this.mayBeOpen = true;
+    if (this.isBypassed) this.bypassed = "ending";
     this.served = epoch;
     const fresh = this.open === null;
     this.context.emit({ kind: "open", op: granted.op, group, slot, epoch, fresh });
   }
 
+  /** Like `close`, but a bypass stays, as it depends on no lease. */
+  dropLeases(reason: string): void {
+    if (!this.isBypassed) return this.close(reason);
+    this.granted = null;
+    this.asking = null;
+  }
+
   /** Shuts the gate and forgets every lease. */
   close(reason: string): void {
     // True even if the lease has just expired, because the opening was published.
-    const wasOpen = this.open !== null;
+    const wasOpen = this.open !== null || this.isBypassed;
+    if (this.isBypassed) this.bypassed = "ending";
     this.open = null;
     this.granted = null;
     this.asking = null;
@@ -231,6 +262,10 @@ export class Gate {
   /** A kernel operation has ended. Operations superseded by a `close` are ignored. */
   onPerformed(op: number, failure: string | null, monoMs: number): void {
     const { asking, granted } = this;
+    if (op === this.bypassing && failure !== null && this.isBypassed) {
+      this.bypassing = null;
+      this.fail("bypass", failure, monoMs);
+    }
     const isMine = op === this.closing || op === asking?.op || op === granted?.op;
     if (!isMine) return;
     const verb = op === this.closing ? "close" : op === asking?.op ? "arm" : "open";
@@ -239,6 +274,7 @@ export class Gate {
     if (op === this.closing) {
       this.closing = null;
       this.mayBeOpen = failure !== null;
+      if (failure === null) this.bypassed = "no";
       this.context.isReportDue = true;
     } else if (asking?.stage === "arming" && asking.op === op) {
       if (failure === null) asking.stage = "asked";
@@ -253,6 +289,7 @@ export class Gate {
   private opened(lease: Lease): void {
     const isNew = this.open?.epoch !== lease.epoch;
     lease.stage = "open";
+    this.bypassed = "no";
     this.open = lease;
     this.granted = null;
     if (!isNew) return;
@@ -276,7 +313,8 @@ export class Gate {
     if (this.closing !== null) return;
     const { failure } = this;
     if (failure !== null && monoMs - failure.atMonoMs < terms.renewEveryMs) return;
-    const isOpenOrOpening = this.open !== null || this.granted !== null;
+    if (this.isBypassed && this.bypassing === null) this.bypass();
+    const isOpenOrOpening = this.open !== null || this.granted !== null || this.isBypassed;
     if (this.mayBeOpen && !isOpenOrOpening)
       return this.close("shut as a precaution, because the gate may have been open");
     if (this.held !== null && durable >= this.held) this.renew(this.held, durable, monoMs, terms);

@@ -70,6 +70,7 @@ const note = shape<HandoverNote>({
           panel: optional(panelMembers),
           stopMs: optional(amount),
           data: optional(data),
+          ungated: optional(flag),
         }),
       ),
       promises: shape<PromisesNote>({ token: orNull(count), floor, isConfirmed: flag, sinceGrantMs: amount }),

@@ -59,6 +59,8 @@ export interface AgentGroupReport {
   readonly stopFailure?: string;
   /** Absent: the group has no database here. */
   readonly data?: DataClaim;
+  /** True: traffic may pass here without a lease, now or after a restart. */
+  readonly ungated?: boolean;
 }
 
 /** A request for a lease. The same request is repeated until it is answered or abandoned. */
@@ -118,6 +120,8 @@ export interface AgentGroupReply {
   readonly stopMs?: number;
   /** Absent: the group has no `data`. */
   readonly data?: DataReply;
+  /** True: nothing relies on this agent's gate yet, so a new agent leaves the traffic alone. */
+  readonly ungated?: boolean;
 }
 
 /** One of the agent's own hooks that a plan waits for: `key.step` is `drain` or `promote`. */

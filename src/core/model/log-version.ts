@@ -30,7 +30,8 @@ import type { State } from "./state.js";
  *  10  a first ticket waits until no panel of an earlier cluster is in use (state-machine/apply-failsafe.ts)
  *  11  a primary that stays unknown is a critical event, such events go first, and pagers' incidents are kept
  *      (state-machine/notices.ts); a witness that is replaced in place keeps its servers' addresses
- *      (state-machine/apply-members.ts); takeovers (state-machine/takeover.ts); observations keep `wasDown`
+ *      (state-machine/apply-members.ts); takeovers (state-machine/takeover.ts); observations keep `wasDown`;
+ *      a ticket may get its lease while agents are still ungated (state-machine/apply-lease.ts)
  */
 const BEHAVIOUR_VERSION = 11;
 
@@ -48,6 +49,8 @@ export const DOWN_SITE_VERSION = 9;
 export const RETRY_NOTE_VERSION = 9;
 /** The log version that brought `wasDown`. */
 export const WAS_DOWN_VERSION = 11;
+/** The log version from which a new agent gets a lease before its gate is in effect. */
+export const BYPASS_VERSION = 11;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

@@ -81,7 +81,7 @@ export function serving(state: State, { group: id, site, signs }: Of<"serving">)
   if (group?.observed === undefined) return refused(`${id} is not observed`);
   if (!config?.sites.some((at) => at.site === site)) return refused(`${id} has no site ${site}`);
   if (group.observed.site === site) return refused("that is noted already");
-  const event = groupEvent(group, "note", `${id} is served by site ${site}: ${signs}`);
+  const event = groupEvent(group, "observation", `${id} is served by site ${site}: ${signs}`);
   return withGroup(state, { ...group, observed: { site } }, event);
 }
 
@@ -130,7 +130,7 @@ export function clients(state: State, { nowMs }: Stamp, command: Of<"clients">):
 /** An audit event about the group that belongs to no plan. */
 export function groupEvent(
   group: GroupState,
-  kind: "hold" | "resume" | "note",
+  kind: "hold" | "resume" | "note" | "observation",
   message: string,
   detail: readonly string[] = [],
 ): AuditEvent {

@@ -3,9 +3,9 @@
  *
  * On a host that had no agent, traffic passes through no gate and never stops by itself. So a configuration that adds
  * agents to the ticket's site, whether its first or additional ones, marks them as `ungated` in the ticket, which then
- * cannot be revoked. `lease` clears the mark. The leader proposes it once each of them has requested a lease, since an
- * agent does that only after its gate is installed and closed. The command names the agents, because the configuration
- * may have changed in between.
+ * cannot be revoked. `lease` clears the mark. The leader proposes it once each of them has requested a lease from
+ * behind its gate. The command names the agents, because the configuration may have changed in between. If some are
+ * missing, it only lets leases be granted, which a bypassed gate needs to take effect without an interruption.
  */
 
 import type { Command } from "../model/command.js";
@@ -20,6 +20,7 @@ import {
   newAgentsAt,
   widerLease,
 } from "../model/lease.js";
+import { BYPASS_VERSION, logVersionOf } from "../model/log-version.js";
 import type { State, Ticket, TicketLease } from "../model/state.js";
 import { type Change, refused, withGroup } from "./change.js";
 
@@ -38,6 +39,8 @@ export function lease(state: State, command: Extract<Command, { kind: "lease" }>
   const { ungated, ...gated } = ticket;
   if (ungated === undefined) return refused(`agents hold the ticket of ${group.id} already`);
   const missing = ungated.agents.filter((agent) => !command.agents.includes(agent));
+  if (missing.length > 0 && ticket.lease === undefined && logVersionOf(state) >= BYPASS_VERSION)
+    return withGroup(state, { ...group, ticket: { ...ticket, lease: first } });
   if (missing.length > 0) return refused(`${missing.join(", ")} of ${ticket.site} did not run yet`);
   const message = `the agents of ${ticket.site} hold ${group.id} from now on, epoch ${ticket.epoch}: ${first.agents.join(", ")}`;
   const both = ticket.lease === undefined ? first : widerLease(ticket.lease, first);

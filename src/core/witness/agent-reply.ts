@@ -11,6 +11,7 @@ import type { DataReply } from "../model/data.js";
 import { hasUnknownPanels, involves } from "../model/failsafe.js";
 import { currentStep, isGranted, lookup, runningPlan } from "../model/group.js";
 import { agentHookMs, agentsAt, holdersOf, stopField, stopMsOf } from "../model/lease.js";
+import { BYPASS_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, Plan, State, StepName } from "../model/state.js";
 
 const NONE: Epoch = epoch(0);
@@ -27,6 +28,8 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
   const { ticket } = current;
   const plan = runningPlan(current);
   const isComing = plan !== null && !isGranted(current, plan) && agentsAt(config, plan.to).includes(agent);
+  const isNewHolder = isHolder && ticket.ungated?.agents.includes(agent) === true;
+  const isUngated = (current.observed !== undefined || isNewHolder) && logVersionOf(state) >= BYPASS_VERSION;
   return {
     group,
     held: isHolder ? ticket.epoch : null,
@@ -38,6 +41,7 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
     orders: plan === null ? [] : ordersTo(current, config, plan, agent),
     ...stopField(isHolder ? (ticket.lease?.stopMs ?? stopMsOf(config)) : stopMsOf(config)),
     ...floor,
+    ...(isUngated && { ungated: true }),
     ...(isHolder && failsafe?.panel !== undefined ? { panel: failsafe.panel } : {}),
     ...(config.data && { data: dataReply(current, config, agent) }),
   };

@@ -114,8 +114,9 @@ export class ClientProbes {
     failingMs: number,
   ): ExpectedFailure | null {
     const { state, moment, wallMs } = this.context;
-    const { plan, ticket } = lookup(state.groups, group.id) ?? {};
-    if (plan == null || state.config === null) return watch.hasPassed ? null : "start";
+    const { plan, ticket, observed } = lookup(state.groups, group.id) ?? {};
+    if (plan == null || state.config === null)
+      return watch.hasPassed || observed?.site != null ? null : "start";
     // After a restart, cluster time resumes at the last entry, which may be a move of weeks ago.
     const byWallMs = plan.startedAtMs + wallMs - (plan.startedWallMs ?? wallMs);
     const nowMs = this.hasHadLeader ? moment.nowMs : Math.max(moment.nowMs, byWallMs);

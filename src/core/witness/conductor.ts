@@ -18,7 +18,7 @@ import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "
 import { configSourceOf } from "../model/config-change.js";
 import { hasUnknownPanels, PRIMARY_SILENT } from "../model/failsafe.js";
 import { currentStep } from "../model/group.js";
-import { allWatched, isUngated } from "../model/lease.js";
+import { allWatched } from "../model/lease.js";
 import { logVersionOf, RETRY_NOTE_VERSION } from "../model/log-version.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { GroupState, Plan, StepKey, StepOutcome, StepRecord } from "../model/state.js";
@@ -39,6 +39,7 @@ import { newConfigRefusal } from "../state-machine/apply-config.js";
 import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import { DueGroups } from "./due-groups.js";
+import { dueLease } from "./gating.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import type { NewSiteWatch } from "./new-site-watch.js";
 import type { Panels } from "./panels.js";
@@ -57,7 +58,7 @@ type Context = Pick<
 /** The other witness components that the conductor uses. */
 interface Parts {
   readonly views: Views;
-  readonly tickets: Pick<Tickets, "judge" | "asking">;
+  readonly tickets: Pick<Tickets, "judge" | "asking" | "reportOf">;
   readonly panels: Pick<Panels, "running" | "isSilent" | "mayLeave">;
   readonly newSite: Pick<NewSiteWatch, "judge">;
   readonly data: Pick<DataWatch, "judgeGrant" | "awaited">;
@@ -235,7 +236,8 @@ export class Conductor {
     const current = state.groups[group.id];
     this.due.setWaiting(group.id, current !== undefined);
     if (current === undefined || this.context.isProposed(`group ${group.id}`)) return;
-    if (this.lease(group, current)) return;
+    const lease = dueLease(state, group, current, this.parts.tickets);
+    if (lease !== null) return void this.context.propose(`group ${group.id}`, lease);
     let isComplete = true;
     const present = {
       nowMs: moment.nowMs,
@@ -275,16 +277,6 @@ export class Conductor {
       const command = this.parts.views.dueCommand(id, state, at);
       if (command !== null) this.context.propose(key, command);
     }
-  }
-
-  /** Proposes handing to the agents a ticket that their site was granted without them. Returns false if not due. */
-  private lease(group: GroupConfig, current: GroupState): boolean {
-    const { epoch, ungated } = current.ticket;
-    if (ungated === undefined || !isUngated(group, current.ticket)) return false;
-    const agents = this.parts.tickets.asking(group, current);
-    if (!ungated.agents.every((agent) => agents.includes(agent))) return false;
-    this.context.propose(`group ${group.id}`, { kind: "lease", group: group.id, epoch, agents });
-    return true;
   }
 
   private verdictsOf(config: ClusterConfig, group: GroupConfig, current: GroupState) {

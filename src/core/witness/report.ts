@@ -20,7 +20,7 @@ import { keepsMoves, movesOf } from "../model/move.js";
 import type { State } from "../model/state.js";
 import { type Candidate, filteredStatus, NO_GROUPS } from "../model/status-filter.js";
 import { setOf } from "../model/together.js";
-import { explainMissing, type HeardView, type PolicyInput, standing } from "../policy/policy.js";
+import { asIfEnabled, explainMissing, type HeardView, type PolicyInput, standing } from "../policy/policy.js";
 import { type LeaderView, memberReports } from "../state-machine/judge-members.js";
 import { failsafeStatusOf } from "./failsafe-status.js";
 import { receiverReports } from "./notifier.js";
@@ -35,7 +35,8 @@ const RECENT_MAX = 20;
 /** The current report for one group. */
 function groupReport(state: State, input: PolicyInput, { hearing }: Present): GroupReport {
   const failsafe = failsafeStatusOf(state, input, hearing);
-  const { config, group, verdicts } = input;
+  const { config, group } = input;
+  const { verdicts } = group.mode === "observe" ? asIfEnabled(input) : input;
   const { moves: _, ...withoutMoves } = input.state;
   const data = lookup(hearing?.data ?? {}, group.id);
   return {

@@ -372,11 +372,11 @@ export class Tickets {
     });
   }
 
-  private reportOf(agent: string, group: string): AgentGroupReport | null {
+  reportOf(agent: string, group: string): AgentGroupReport | null {
     return this.agents.get(agent)?.report.groups.find((claim) => claim.group === group) ?? null;
   }
 
-  /** The agents of the ticket's site that request a lease on it: their gates are in place. */
+  /** The agents of the ticket's site that request a lease on it. */
   asking(group: GroupConfig, { ticket }: GroupState): readonly string[] {
     const agents = ticket.site === null ? [] : agentsAt(group, ticket.site);
     return agents.filter((agent) => {

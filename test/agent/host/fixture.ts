@@ -16,6 +16,7 @@ export interface Call {
     | "arm"
     | "open"
     | "close"
+    | "bypass"
     | "trouble"
     | "announce"
     | "hook"

@@ -200,3 +200,33 @@ test("nothing of ours is left on a host whose agent has stopped, nor what a kill
   assert.doesNotMatch(segment.run(1, "ip", ["addr", "show"]), /10\.77\.0\.50|fd77::50/);
   assert.doesNotMatch(rules(), /pointsman-acme-eu/);
 });
+
+test("a new agent leaves a live address alone until its first lease, and never again after that", {
+  skip,
+}, async (t) => {
+  segment.run(1, "nft", ["flush", "ruleset"]);
+  segment.run(1, "ip", ["addr", "replace", `${V4}/32`, "dev", "eth0"]);
+  t.after(() => segment.run(1, "ip", ["addr", "del", `${V4}/32`, "dev", "eth0"]));
+  const start = async (): Promise<HostProcess> => {
+    const host = new HostProcess(segment, 1, { agent: "new", groups: [GUARDED] });
+    t.after(() => host.process.kill("SIGKILL"));
+    await host.call("start", { fresh: true });
+    return host;
+  };
+  await (await start()).call("stop");
+  assert.ok(answers(V4), "after a stop");
+  const host = await start();
+  segment.run(1, "nft", ["flush", "ruleset"]);
+  await until("the tables are back", () => rules().includes("gate-web"));
+  assert.ok(answers(V4), "after a reload of the firewall");
+  await host.call("close");
+  assert.ok(!answers(V4), "shut for lack of a leader");
+  await host.call("bypass");
+  await host.call("arm", { forMs: 500 });
+  assert.ok(answers(V4), "while it asks for a lease");
+  await host.call("open");
+  host.process.kill("SIGKILL");
+  await until("the lease has run out", () => running() === 0);
+  await start();
+  assert.ok(!answers(V4), "a gate that is in effect stays so, whatever the disk says");
+});

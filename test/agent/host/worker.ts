@@ -20,7 +20,7 @@ async function carryOut(call: Call): Promise<unknown> {
   const { group = "web", slot = 0 } = call;
   switch (call.verb) {
     case "start": {
-      const { turn, doors } = await host.start();
+      const { turn, doors } = await host.start(call.fresh === true ? [group] : []);
       const left = [...doors].map(([name, door]) => [
         name,
         { slot: door.slot, leftMs: door.untilMs - hostMs() },
@@ -39,6 +39,8 @@ async function carryOut(call: Call): Promise<unknown> {
       return host.open({ group, slot, epoch: epoch(call.epoch ?? 1), fresh: call.fresh ?? true });
     case "close":
       return host.close({ group, reason: "the test says so" });
+    case "bypass":
+      return host.bypass({ group });
     case "trouble":
       return host.troubles().get(group);
     case "announce":

@@ -993,6 +993,22 @@ const CASES: readonly Case[] = [
     expect: "primary_degraded",
     says: /the hold-down ends in/,
   },
+  ...(
+    [
+      ["names the site that serves", ["up", "up", "up"], "observing", /site b serves/],
+      ["says where it would have gone", ["up", "down", "up"], "would_fail_over", /failed over from b to a/],
+      ["says that it could not have moved", ["down", "down", "down"], "all_down", /^only observing; /],
+    ] as const
+  ).map(
+    ([name, seen, expect, says]): Case => ({
+      name: `an observed group ${name}`,
+      state: { ...fresh, mode: "observe", observed: { site: B } },
+      group: { mode: "observe" },
+      seen,
+      expect,
+      says,
+    }),
+  ),
 ];
 
 for (const each of CASES) {
@@ -1046,6 +1062,7 @@ test("only what is wrong is noteworthy", () => {
     "primary_unknown",
     "rejected",
     "rollback",
+    "would_fail_over",
   ]);
 });
 

@@ -64,7 +64,7 @@ function stage(by = ME, underWay = "") {
   const conductor = new Conductor(context, {
     data: { judgeGrant: () => null, awaited: () => [] },
     views: new Views(400),
-    tickets: { judge: () => NO_AGENTS, asking: () => [] },
+    tickets: { judge: () => NO_AGENTS, asking: () => [], reportOf: () => null },
     panels: { running: () => [], isSilent: () => false, mayLeave: () => true },
     newSite: {
       judge: () => ({

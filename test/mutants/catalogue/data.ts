@@ -17,7 +17,7 @@ export const DATA: readonly Mutant[] = [
     "C1: the first primary is the first site in order",
     "S12 FirstIsWhereDataIs",
     "even at the second site",
-    policy("placement", "group.data !== undefined", "false"),
+    policy("placement", "(group.data !== undefined", "(false"),
     health("data-fitness", "all.every(({ isAsNeeded }) => isAsNeeded)", "true"),
   ),
   bug(

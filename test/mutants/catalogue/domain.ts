@@ -512,9 +512,7 @@ export const PLANS: readonly Mutant[] = [
     what: "a mistyped check that never passed takes down the site that serves",
     from: "Kubernetes, a new readiness probe",
     breaks: "S5 NoFalseSwitch",
-    edits: [
-      health("verdict", "const isServing = current?.ticket.site === site;", "const isServing = false;"),
-    ],
+    edits: [health("verdict", "const isServing = ", "const isServing = false && ")],
   },
   {
     id: "P51",
@@ -685,14 +683,14 @@ export const PLANS: readonly Mutant[] = [
     what: "what a dead witness once read in DNS chooses the first primary",
     from: OWN,
     breaks: "S5 DecidedOnRecord",
-    edits: [policy("placement", "const looks = recent.", "const looks = heard.")],
+    edits: [policy("placement", "recentViews(input).flatMap", "(input.heard ?? []).flatMap")],
   },
   {
     id: "P86",
     what: "a change from mode approve to hold makes the group automatic",
     from: OWN,
     breaks: "S5 DecidedOnRecord",
-    edits: [stateMachine("apply-config", 'mode === "hold" && modeOf(', "false && modeOf(")],
+    edits: [stateMachine("apply-config", 'mode === "hold" && (modeOf(', "false && (modeOf(")],
   },
   {
     id: "P87",

@@ -48,8 +48,8 @@ export const FAILSAFE: readonly Mutant[] = [
     edits: [
       stateMachine(
         "apply-plan",
-        "{ ...group, ticket: granted,",
-        "{ ...withPanelsEnded(group, stamp), ticket: granted,",
+        "{ ...managed, ticket: granted,",
+        "{ ...withPanelsEnded(managed, stamp), ticket: granted,",
       ),
     ],
   },
@@ -345,7 +345,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F8: a note outlives a reboot",
     ...ONE,
     scenario: fence("stays shut when it boots"),
-    edits: [host("gate.close();\n        this.#note = null;\n    }", "gate.close();\n    }")],
+    edits: [host("}\n        this.#note = null;\n    }", "}\n    }")],
   },
   {
     id: "S36",

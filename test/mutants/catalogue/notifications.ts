@@ -198,8 +198,8 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     edits: [
       health(
         "verdict",
-        "const isServing = current?.ticket.site === site;",
-        `const isServing = current?.ticket.site === site;
+        "?.site === site;",
+        `?.site === site;
         if (isServing && current.notServed) return { site, verdict: "down", sinceMs: current.notServed.sinceMs, targets };`,
       ),
     ],

@@ -80,6 +80,7 @@ const claim = message<AgentGroupReport>({
   running: optional(flag),
   stopFailure: optional(text),
   data: optional(dataClaim),
+  ungated: optional(flag),
   faults: missingIfEmpty(
     list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX),
   ),
@@ -154,6 +155,7 @@ const groupReply = message<AgentGroupReply>({
   panel: optional(panel),
   stopMs: optional(millis),
   data: optional(dataReply),
+  ungated: optional(flag),
 });
 
 /** AgentReply. */
