@@ -315,8 +315,7 @@ export function grant(state: State, stamp: Stamp, command: Of<"grant">): Change 
   const wider = kept === undefined || lease === undefined ? (kept ?? lease) : widerLease(kept, lease);
   const { observed, ...managed } = group;
   // The agents of an observed group have left its traffic alone, and do so here until their first lease.
-  const mayServe = observed !== undefined && (observed.site ?? plan.to) === plan.to;
-  const first = mayServe && lease !== undefined ? { agents: lease.agents } : undefined;
+  const first = observed !== undefined && lease !== undefined ? { agents: lease.agents } : undefined;
   const ungated = ticket.site === plan.to ? ticket.ungated : first;
   const granted: Ticket = {
     status: "held",
