@@ -1,4 +1,4 @@
-/** A real SMTP server on loopback, with STARTTLS and a login, that keeps what it accepts. */
+/** A real SMTP server, by default on loopback, with STARTTLS and a login, that keeps what it accepts. */
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
@@ -35,9 +35,10 @@ export interface MailServer {
 export async function startMailServer(
   directory: string,
   options: SMTPServerOptions = {},
+  at = { name: "127.0.0.1", host: "127.0.0.1", port: 0 },
 ): Promise<MailServer> {
   const authority = await TestAuthority.create();
-  const { key, cert } = await authority.issue("witness/mail", undefined, { hosts: ["127.0.0.1"] });
+  const { key, cert } = await authority.issue("witness/mail", undefined, { hosts: [at.name] });
   const [caFile, secretFile] = [join(directory, "mail-ca.crt"), join(directory, "mail.password")];
   writeFileSync(caFile, authority.authority.cert);
   writeFileSync(secretFile, `${MAIL_PASSWORD}\n`, { mode: 0o600 });
@@ -66,7 +67,7 @@ export async function startMailServer(
   });
   // Clients that refuse the certificate, or are killed, end up here.
   server.on("error", () => undefined);
-  const listener = server.listen(0, "127.0.0.1");
+  const listener = server.listen(at.port, at.host);
   await once(listener, "listening");
   const close = (): Promise<void> => new Promise((resolve) => server.close(() => resolve()));
   return { port: (listener.address() as AddressInfo).port, caFile, secretFile, mails, passwords, close };

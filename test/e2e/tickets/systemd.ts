@@ -3,7 +3,7 @@
  *
  * It must not touch the real machine. So it has its own namespaces, control group and /dev, its root is an overlay in
  * memory, /sys and /proc/sys are read-only, and of the distribution's units it has only a few targets.
- * It shares the network and /etc/pointsman with its `Host`.
+ * It shares the network, and by default /etc/pointsman, with its `Host`.
  */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
@@ -16,7 +16,7 @@ import { until } from "../../support/until.js";
 import type { Host } from "./host.js";
 
 const SYSTEMD = "/lib/systemd/systemd";
-const PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+export const PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const CGROUPS = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"].find((path) =>
   existsSync(`${path}/cgroup.controllers`),
 );
@@ -30,6 +30,19 @@ mountpoint -q "$HOST/disk" || mount -t tmpfs disk "$HOST/disk"
 read -r _
 exec setpriv --pdeathsig KILL unshare --pid --mount --cgroup --uts --ipc --kill-child sh -c "$BOOT"`;
 
+/** Runs at each boot, in the folder that becomes the root. The distribution's units are in ../units. */
+const WITH_CHECKOUT = `if [ ! -e ../installed ]; then
+  mkdir -p ../units/service.d etc/pointsman .${INSTALLED}
+  cp "$CHECKOUT/examples/systemd/pointsman-agent.service" ../units
+  printf '[Service]\\nStandardOutput=append:/var/log/units\\n' > ../units/service.d/log.conf
+  printf '#!/bin/sh\\nexec node ${INSTALLED}/dist/src/cli/main.js "$@"\\n' > usr/local/bin/pointsman
+  chmod +x usr/local/bin/pointsman
+  touch usr/local/bin/node
+fi
+mount --bind -o ro "$CHECKOUT" .${INSTALLED}
+mount --bind -o ro "$NODE" usr/local/bin/node
+mount --bind /etc/pointsman etc/pointsman`;
+
 const BOOT = `set -e
 cd "$HOST/disk"
 mkdir -p upper work root
@@ -37,21 +50,16 @@ mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
 cd root
 if [ ! -e ../installed ]; then
   rm -rf etc/systemd usr/local/lib/systemd usr/local/bin/node usr/local/bin/pointsman etc/fstab etc/machine-id
-  mkdir -p ../units/service.d ../generators etc/systemd/system etc/pointsman .${INSTALLED}
+  mkdir -p ../units ../generators etc/systemd/system
   for name in sysinit basic multi-user local-fs shutdown umount; do cp /lib/systemd/system/$name.target ../units; done
-  cp "$CHECKOUT/examples/systemd/pointsman-agent.service" ../units
   cp /lib/systemd/system-generators/systemd-fstab-generator ../generators
-  printf '[Service]\\nStandardOutput=append:/var/log/units\\n' > ../units/service.d/log.conf
   printf '[Unit]\\nDefaultDependencies=no\\nRequires=shutdown.target umount.target\\nAfter=shutdown.target umount.target\\n' > ../units/off.target
-  printf '#!/bin/sh\\nexec node ${INSTALLED}/dist/src/cli/main.js "$@"\\n' > usr/local/bin/pointsman
-  chmod +x usr/local/bin/pointsman
-  touch etc/fstab etc/machine-id usr/local/bin/node var/log/units ../installed
+  touch etc/fstab etc/machine-id var/log/units
 fi
+sh -ec "$PREPARE"
+touch ../installed
 mount --bind ../units lib/systemd/system
 mount --bind ../generators lib/systemd/system-generators
-mount --bind -o ro "$CHECKOUT" .${INSTALLED}
-mount --bind -o ro "$NODE" usr/local/bin/node
-mount --bind /etc/pointsman etc/pointsman
 mount --bind "$LOG" var/log/units
 mount -t proc proc proc
 mount --bind -o ro proc/sys proc/sys
@@ -60,7 +68,10 @@ mount -o remount,bind,ro sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
 for name in dev run; do mount -t tmpfs -o mode=755 tmpfs $name; done
 mount -t tmpfs tmpfs tmp
-cp -a /dev/null /dev/zero /dev/random /dev/urandom dev
+cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty dev
+mkdir dev/pts
+mount -t devpts -o newinstance,ptmxmode=666 devpts dev/pts
+ln -s pts/ptmx dev/ptmx
 pivot_root . mnt
 umount -l /mnt
 mount --make-rshared /
@@ -80,11 +91,14 @@ export class Systemd {
   /** What all units printed. */
   readonly log: string;
   private readonly host: Host;
+  private readonly prepare: string;
   private readonly cgroup = `${CGROUPS}/pointsman-test-${randomUUID()}`;
   /** Of process 1, as this process sees it; null while the host is off. */
   private pid: number | null = null;
 
-  constructor(host: Host) {
+  /** `prepare` replaces the installation of the checkout. */
+  constructor(host: Host, prepare = WITH_CHECKOUT) {
+    this.prepare = prepare;
     this.host = host;
     this.log = join(host.directory, "units.log");
   }
@@ -96,7 +110,14 @@ export class Systemd {
     const output = openSync(log, "a");
     const child = host.spawn(["sh", "-c", POWER_ON], {
       stdio: ["pipe", output, output],
-      env: { HOST: host.directory, CHECKOUT: host.root, NODE: process.execPath, LOG: log, BOOT },
+      env: {
+        HOST: host.directory,
+        CHECKOUT: host.root,
+        NODE: process.execPath,
+        LOG: log,
+        BOOT,
+        PREPARE: this.prepare,
+      },
     });
     closeSync(output);
     await once(child, "spawn");
@@ -121,9 +142,14 @@ export class Systemd {
     if (existsSync(this.cgroup)) execFileSync("sh", ["-ec", POWER_OFF, this.cgroup]);
   };
 
+  /** The options of `nsenter` that lead into the host, until its next boot. */
+  get entering(): readonly string[] {
+    return ["--target", String(this.init), "--mount", "--pid", "--net", "--uts", "--ipc"];
+  }
+
   /** Runs a command line as root. Resolves with its output, or rejects with that if it fails. */
   run(line: string): Promise<string> {
-    const words = ["--target", String(this.init), "--mount", "--pid", "--net", "--uts", "--ipc"];
+    const words = this.entering;
     return new Promise((resolve, reject) =>
       execFile(
         "nsenter",
@@ -139,13 +165,15 @@ export class Systemd {
     return readFileSync(`/proc/${this.init}/root${path}`, "utf8");
   }
 
+  write(path: string, content: string | Buffer, mode = 0o644): void {
+    const file = `/proc/${this.init}/root${path}`;
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, content, { mode });
+  }
+
   /** Writes files below /etc/systemd/system, and has systemd load them. */
   async addUnits(files: Readonly<Record<string, string>>): Promise<void> {
-    for (const [name, text] of Object.entries(files)) {
-      const file = `/proc/${this.init}/root/etc/systemd/system/${name}`;
-      mkdirSync(dirname(file), { recursive: true });
-      writeFileSync(file, `${text}\n`);
-    }
+    for (const [name, text] of Object.entries(files)) this.write(`/etc/systemd/system/${name}`, `${text}\n`);
     await this.run("systemctl daemon-reload");
   }
 
