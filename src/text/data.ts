@@ -8,6 +8,7 @@ import type { Paint } from "./terminal.js";
 import { listed, span } from "./words.js";
 
 export interface DataPoint {
+  readonly site?: string;
   readonly tone: "fine" | "care" | "unknown";
   readonly text: string;
   readonly notes: readonly string[];
@@ -23,7 +24,7 @@ export function dataPoints(report: GroupReport, shownEpoch?: number): DataPoint[
   const sites = data.sites.toSorted((a, b) => Number(b.site === source) - Number(a.site === source));
   return [
     { ...promiseOf(report, data), notes: [] },
-    ...sites.map((one) => sitePoint(report, data, one)),
+    ...sites.map((one) => ({ site: one.site, ...sitePoint(report, data, one) })),
     ...losses.map((text): DataPoint => ({ tone: "unknown", text, notes: [] })),
   ];
 }
@@ -34,6 +35,19 @@ export function dataLines(report: GroupReport, paint: Paint, shownEpoch?: number
       tone === "fine" ? line : paint.yellow(line),
     ),
   );
+}
+
+/** What a failover may lose, and only those points that need attention. */
+export function shortDataLines(report: GroupReport, paint: Paint): string[] {
+  const [promise, ...points] = dataPoints(report);
+  if (report.data === undefined || promise === undefined) return [];
+  const rest = points.flatMap(({ site, tone, text, notes }) =>
+    tone === "fine" ? notes.map((note) => `${site}: ${note}`) : [text, ...notes],
+  );
+  return [
+    `data: ${promise.tone === "fine" ? formatAllowedLoss(report.data.lossBytes) : paint.yellow(promise.text)}`,
+    ...rest.map((line) => paint.yellow(`  ${line}`)),
+  ];
 }
 
 /** Null if the last report is too old to describe the present. */

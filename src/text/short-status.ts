@@ -4,7 +4,7 @@
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import type { Obstacle } from "../core/model/readiness.js";
-import { dataLines, dataPoints, fitnessAt, formatAllowedLoss, withoutDataReasons } from "./data.js";
+import { dataLines, dataPoints, shortDataLines, withoutDataReasons } from "./data.js";
 import { failsafeLines, leaderlessLine } from "./failsafe.js";
 import { isTroubled, primaryOf } from "./findings.js";
 import { lastLed, renderNextSteps, renderOwnProbes } from "./leaderless.js";
@@ -118,7 +118,6 @@ function groupLines(whole: GroupReport, status: StatusReport, paint: Paint, news
     ? ["available", "pending", "off"].includes(failsafe?.state ?? "") ||
       readiness?.warnings.some(({ code }) => code === "failsafe_unavailable")
     : failsafe?.state === "in_use";
-  const isDataFine = dataPoints(whole).every(({ tone, notes }) => tone === "fine" && notes.length === 0);
   const lines = [
     ...clients,
     ...(hasLeader
@@ -130,9 +129,7 @@ function groupLines(whole: GroupReport, status: StatusReport, paint: Paint, news
         ]
       : [...pastLines(report, status, paint), ...renderOwnProbes(report, status, paint)]),
     ...(isFailsafeTold ? [] : failsafeLines(report, status, paint)),
-    ...(whole.data !== undefined && isDataFine && hasLeader
-      ? [`data: ${formatAllowedLoss(whole.data.lossBytes)}`]
-      : dataLines(whole, paint)),
+    ...(hasLeader ? shortDataLines(whole, paint) : dataLines(whole, paint)),
   ];
   return [head, ...indent(lines, 2)];
 }
@@ -151,7 +148,7 @@ function observedLines(
   const isTold = standing.code === "would_fail_over" || obstacles.some(({ code }) => code === "primary_down");
   const sites = report.sites.map((at) => ({
     ...at,
-    targets: at.targets.filter((one) => !isAwaitedAgent(one) && one !== fitnessAt(report, at.site)),
+    targets: at.targets.filter((one) => !isAwaitedAgent(one)),
   }));
   const problems = [
     ...groupWarnings(report, clusterTimeMs),
@@ -179,6 +176,7 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
   const { group, standing } = report;
   const { plan } = group;
   const warnings = groupWarnings(report, nowMs).filter((text) => !text.startsWith("no site is primary"));
+  if (standing.code === "rejected") warnings.push(`to switch after all: pointsman approve ${group.id}`);
   const isAtRest = primaryOf(report) !== null && ["primary_up", "hold"].includes(standing.code);
   const why =
     standing.action === "plan"
@@ -186,10 +184,11 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
           ([, when, what]) => what ?? `it goes on ${when}`,
         )
       : [`${formatPolicyStatus(report).replace(/^on hold; /, "")} [${standing.code}]`];
-  const question = standing.code === "awaits_approval" ? /^a switch to \S+ waits for your answer/ : /^$/;
   const told =
     group.mode === "hold" ? [...warnings, ...(isAtRest ? [] : why)] : [...(isAtRest ? [] : why), ...warnings];
-  const lines = told.map((text) => paint.yellow(`! ${text.replace(question, "to answer")}`));
+  const once = (text: string): string =>
+    standing.code === "awaits_approval" ? text.replace(/^a switch .* your answer/, "to answer") : text;
+  const lines = told.map((text) => paint.yellow(`! ${once(text)}`));
   if (plan === null || (plan.status === "done" && outcomeOf(report, nowMs) === null)) return lines;
   if (plan.status !== "done" || plan.kind === "rollback") {
     const [first = "", ...rest] = renderPlan(plan, nowMs, paint, told.join("\n"));

@@ -67,6 +67,7 @@ for (const sites of [2, 3])
     assert.match(notes(), /is ready for a failover again.*$/);
     assert.match(await printed("switchover shop --to a --wait"), /no acknowledged write was lost\n$/);
     assert.match(await printed("status"), /after the switch of epoch 2, data may be lost/);
+    assert.doesNotMatch(await printed("status"), /timeline/);
     const [{ data, group }] = JSON.parse(await printed("status --json")).groups;
     assert.deepEqual(
       [data.source, data.lastLoss.epoch, group.plan.loss],

@@ -50,6 +50,8 @@ test("a proposal has its evidence and its command, and a failover ends with the 
     /pointsman approve shop --to b/,
     evidence,
   );
+  await command("reject shop --reason wait");
+  saysOnce(await printed("status"), /was rejected/, /pointsman approve shop/);
   await command("approve shop");
   world.run(3000);
   saysOnce(await printed("status"), /^shop failed over to b/, /No standby|NOT READY/, evidence);
@@ -76,9 +78,9 @@ for (const [shape, next] of [
     isShort(text);
     saysOnce(text, /shop +served by a +OBSERVING/, /would fail over to b/, new RegExp(`pointsman ${next}\n`));
     assert.match(await printed("status --check"), /^POINTSMAN OK: .*observing/);
-    if (!("dataLoss" in shape)) assert.match(await printed("status --problems"), /1 fine, 0 not/);
+    assert.match(await printed("status --problems"), /1 fine, 0 not/);
     for (const line of ["status -v", "explain shop", "agents"])
-      assert.doesNotMatch(await printed(line), /NO PRIMARY|NONE|NOT READY|WAITING|shut/);
+      assert.doesNotMatch(await printed(line), /NO PRIMARY|NONE|NOT READY|WAITING|DOWN|shut/);
     const { overview, detail } = page();
     assert.equal(overview.answer.headline, "Nothing is wrong. shop is served by a, and is only observed.");
     assert.deepEqual([detail.actions.moveTo, detail.actions.hold, detail.actions.resume], [[], null, null]);

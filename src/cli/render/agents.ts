@@ -62,7 +62,7 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
       rows.push([
         agent,
         site.site,
-        isObserved && isHeard ? "not in use" : gateCell(heard, id, status.witness, paint),
+        gateCell(heard, id, status.witness, paint),
         hasLeader
           ? heardByCell(target, status, paint)
           : `${isHeard ? "" : "not by "}${status.witness}; others unknown`,
@@ -107,7 +107,8 @@ function gateCell(heard: AgentHeard | undefined, group: string, witness: string,
   if (heard === undefined || gate === undefined)
     return { text: `${witness} does not hear it`, paint: paint.yellow };
   const services = gate.running === undefined ? "" : `, services ${gate.running ? "may run" : "stopped"}`;
-  const state = gate.serving === null ? `shut${services}` : `open, epoch ${gate.serving}`;
+  const idle = gate.ungated === true ? "not in use: traffic may pass" : "shut";
+  const state = gate.serving === null ? idle + services : `open, epoch ${gate.serving}`;
   if (heard.ageMs >= AGENT_OLD_MS)
     return { text: `unknown (was ${state}, ${span(heard.ageMs)} ago)`, paint: paint.yellow };
   return gate.serving === null ? { text: state } : { text: state, paint: paint.green };

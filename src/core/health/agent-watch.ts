@@ -167,11 +167,12 @@ export class AgentWatch {
       .map(({ atMonoMs, report }) => ({
         agent: report.agent,
         ageMs: Math.max(0, Math.round(monoMs - atMonoMs)),
-        groups: report.groups.map(({ group, serving, trouble, running, data }) => ({
+        groups: report.groups.map(({ group, serving, trouble, running, ungated, data }) => ({
           group,
           serving,
           trouble,
           ...(running === undefined ? {} : { running }),
+          ...(ungated && { ungated }),
           ...(data?.facts.whyAsynchronous && { whyAsynchronous: data.facts.whyAsynchronous }),
         })),
       }))

@@ -384,6 +384,8 @@ export interface AgentHeard {
     readonly trouble: string | null;
     /** Whether its services may be running; absent: it has none. */
     readonly running?: boolean;
+    /** True: traffic may pass without a lease, whatever `serving` says. */
+    readonly ungated?: boolean;
     /** As in `DataFacts`. Within a process only. */
     readonly whyAsynchronous?: string;
   }[];

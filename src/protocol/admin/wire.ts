@@ -342,6 +342,7 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
           serving: nullable(epochCount),
           trouble: nullable(string),
           running: optional(flag),
+          ungated: optional(flag),
         }),
       ),
     }),
