@@ -41,6 +41,8 @@ const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
     rejoin: async () => (await import("./verbs/rejoin.js")).registerRejoin,
   },
   "Manage the witnesses:": {
+    invite: async () => (await import("./verbs/invite.js")).registerInvite,
+    join: async () => (await import("./verbs/join.js")).registerJoin,
     members: async () => (await import("./verbs/members.js")).registerMembers,
     transfer: async () => (await import("./verbs/transfer.js")).registerTransfer,
     backup: async () => (await import("./verbs/backup.js")).registerBackup,

@@ -47,6 +47,7 @@ import {
   configProposal,
   configQuery,
 } from "../protocol/admin/wire-config.js";
+import type { JoinDelivery, JoinRequest, RelayJoinRequest } from "../protocol/admin/wire-join.js";
 import type { MessageCodec } from "../protocol/protobuf/codec.js";
 import { type Answered, type AnswerOf, ask, expectKind } from "./ask.js";
 import { type BeatResult, sendBeat } from "./beat.js";
@@ -321,6 +322,21 @@ export class AdminClient {
    */
   async revokeAccess(request: RequestOf<"access_revoke", "untilWallMs">): Promise<AcceptedResponse> {
     return this.#change("access_revoke", { untilWallMs: Date.now(), force: false }, request);
+  }
+
+  /** For `pointsman invite`: opens an invitation, or records its next stage. */
+  async recordInvitation(request: RequestOf<"access_invite">): Promise<AcceptedResponse> {
+    return this.#change("access_invite", {}, request);
+  }
+
+  /** For `pointsman invite`: waits a second for a message from `join`, or answers one. Use a single address. */
+  async relayJoin(request: RelayJoinRequest): Promise<JoinDelivery> {
+    return (await this.withWitness((witness) => witness.relayJoin(request, CALL_TIMEOUT_MS))).answer;
+  }
+
+  /** Sends a message to the `pointsman invite` that waits at this witness, as `pointsman join` does. */
+  async join(request: JoinRequest): Promise<JoinDelivery> {
+    return (await this.withWitness((witness) => witness.join(request, CALL_TIMEOUT_MS))).answer;
   }
 
   /**

@@ -50,6 +50,14 @@ import {
   configReport,
   configTrial,
 } from "../protocol/admin/wire-config.js";
+import {
+  type JoinDelivery,
+  type JoinRequest,
+  joinDelivery,
+  joinRequest,
+  type RelayJoinRequest,
+  relayJoinRequest,
+} from "../protocol/admin/wire-join.js";
 import { notifyTestReport } from "../protocol/admin/wire-notify.js";
 import type { Codec, WireObject } from "../protocol/protobuf/codec.js";
 import { abortableTarget } from "./abortable-target.js";
@@ -112,6 +120,8 @@ export interface AdminConnection {
   tryConfig(proposal: ConfigProposal, timeoutMs: number): Promise<ConfigTrial | Refusal>;
   applyConfig(proposal: ConfigProposal, timeoutMs: number): Promise<AdminResponse>;
   adoptConfig(adoption: ConfigAdoption, timeoutMs: number): Promise<AdminResponse>;
+  join(request: JoinRequest, timeoutMs: number): Promise<JoinDelivery | Refusal>;
+  relayJoin(request: RelayJoinRequest, timeoutMs: number): Promise<JoinDelivery | Refusal>;
   close(): void;
 }
 
@@ -312,6 +322,10 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
     testNotify: async (query, ms) =>
       read(await unary("TestNotify", notifyTestQuery.encode(query), ms), notifyTestReport, null),
     beat: async (name, ms) => read(await unary("Beat", beatQuery.encode({ name }), ms), beatReceipt, null),
+    join: async (request, ms) =>
+      read(await unary("Join", joinRequest.encode(request), ms), joinDelivery, null),
+    relayJoin: async (request, ms) =>
+      read(await unary("RelayJoin", relayJoinRequest.encode(request), ms), joinDelivery, null),
     getConfig: async (query, ms) =>
       read(await unary("GetConfig", configQuery.encode(query), ms), configReport, null),
     tryConfig: async (proposal, ms) => read(await propose("TryConfig", proposal, ms), configTrial, null),

@@ -11,7 +11,7 @@ import { secretOf } from "../core/model/route.js";
 import { normalHostName } from "../io/net/host-port.js";
 import { resolveSecret, SecretError, type SecretErrorCode } from "../io/secrets/secret.js";
 import { checkSpecOf } from "../kinds/checks/specs.js";
-import type { SecretForm } from "../kinds/spec.js";
+import type { NeededSecret, SecretForm } from "../kinds/spec.js";
 import type { Path } from "../schema/problem.js";
 import { canUserRead, SERVICE_USER } from "./service-user.js";
 import { probesOfGroup } from "./single-probes.js";
@@ -25,14 +25,9 @@ export interface SecretFinding {
   readonly isError: boolean;
 }
 
-/** What is wrong with the files of keys; one finding a file. Root also tries whether `user` can read them. */
-export async function checkSecretFiles(
-  config: ClusterConfig,
-  user = SERVICE_USER,
-): Promise<readonly SecretFinding[]> {
-  const checked = new Set<string>();
-  const findings: SecretFinding[] = [];
-  const needs = [
+/** Every use of a secret, with where it is written. */
+export function neededSecrets(config: ClusterConfig): { readonly secret: NeededSecret; readonly at: Path }[] {
+  return [
     ...config.groups.flatMap(({ id, route }) =>
       route.map((one, at) => ({ secret: secretOf(one), at: ["groups", id, "route", at] })),
     ),
@@ -42,9 +37,18 @@ export async function checkSecretFiles(
     ...(config.notify ?? []).flatMap(({ id, channel }) =>
       secretsOfChannel(channel).map((secret) => ({ secret, at: ["notify", id] })),
     ),
-  ];
-  for (const { secret, at } of needs) {
-    if (secret?.ref.kind !== "file" || checked.has(secret.ref.path)) continue;
+  ].flatMap(({ secret, at }) => (secret ? [{ secret, at }] : []));
+}
+
+/** What is wrong with the files of keys; one finding a file. Root also tries whether `user` can read them. */
+export async function checkSecretFiles(
+  config: ClusterConfig,
+  user = SERVICE_USER,
+): Promise<readonly SecretFinding[]> {
+  const checked = new Set<string>();
+  const findings: SecretFinding[] = [];
+  for (const { secret, at } of neededSecrets(config)) {
+    if (secret.ref.kind !== "file" || checked.has(secret.ref.path)) continue;
     checked.add(secret.ref.path);
     const finding = await checkSecretFile(secret.ref.path, secret.form, user, secret.key);
     if (finding !== null) findings.push({ ...finding, path: [...at, ...secret.path, "secretFile"] });

@@ -41,6 +41,7 @@ const REQUESTS: readonly RequestMethod[] = [
   "Members",
   "GrantAccess",
   "RevokeAccess",
+  "RecordInvitation",
   "SetMaintenance",
   "AddMember",
   "PromoteMember",
@@ -76,6 +77,10 @@ const wire = fc.record(
     name: anyText(fc.constantFrom("ci", "operator/anna"), ["/"]),
     role: fc.constantFrom("viewer", "admin"),
     sha256: fc.constant("0".repeat(64)),
+    id: fc.constant("0".repeat(64)),
+    stage: fc.constantFrom("open", "used", "other"),
+    host: name,
+    metrics: address,
     untilWallMs: place,
     force: fc.boolean(),
     filter: fc.record({

@@ -10,6 +10,7 @@ const MODULES = [
   new URL("./peers.js", import.meta.url),
   new URL("./admin.js", import.meta.url),
   new URL("./tls.js", import.meta.url),
+  new URL("./join.js", import.meta.url),
   new URL("./storage.js", import.meta.url),
   new URL("./services.js", import.meta.url),
   new URL("./products.js", import.meta.url),

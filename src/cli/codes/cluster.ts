@@ -7,6 +7,7 @@ import { POLICY_CODES } from "../../core/policy/policy.js";
 import { GRPC_STATUS } from "../../protocol/admin/grpc-status.js";
 import { type CodeTable, MEANING, REMEDY, rowsOf } from "../../text/codes/table.js";
 import { EXIT, exitOfRefusal } from "../exit-codes.js";
+import { JOIN_CODES } from "../join/codes.js";
 import { RECOVERY_CODES, type RecoveryCode } from "../recovery/recovery-codes.js";
 
 export const CLUSTER: readonly CodeTable[] = [
@@ -86,6 +87,12 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       ["called_off", String(EXIT.unfinished), "the change was cancelled"],
       ["internal", String(EXIT.internal), "a bug in the command; please report what was printed"],
     ],
+  },
+  {
+    heading: "Invite and join",
+    text: "The exit code is 1.",
+    columns: [MEANING, REMEDY],
+    rows: Object.entries(JOIN_CODES).map(([code, texts]) => [code, ...texts]),
   },
   {
     heading: "Backup, restore, unsafe-recover",

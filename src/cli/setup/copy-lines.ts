@@ -35,7 +35,7 @@ export function copyLines(issued: readonly Issued[], directory: string): string[
     ].join(" && ");
     return [
       comment,
-      `tar -C ${shellWord(path)} -cf - ca.crt ${kind}.crt ${kind}.key | ssh ${sshTarget(one)} ${shellWord(there)}`,
+      `tar -C ${shellWord(path)} -cf - ca.crt${one.lacksKey ? "" : ` ${kind}.crt ${kind}.key`} | ssh ${sshTarget(one)} ${shellWord(there)}`,
     ];
   });
 }

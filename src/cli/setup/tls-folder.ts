@@ -2,8 +2,8 @@
  * The folder of `pointsman tls`: the certificate authority, a folder for each witness and agent with the files that it
  * needs, and one file for each person.
  */
-import { createPrivateKey, randomUUID, X509Certificate } from "node:crypto";
-import { mkdir, open, readdir, rename } from "node:fs/promises";
+import { createPrivateKey, type KeyObject, randomUUID, X509Certificate } from "node:crypto";
+import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type IdentityKind, ROLES } from "../../core/model/access.js";
 import type { ClusterConfig } from "../../core/model/config.js";
@@ -13,6 +13,7 @@ import { authorityName, isSignedBy } from "../../io/tls/chain.js";
 import { certificatesIn, pathsIn, readTlsFile, TlsFileError } from "../../io/tls/credentials.js";
 import {
   type Authority,
+  certify,
   contentsOf,
   createAuthority,
   hostsIn,
@@ -43,6 +44,8 @@ export interface Issued extends Subject {
   readonly endsWithAuthority: boolean;
   /** The name of its CA; null: the folder's ca.crt does not have it. */
   readonly signedBy: string | null;
+  /** The machine joined by invitation, and only it has the key. */
+  readonly lacksKey?: true;
 }
 
 /** Creates the folder, with certificates for all witnesses and agents of the configuration and for one admin. */
@@ -89,6 +92,26 @@ export async function renew(folder: string, named: readonly Subject[], days?: nu
     subjects.push(subject.hosts.length > 0 ? subject : { ...subject, hosts: hostsIn(String(old)) });
   }
   return writeAll(folder, authority, subjects, days);
+}
+
+/** The certificate of a machine that keeps its key to itself. Asking again gives the same one. */
+export async function issueFor(
+  folder: string,
+  subject: Subject & { readonly kind: "witness" | "agent" },
+  publicKey: KeyObject,
+): Promise<X509Certificate> {
+  const authority = await readAuthority(folder);
+  const contents = contentsOf(authority.domain, subject.kind, subject.name, subject.hosts);
+  const old = await certificateOf(folder, subject).catch(() => null);
+  const isSameKey = old?.publicKey.equals(publicKey) === true;
+  if (isSameKey && hostsIn(String(old)).join() === contents.hosts.join()) return old;
+  const cert = await certify(authority, publicKey, contents, { fromWallMs: Date.now(), days: DAYS.machine });
+  const paths = pathsIn(placeOf(folder, subject), subject.kind);
+  await save(paths.ca, (await trustedIn(folder)).join(""), 0o644);
+  // Copied to the machine, the former key would not match.
+  if (!isSameKey) await rm(paths.key, { force: true });
+  await save(paths.cert, cert, 0o644);
+  return new X509Certificate(cert);
 }
 
 /** Throws `CliError` if something is at that path. */
@@ -174,7 +197,9 @@ export async function issuedIn(folder: string): Promise<Issued[]> {
     const certificate = await certificateOf(folder, subject);
     // A file's name alone must not earn it a certificate for that name from the next CA.
     if (readIdentity(certificate.subjectAltName ?? "")?.name !== `${subject.kind}/${subject.name}`) continue;
-    issued.push(describe(folder, { ...subject, hosts: hostsIn(String(certificate)) }, certificate, trusted));
+    const one = describe(folder, { ...subject, hosts: hostsIn(String(certificate)) }, certificate, trusted);
+    const lacksKey = isMachine(one.kind) && !(await pathExists(pathsIn(one.path, one.kind).key));
+    issued.push(lacksKey ? { ...one, lacksKey } : one);
   }
   return issued;
 }
@@ -238,7 +263,7 @@ export function isKeyOf(key: string, certificate: X509Certificate): boolean {
   }
 }
 
-async function readAuthority(folder: string): Promise<Authority> {
+export async function readAuthority(folder: string): Promise<Authority> {
   const [keyPath, certPath] = [join(folder, "ca.key"), join(folder, "ca.crt")];
   const remedy = "give --dir the folder that `pointsman init` or `pointsman tls init` wrote";
   if (!(await pathExists(keyPath))) throw new TlsFileError(`${keyPath} does not exist: ${remedy}`);

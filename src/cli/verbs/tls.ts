@@ -11,6 +11,7 @@ import { loadConfigOrThrow } from "../load-config.js";
 import { type ClientOptions, daysOption, parseName, withClientOptions } from "../request/options.js";
 import { copyLines, keepSafe, shellWord } from "../setup/copy-lines.js";
 import { adminOption, parseHost, TLS_FOLDER } from "../setup/options.js";
+import { dirOption } from "../setup/tls-dir.js";
 import type { Issued, Subject } from "../setup/tls-folder.js";
 
 interface FolderOptions {
@@ -34,7 +35,10 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
   const print = (issued: readonly Issued[], { json }: FolderOptions, directory = TLS_DIRECTORY): void =>
     json ? cli.json({ issued }) : cli.out(copyLines(issued, directory).join("\n"));
 
-  withFolder(tls.command("init"))
+  tls
+    .command("init")
+    .option("--dir <folder>", "the folder with the certificate authority", TLS_FOLDER)
+    .option("--json", "print machine-readable JSON", false)
     .description(
       "create a certificate authority, and certificates for all witnesses and agents and one admin",
     )
@@ -109,7 +113,7 @@ function registerReplace(tls: Command, cli: Cli): void {
         "trust both CAs, issue new certificates, or finish with the new CA alone",
       ).choices(CA_STAGES),
     )
-    .option("--dir <folder>", "the folder with the certificate authority", TLS_FOLDER)
+    .addOption(dirOption())
     .option(
       "--force",
       "do not ask the witnesses whether the previous stage has reached every machine",
@@ -174,14 +178,10 @@ function registerCheck(tls: Command, cli: Cli): void {
   });
 }
 
-function withFolder(command: Command): Command {
-  return command
-    .option("--dir <folder>", "the folder with the certificate authority", TLS_FOLDER)
-    .option("--json", "print machine-readable JSON", false);
-}
-
 function withIssue(command: Command): Command {
-  return withFolder(command)
+  return command
+    .addOption(dirOption())
+    .option("--json", "print machine-readable JSON", false)
     .addOption(daysOption("validity period (default: two years for a machine, one for a person)"))
     .addOption(
       new Option(

@@ -41,9 +41,29 @@ export interface Revocation {
   readonly untilWallMs: number;
 }
 
+/** `used`: a machine has got its certificate, and is still joining. The last three are final. */
+export const INVITATION_STAGES = ["open", "used", "joined", "expired", "withdrawn"] as const;
+
+/** What the cluster knows of an invitation. Its secret stays with `invite` and `join`. */
+export interface Invitation {
+  /** Hash of the pass that `join` shows to a witness, in hex. */
+  readonly id: string;
+  /** `witness/NAME` or `agent/NAME`. */
+  readonly name: string;
+  readonly stage: (typeof INVITATION_STAGES)[number];
+  /** Hash of the public key that used it, in hex. While `open`: of a key that the machine may keep, or null. */
+  readonly key: string | null;
+}
+
+export function isPending({ stage }: Invitation): boolean {
+  return stage === "open" || stage === "used";
+}
+
 export interface Access {
   readonly tokens: readonly Token[];
   readonly revocations: readonly Revocation[];
+  /** The latest ones, oldest first. */
+  readonly invitations?: readonly Invitation[];
 }
 
 export const NO_ACCESS: Access = { tokens: [], revocations: [] };
@@ -59,6 +79,8 @@ export interface AccessReport {
 
 export type AccessCommand =
   | ({ readonly kind: "access_grant"; readonly by: string } & Token)
+  /** `host`: the joining machine, for the history; empty until it is known. */
+  | ({ readonly kind: "access_invite"; readonly host: string; readonly by: string } & Invitation)
   /** A `name` without a slash names a token; the time is then ignored. */
   | ({ readonly kind: "access_revoke"; readonly by: string } & Revocation);
 

@@ -136,7 +136,7 @@ export interface StatusSelection {
 /** Requests that change who may use the cluster. */
 export type AccessWrite = WithSession &
   (
-    | Extract<AccessCommand, { kind: "access_grant" }>
+    | Extract<AccessCommand, { kind: "access_grant" | "access_invite" }>
     /** `force` false: the receiving witness refuses if a witness or a site would go down. It never reaches the log. */
     | (Extract<AccessCommand, { kind: "access_revoke" }> & { readonly force?: boolean })
   );
@@ -155,6 +155,8 @@ export type MemberWrite = WithSession &
         readonly peers: readonly string[];
         readonly admin: string;
         readonly dns: string | null;
+        readonly metrics?: string;
+        readonly dashboard?: string;
         readonly by: string;
       }
     | { readonly kind: "member_promote"; readonly witness: WitnessId; readonly by: string }
@@ -178,6 +180,8 @@ export type MemberWrite = WithSession &
         readonly peers: readonly string[];
         readonly admin: string | null;
         readonly dns: string | null;
+        readonly metrics?: string;
+        readonly dashboard?: string;
         /** Proceed even if the old one seems alive, or too few live voters remain in the meantime. */
         readonly force: boolean;
         readonly by: string;
@@ -223,6 +227,7 @@ export function isMemberWrite(write: WriteRequest): write is MemberWrite {
     case "maintenance":
     case "access_grant":
     case "access_revoke":
+    case "access_invite":
     case "config_apply":
     case "config_adopt":
       return false;
@@ -231,7 +236,7 @@ export function isMemberWrite(write: WriteRequest): write is MemberWrite {
 
 /** Whether the write grants or revokes access. */
 export function isAccessWrite(write: WriteRequest): write is AccessWrite {
-  return write.kind === "access_grant" || write.kind === "access_revoke";
+  return write.kind === "access_grant" || write.kind === "access_revoke" || write.kind === "access_invite";
 }
 
 /** Whether the write changes the configuration, or where it comes from. */

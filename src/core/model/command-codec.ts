@@ -51,6 +51,7 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   member_bind: true,
   access_grant: true,
   access_revoke: true,
+  access_invite: true,
   notify_claim: true,
   notify_result: true,
   notify_warn: true,

@@ -4,7 +4,7 @@
  * Only shapes: whether a well-formed command makes sense is decided by the compare-and-set in apply-*.ts.
  */
 
-import { TOKEN_ROLES } from "./access.js";
+import { INVITATION_STAGES, TOKEN_ROLES } from "./access.js";
 import { REFUSAL_CODE_LIST } from "./code.js";
 import type { Command, DecideCommand, Envelope } from "./command.js";
 import type { ConfigChange } from "./config-change.js";
@@ -191,6 +191,14 @@ const command = union<Command>(
       by: text,
     },
     access_revoke: { name: text, untilWallMs: count, by: text },
+    access_invite: {
+      id: text,
+      name: text,
+      stage: oneOf(INVITATION_STAGES),
+      key: orNull(text),
+      host: text,
+      by: text,
+    },
     notify_claim: { receiver: text, claims: count, by: text, incarnation: count, askedAtMonoMs: amount },
     notify_result: {
       receiver: text,
@@ -207,6 +215,7 @@ const command = union<Command>(
     upgrade: 1,
     access_grant: 3,
     access_revoke: 3,
+    access_invite: 11,
     readiness: 5,
     config_adopt: 5,
     records_begin: 5,

@@ -26,6 +26,9 @@ export interface Member {
   readonly peers: readonly string[];
   readonly admin: string;
   readonly dns: string | null;
+  /** Only while it is a learner; a voter has these two in the configuration. */
+  readonly metrics?: string;
+  readonly dashboard?: string;
   /** A learner receives the log and neither votes nor counts. */
   readonly role: "voter" | "learner";
   /**
@@ -92,7 +95,14 @@ export function replacementOf(state: Membership, node: NodeId): Member | null {
 /** What the replicated configuration says of a voter. */
 export function witnessConfigOf(member: Member): WitnessConfig {
   const { witness, site, peers, admin, dns } = member;
-  return { id: witness, site, peers, admin, dns };
+  return { id: witness, site, peers, admin, dns, ...serversOf(member) };
+}
+
+type Servers = Pick<WitnessConfig, "metrics" | "dashboard">;
+
+/** The optional addresses, without keys for those that are absent. */
+export function serversOf({ metrics, dashboard }: Servers): Servers {
+  return { ...(metrics && { metrics }), ...(dashboard && { dashboard }) };
 }
 
 /**

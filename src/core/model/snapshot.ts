@@ -140,7 +140,10 @@ function isHead(value: unknown): value is State {
     (head.config === null || isObject(head.config)) &&
     [head.groups, head.retired ?? {}, head.witnesses].every(isRecordOfObjects) &&
     (head.access === undefined ||
-      (isObject(head.access) && [head.access.tokens, head.access.revocations].every(isListOfObjects))) &&
+      (isObject(head.access) &&
+        [head.access.tokens, head.access.revocations, head.access.invitations ?? []].every(
+          isListOfObjects,
+        ))) &&
     (head.notifications === undefined ||
       (isObject(head.notifications) &&
         isListOfObjects(head.notifications.outboxes) &&

@@ -7,12 +7,15 @@ import { type Access, type AccessCommand, NO_ACCESS } from "../model/access.js";
 import { type Refusal, refuse } from "../model/admin.js";
 import type { State } from "../model/state.js";
 import { type Change, refused } from "./change.js";
+import { invitationRefusal, withInvitation } from "./invitations.js";
 
 /** The maximum number of entries in each list. */
 const ENTRIES_MAX = 1000;
 
 /** Why the command cannot be applied to this state; null: it can. */
-export function accessRefusal(state: State, { kind, name }: AccessCommand): Refusal | null {
+export function accessRefusal(state: State, command: AccessCommand): Refusal | null {
+  if (command.kind === "access_invite") return invitationRefusal(state.access ?? NO_ACCESS, command);
+  const { kind, name } = command;
   const { tokens, revocations } = state.access ?? NO_ACCESS;
   const isKnown = [...tokens, ...revocations].some((one) => one.name === name);
   if (kind === "access_grant") {
@@ -43,11 +46,13 @@ export function accessRefusal(state: State, { kind, name }: AccessCommand): Refu
 export function changeAccess(state: State, command: AccessCommand): Change {
   const refusal = accessRefusal(state, command);
   if (refusal !== null) return refused(refusal.message);
-  const { access, what } = changed(state.access ?? NO_ACCESS, command);
+  const before = state.access ?? NO_ACCESS;
+  const { access, what } =
+    command.kind === "access_invite" ? withInvitation(before, command) : changed(before, command);
   const message = `${what} by ${command.by}`;
   return {
     kind: "changed",
-    state: { ...state, access },
+    state: { ...state, access: { ...before, ...access } },
     // Not a record kind of its own, or older command-line clients could no longer read the history.
     events: [{ kind: "note", group: null, epoch: null, step: null, message, detail: [] }],
   };
@@ -55,7 +60,7 @@ export function changeAccess(state: State, command: AccessCommand): Change {
 
 function changed(
   { tokens, revocations }: Access,
-  command: AccessCommand,
+  command: Exclude<AccessCommand, { kind: "access_invite" }>,
 ): { readonly access: Access; readonly what: string } {
   const { name } = command;
   if (command.kind === "access_grant") {

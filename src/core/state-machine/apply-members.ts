@@ -20,6 +20,7 @@ import {
   memberOf,
   replacementOf,
   samePeers,
+  serversOf,
   votersOf,
   witnessConfigOf,
 } from "../model/members.js";
@@ -105,6 +106,7 @@ export function memberAdd(state: State, stamp: Stamp, command: Of<"member_add">)
     peers: witness.peers,
     admin: witness.admin,
     dns: witness.dns,
+    ...(logVersionOf(state) >= 11 && serversOf(witness)),
     role: "learner",
     disk: null,
     replaces,
@@ -130,13 +132,14 @@ export function memberPromote(state: State, stamp: Stamp, command: Of<"member_pr
   const former = member.replaces === null ? null : memberByNode(state, member.replaces);
   if (former === null && votersOf(state).length >= WITNESSES_MAX)
     return refused(`${WITNESSES_MAX} voters are the limit`);
-  const promoted: Member = { ...member, role: "voter", replaces: null, sinceMs: stamp.nowMs };
+  const { metrics: _metrics, dashboard: _dashboard, ...learner } = member;
+  const promoted: Member = { ...learner, role: "voter", replaces: null, sinceMs: stamp.nowMs };
   const members = state.members
     .filter((other) => other !== former)
     .map((other) => (other === member ? promoted : other));
   const place = former === null ? "" : `, in the place of ${memberLabel(former)}`;
   return changed(
-    withVoterBack(state, withVoters({ ...state, members }, stamp, former, promoted), member.node),
+    withVoterBack(state, withVoters({ ...state, members }, stamp, former, member), member.node),
     `${memberLabel(promoted)} votes from now on${place}, by ${command.by}`,
   );
 }
@@ -256,7 +259,7 @@ export function membersAfterConfig(state: Membership, config: ClusterConfig): re
 function withVoters(state: State, stamp: Stamp, left: Member | null, joined: Member | null): State {
   const { config } = state;
   if (config === null) return state;
-  // A member has no `metrics` or `dashboard`: a witness that is replaced in place keeps those of the configuration.
+  // A witness that is replaced in place keeps its `metrics` and `dashboard`, unless the new member has others.
   const kept =
     logVersionOf(state) < 11
       ? undefined

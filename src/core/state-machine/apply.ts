@@ -194,6 +194,7 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return memberBind(state, command);
     case "access_grant":
     case "access_revoke":
+    case "access_invite":
       return changeAccess(state, command);
     case "notify_claim":
     case "notify_result":

@@ -24,6 +24,7 @@ import {
   memberByNode,
   memberOf,
   replacementOf,
+  serversOf,
   votersOf,
   witnessConfigOf,
 } from "../model/members.js";
@@ -159,7 +160,7 @@ function judgeAdd(state: State, write: Of<"member_add">): MemberCommand | Refusa
         : `it votes; if its disk or machine is lost: \`pointsman members replace ${id}\``;
     return refuse("member_exists", `${memberLabel(present)} is a member already: ${remedy}`);
   }
-  return joining(state, { id, site, peers, admin, dns }, null, by);
+  return joining(state, { id, site, peers, admin, dns, ...serversOf(write) }, null, by);
 }
 
 function judgePromote(state: State, view: LeaderView, write: Of<"member_promote">): MemberCommand | Refusal {
@@ -223,6 +224,7 @@ function judgeReplace(state: State, view: LeaderView, write: Of<"member_replace"
     peers: write.peers.length === 0 ? kept.peers : write.peers,
     admin: write.admin ?? (write.peers.length === 0 ? kept.admin : movedTo(write.peers[0] ?? "", kept.admin)),
     dns: write.dns ?? (id === member.witness ? kept.dns : null),
+    ...serversOf(write),
   };
   return joining(state, witness, member.node, write.by);
 }

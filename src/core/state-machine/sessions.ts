@@ -81,6 +81,7 @@ function raceCode(command: Command): RefusalCode {
     case "configure":
     case "config_adopt":
       return "config_conflict";
+    case "access_invite":
     case "reject":
       return "outdated";
     case "decide":

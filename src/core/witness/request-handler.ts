@@ -153,6 +153,10 @@ export class RequestHandler {
         return this.context.reply(id, { kind: "access", report });
       }
       default: {
+        if (("metrics" in request || "dashboard" in request) && logVersionOf(state) < 11) {
+          const message = "a member takes `metrics` and `dashboard` only once all witnesses are upgraded";
+          return this.context.reply(id, refuse("older_release", message));
+        }
         if (isLeader) return this.onWrite(id, { kind: "client" }, request);
         if (role.leader === null)
           return this.context.reply(

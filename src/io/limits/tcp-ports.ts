@@ -148,3 +148,15 @@ export const UNPROVEN_CALLERS_MAX = 100;
 
 /** People whose certificates a witness remembers, to warn of their expiry. A team has a few dozen. */
 export const PEOPLE_MAX = 100;
+
+/** Size of a message from `join`: a public key, a host name and two signatures. Unit: bytes. */
+export const JOIN_REQUEST_BYTES = 2048;
+
+/** Size of an answer from `invite`, mostly the compressed configuration. Unit: bytes. */
+export const JOIN_ANSWER_BYTES = 60 * 1024;
+
+/** Messages of one invitation that wait for `invite`. A `join` sends one at a time; more are refused with `busy`. */
+export const JOINS_PER_INVITATION_MAX = 4;
+
+/** Messages of all invitations that wait for `invite`. A caller without an invitation never waits. */
+export const JOINS_MAX = 32;

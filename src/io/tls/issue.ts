@@ -3,7 +3,13 @@
  * who compromises one cannot create identities.
  */
 import "reflect-metadata";
-import { createPrivateKey, KeyObject, webcrypto } from "node:crypto";
+import {
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  webcrypto,
+} from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
 import type { IdentityKind } from "../../core/model/access.js";
@@ -67,26 +73,45 @@ export function contentsOf(
 }
 
 /** A new key with its certificate, signed by `issuer` (which has a P-256 key), or by itself. */
-export async function sign(
-  issuer: KeyPair | null,
+export async function sign(issuer: KeyPair | null, contents: Contents, validity: Validity): Promise<KeyPair> {
+  const key = newKey();
+  return { key, cert: await certify(issuer ?? { key }, createPublicKey(key), contents, validity) };
+}
+
+/** A P-256 key, in PEM. */
+export function newKey(): string {
+  return generateKeyPairSync("ec", {
+    namedCurve: P256.namedCurve,
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+    publicKeyEncoding: { type: "spki", format: "pem" },
+  }).privateKey;
+}
+
+/** A certificate for somebody's public key, in PEM. An `issuer` without a certificate signs its own. */
+export async function certify(
+  issuer: { readonly key: string; readonly cert?: string },
+  holder: KeyObject,
   contents: Contents,
   { fromWallMs, days }: Validity,
-): Promise<KeyPair> {
+): Promise<string> {
   const { subtle } = webcrypto;
-  const { privateKey, publicKey } = await subtle.generateKey(P256, true, ["sign", "verify"]);
+  const publicKey = await subtle.importKey(
+    "spki",
+    holder.export({ type: "spki", format: "der" }),
+    P256,
+    true,
+    ["verify"],
+  );
   // RFC 5280 allows 64 characters.
   const subject = new x509.Name([{ CN: [contents.commonName.slice(0, 64)] }]);
-  const above = issuer === null ? null : new x509.X509Certificate(issuer.cert);
-  const signingKey =
-    issuer === null
-      ? privateKey
-      : await subtle.importKey(
-          "pkcs8",
-          createPrivateKey(issuer.key).export({ type: "pkcs8", format: "der" }),
-          P256,
-          false,
-          ["sign"],
-        );
+  const above = issuer.cert === undefined ? null : new x509.X509Certificate(issuer.cert);
+  const signingKey = await subtle.importKey(
+    "pkcs8",
+    createPrivateKey(issuer.key).export({ type: "pkcs8", format: "der" }),
+    P256,
+    false,
+    ["sign"],
+  );
   const certificate = await x509.X509CertificateGenerator.create({
     subject,
     issuer: above?.subjectName ?? subject,
@@ -108,8 +133,7 @@ export async function sign(
       await x509.AuthorityKeyIdentifierExtension.create(above?.publicKey ?? publicKey),
     ],
   });
-  const key = String(KeyObject.from(privateKey).export({ type: "pkcs8", format: "pem" }));
-  return { key, cert: `${certificate.toString("pem")}\n` };
+  return `${certificate.toString("pem")}\n`;
 }
 
 /** The host names and IP addresses in a certificate. */

@@ -80,7 +80,11 @@ export class Logins {
             "not_allowed",
             `this needs the role ${needed}, and ${found.name} has the role ${found.role}`,
           );
-    const { port, address } = presented;
+    return this.reject(presented, refusal);
+  }
+
+  /** Counts and logs a refusal, and returns it. */
+  reject({ port, address }: Pick<Presented, "port" | "address">, refusal: Refusal): Refusal {
     this.refused.add({ port, code: refusal.code });
     this.#log.write(
       address,

@@ -44,7 +44,10 @@ export type AdminMethodName =
   | "AdoptConfig"
   | "ListAccess"
   | "GrantAccess"
-  | "RevokeAccess";
+  | "RevokeAccess"
+  | "RecordInvitation"
+  | "RelayJoin"
+  | "Join";
 
 let loaded: PackageDefinition | null = null;
 

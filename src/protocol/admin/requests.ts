@@ -220,6 +220,7 @@ const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fi
   access: ["ListAccess", message<Fields<"access">>({})],
   access_grant: ["GrantAccess", write("access_grant")],
   access_revoke: ["RevokeAccess", write("access_revoke")],
+  access_invite: ["RecordInvitation", write("access_invite")],
   member_add: ["AddMember", write("member_add")],
   member_promote: ["PromoteMember", write("member_promote")],
   member_remove: ["RemoveMember", write("member_remove")],

@@ -25,7 +25,7 @@ const indexCount = counted(logIndex);
 const node = counted(nodeId);
 const witness = branded(witnessId, string);
 
-const member: Codec<Member> = message<Member>({
+const member: Codec<Member> = message<Omit<Member, "metrics" | "dashboard">>({
   witness,
   node,
   site: nullable(branded(siteId, string)),

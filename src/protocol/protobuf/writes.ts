@@ -4,7 +4,7 @@
  */
 
 import { siteId, witnessId } from "../../core/base/ids.js";
-import type { Token } from "../../core/model/access.js";
+import type { Invitation, Token } from "../../core/model/access.js";
 import type { ConfigWrite, WriteRequest } from "../../core/model/admin.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
 import { HOLD_FOR_MAX_MS } from "../../core/model/hold.js";
@@ -41,6 +41,14 @@ const tokenRole: Codec<Token["role"]> = choice({
   heartbeat: "heartbeat",
 });
 
+export const invitationStage: Codec<Invitation["stage"]> = choice({
+  open: "open",
+  used: "used",
+  joined: "joined",
+  expired: "expired",
+  withdrawn: "withdrawn",
+});
+
 /** Codecs for the user-supplied fields. */
 export interface WriteFields {
   /** A group, site or witness name. */
@@ -72,6 +80,7 @@ export function writeTables(fields: WriteFields): WriteTables {
   const { name: group, by, reason, requiredReason, option, address } = fields;
   const site = branded(siteId, group);
   const witness = branded(witnessId, group);
+  const servers = { metrics: optional(address), dashboard: optional(address) };
   const ifEpoch = optional(epochCount);
   return {
     switchover: {
@@ -94,12 +103,21 @@ export function writeTables(fields: WriteFields): WriteTables {
     transfer: { to: witness },
     access_grant: { name: fields.name, role: tokenRole, sha256: fields.sha256, expiresWallMs: wallMs, by },
     access_revoke: { name: fields.accessName, untilWallMs: wallMs, by, force: optional(flag) },
+    access_invite: {
+      id: fields.sha256,
+      name: fields.accessName,
+      stage: invitationStage,
+      key: nullable(fields.sha256),
+      host: reason,
+      by,
+    },
     member_add: {
       witness,
       site: nullable(site),
       peers: fields.addresses,
       admin: address,
       dns: nullable(address),
+      ...servers,
       by,
     },
     member_promote: { witness, by },
@@ -111,6 +129,7 @@ export function writeTables(fields: WriteFields): WriteTables {
       peers: fields.anyAddresses,
       admin: nullable(address),
       dns: nullable(address),
+      ...servers,
       force: flag,
       by,
     },

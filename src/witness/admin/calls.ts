@@ -61,6 +61,7 @@ import { callerOf } from "./authorize.js";
 import { serveBackup } from "./backup.js";
 import { configCalls } from "./config-calls.js";
 import { type Exercise, serveExercise } from "./exercise.js";
+import type { JoinRelay } from "./join-relay.js";
 import { askedBy } from "./roles.js";
 import { serveWatch, type Watch } from "./watch.js";
 
@@ -118,7 +119,8 @@ export class AdminCalls {
     backend: AdminBackend,
     log: StructuredLog,
     version: string,
-    tlsMode: TlsEndpoint["mode"] | null = null,
+    tlsMode: TlsEndpoint["mode"] | null,
+    relay: JoinRelay,
   ) {
     const hasTls = tlsMode !== null;
     this.hasTls = hasTls;
@@ -157,6 +159,11 @@ export class AdminCalls {
       ListAccess: this.request("ListAccess"),
       GrantAccess: this.request("GrantAccess"),
       RevokeAccess: this.request("RevokeAccess"),
+      RecordInvitation: this.request("RecordInvitation"),
+      RelayJoin: this.unary("RelayJoin", (wire, signal) => relay.relay(wire, signal)),
+      Join: this.answered<UnaryCall>("Join", (call, signal) =>
+        relay.join(call.request, call.getPeer(), signal),
+      ),
       Members: this.request("Members"),
       AddMember: this.request("AddMember"),
       PromoteMember: this.request("PromoteMember"),

@@ -7,7 +7,7 @@ import type { CallerRole } from "../../core/model/access.js";
 import { ADMIN_SERVICE, type AdminMethodName } from "../../protocol/admin/proto.js";
 import { TEXT_MAX } from "../../protocol/admin/requests.js";
 
-const NEEDED: Readonly<Record<AdminMethodName, CallerRole>> = {
+const NEEDED: Readonly<Record<AdminMethodName, CallerRole | null>> = {
   Status: "viewer",
   Explain: "viewer",
   History: "viewer",
@@ -43,6 +43,10 @@ const NEEDED: Readonly<Record<AdminMethodName, CallerRole>> = {
   ListAccess: "admin",
   GrantAccess: "admin",
   RevokeAccess: "admin",
+  RecordInvitation: "admin",
+  RelayJoin: "admin",
+  // The caller has no certificate yet; join-relay.ts checks its invitation.
+  Join: null,
 };
 
 /** `path`: `/package.Service/Method`. Null: anybody may call it. */
@@ -51,7 +55,8 @@ export function roleFor(path: string): CallerRole | null {
   // Load balancers have no certificate.
   if (service === "grpc.health.v1.Health") return null;
   if (service.startsWith("grpc.reflection.")) return "viewer";
-  return (service === ADMIN_SERVICE ? NEEDED[method as AdminMethodName] : undefined) ?? "admin";
+  const needed = service === ADMIN_SERVICE ? NEEDED[method as AdminMethodName] : undefined;
+  return needed === undefined ? "admin" : needed;
 }
 
 /** Names that could be mistaken for an automatic decision or an authenticated caller. */

@@ -40,6 +40,7 @@ import { authorizing, type CheckCaller } from "./authorize.js";
 import { GuardedServer } from "./call-limits.js";
 import { type AdminBackend, AdminCalls } from "./calls.js";
 import { listenError } from "./error.js";
+import { JoinRelay } from "./join-relay.js";
 import { listenLocally } from "./local-socket.js";
 import { describedFiles } from "./reflection.js";
 
@@ -95,7 +96,8 @@ export async function startAdminServer(options: {
     tls: endpoint === null ? undefined : { files: endpoint.files, protocol: "h2", minVersion: "TLSv1.2" },
     serve: (socket) => serveRemote(socket),
   });
-  const calls = new AdminCalls(backend, log, version, endpoint?.mode ?? null);
+  const relay = new JoinRelay(backend, logins, (remote) => listener.proofOf(remote));
+  const calls = new AdminCalls(backend, log, version, endpoint?.mode ?? null, relay);
   const health = new HealthImplementation({ "": "NOT_SERVING", [ADMIN_SERVICE]: "NOT_SERVING" });
   const reflection = new ReflectionService(describedFiles(adminPackage(), loadSync(healthProtoPath)));
   const servers: Server[] = [];

@@ -182,6 +182,9 @@ test("an expired witness is asked, and a certificate that is some hours early is
   assert.equal(await ask({ trust: ca.client(early) }), "admin/anna (says: policy)");
 });
 
+/** Join takes an invitation instead. */
+const WITH_LOGIN = Object.entries(adminService()).filter(([name]) => name !== "Join");
+
 test("every call of the proto file is tried with every role", async (t) => {
   const { call, scrape } = await start(t);
   const viewer = ["Status", "Explain", "History", "Moves", "Watch", "Plan", "Members", "Backup", "GetConfig"];
@@ -203,7 +206,7 @@ test("every call of the proto file is tried with every role", async (t) => {
   const allowed = { viewer, operator, admin: Object.keys(adminService()) };
   for (const role of ROLES)
     for (const login of [await person(`${role}/anna`), ...(role === "admin" ? [] : [bearer(role)])]) {
-      for (const [name, { path }] of Object.entries(adminService()))
+      for (const [name, { path }] of WITH_LOGIN)
         assert.equal(
           await verdictOf(call(path, login)),
           allowed[role].includes(name) ? "let in" : "not_allowed",
@@ -227,7 +230,7 @@ test("every call of the proto file is tried with every role", async (t) => {
 test("a token for beats may do nothing else, and works after its expiry unless that is refused", async (t) => {
   const { call, scrape } = await start(t);
   const jobs = bearer("jobs");
-  for (const [name, { path }] of Object.entries(adminService()))
+  for (const [name, { path }] of WITH_LOGIN)
     assert.equal(await verdictOf(call(path, jobs)), name === "Beat" ? "let in" : "not_allowed", name);
   assert.match(await scrape("/metrics", jobs), /^403 /);
   const strict = await start(t, { ...witness, expired: "refuse" });

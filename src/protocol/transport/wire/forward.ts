@@ -55,6 +55,7 @@ const unnamedWrite = union<WriteRequest>("write", {
   transfer: message(tables.transfer),
   access_grant: message(tables.access_grant),
   access_revoke: message(tables.access_revoke),
+  access_invite: message(tables.access_invite),
   member_add: message(tables.member_add),
   member_promote: message(tables.member_promote),
   member_remove: message(tables.member_remove),

@@ -1,0 +1,281 @@
+/** The cluster's side of an agent's join: what it will guard, and the change of the configuration that lists it. */
+import { isIP } from "node:net";
+import { isMap } from "yaml";
+import { singleProbes } from "../../config/single-probes.js";
+import { type SiteId, siteId } from "../../core/base/ids.js";
+import { type StatusReport, unknownGroupText } from "../../core/model/admin.js";
+import { findGroup, type GroupConfig, isRequiredOfPrimary, type ProbeSpec } from "../../core/model/config.js";
+import { agentsAt, needsOneAgent, siteOfAgent } from "../../core/model/lease.js";
+import type { Ticket } from "../../core/model/state.js";
+import { type HostPort, hostPortOf } from "../../io/net/host-port.js";
+import { editedConfig } from "../config/edit.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
+import { joinError } from "./codes.js";
+import type { Guarded } from "./messages.js";
+
+export interface AgentOptions extends InviteOptions {
+  readonly group?: string;
+  readonly virtualAddress?: string;
+  readonly ports?: readonly number[];
+  readonly despiteTrial: boolean;
+}
+
+/** A running agent reports several times within this time. Unit: ms. */
+const HEARD_MS = 3000;
+/** Fencing it would lock the operator out of the standby. */
+const SSH_PORT = 22;
+
+export async function planAgent(cluster: Cluster, options: AgentOptions): Promise<Newcomer> {
+  const { client, config, status, ca } = cluster;
+  const { name, site, group } = choose(cluster, options);
+  const groups = [
+    group,
+    ...config.groups.filter((one) => one !== group && agentsAt(one, site).includes(name)),
+  ];
+  const isRunning = isHeard(status, name);
+  if (isHeard(status, name, options.replace === undefined ? group.id : undefined))
+    throw joinError(
+      "cannot_invite",
+      `agent ${name} is running`,
+      "for a further host, give --name; to replace its host, power that off first",
+    );
+  // The new host would report that it has stopped serving, while the old one may go on.
+  if (
+    !isRunning &&
+    options.replace === undefined &&
+    groups.some(({ id }) => mayBeServing(ticketOf(status, id), name))
+  )
+    throw joinError(
+      "cannot_invite",
+      `agent ${name} is silent, and its host may still be serving`,
+      `power that host off for good, then give --replace ${name}`,
+    );
+  const guarded = groups.map((one) => guardedOf(one, site, one === group ? options : {}));
+  await listAgent(cluster, { name, site, group }, options, true);
+  return {
+    kind: "agent",
+    name,
+    replaces: options.replace !== undefined,
+    keepsKey: isRunning,
+    needsFormerKey: isRunning,
+    intro: [
+      ...guarded.map((one) => describe(one, site)),
+      ...(group.fence.kind === "none"
+        ? [`Once it joins, ${group.id} cannot fail over until every site has its agent.`]
+        : []),
+      `Run this on the service's host at site ${site}, which becomes agent ${name}:`,
+    ],
+    unfinished: `${group.id} cannot fail over until agent ${name} runs: invite it again, or see \`pointsman config rollback\``,
+    hostsAt: () => [],
+    async offer() {
+      const view = await viewOf(client);
+      const isStandby = groups.every(({ id }) => {
+        const ticket = ticketOf(view.status, id);
+        return ticket?.status === "held" && ticket.site !== site && ticket.lease !== undefined;
+      });
+      const tlsMode = config.tls?.mode ?? "require";
+      return {
+        kind: "agent",
+        name,
+        cluster: config.cluster,
+        ca,
+        witnesses: votersIn(view),
+        site,
+        tlsMode,
+        groups: guarded,
+        isRunning,
+        isStandby,
+      };
+    },
+    admit: () => listAgent(cluster, { name, site, group }, options, false),
+    complete: async () =>
+      isHeard(await client.status(), name, group.id)
+        ? null
+        : `${status.witness} has not heard from agent ${name}`,
+    summary: async (host) => [
+      `Agent ${name} has joined at ${host}.`,
+      ...nextSteps(await viewOf(client), group.id, options),
+    ],
+  };
+}
+
+interface Choice {
+  readonly name: string;
+  readonly site: SiteId;
+  readonly group: GroupConfig;
+}
+
+function choose({ config, status }: View, options: AgentOptions): Choice {
+  const named = options.replace ?? options.name;
+  const home = named === undefined ? null : siteOfAgent(config, named);
+  if (options.replace !== undefined && home === null)
+    throw joinError(
+      "cannot_invite",
+      `no group is fenced by an agent ${named}`,
+      "`pointsman agents` lists them",
+    );
+  const site = options.site === undefined ? home : siteId(options.site);
+  const here = config.groups.filter(({ sites }) => sites.some((at) => at.site === site));
+  if (site === null || here.length === 0)
+    throw new CliError(
+      EXIT.usage,
+      "usage",
+      `--site is ${site ?? "missing"}: give one of ${config.sites.map(({ id }) => id).join(", ")}`,
+    );
+  const group = chooseGroup(here, site, options);
+  if (group.fence.kind === "exec")
+    throw joinError(
+      "cannot_invite",
+      `${group.id} is fenced by a hook, which agents would replace`,
+      "if you want that, first set `fence: agent` with `pointsman config apply`",
+    );
+  const listed = agentsAt(group, site);
+  const silent = listed.filter((one) => !isHeard(status, one, group.id));
+  if (named === undefined && silent.length > 1)
+    throw new CliError(EXIT.usage, "usage", `--name is missing: give one of ${silent.join(", ")}`);
+  return { name: named ?? silent[0] ?? listed[0] ?? site, site, group };
+}
+
+function chooseGroup(
+  here: readonly GroupConfig[],
+  site: SiteId,
+  { group, replace }: AgentOptions,
+): GroupConfig {
+  const ids = here.map(({ id }) => id);
+  const found = here.find((one) =>
+    group !== undefined ? one.id === group : here.length === 1 || agentsAt(one, site).includes(replace ?? ""),
+  );
+  if (found !== undefined) return found;
+  if (group !== undefined)
+    throw new CliError(EXIT.refused, "unknown_group", `at site ${site}, ${unknownGroupText(group, ids)}`);
+  throw new CliError(
+    EXIT.usage,
+    "usage",
+    `name the group, as in: pointsman invite agent ${ids[0]} --site ${site}`,
+  );
+}
+
+function isHeard({ agents }: StatusReport, name: string, group?: string): boolean {
+  const heard = agents.find(({ agent, ageMs }) => agent === name && ageMs < HEARD_MS);
+  return heard !== undefined && (group === undefined || heard.groups.some((one) => one.group === group));
+}
+
+function ticketOf({ groups }: StatusReport, id: string): Ticket | undefined {
+  return groups.find(({ group }) => group.id === id)?.group.ticket;
+}
+
+function mayBeServing(ticket: Ticket | undefined, name: string): boolean {
+  return ticket?.lease?.agents.includes(name) === true && ticket.ungated?.agents.includes(name) !== true;
+}
+
+/** Takes the path of `config apply`, with its trial. */
+async function listAgent(
+  { client }: Cluster,
+  { name, site, group: { id } }: Choice,
+  { by, despiteTrial }: AgentOptions,
+  isDryRun: boolean,
+): Promise<void> {
+  const { config, status } = await viewOf(client);
+  const group = findGroup(config, id);
+  const byHand = joinError(
+    "cannot_invite",
+    `agent ${name} cannot be added to groups.${id} as that is written`,
+    "set `fence: agent` and `agents` with `pointsman config apply`, and repeat this command",
+  );
+  if (group === undefined || group.fence.kind === "exec") throw byHand;
+  if (agentsAt(group, site).includes(name)) return;
+  // The first site's agent implies one at every other site, which gives way if it has never run.
+  const isImplied = group.sites.some((at) => at.site === site && at.agents === undefined);
+  const hasRun =
+    status.agents.some(({ agent }) => agent === site) || mayBeServing(ticketOf(status, id), site);
+  const agents = [...(isImplied && !hasRun ? [] : agentsAt(group, site)), name];
+  const { document } = await editedConfig(client, (yaml) => {
+    const path = ["groups", id, "sites", site];
+    if (!isMap(yaml.getIn(path))) throw byHand;
+    if (group.fence.kind === "none") yaml.setIn(["groups", id, "fence"], "agent");
+    const value = needsOneAgent(group, site) ? { any: agents } : agents;
+    if (agents.join() !== site) yaml.setIn([...path, "agents"], yaml.createNode(value, { flow: true }));
+  });
+  const proposal = { document, baseVersion: config.version, by, despiteTrial, reason: `agent ${name} joins` };
+  const { refusal, differences } = await client.tryConfig(proposal);
+  // A YAML alias may carry the edit into other groups.
+  if (differences.some((one) => one.group !== null && one.group !== id)) throw byHand;
+  if (refusal !== null) {
+    const remedy = refusal.code === "trial_failed" ? ". Correct that, or invite with --despite-trial" : "";
+    throw new CliError(
+      EXIT.refused,
+      refusal.code,
+      `agent ${name} cannot be added: ${refusal.message}${remedy}`,
+    );
+  }
+  if (!isDryRun) await client.applyConfig(proposal);
+}
+
+function endpointsOf(spec: ProbeSpec | undefined): (HostPort & { readonly kind: string })[] {
+  return (spec === undefined ? [] : singleProbes(spec)).flatMap(({ probe }) =>
+    probe.kind === "http"
+      ? { kind: probe.kind, ...hostPortOf(new URL(probe.url)) }
+      : "port" in probe
+        ? probe
+        : [],
+  );
+}
+
+function guardedOf(
+  group: GroupConfig,
+  site: SiteId,
+  { virtualAddress, ports }: Partial<AgentOptions>,
+): Guarded {
+  const targets = group.sites.find((at) => at.site === site)?.targets ?? [];
+  const checks = targets.filter(isRequiredOfPrimary).flatMap(({ probe }) => endpointsOf(probe));
+  const nothing = { group: group.id, address: null, tcp: [], udp: [], hosts: checks.map(({ host }) => host) };
+  const { fence, data, client, route } = group;
+  const hasWork = fence.kind === "agent" && (fence.drainMs ?? fence.promoteMs ?? fence.stopMs) !== undefined;
+  if (data !== undefined || hasWork) return nothing;
+  if (virtualAddress !== undefined || ports !== undefined)
+    return { ...nothing, address: virtualAddress ?? null, tcp: ports ?? [] };
+  const clients = endpointsOf(client?.probe);
+  // With a route, the address that clients use belongs to a balancer or a provider.
+  const virtual = clients.find(({ host }) => route.length === 0 && isIP(host) !== 0);
+  if (virtual !== undefined) return { ...nothing, address: virtual.host };
+  const isDirect = group.sites.some(({ records }) => records.length > 0);
+  const used = [...checks, ...(isDirect ? clients : [])].filter(({ port }) => port !== SSH_PORT);
+  const portsOf = (all: typeof used): number[] => [...new Set(all.map(({ port }) => port))];
+  return { ...nothing, tcp: portsOf(used), udp: portsOf(used.filter(({ kind }) => kind === "dns")) };
+}
+
+function describe({ group, address, tcp }: Guarded, site: SiteId): string {
+  const when = `only while site ${site} is primary`;
+  const parts = [
+    ...(address === null ? [] : [`The host will have the address ${address} ${when}.`]),
+    ...(tcp.length === 0
+      ? []
+      : [
+          `Port ${tcp.join(" and ")} will answer clients ${when}, and witnesses always. Other ports stay open (see --ports).`,
+        ]),
+  ];
+  return `${group}: ${parts.join(" ") || "First write the group into /etc/pointsman/agent.yaml on the host (docs/agents.md)."}`;
+}
+
+function nextSteps(
+  { config, status }: View,
+  id: string,
+  { group: named, virtualAddress, ports }: AgentOptions,
+): string[] {
+  const group = findGroup(config, id);
+  const bare = group?.sites.find(({ site }) =>
+    agentsAt(group, site).some((one) => !isHeard(status, one, id)),
+  );
+  if (bare === undefined) return ["Next: pointsman status"];
+  const words = [
+    named,
+    `--site ${bare.site}`,
+    virtualAddress && `--address ${virtualAddress}`,
+    ports && `--ports ${ports.join()}`,
+  ];
+  return [
+    `Failover of ${id} waits for the agent of site ${bare.site}.`,
+    `Next: pointsman invite agent ${words.filter(Boolean).join(" ")}`,
+  ];
+}
