@@ -23,7 +23,9 @@ const request = sealRequest(secret, key, { step: "certify", host: "10.2.0.5", di
 const answer = sealAnswer(secret, request, { certificate: "honest" });
 const invitation = { id: invitationId(pass), name: "witness/w-b", stage: "joined", key: null } as const;
 const state = { ...EMPTY_STATE, access: { tokens: [], revocations: [], invitations: [invitation] } };
-const relay = new JoinRelay({ state: () => state }, new Logins(null, { info() {}, warn() {} }), () => ({ kind: "anonymous" }));
+const relay = new JoinRelay({ state: () => state }, new Logins(null, { info() {}, warn() {} }), () => ({
+  kind: "anonymous",
+}));
 const [join, relayJoin] = [adminMethod("Join"), adminMethod("RelayJoin")];
 const { signal } = new AbortController();
 

@@ -64,7 +64,8 @@ export async function ownHosts(hosts: readonly string[]): Promise<string[]> {
   // Not by listening: a host with a balancer often may listen at any address.
   const familyOf = (address: string): "ipv4" | "ipv6" => (isIPv6(address) ? "ipv6" : "ipv4");
   const own = new BlockList();
-  for (const { address } of Object.values(networkInterfaces()).flatMap((all) => all ?? [])) own.addAddress(address, familyOf(address));
+  for (const { address } of Object.values(networkInterfaces()).flatMap((all) => all ?? []))
+    own.addAddress(address, familyOf(address));
   const found = await Promise.all(hosts.map(addressesOf));
   return hosts.filter((_, at) => found[at]?.some((one) => isLoopback(one) || own.check(one, familyOf(one))));
 }

@@ -8,6 +8,7 @@ import { findGroup, type GroupConfig, isRequiredOfPrimary, type ProbeSpec } from
 import { agentsAt, needsOneAgent, siteOfAgent } from "../../core/model/lease.js";
 import type { Ticket } from "../../core/model/state.js";
 import { type HostPort, hostPortOf } from "../../io/net/host-port.js";
+import { checkSpecOf } from "../../kinds/checks/specs.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
@@ -212,14 +213,12 @@ async function listAgent(
   if (!isDryRun) await client.applyConfig(proposal);
 }
 
-function endpointsOf(spec: ProbeSpec | undefined): (HostPort & { readonly kind: string })[] {
-  return (spec === undefined ? [] : singleProbes(spec)).flatMap(({ probe }) =>
-    probe.kind === "http"
-      ? { kind: probe.kind, ...hostPortOf(new URL(probe.url)) }
-      : "port" in probe
-        ? probe
-        : [],
-  );
+function endpointsOf(check: ProbeSpec | undefined): (HostPort & { readonly usesUdp?: boolean })[] {
+  return (check === undefined ? [] : singleProbes(check)).flatMap(({ probe }) => {
+    const { monitor, usesUdp = false } = checkSpecOf(probe);
+    if ("port" in probe) return { ...probe, usesUdp };
+    return "url" in probe && monitor === undefined ? hostPortOf(new URL(probe.url)) : [];
+  });
 }
 
 function guardedOf(
@@ -242,7 +241,7 @@ function guardedOf(
   const isDirect = group.sites.some(({ records }) => records.length > 0);
   const used = [...checks, ...(isDirect ? clients : [])].filter(({ port }) => port !== SSH_PORT);
   const portsOf = (all: typeof used): number[] => [...new Set(all.map(({ port }) => port))];
-  return { ...nothing, tcp: portsOf(used), udp: portsOf(used.filter(({ kind }) => kind === "dns")) };
+  return { ...nothing, tcp: portsOf(used), udp: portsOf(used.filter(({ usesUdp }) => usesUdp)) };
 }
 
 function describe({ group, address, tcp }: Guarded, site: SiteId): string {

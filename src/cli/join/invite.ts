@@ -208,13 +208,7 @@ class Inviter {
 
   async #record(stage: Invitation["stage"], host: string, key = this.#key): Promise<void> {
     const id = invitationId(this.#token.pass);
-    await this.#client.recordInvitation({      id,
-      name: this.name,
-      stage,
-      key,
-      host,
-      by: this.#options.by,
-    });
+    await this.#client.recordInvitation({ id, name: this.name, stage, key, host, by: this.#options.by });
   }
 
   async #relay(tag: number, body: Uint8Array): Promise<JoinDelivery | AdminError> {

@@ -19,7 +19,10 @@ import { formatHostPort, readHostPort } from "../../io/net/host-port.js";
 const requestSchema = z.object({
   step: z.enum(["offer", "certify", "admit", "finish"]),
   /** Where the others reach the machine. */
-  host: z.string().regex(/^[\w.:-]+$/).refine((host) => typeof readHostPort(formatHostPort({ host, port: 1 })) !== "string"),
+  host: z
+    .string()
+    .regex(/^[\w.:-]+$/)
+    .refine((host) => typeof readHostPort(formatHostPort({ host, port: 1 })) !== "string"),
   /** The id of the witness's data directory, if it has one. */
   disk: z.string().nullable(),
 });

@@ -64,7 +64,7 @@ function withInvitation(command: Command, user: string): Command {
   return withWriteOptions(withBy(command, user));
 }
 
-/** Lets --address, which `addCommon` adds, also name a virtual address. Unlike a witness's address, that has no port. */
+/** Lets --address, which `addCommon` adds, also name a virtual address. Unlike a witness's, that has no port. */
 function withVirtualAddress(command: Command, cli: Cli, addCommon: () => void): void {
   // Before the common hook. Commander ignores the variable once the flag is given.
   command.hook("preAction", () => {

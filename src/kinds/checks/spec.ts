@@ -19,6 +19,8 @@ export interface CheckSpec<C> extends Spec<C> {
   readonly startsProcess: boolean;
   /** It can keep its connection open, to notice at once when the target closes it. */
   readonly keepsConnection?: true;
+  /** The service answers on UDP too, so an agent must fence both. */
+  readonly usesUdp?: true;
 }
 
 /** How a probe checks the certificate of its target. */

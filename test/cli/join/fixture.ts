@@ -28,7 +28,10 @@ export function refused({ exit, stderr }: Ended, pattern: RegExp): void {
 }
 
 /** Resolves once the command has printed that, and fails at once if it ends without. */
-export async function printed(command: Pick<Running, "done" | "stdout" | "stderr">, pattern: RegExp): Promise<string> {
+export async function printed(
+  command: Pick<Running, "done" | "stdout" | "stderr">,
+  pattern: RegExp,
+): Promise<string> {
   let hasEnded = false;
   void command.done.then(() => {
     hasEnded = true;
@@ -63,7 +66,15 @@ ${more(folder, service)}`,
   succeeded(await run(["tls", "init", at("a/pointsman.yaml"), "--dir", at("ca"), "--admin", "anna"]));
   cpSync(at("ca/w-a"), at("a/tls"), { recursive: true });
   const startWitness = (machine: string, name = `w-${machine}`): Running =>
-    start(["run", "--config", at(machine, "pointsman.yaml"), "--witness", name, "--data", at(machine, "data")]);
+    start([
+      "run",
+      "--config",
+      at(machine, "pointsman.yaml"),
+      "--witness",
+      name,
+      "--data",
+      at(machine, "data"),
+    ]);
   const first = startWitness("a");
   const socket = at("a/data/admin.sock");
   const client = new AdminClient({ address: socket, timeoutMs: 60_000 });
@@ -83,7 +94,8 @@ ${more(folder, service)}`,
     joinLine,
     ask: (...words: string[]) => run([...words, "-a", socket]),
     history: async () => (await client.history()).records.map(({ message }) => message).join("\n"),
-    joiner: (machine: string, token: string) => Joiner.open({ host: "127.0.0.1", port }, readToken(token), at(machine)),
+    joiner: (machine: string, token: string) =>
+      Joiner.open({ host: "127.0.0.1", port }, readToken(token), at(machine)),
     async invite(...words: string[]) {
       const command = call(inviteLine(...words));
       const withdraw = (): Promise<Ended> => {

@@ -75,7 +75,10 @@ test("unknown, foreign, superseded, withdrawn and expired invitations each say s
   const join = (token: string) => run(joinLine("x", token));
   refused(await join(newToken(pinned, "shop", later)), /does not know this invitation/);
   await printed(lab.first, /at the admin port was refused: the invitation is not known/);
-  refused(await join(newToken(createPublicKey(other.key), "blog", later)), /cluster shop, and the invitation is for another/);
+  refused(
+    await join(newToken(createPublicKey(other.key), "blog", later)),
+    /cluster shop, and the invitation is for another/,
+  );
   const [older, newer] = [await invite("witness"), await invite("witness")];
   refused(await older.done, /a newer invitation for witness\/w-c/);
   refused(await newer.withdraw(), /\[called_off\]/);
@@ -96,9 +99,11 @@ test("a server with another CA, or with an agent's certificate, gets no byte", a
     const { key, cert } = await sign(issuer, contentsOf("shop", kind, "w-a", []), validity);
     let received = 0;
     const server = createTlsServer({ key, cert: cert + shown.cert, ALPNProtocols: ["h2"] }, (socket) =>
-      socket.on("error", () => {}).on("data", ({ length }: Buffer) => {
-        received += length;
-      }),
+      socket
+        .on("error", () => {})
+        .on("data", ({ length }: Buffer) => {
+          received += length;
+        }),
     );
     t.after(() => server.close());
     await once(server.listen(0, "127.0.0.1"), "listening");
@@ -113,7 +118,8 @@ test("a witness, which sees the pass, can neither swap the key, nor replay a req
   const invitation = await invite("witness");
   const { pass, secret } = readToken(invitation.token);
   const request = { step: "certify", host: "127.0.0.3", disk: null } as const;
-  const send = async (body: Buffer): Promise<string> => JSON.stringify(openAnswer(secret, body, (await remote.join({ pass, body })).body));
+  const send = async (body: Buffer): Promise<string> =>
+    JSON.stringify(openAnswer(secret, body, (await remote.join({ pass, body })).body));
   assert.match(await send(sealRequest(pass, newKey(), request)), /altered/);
   const honest = sealRequest(secret, newKey(), request);
   assert.match(await send(honest), /BEGIN CERTIFICATE/);
@@ -128,11 +134,20 @@ test("a witness, which sees the pass, can neither swap the key, nor replay a req
 test("without its invite, an invitation holds only a few small calls, and says what is missing", async () => {
   const open = async (name: string): Promise<string> => {
     const token = newToken(pinned, "shop", later);
-    await client.recordInvitation({ id: invitationId(readToken(token).pass), name, stage: "open", key: null, host: "" });
+    await client.recordInvitation({
+      id: invitationId(readToken(token).pass),
+      name,
+      stage: "open",
+      key: null,
+      host: "",
+    });
     return token;
   };
   const { pass } = readToken(await open("witness/w-x"));
-  await assert.rejects(remote.join({ pass, body: Buffer.alloc(JOIN_REQUEST_BYTES + 1) }), { code: "invalid" });
+  await assert.rejects(remote.join({ pass, body: Buffer.alloc(JOIN_REQUEST_BYTES + 1) }), {
+    code: "invalid",
+  });
+  await assert.rejects(new AdminClient({ address: `127.0.0.1:${lab.port}`, identity: "none" }).join({ pass, body: pass }), { code: "tls_required" });
   const calls = remote.withWitness((witness) =>
     Promise.all(Array.from({ length: 10 }, () => witness.join({ pass, body: Buffer.alloc(1) }, 60_000))),
   );
@@ -193,12 +208,16 @@ test("a machine that is not fit keeps its files and the invitation; once fit, it
   assert.match(succeeded(await joining.done), /w-b has joined at 127.0.0.2. 2 witnesses vote/);
   succeeded(await invitation.done);
   assert.match(invitation.stdout(), /^sudo pointsman join \S+ \S+\n$/);
-  for (const file of ["chat.url", "tls/witness.key"]) assert.equal(statSync(at("b", file)).mode & 0o777, 0o600);
+  for (const file of ["chat.url", "tls/witness.key"])
+    assert.equal(statSync(at("b", file)).mode & 0o777, 0o600);
   assert.deepEqual(readdirSync(at("ca/w-b")).sort(), ["ca.crt", "witness.crt"]);
   assert.match(await lab.history(), /witness\/w-b at 127.0.0.2 has joined, invited by local at w-a/);
 
   assert.match(succeeded(await run(line)), /already joined as witness\/w-b/);
   for (const host of ["127.0.0.1", "127.0.0.2"])
     refused(await run(joinLine("x", invitation.token).with(1, `${host}:${lab.port}`)), /\[invitation_used\]/);
-  assert.doesNotMatch(lab.first.stdout() + second.stdout() + (await lab.history()), /pm1_|PRIVATE KEY|redacted/);
+  assert.doesNotMatch(
+    lab.first.stdout() + second.stdout() + (await lab.history()),
+    /pm1_|PRIVATE KEY|redacted/,
+  );
 });

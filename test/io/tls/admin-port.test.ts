@@ -221,7 +221,7 @@ test("every call of the proto file is tried with every role", async (t) => {
     const reflection = ["v1", "v1alpha"].map(
       (version) => `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
     );
-    for (const path of [...Object.values(adminService()).map((method) => method.path), ...reflection])
+    for (const path of [...WITH_LOGIN.map(([, method]) => method.path), ...reflection])
       assert.equal(await verdictOf(call(path, login)), code, path);
     assert.equal(await verdictOf(call("/grpc.health.v1.Health/Check", login)), "let in");
   }

@@ -21,6 +21,7 @@ export const dns: CheckSpec<DnsProbe> = {
   fields: { host: text, port: count, name: text, type: oneOf(QUESTION_TYPES), expect: list(text) },
   describe: (check) => `dns ${addressText(check)}`,
   host: ({ host }) => host.toLowerCase(),
+  usesUdp: true,
   mayOverlap: true,
   startsProcess: false,
 };
