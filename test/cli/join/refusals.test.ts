@@ -147,7 +147,10 @@ test("without its invite, an invitation holds only a few small calls, and says w
   await assert.rejects(remote.join({ pass, body: Buffer.alloc(JOIN_REQUEST_BYTES + 1) }), {
     code: "invalid",
   });
-  await assert.rejects(new AdminClient({ address: `127.0.0.1:${lab.port}`, identity: "none" }).join({ pass, body: pass }), { code: "tls_required" });
+  await assert.rejects(
+    new AdminClient({ address: `127.0.0.1:${lab.port}`, identity: "none" }).join({ pass, body: pass }),
+    { code: "tls_required" },
+  );
   const calls = remote.withWitness((witness) =>
     Promise.all(Array.from({ length: 10 }, () => witness.join({ pass, body: Buffer.alloc(1) }, 60_000))),
   );
