@@ -217,10 +217,10 @@ export class AdminClient {
 
   /** Has one witness send a test message to these receivers, or to all. Takes as long as the slowest of them. */
   async testNotify(request: Partial<NotifyTestQuery> = {}): Promise<NotifyTestReport> {
-    const { receivers = [], by = this.#settings.by } = fieldsOf("testNotify", request);
+    const { receivers = [], by = this.#settings.by, everyWitness } = fieldsOf("testNotify", request);
     if (!Array.isArray(receivers))
       throw new AdminError("usage", "usage", "receivers is not an array of names");
-    const query = valid(readQuery(notifyTestQuery, notifyTestQuery.encode({ receivers, by })));
+    const query = valid(readQuery(notifyTestQuery, notifyTestQuery.encode({ receivers, by, everyWitness })));
     return (await this.withWitness((witness) => witness.testNotify(query, NOTIFY_TEST_MS))).answer;
   }
 

@@ -375,7 +375,11 @@ async function run(
     () => (isRestored ? witness.state : null),
     log,
   );
-  const { onMessage: onConfigMessage, changes } = acceptConfigChanges(
+  const {
+    onMessage: onConfigMessage,
+    changes,
+    trials,
+  } = acceptConfigChanges(
     { self: self.id, own, started: { config, self }, rules, runtime, drivers },
     closers,
   );
@@ -393,6 +397,7 @@ async function run(
       drivers,
       preflight,
       changes,
+      trials,
       monoMs,
     },
     closers,

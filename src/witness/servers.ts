@@ -43,6 +43,7 @@ export interface Served {
   readonly drivers: Drivers;
   readonly preflight: SwitchoverPreflight;
   readonly changes: ConfigBackend;
+  readonly trials: Required<Pick<AdminBackend, "testNotify">>;
   readonly monoMs: () => number;
 }
 
@@ -92,7 +93,7 @@ async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBacke
       tallies.onAnswer(request, response);
       return response;
     },
-    testNotify: ({ receivers, by }) => drivers.notifications.test(runtime.state().config, receivers, by),
+    testNotify: (query) => served.trials.testNotify(query),
     beat: beatsOf(served),
     config: served.changes,
     history: () => runtime.history(),

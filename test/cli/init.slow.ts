@@ -239,6 +239,18 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     assert.equal(readFileSync(etc("pointsman-tls/ca.key"), "utf8"), authority);
     assert.deepEqual(digShort(bind, "www.example.test", "ANY", inside()), ["127.0.0.2"]);
     assert.deepEqual(digShort(bind, "_pointsman.www.example.test", "TXT", inside()), []);
+    const allow = spawn(
+      "script",
+      "-qec",
+      "umask 077; pointsman config allow /etc/pointsman/chat.url",
+      "/dev/null",
+    );
+    await until("it asks for the secret", () => allow.output.includes("not shown"));
+    allow.child.stdin?.write("http://127.0.0.2/\r");
+    await until("it has saved the secret", () => allow.exit !== undefined);
+    assert.doesNotMatch(allow.output, /127\.0\.0\.2/);
+    assert.deepEqual([statSync(etc("chat.url")).uid, statSync(etc("pointsman-local.yaml")).uid], [UID, 0]);
+    assert.match((await sh("pointsman notify add webhook --name chat")).output, /from w-a +ok/);
     // Other warnings depend on this machine: its Node.js, and its load.
     for (const code of Object.keys(ADVICE_CODES)) assert.ok(!witness.output.includes(`"${code}"`), code);
   });

@@ -75,7 +75,12 @@ async function apply(
   say(renderTrial(trial, inForce, cli.paint));
   // A dry run is useful even before `config adopt`.
   const isOnlyInFiles = refusal?.code === "config_in_files" && options.dryRun;
-  if (refusal !== null && !isOnlyInFiles) throw refusalError(refusal, trial);
+  if (refusal !== null && !isOnlyInFiles) {
+    const { needsOf, renderNeeds } = await import("./needs.js");
+    const needs = needsOf(document, trial);
+    if (needs.length > 0) cli.note(renderNeeds(needs));
+    throw refusalError(refusal, trial);
+  }
   if (trial.effects === undefined && trial.differences.length > 0)
     cli.note(
       "warning: this witness runs an older release, which does not check whether the change interrupts a service",
@@ -151,7 +156,7 @@ interface Behind {
 }
 
 /** What still lacks the version once all witnesses that answered in the trial have it, or at the timeout. */
-async function waitForAll(
+export async function waitForAll(
   client: AdminClient,
   version: number,
   { silent }: ConfigTrial,

@@ -131,7 +131,7 @@ async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Se
   const text = `Address of the standby, site ${b}${both}?`;
   const sites = [serving, await prompter.ask({ ...GUIDED.standby, text, parse }, undefined, givenB)];
   const client = isCheck(check) ? targetOf(check, [name]) : clientOf({ services: check, move });
-  // A name without records is not looked up, since resolvers would remember that it has none.
+  // A name without records cannot pass before the group is enabled.
   const failure = current.length > 0 || name !== move ? await failureOf(client) : null;
   if (failure === null) return { sites, client };
   const isKept = name !== move || despiteChecks;

@@ -45,7 +45,10 @@ export async function guidedInit(
   const [witness, ...others] = config.witnesses;
   // A witness that joined has the same first line.
   if (witness === undefined || others.length > 0) return refuseToReplace(paths.config, IN_USE);
-  if (isRepeated) cli.note(`Continuing with the earlier answers in ${paths.config}; new ones are ignored.`);
+  if (isRepeated)
+    cli.note(
+      `Continuing with the earlier answers in ${paths.config}; change them with \`pointsman config apply\`.`,
+    );
   if (!(await machine.hasData())) await installCertificates(machine, config, witness.id, options.admin);
 
   const client = new AdminClient({ address: paths.socket });

@@ -74,7 +74,9 @@ export class Machine {
   static async open(role: "witness" | "agent", out: string | undefined): Promise<Machine> {
     if (out !== undefined) return new Machine(out, false, null);
     if (process.geteuid?.() !== 0)
-      throw notReady(`writing to ${ETC} needs root: use sudo, or give a folder of your own with --out`);
+      throw notReady(
+        `writing to ${ETC} needs root: use sudo (init and join also take a folder of your own, with --out)`,
+      );
     const [uid, gid] = await Promise.all([tool("id", "-u", SERVICE_USER), tool("id", "-g", SERVICE_USER)]);
     if (role === "witness" && !uid.ok) throw notReady(`the user ${SERVICE_USER} does not exist: ${INSTALL}`);
     const hasSystemd = await pathExists("/run/systemd/system");

@@ -3,10 +3,23 @@ import { isIP } from "node:net";
 import { InvalidArgumentError, Option } from "commander";
 import { isHostName } from "../../io/net/host-port.js";
 import { NAME_MAX, NAME_PATTERN } from "../../protocol/admin/requests.js";
+import { CliError, EXIT } from "../exit-codes.js";
 import { parseName } from "../request/options.js";
 
 /** Where the units look for their files. */
 export const ETC = "/etc/pointsman";
+
+export const LOCAL_FILE = `${ETC}/pointsman-local.yaml`;
+
+/** Throws `CliError` without the text, which may be the secret itself. */
+export function secretPath(text: string): string {
+  if (text.startsWith("/")) return text;
+  throw new CliError(
+    EXIT.usage,
+    "usage",
+    `give the full path of the secret's file at the witnesses, such as ${ETC}/chat.url`,
+  );
+}
 
 /** The usual name of the folder with the certificate authority. */
 export const TLS_FOLDER = "pointsman-tls";

@@ -1,6 +1,7 @@
 /** `pointsman config`: the verbs about the configuration. */
 import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
+import { registerConfigAllow } from "./config-allow.js";
 import { registerConfigApply } from "./config-apply.js";
 import { registerConfigCheck } from "./config-check.js";
 import { registerConfigSchema } from "./config-schema.js";
@@ -12,4 +13,5 @@ export function registerConfig(program: Command, cli: Cli, user: string): void {
   registerConfigSchema(config, cli);
   registerConfigShow(config, cli);
   registerConfigApply(config, cli, user);
+  registerConfigAllow(config, cli);
 }

@@ -64,6 +64,8 @@ export interface TrialRequest {
   readonly id: string;
   /** Null: it was sent before, and the other witness has said that the trial is running. */
   readonly config: ClusterConfig | null;
+  /** In place of `config`: send a test message to these receivers, or to all. From log version 11. */
+  readonly test?: { readonly receivers: readonly string[]; readonly by: string };
 }
 
 export interface TrialAnswer {

@@ -252,7 +252,13 @@ export interface ReceiverReport {
 /** The results of one witness's test messages. */
 export interface NotifyTestReport {
   readonly witness: string;
-  readonly results: readonly { readonly receiver: string; readonly ok: boolean; readonly message: string }[];
+  readonly results: readonly {
+    readonly receiver: string;
+    readonly ok: boolean;
+    readonly message: string;
+    /** The sender, if it is another witness. */
+    readonly witness?: string;
+  }[];
 }
 
 /** A witness starts an attempt within this long of asking for the claim, or not at all. Unit: ms. */

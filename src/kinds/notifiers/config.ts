@@ -15,6 +15,19 @@ export interface NotifierConfig<C, Written = unknown> {
   defaultEvents?(key: string): readonly NotifyEvent[] | undefined;
   /** Warns of valid but unwise settings. `path`: the receiver's. */
   advise?(channel: C, path: Path, warn: Warn): void;
+  /** The keys that follow from a `notify add`, or what is wrong with it. Never repeats a word: it may be a secret. */
+  fromCommand?(typed: TypedReceiver): object | string;
+}
+
+export interface TypedReceiver {
+  /** One of `schemas`. */
+  readonly key: string;
+  /** The arguments after it. */
+  readonly words: readonly string[];
+  /** The keys that flags have set. */
+  readonly given: Readonly<Record<string, unknown>>;
+  /** The keys for a secret in a file with this ending. */
+  readonly secret: (ending: string) => object;
 }
 
 /** The keys for a secret and for whom to trust. */

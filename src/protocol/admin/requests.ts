@@ -293,12 +293,15 @@ export interface NotifyTestQuery {
   /** Empty: all. */
   readonly receivers: readonly string[];
   readonly by: string;
+  /** The other witnesses send one too. */
+  readonly everyWitness?: boolean | undefined;
 }
 
 /** TestNotifyRequest. */
 export const notifyTestQuery: MessageCodec<NotifyTestQuery> = message<NotifyTestQuery>({
   receivers: list(name, RECEIVERS_MAX),
   by: tables.resume.by,
+  everyWitness: optional(flag),
 });
 
 /** BeatRequest. */

@@ -9,6 +9,7 @@ import {
   message,
   millis,
   nullable,
+  optional,
   string,
 } from "../protobuf/codec.js";
 
@@ -39,6 +40,11 @@ export const receiverReports: Codec<readonly ReceiverReport[] | undefined> = {
 export const notifyTestReport: MessageCodec<NotifyTestReport> = message<NotifyTestReport>({
   witness: string,
   results: list(
-    message<NotifyTestReport["results"][number]>({ receiver: string, ok: flag, message: string }),
+    message<NotifyTestReport["results"][number]>({
+      receiver: string,
+      ok: flag,
+      message: string,
+      witness: optional(string),
+    }),
   ),
 });

@@ -36,6 +36,7 @@ export function acceptConfigChanges(
 ): {
   readonly onMessage: (from: WitnessId, message: ConfigMessage) => void;
   readonly changes: ConfigChanges;
+  readonly trials: Trials;
 } {
   const { self, started, rules, runtime, drivers } = parts;
   const { transport, log } = drivers;
@@ -65,6 +66,7 @@ export function acceptConfigChanges(
     self,
     state: () => runtime.state(),
     send,
+    testHere: ({ receivers, by }) => drivers.notifications.test(runtime.state().config, receivers, by),
     tryHere: async (config) => {
       tuneEngineForChange(witnessCost(config));
       try {
@@ -81,6 +83,7 @@ export function acceptConfigChanges(
   return {
     onMessage: (from, message) =>
       message.kind === "config_version" ? versions.onMessage(from, message) : trials.onMessage(from, message),
+    trials,
     changes: new ConfigChanges({ ...parts, trials, versions, look: (group) => drivers.actuator.look(group) }),
   };
 }

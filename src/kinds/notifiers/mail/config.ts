@@ -72,6 +72,12 @@ const schema = describe(
 export const mail: NotifierConfig<MailChannel, z.output<typeof schema>> = {
   schemas: { mail: schema },
   build,
+  fromCommand({ words, given: { server, user }, secret }) {
+    const to = words.flatMap((one) => one.split(",")).filter((one) => one !== "");
+    if (to[0] === undefined || server === undefined)
+      return "mail needs an address and a server: notify add mail ops@example.com --server smtp.example.com";
+    return { to, from: to[0].replace(/.*@/, "pointsman@"), ...(user !== undefined && secret("password")) };
+  },
 };
 
 function build(section: z.output<typeof schema>): MailChannel {

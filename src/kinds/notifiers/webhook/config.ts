@@ -1,6 +1,7 @@
 /** The keys of a plain webhook, and of each chat and pager service. */
 import { z } from "zod";
 import { PAGER_EVENTS } from "../../../core/model/notify.js";
+import { withoutSecrets } from "../../../io/secrets/detect.js";
 import { always, exactlyOne, shortOr } from "../../../schema/combine.js";
 import { describe } from "../../../schema/describe.js";
 import {
@@ -117,6 +118,18 @@ export const webhook: NotifierConfig<WebhookChannel, Written> = {
       ...(written.sign === undefined ? {} : { sign: buildSecret(written.sign) }),
     };
   },
+  fromCommand({ key, words: [word, ...more], secret }) {
+    if (more.length > 0) return `${key} takes one destination: add the others with another --name`;
+    if (key === "telegram")
+      return chatId.safeParse(word).success
+        ? { chat: word, ...secret("key") }
+        : "give the chat's id, not the token: notify add telegram -- -1001234567890";
+    const isPager = isPagerFormat(key);
+    if (word === undefined) return secret(isPager ? "key" : "url");
+    if ((isPager || key === "webhook") && isPublicUrl(word))
+      return { url: word, ...(isPager && secret("key")) };
+    return `the destination is not a URL or may be a secret, which the configuration must not hold. Run \`pointsman notify add ${key}\` without it, which says where to put a secret`;
+  },
   defaultEvents: (key) => (isPagerFormat(key) ? PAGER_EVENTS : undefined),
   advise({ format, url }, path, warn) {
     if (format !== "opsgenie" || !/^https?:\/\/[^/]*\.opsgenie\.com\b/i.test(url ?? "")) return;
@@ -128,3 +141,10 @@ export const webhook: NotifierConfig<WebhookChannel, Written> = {
     );
   },
 };
+
+/** False if it has a login, a query, a UUID, or anything else that looks like a token. */
+function isPublicUrl(text: string): boolean {
+  return (
+    /^https?:\/\/[^?@]+$/i.test(text) && withoutSecrets(text) === text && !/(-[\da-f]{4}){4}/i.test(text)
+  );
+}

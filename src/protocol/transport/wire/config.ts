@@ -14,6 +14,7 @@ import {
   type TrialRequest,
 } from "../../../core/model/config-change.js";
 import { configFlaw } from "../../../core/model/config-shape.js";
+import { RECEIVERS_MAX } from "../../../core/model/notify.js";
 import { FRAME_BYTES_MAX, TRIAL_FINDINGS_MAX } from "../../../io/limits/peers.js";
 import {
   bytes,
@@ -25,6 +26,7 @@ import {
   message,
   nullable,
   oneOf,
+  optional,
   string,
   wireObject,
 } from "../../protobuf/codec.js";
@@ -75,7 +77,13 @@ export const configAdopt = message<Omit<ConfigAdopt, "kind">>({
   reason: text,
 });
 
-export const trialRequest = message<Omit<TrialRequest, "kind">>({ id: name, config: nullable(config) });
+export const trialRequest = message<Omit<TrialRequest, "kind">>({
+  id: name,
+  config: nullable(config),
+  test: optional(
+    message<NonNullable<TrialRequest["test"]>>({ receivers: list(name, RECEIVERS_MAX), by: text }),
+  ),
+});
 
 const findings = list(
   message<TrialFinding>({ subject: text, outcome: oneOf(TRIAL_OUTCOMES), text }),
