@@ -64,14 +64,13 @@ export function isBuiltFrom({ fingerprints: found, tables }: GateListing, rules:
   );
 }
 
-/** Hooks and watches are left out: they can change while the group serves. A change here shuts gates on upgrade. */
+/** Hooks, watches and `allow` can change while the group serves. A change here shuts gates on upgrade. */
 function groupFingerprint({ group, addresses, keepalived, ports, routes }: GroupResources): string {
   return digest([
     group,
     addresses.map((one) => `${plain(one.address)}/${one.prefix} ${one.interface}`).sort(),
     keepalived ?? null,
     ports?.ports.map(({ protocol, from, to }) => `${protocol} ${from}-${to}`).sort() ?? null,
-    ports?.allow.toSorted() ?? null,
     ports?.refuse ?? null,
     routes
       .map((one) => `${one.socket} ${one.kind === "bird" ? one.protocol : `${one.prefix} ${one.nextHop}`}`)

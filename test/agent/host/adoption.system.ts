@@ -240,3 +240,16 @@ test("a handover leaves the watchdog running while a gate is open, and disarms i
     () => readFileSync(watchdog, "utf8") === "V",
   );
 });
+
+test("allowing a replaced witness's address keeps the gate open", { skip }, async (t) => {
+  const { start, nft } = scene(t);
+  const ports = { ports: [{ protocol: "tcp", from: 80, to: 80 }], refuse: "reset" } as const;
+  await (await start([{ ...WEB, ports: { ...ports, allow: ["192.0.2.1"] } }])).host.serve({
+    slot: 1,
+    forMs: LONG_MS,
+  });
+  await start([{ ...WEB, ports: { ...ports, allow: ["192.0.2.2"] } }]);
+  assert.match(nft(`list chain inet ${TABLE} cut-web`), /@lease-web-1/);
+  assert.match(nft(`list set inet ${TABLE} lease-web-1`), /expires/);
+  assert.deepEqual(nft(`list chain inet ${TABLE} ports-web`).match(/192\.0\.2\.\d/g), ["192.0.2.2"]);
+});
