@@ -90,6 +90,7 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     assert.match(output, WAITING);
     const text = readFileSync(join(out, "pointsman.yaml"), "utf8");
     assert.deepEqual(accept(text).warnings, []);
+    assert.equal(existsSync(join(out, "pointsman-tls/agent-a")), false);
     return { output, group: parse(text).groups.shop };
   }
 

@@ -102,7 +102,11 @@ async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Se
     return hosts.every((host) => current.includes(host)) ? current : hosts;
   };
   const first = await prompter.ask(
-    { ...GUIDED.serving, text: `Address of the service at site ${a}, which serves now?`, parse: read },
+    {
+      ...GUIDED.serving,
+      text: `Address of the service at site ${a}, which serves now${name === move ? "" : ` (its host's own, not ${name})`}?`,
+      parse: read,
+    },
     undefined,
     givenA ?? (current.join() || undefined),
   );
@@ -113,7 +117,9 @@ async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Se
     const failure = await failureOf(target);
     if (failure !== null && !despiteChecks)
       refuse(`Site ${id} fails the check: ${failure}. If you expect that, add --despite-checks.`);
-    say(`Site ${id} ${failure === null ? "passes the check" : `FAILS the check: ${failure}`}.`);
+    say(
+      `Site ${id} (${hosts.join(", ")}) ${failure === null ? "passes the check" : `FAILS the check: ${failure}`}.`,
+    );
     return { id, hosts, target };
   };
   const serving = await siteOf(0, first);

@@ -126,7 +126,8 @@ async function installCertificates(
     // The folder appears whole or not at all.
     const draft = `${authority}.unfinished`;
     await rm(draft, { recursive: true, force: true });
-    await createFolder(draft, config, admin);
+    // Agents make their own keys when they join.
+    await createFolder(draft, { ...config, groups: [] }, admin);
     await rename(draft, authority);
   }
   for (const part of ["ca", "cert", "key"] as const)
@@ -152,7 +153,7 @@ function nextCommands({ isStandard, paths }: Machine, config: ClusterConfig, mov
       .map((id) => invite(`witness --site ${id}`, `for a machine at site ${id}`)),
     ...(own === null ? [] : [invite("witness", "for the tie-breaker, at a third location")]),
     ...(move.includes("/") ? sites : []).map((id) =>
-      invite(`agent --site ${id} --address ${move}`, `for the service's host at site ${id}`),
+      invite(`agent --site ${id}`, `for the service's host at site ${id}`),
     ),
   ];
 }
