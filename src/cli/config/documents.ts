@@ -22,7 +22,7 @@ import { readOrThrow } from "./read-text.js";
  * throws, because applying such a configuration could restore a witness's former addresses.
  */
 export async function fetchConfigText(
-  client: AdminClient,
+  client: Pick<AdminClient, "getConfig">,
   version: number | null,
   warn?: (text: string) => void,
   withoutWitnesses: readonly string[] = [],

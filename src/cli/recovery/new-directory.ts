@@ -8,6 +8,8 @@
 import { InvalidArgumentError } from "commander";
 import { NO_NODE } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
+import { configSourceOf } from "../../core/model/config-change.js";
+import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
 import { type RestoreOptions, restoredState, SKIPPED_EPOCHS } from "../../core/state-machine/restore.js";
 import { CliError, EXIT } from "../exit-codes.js";
@@ -45,9 +47,28 @@ export async function loadNewConfig(
   return { config, position };
 }
 
-/** Refuses a configuration that the first leader could not replicate over the saved one. */
-export function requireNewer(file: string, config: ClusterConfig, state: State, where: string): void {
+/** Refuses a configuration that the first leader could not replicate over the saved one. `show` prints that. */
+export function requireNewer(
+  file: string,
+  config: ClusterConfig,
+  state: State,
+  where: string,
+  show: string,
+): void {
   const version = state.config?.version ?? 0;
+  const enabled = config.groups.find(
+    ({ id, mode }) => mode === "observe" && lookup(state.groups, id)?.ticket.site != null,
+  );
+  // Merely raising the version of such a file would drop the agents and receivers that were added since.
+  const isBehind = configSourceOf(state) === "cluster" && config.version < version;
+  if (enabled !== undefined || isBehind) {
+    const why =
+      enabled === undefined ? `it has version ${config.version}` : `${enabled.id} no longer observes`;
+    throw recoveryError(
+      "restore_version",
+      `${file} is outdated (${why}): start from the output of ${show}, and raise its version to ${version + 1} or more`,
+    );
+  }
   if (config.version > version) return;
   throw recoveryError(
     "restore_version",

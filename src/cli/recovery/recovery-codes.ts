@@ -19,8 +19,8 @@ export const RECOVERY_CODES = {
   ],
   restore_version: [
     "config",
-    "the configuration's version is not higher than the saved one",
-    "raise `version`",
+    "the configuration is not newer than the saved one",
+    "start from the saved one (`config show`), and raise `version`",
   ],
   restore_directory: [
     "storage",

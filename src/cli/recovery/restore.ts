@@ -29,7 +29,7 @@ export async function restore({ state, header }: Backup, options: RestoreOptions
         "the old cluster that come back are refused",
     );
   }
-  requireNewer(options.config, config, state, "the backup");
+  requireNewer(options.config, config, state, "the backup", "`pointsman config show --from BACKUP`");
   await requireEmpty(options.data);
   const nodes = config.witnesses.map((_, at) => nodeId(at + 1));
   await makeDirectory(options.data, position, state, {

@@ -80,7 +80,13 @@ export async function recover(
     const saved = await readCopy(data, options);
     const survivor = inspectSaved(saved, options);
     const { state, summary } = survivor;
-    requireNewer(options.config, config, state, data);
+    requireNewer(
+      options.config,
+      config,
+      state,
+      data,
+      "`pointsman config show` (start this witness for that)",
+    );
     onFound(survivor);
     if (!options.iAcceptDataLoss) {
       throw recoveryError(

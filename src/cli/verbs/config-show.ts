@@ -8,17 +8,24 @@ import { renderDifferences, renderEffects, renderVersions } from "../render/conf
 import { withClient } from "../request/ask.js";
 import { type ClientOptions, parseVersion, withClientOptions } from "../request/options.js";
 
+interface ShowOptions extends ClientOptions {
+  readonly from?: string;
+}
+
 /** Adds these to the verb `config`. */
 export function registerConfigShow(config: Command, cli: Cli): void {
   const show = config
     .command("show")
     .description("print the current configuration, as it was written")
-    .addArgument(new Argument("[version]", "print this earlier version instead").argParser(parseVersion));
-  withClientOptions(show).action(async (version: number | undefined, options: ClientOptions) => {
+    .addArgument(new Argument("[version]", "print this earlier version instead").argParser(parseVersion))
+    .option("--from <backup>", "read it from this backup instead of a witness");
+  withClientOptions(show).action(async (version: number | undefined, options: ShowOptions) => {
     const { fetchConfigText } = await import("../config/documents.js");
-    const { document, report } = await withClient(options, cli.note, (client) =>
-      fetchConfigText(client, version ?? null, cli.note),
-    );
+    const { savedConfig } = await import("../recovery/saved-config.js");
+    const { from } = options;
+    const { document, report } = await (from === undefined
+      ? withClient(options, cli.note, (client) => fetchConfigText(client, version ?? null, cli.note))
+      : fetchConfigText({ getConfig: () => savedConfig(from, version) }, version ?? null, cli.note));
     if (options.json) cli.json({ version: version ?? report.version, source: report.source, document });
     else cli.out(document.replace(/\n$/, ""));
   });

@@ -10,7 +10,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { parseDocument } from "yaml";
 import { BackupWriter, readBackup } from "../../../src/client/backup-file.js";
+import { packText } from "../../../src/config/stored-text.js";
 import { crc32c } from "../../../src/core/base/crc32c.js";
 import { witnessId } from "../../../src/core/base/ids.js";
 import { NEWEST_FORMAT } from "../../../src/core/model/snapshot.js";
@@ -202,6 +204,32 @@ describe("backup and restore", () => {
     const again = await run(words);
     assert.equal(again.exit, 74, again.stderr);
     assert.match(again.stderr, /restore_not_empty/);
+  });
+
+  it("gives back the stored configuration, and refuses a file from before the group was enabled", async () => {
+    const { replicated } = backend;
+    const text = readFileSync(config, "utf8");
+    const [saved, first] = [join(directory, "stored.pmbackup"), join(directory, "first.yaml")];
+    const stored = { version: 1, wallMs: 0, by: "anna", reason: "", summary: [] };
+    backend.replicated = {
+      ...replicated,
+      configSource: "cluster",
+      configVersions: [{ ...stored, text: packText(`# as applied\n${text}`) }],
+    };
+    await run(["backup", "--out", saved, "-a", address, ...TIMEOUT]);
+    backend.replicated = replicated;
+    const yaml = parseDocument(text);
+    yaml.setIn(["groups", "shop", "mode"], "observe");
+    const words = ["--from", saved, "--config", first, "--witness", "w-a", "--data", `${first}.data`];
+    for (const version of [7, 1]) {
+      yaml.set("version", version);
+      writeFileSync(first, String(yaml));
+      assert.match((await run(["restore", ...words])).stderr, /outdated.*config show --from/);
+    }
+    const { stdout } = await run(["config", "show", "--from", saved]);
+    assert.match(stdout, /^# as applied.*^version: 1\b/ms);
+    for (const { peers } of replicated.config?.witnesses ?? []) assert.ok(stdout.includes(peers[0] ?? "?"));
+    assert.match((await run(["config", "show", "--from", file])).stderr, /unknown_version/);
   });
 
   it("refuses a document that is not newer than the backup or has its name, and a witness that is not in it", async () => {
