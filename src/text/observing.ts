@@ -21,7 +21,8 @@ export interface Observed {
 export function observedOf({ group, sites, standing, readiness }: GroupReport): Observed | null {
   if (readiness?.obstacles[0]?.code !== "observing") return null;
   const known = group.observed?.site ?? null;
-  const site = known ?? sites[0]?.site ?? "";
+  const assumed = /^site (\S+) is assumed/.exec(readiness.obstacles[1]?.message ?? "")?.[1];
+  const site = known ?? assumed ?? sites[0]?.site ?? "";
   const isDown = sites.some((one) => one.site === site && one.verdict === "down");
   const serving = isDown
     ? `${known === null ? "preferred" : "serving"} site ${site} is DOWN`

@@ -9,7 +9,7 @@ import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { hashConfig, loadConfig, parseConfig } from "../../src/config/config.js";
 import { formatProblem } from "../../src/schema/problem.js";
-import { accept, changed, GOOD } from "./fixture.js";
+import { accept, changed, GOOD, refuse } from "./fixture.js";
 
 const examples = fileURLToPath(new URL("../../../examples/", import.meta.url));
 
@@ -180,4 +180,12 @@ describe("a file that cannot be read", () => {
     const result = parseConfig(`# ${"x".repeat(1024 * 1024)}`, "x");
     assert.ok(result.kind === "refused");
   });
+});
+
+test("a group with services cannot observe, because they would not start after a reboot", () => {
+  const text = changed(["    route:", "    mode: observe\n    fence: { agent: { stop: 30s } }\n    route:"]);
+  assert.deepEqual(
+    refuse(text).map(({ path }) => path),
+    ["groups.shop.fence.agent.stop"],
+  );
 });

@@ -186,3 +186,52 @@ scenario("a standby that has heard of a primary never bypasses its gate again", 
   if (scene.world.runUntil(() => isBypassed(scene, "a"), 3 * LEASE_MS))
     throw new Violation("S1 OnePrimary", "the standby lets traffic in");
 });
+
+scenario(
+  "a first switch that fails leaves the live service where it is, also when it is repeated",
+  (seed) => {
+    for (const step of ["promote", "route"] as const) {
+      const scene = live(seed, "observe");
+      const { outside } = scene.world;
+      demandService(scene);
+      startAgents(scene);
+      outside.hooks.set("promote", step === "promote" ? "fails" : "works");
+      outside.refusesUpdates = true;
+      enable(scene);
+      for (const isRepaired of [false, true]) {
+        scene.until("it waits for a person", () => scene.group()?.mode === "hold");
+        const answer = scene.ask({ kind: "explain", group: "shop" });
+        assert.doesNotMatch(JSON.stringify(answer), /start its agents|failover to a/);
+        if (isRepaired) outside.hooks.clear();
+        outside.refusesUpdates = !isRepaired;
+        scene.resume();
+      }
+      scene.movesTo("b");
+    }
+  },
+);
+
+scenario("enabling does not undo a move by hand of a moment before", (seed) => {
+  const scene = live(seed, "observe", { agents: 0, approve: true });
+  scene.world.run(3000);
+  scene.world.outside.serve("shop", siteId("a"));
+  enable(scene);
+  scene.until("there is a primary", () => scene.group()?.plan?.status === "done");
+  if (scene.group()?.ticket.site !== "a") throw new Violation("Outage", "the name points at b again");
+});
+
+scenario("observed groups that are served together are never reported as apart", (seed) => {
+  const scene = live(seed, "observe", { agents: 0, groups: 2, together: "chain" });
+  scene.world.run(3000);
+  assert.doesNotMatch(JSON.stringify(scene.state.history), /different primaries/);
+});
+
+scenario("a hold does not hide that an observed service with a cold standby is down", (seed) => {
+  const scene = live(seed, "observe", { cold: "refused" });
+  startAgents(scene);
+  scene.world.outside.set("shop/b/web", "refused");
+  scene.until("it is noted", () => scene.group()?.notedCode === "would_fail_over");
+  scene.hold();
+  scene.world.run(3000);
+  assert.equal(scene.group()?.notedCode, "would_fail_over");
+});

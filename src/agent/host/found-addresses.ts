@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { GroupResources } from "../../config/host-config.js";
 import { Addresses } from "./addresses.js";
 
-const LOOK_EVERY_MS = 5000;
+const LOOK_EVERY_MS = 1000;
 
 /** By group, as a phrase that follows "the host". Groups without such an address are left out. Never rejects. */
 export async function addressesFound(

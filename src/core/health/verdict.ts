@@ -110,9 +110,11 @@ export function judgeSite(
   const agents = agentsAt(group, site).map(
     (agent): AskedTarget => ({ id: agentTarget(agent), required: true }),
   );
+  const isObserved = group.mode === "observe";
+  const isServing = (isObserved ? current?.observed : current?.ticket)?.site === site;
   const judgeService = (key: TargetKey): TargetVerdict => {
     const epoch = probedUnder(current, site);
-    const required = current !== undefined && isServiceExpected(current, site);
+    const required = isObserved ? isServing : current !== undefined && isServiceExpected(current, site);
     const verdict = judgeTarget(config, key, { required }, witnesses, epoch);
     return { ...verdict, atPrimary: true, ...(epoch === null && { isIdle: true }) };
   };
@@ -130,7 +132,6 @@ export function judgeSite(
     ),
   ];
   if (group.data !== undefined) targets.push(judgeData(config, group, site, witnesses, current));
-  const isServing = (current?.mode === "observe" ? current.observed : current?.ticket)?.site === site;
   const required = targets.filter((target) => target.required && !(isServing && target.isNew === true));
   const down = required.filter((target) => target.verdict === "down");
   if (down.length > 0) return { site, verdict: "down", sinceMs: Math.min(...sinceOf(down)), targets };

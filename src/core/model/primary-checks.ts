@@ -33,8 +33,7 @@ export function probedUnder(group: GroupState | undefined, site: SiteId): Epoch 
  * Whether the site's checks are required now. After a failed plan they are not: the service may be stopped, and no plan
  * could start it at a site that counts as down.
  */
-export function isServiceExpected({ ticket, plan, mode, observed }: GroupState, site: SiteId): boolean {
-  if (mode === "observe") return observed?.site === site;
+export function isServiceExpected({ ticket, plan }: GroupState, site: SiteId): boolean {
   if (ticket.site !== site || ticket.unconfirmed === true) return false;
   if (plan?.status === "running") return plan.from === site && leavesFailedSite(plan);
   return plan === null || plan.status === "done";

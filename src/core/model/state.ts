@@ -254,6 +254,8 @@ export interface Plan {
   readonly leavesDownSite?: boolean;
   /** An operator has taken responsibility for the new site's data. */
   readonly acceptsLoss?: boolean;
+  /** The first switch of an observed group, or its repetition: the service ran before it, and may run if it fails. */
+  readonly isOfLiveService?: true;
   /** Known from the grant on. Absent: the group has no `data`, or the ticket goes to its source. */
   readonly loss?: DataLoss;
   /** Set when a person aborts it: no further step begins, and it ends once the running step has ended. */

@@ -24,6 +24,8 @@ export function failureOf(group: GroupConfig, plan: Plan, step: StepName): Exclu
   if (configured === "wait") return "wait";
   if (step === "announce" || (configured === "skip" && isSkippable(step))) return "skip";
   if (plan.kind === "rollback") return "wait";
+  // Trying the next site would fence one that serves.
+  if (plan.isOfLiveService) return "wait";
   // A rollback would fence the only site that may be working.
   if (plan.leavesDownSite === true && needsTicket(step)) return "wait";
   if (plan.kind === "switchover" || plan.kind === "failback") return plan.from === null ? "wait" : "rollback";

@@ -41,6 +41,8 @@ export interface HeardView {
   readonly ageMs: number;
   readonly unheard: readonly UnheardSite[];
   readonly looks: readonly Look[];
+  /** Of the configuration that the view follows. */
+  readonly configVersion?: number | undefined;
   /** The log may not show this: if most disks stall, nothing can be written. */
   readonly hasDiskFault?: boolean;
   /** Only in a follower's reports: the real view does not reach the follower, and this is a guess. */

@@ -20,10 +20,9 @@ export function newServingSite(input: PolicyInput): ServingSite | null {
 }
 
 /** The group and its partners as if they were automatic, and the sites that serve held their tickets. */
-export function asIfEnabled(input: PolicyInput): PolicyInput {
+export function asIfEnabled(input: PolicyInput, site = presumedSite(input)): PolicyInput {
   const { config, group, partners } = input;
   const { failsafe: _, ...state } = input.state;
-  const site = presumedSite(input);
   const lease = leaseAt(config, group, site);
   return {
     ...input,
@@ -38,7 +37,7 @@ export function asIfEnabled(input: PolicyInput): PolicyInput {
       ...one,
       targets: one.targets.filter(({ target }) => !target.endsWith(`/${DATA_TARGET}`)),
     })),
-    ...(partners && { partners: partners.map(asIfEnabled) }),
+    ...(partners && { partners: partners.map((one) => asIfEnabled(one, one.state.observed?.site ?? site)) }),
   };
 }
 
@@ -72,6 +71,7 @@ export function whyServingUnclear(input: PolicyInput): string | null {
 }
 
 /** Without any sign, it is the site that would become the first primary. */
-function presumedSite({ group, state }: PolicyInput): SiteId {
-  return state.observed?.site ?? (group.sites[0]?.site as SiteId);
+function presumedSite(input: PolicyInput): SiteId {
+  const [known] = [input, ...(input.partners ?? [])].flatMap(({ state }) => state.observed?.site ?? []);
+  return known ?? (input.group.sites[0]?.site as SiteId);
 }

@@ -97,9 +97,12 @@ function signsAt(input: PolicyInput, site: SiteId): readonly string[] {
   return [...new Set([...found.map(({ text }) => text), ...passing])];
 }
 
-/** The names may have changed since a lost witness last read them. */
-function recentViews({ heard = [], config }: PolicyInput): readonly HeardView[] {
-  return heard.filter(({ ageMs }) => ageMs < config.timings.viewTimeoutMs);
+/** The names may have changed since a lost witness last read them, or just before the group was enabled. */
+function recentViews({ heard = [], config, group, state }: PolicyInput): readonly HeardView[] {
+  const oldest = state.observed === undefined || group.mode === "observe" ? 0 : config.version;
+  return heard
+    .filter(({ ageMs }) => ageMs < config.timings.viewTimeoutMs)
+    .map((view) => ((view.configVersion ?? oldest) < oldest ? { ...view, looks: [] } : view));
 }
 
 function recentLooks(input: PolicyInput): readonly Look[] {

@@ -107,6 +107,7 @@ function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
     steps: command.steps.map(pendingStep),
     ...(command.leavesDownSite === true ? { leavesDownSite: true } : {}),
     ...(command.acceptsLoss === true ? { acceptsLoss: true } : {}),
+    ...(isOfLiveService(group, command) && { isOfLiveService: true }),
     aborted: null,
   };
   const after: GroupState = {
@@ -126,6 +127,12 @@ function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
       `${command.plan} of ${group.id} ${path}, epoch ${plan.epoch}, by ${plan.by}: ${plan.reason}`,
       [...plan.evidence],
     ),
+  );
+}
+
+function isOfLiveService({ observed, plan }: GroupState, { from }: Of<"decide">): boolean {
+  return (
+    observed !== undefined || (from === null && plan?.isOfLiveService === true && plan.status === "failed")
   );
 }
 
@@ -415,6 +422,7 @@ function failedSitesAfter(
   status: Of<"close">["status"],
 ): readonly SiteId[] {
   if (status === "done") return group.failedSites.filter((site) => site !== plan.to);
+  if (plan.isOfLiveService) return group.failedSites;
   const blamed =
     plan.kind === "failback" || isPolicySwitchover(state, plan.kind, plan.by)
       ? currentStep(plan)?.step !== "precheck"

@@ -20,7 +20,7 @@ export class PrimaryDiscovery {
   private readonly context: Pick<WitnessContext, "state" | "monoMs" | "emit">;
   private readonly detector: Pick<Detector, "foundByAgent" | "touch">;
   private readonly askedMs = new Map<string, number>();
-  private readonly found = new Map<string, Look>();
+  private readonly found = new Map<string, { readonly look: Look; readonly wasObserved: boolean }>();
   /** The groups in that configuration that had no primary at the last tick, longest waiting first. */
   private open: { readonly config: ClusterConfig; groups: readonly GroupConfig[] } | null = null;
 
@@ -49,14 +49,16 @@ export class PrimaryDiscovery {
   }
 
   onLooked(look: Look): void {
-    this.found.set(look.group, look);
+    this.found.set(look.group, { look, wasObserved: this.isObserved(look.group) });
     this.detector.touch(look.group);
   }
 
   /** The latest discovery result (at most one), if the group has never had a primary. */
   looksAt(group: string): readonly Look[] {
-    const look = this.found.get(group);
+    const { look, wasObserved } = this.found.get(group) ?? {};
     if (look === undefined || !this.isOpen(group)) return [];
+    // Until a group is enabled, people move it by hand.
+    if (wasObserved && !this.isObserved(group)) return [];
     return [{ ...look, signs: [...look.signs, ...this.atHosts(group)] }];
   }
 
@@ -70,6 +72,11 @@ export class PrimaryDiscovery {
         return text === undefined ? [] : [{ site, text: `the host of agent ${agent} ${text}` }];
       }),
     );
+  }
+
+  private isObserved(id: string): boolean {
+    const { config } = this.context.state;
+    return config !== null && findGroup(config, id)?.mode === "observe";
   }
 
   private isOpen(group: string): boolean {

@@ -222,11 +222,11 @@ export class Views {
 
   /** The newest view of each witness: of one group, or of all. */
   newest(monoMs: number, group?: string): readonly HeardView[] {
-    return [...this.heard.values()].map(({ header: { witness }, groups, atMonoMs }) => {
+    return [...this.heard.values()].map(({ header: { witness, configVersion }, groups, atMonoMs }) => {
       const { unheard = [], looks = [] } = (group === undefined ? ofAll(groups) : groups.get(group)) ?? {};
       const [anyGroup] = groups.values();
       const disk = anyGroup?.preflights?.[0]?.faults.some(isDiskFault) ? { hasDiskFault: true } : {};
-      return { witness, ageMs: monoMs - atMonoMs, unheard, looks, ...disk };
+      return { witness, ageMs: monoMs - atMonoMs, unheard, looks, configVersion, ...disk };
     });
   }
 

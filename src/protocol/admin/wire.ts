@@ -148,7 +148,7 @@ const proposal = message<Proposal>({
   rejected: nullable(operatorDecision),
 });
 
-const plan = message<Omit<Plan, "acceptsLoss" | "startedWallMs" | "leavesDownSite">>({
+const plan = message<Omit<Plan, "acceptsLoss" | "isOfLiveService" | "startedWallMs" | "leavesDownSite">>({
   group: string,
   epoch: epochCount,
   kind: planKind,

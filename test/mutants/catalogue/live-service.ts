@@ -1,5 +1,5 @@
 /** Family I: mode `observe`, and new agents on a live service (docs/protocol.md, H6 and G6). */
-import { agent, type Edit, type Mutant, policy, stateMachine, witness } from "../mutant.js";
+import { agent, type Edit, type Mutant, plan, policy, stateMachine, witness } from "../mutant.js";
 
 const IN_EFFECT = "S1 GateInEffect";
 const NOTHING = "S5 ObservingChangesNothing";
@@ -73,5 +73,19 @@ export const LIVE_SERVICE: readonly Mutant[] = [
     "Outage",
     "one by one",
     witness("agent-reply", " || isNewHolder", ""),
+  ),
+  bug(
+    "I9",
+    "a failed first switch is tried again without a person",
+    "Stuck",
+    "first switch that fails",
+    plan("failure", "if (plan.isOfLiveService)", "if (false)"),
+  ),
+  bug(
+    "I10",
+    "enabling trusts what was looked up before",
+    "Outage",
+    "a moment before",
+    policy("placement", "? 0 : config.version", "? 0 : 0"),
   ),
 ];
