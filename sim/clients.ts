@@ -6,6 +6,7 @@
  * answer; some repeat it once more after that. An impatient client asks once.
  */
 
+import type { Invitation } from "../src/core/model/access.js";
 import { siteId, witnessId } from "../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse } from "../src/core/model/admin.js";
 import { isSafeToRetry } from "../src/core/model/code.js";
@@ -36,6 +37,7 @@ export interface ClientRequest {
     | "remove"
     | "grant"
     | "revoke"
+    | "invite"
     | "begin maintenance"
     | "end maintenance"
     | "apply";
@@ -46,6 +48,8 @@ export interface ClientRequest {
   readonly to?: string;
   /** The wall clock of the client that revokes a certificate. */
   readonly wallMs?: number;
+  /** The stage that an `invite` records. */
+  readonly invitation?: Invitation;
   /** The hold ends by itself after this long. */
   readonly holdMs?: number;
   /** The witness that is asked first. */
@@ -93,6 +97,7 @@ export class Clients {
     if (process.witness === null && !wish.patient) return;
     // The first release has no such call.
     if (["grant", "revoke", "primary off"].includes(wish.wish) && process.release.logVersion === 0) return;
+    if (wish.wish === "invite" && process.release.logVersion < 11) return;
     if (wish.holdMs !== undefined) {
       // A patient client would wait forever for a member that is never upgraded.
       const version = wish.patient ? logVersionOf(process.witness?.state ?? {}) : process.release.logVersion;
@@ -185,7 +190,7 @@ export class Clients {
 }
 
 function requestOf(
-  { wish, group, to = "", wallMs = 0, holdMs }: ClientRequest,
+  { wish, group, to = "", wallMs = 0, holdMs, invitation }: ClientRequest,
   by: string,
   named: { readonly session?: { readonly id: string; readonly sequence: number } },
 ): AdminRequest | null {
@@ -233,6 +238,8 @@ function requestOf(
       return { kind: "member_remove", witness: witnessId(to), force: false, by, ...named };
     case "grant":
       return { kind: "access_grant", name: to, role: "viewer", sha256: by, expiresWallMs: 1, by, ...named };
+    case "invite":
+      return invitation ? { kind: "access_invite", ...invitation, host: "", by, ...named } : null;
     case "revoke":
       return { kind: "access_revoke", name: to, untilWallMs: wallMs, by, ...named };
     case "force failover":

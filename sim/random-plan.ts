@@ -435,6 +435,15 @@ function withAccess(plan: Plan): Plan {
     } as const;
     return { kind: "ask", atMs: dice.between(0, plan.stormMs), forMs: 0, ...asked };
   });
+  // Two machines race for each invitation, and come back after it has ended.
+  for (const id of dice.chance(0.25) ? ["1", "2", "3"] : []) {
+    let atMs = dice.between(0, plan.stormMs);
+    for (const stage of ["open", "used", "used", "joined", "used"] as const) {
+      const invitation = { id, name: `agent/${id}`, stage, key: dice.pick(["k1", "k2"]) };
+      more.push({ kind: "ask", atMs, forMs: 0, wish: "invite", invitation, group: "", at: dice.pick(witnesses), patient: false });
+      atMs = Math.min(plan.stormMs, atMs + dice.between(0, 1000));
+    }
+  }
   return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 

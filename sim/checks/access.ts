@@ -1,8 +1,8 @@
 /**
  * Revocations are permanent: every witness that has applied a revocation that its client saw accepted refuses the
- * certificates, or holds no earlier token of that name. Token names are unique.
+ * certificates, or holds no earlier token of that name. Token names are unique. An invitation works once.
  */
-import { type Access, NO_ACCESS } from "../../src/core/model/access.js";
+import { type Access, type Invitation, NO_ACCESS } from "../../src/core/model/access.js";
 import type { AskedRequest, Clients } from "../clients.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
@@ -21,6 +21,7 @@ export function watchAccess(world: World, clients: Clients): () => void {
     },
   });
   return () => {
+    checkInvitations(clients);
     for (const [access, index] of held) {
       if (new Set(access.tokens.map(({ name }) => name)).size < access.tokens.length)
         throw new Violation(NAME, `two tokens have the same name at ${index}: ${JSON.stringify(access)}`);
@@ -34,6 +35,18 @@ export function watchAccess(world: World, clients: Clients): () => void {
         );
     }
   };
+}
+
+function checkInvitations({ asked }: Clients): void {
+  const last = new Map<string, Invitation>();
+  const accepted = asked.filter((one) => Number.isFinite(acceptedAt(one)));
+  for (const { request } of accepted.sort((a, b) => acceptedAt(a) - acceptedAt(b))) {
+    if (request.kind !== "access_invite") continue;
+    const before = last.get(request.id);
+    if (before?.stage === "joined" || (before?.stage === "used" && before.key !== request.key))
+      throw new Violation(NAME, `an invitation worked twice: ${JSON.stringify([before, request])}`);
+    last.set(request.id, request);
+  }
 }
 
 function acceptedAt({ answers: [answer] }: AskedRequest): number {

@@ -35,11 +35,11 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
     ...config.groups.filter((one) => one !== group && agentsAt(one, site).includes(name)),
   ];
   const isRunning = isHeard(status, name);
-  if (isHeard(status, name, options.replace === undefined ? group.id : undefined))
+  if (isRunning && options.replace !== undefined)
     throw joinError(
       "cannot_invite",
       `agent ${name} is running`,
-      "for a further host, give --name; to replace its host, power that off first",
+      "power its host off first",
     );
   // The new host would report that it has stopped serving, while the old one may go on.
   if (
@@ -60,14 +60,14 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
     replaces: options.replace !== undefined,
     keepsKey: isRunning,
     needsFormerKey: isRunning,
-    intro: [
+    intro: isHeard(status, name, group.id) ? [`Agent ${name} is running (for a further host, give --name). To update the witnesses in its file, run this on its host:`] : [
       ...guarded.map((one) => describe(one, site)),
       ...(group.fence.kind === "none"
         ? [`Once it joins, ${group.id} cannot fail over until every site has its agent.`]
         : []),
       `Run this on the service's host at site ${site}, which becomes agent ${name}:`,
     ],
-    unfinished: `${group.id} cannot fail over until agent ${name} runs: invite it again, or see \`pointsman config rollback\``,
+    unfinished: isHeard(status, name, group.id) ? `agent ${name} may still need a reload` : `${group.id} cannot fail over until agent ${name} runs: invite it again, or see \`pointsman config rollback\``,
     hostsAt: () => [],
     async offer() {
       const view = await viewOf(client);
@@ -95,7 +95,7 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
         ? null
         : `${status.witness} has not heard from agent ${name}`,
     summary: async (host) => [
-      `Agent ${name} has joined at ${host}.`,
+      `Agent ${name} ${isRunning ? "is updated" : "has joined"} at ${host}.`,
       ...nextSteps(await viewOf(client), group.id, options),
     ],
   };
@@ -141,11 +141,11 @@ function choose({ config, status }: View, options: AgentOptions): Choice {
 function chooseGroup(
   here: readonly GroupConfig[],
   site: SiteId,
-  { group, replace }: AgentOptions,
+  { group, replace, name }: AgentOptions,
 ): GroupConfig {
   const ids = here.map(({ id }) => id);
   const found = here.find((one) =>
-    group !== undefined ? one.id === group : here.length === 1 || agentsAt(one, site).includes(replace ?? ""),
+    group !== undefined ? one.id === group : here.length === 1 || agentsAt(one, site).includes(replace ?? name ?? ""),
   );
   if (found !== undefined) return found;
   if (group !== undefined)

@@ -4,13 +4,13 @@ import { AdminError } from "../../client/error.js";
 import { siteId, witnessId } from "../../core/base/ids.js";
 import type { StatusReport } from "../../core/model/admin.js";
 import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../../core/model/config.js";
-import { allAgents } from "../../core/model/lease.js";
+import { allAgents, siteOfAgent } from "../../core/model/lease.js";
 import { type Member, samePeers, witnessConfigOf } from "../../core/model/members.js";
 import { hostsOf } from "../../io/tls/warnings.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { entryOf, hostOf, movedTo } from "./addresses.js";
-import { type Cluster, type InviteOptions, type Newcomer, viewOf, votersIn } from "./cluster.js";
+import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
 import { joinError } from "./codes.js";
 import type { WitnessOffer } from "./messages.js";
 
@@ -36,7 +36,9 @@ export async function planWitness(cluster: Cluster, options: InviteOptions): Pro
     replaces: former !== undefined,
     keepsKey: learner !== undefined,
     needsFormerKey: false,
-    intro: [`Run this on the machine that ${former ? "replaces" : "becomes"} witness ${name}, ${place}:`],
+    intro: [
+      ...(former !== undefined && allAgents(config).length > 0 ? [`If you can, give the machine the address ${hostOf(former.peers[0])}: with another one, each agent needs an update.`] : []),
+      `Run this on the machine that ${former ? "replaces" : "becomes"} witness ${name}, ${place}:`],
     unfinished: `if \`pointsman members\` lists ${name} as a learner, invite it again or remove it`,
     offer: () => offerOf(cluster, model, former !== undefined),
     hostsAt: (host) => hostsOf(movedTo(model, host)),
@@ -72,7 +74,7 @@ export async function planWitness(cluster: Cluster, options: InviteOptions): Pro
       }
     },
 
-    summary: async (host) => summaryOf((await viewOf(client)).config, movedTo(model, host), former),
+    summary: async (host) => summaryOf(await viewOf(client), movedTo(model, host), former),
   };
 }
 
@@ -170,7 +172,7 @@ async function offerOf(
 }
 
 function summaryOf(
-  config: ClusterConfig,
+  { config, status }: View,
   { id, peers, dns }: WitnessConfig,
   former?: WitnessConfig,
 ): string[] {
@@ -179,12 +181,14 @@ function summaryOf(
   const lines = [`${id} has joined at ${host}. ${length} witnesses vote.`];
   if (!samePeers(former?.peers ?? [], peers)) {
     const change = former === undefined ? `add ${host}` : `replace ${hostOf(former.peers[0])} with ${host}`;
-    if (allAgents(config).length > 0)
+    // Agents that are listed may not be set up yet.
+    const agents = status.agents.map(({ agent }) => agent);
+    const fencing = agents.filter((agent) => siteOfAgent(config, agent) !== null);
+    if (agents.length > 0)
       lines.push(
-        `Agents that are set up already do not know this address. In /etc/pointsman/agent.yaml of ${allAgents(config).join(", ")}:`,
-        `  under \`witnesses\`, write ${id}: "${peers[0]}"`,
-        `  under \`ports.allow\`, if there is one, ${change}`,
-        "  then run: systemctl reload pointsman-agent",
+        `${id} cannot help to fail over until each agent knows this address. Invite them again:`,
+        ...fencing.map((agent) => `  pointsman invite agent --name ${agent}`),
+        `Or, in each agent.yaml, write ${id}: "${peers[0]}" under \`witnesses\`, ${change} under any \`ports.allow\`, and reload the agent.`,
       );
     if (dns !== null)
       lines.push(`It is also a name server: ${change} in \`dns.zones\` and in the parent zone.`);

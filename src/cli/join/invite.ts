@@ -158,8 +158,8 @@ class Inviter {
       if (newcomer.needsFormerKey && keyHash(key) !== this.#formerKey)
         throw joinError(
           "cannot_invite",
-          `${this.name} is running on another host`,
-          "run the line there, or invite this one with another --name",
+          `${this.name} is running, and this host lacks the key of its certificate in ${this.#options.dir}`,
+          "run the line on that agent's host, or invite this one with another --name",
         );
       this.#key = keyHash(key);
       if (this.#issued?.host !== host) {

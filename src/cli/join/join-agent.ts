@@ -3,7 +3,7 @@ import { BlockList, isIP, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isMap, parseDocument } from "yaml";
+import { type Document, isMap, parseDocument } from "yaml";
 import { type AgentConfig, parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
 import { formatHostPort } from "../../io/net/host-port.js";
@@ -50,10 +50,11 @@ export async function joinAgent(
   // At the site that serves, shutting the gate before the agent has a lease would be an outage.
   await machine.systemctl("enable", ...(offer.isStandby ? ["--now"] : []), "pointsman-fence");
   const unit = machine.agentUnit();
-  if (offer.isRunning) await machine.systemctl("reload", unit.name);
+  // Only if it is running.
+  await machine.systemctl("try-reload-or-restart", unit.name);
   if (!machine.hasSystemd)
     cli.note(
-      `Waiting for you to run this, in another terminal or as a service:\n  ${unit.command.replace(" agent ", offer.isRunning ? " agent reload " : " agent ")}`,
+      `Now run this, in another terminal or as a service:\n  ${unit.command.replace(" agent ", offer.isRunning ? " agent reload " : " agent ")}`,
     );
   return joiner.finish(unit, async () => null, cli);
 }
@@ -84,14 +85,17 @@ async function agentFile(
   for (const [key, value] of Object.entries(usual)) if (!yaml.has(key)) yaml.set(key, value);
   const owner = `agent ${yaml.get("agent") ?? yaml.get("site")} at site ${yaml.get("site")} of cluster ${yaml.get("cluster")}`;
   if (owner !== `agent ${name} at site ${site} of cluster ${cluster}`) throw occupied(file, owner);
-  // A file from a backup may list witnesses that have been replaced since.
+  // Witnesses may have been replaced since the file was written.
+  const former = parseAgentConfig(String(yaml), file);
+  const sources = await sourcesOf(offer.witnesses.flatMap(({ peers }) => peers));
+  if (former.kind === "accepted") await allowWitnesses(yaml, former.config, sources);
   yaml.set(
     "witnesses",
     Object.fromEntries(offer.witnesses.map(({ id, peers }) => [id, peers.length === 1 ? peers[0] : peers])),
   );
   for (const one of offer.groups) {
-    if (yaml.hasIn(["groups", one.group])) cli.note(`${one.group} stays as it is written in ${file}.`);
-    else yaml.setIn(["groups", one.group], await resourcesOf(one, offer, options, file));
+    if (yaml.hasIn(["groups", one.group])) cli.note(`${one.group} keeps the addresses and ports that ${file} gives it.`);
+    else yaml.setIn(["groups", one.group], await resourcesOf(one, { site, sources, file }, options));
   }
   const text = yaml.toString({ lineWidth: 0 });
   const read = parseAgentConfig(text, file);
@@ -99,11 +103,26 @@ async function agentFile(
   return { text: JSON.stringify(yaml) === written ? null : text, config: read.config };
 }
 
+async function sourcesOf(peers: readonly string[]): Promise<string[]> {
+  return [...new Set((await Promise.all(peers.map((peer) => addressesOf(hostOf(peer))))).flat())];
+}
+
+/** Swaps former witnesses for new ones in each `ports.allow`. A witness that is left out sees the standby as dead. */
+async function allowWitnesses(yaml: Document, { witnesses, groups }: AgentConfig, sources: readonly string[]): Promise<void> {
+  const known = await sourcesOf(witnesses.flatMap(({ addresses }) => addresses));
+  for (const { group, ports } of groups) {
+    const path = ["groups", group, "ports"];
+    if (ports === null || !isMap(yaml.getIn(path))) continue;
+    const kept = ports.allow.filter((one) => sources.includes(one) || !known.includes(one));
+    const allow = [...new Set([...kept, ...sources.filter((one) => !known.includes(one))])];
+    if (allow.join() !== ports.allow.join()) yaml.setIn([...path, "allow"], allow);
+  }
+}
+
 async function resourcesOf(
   { group, address, tcp, udp, hosts }: Guarded,
-  { site, witnesses }: AgentOffer,
+  { site, sources, file }: { readonly site: string; readonly sources: readonly string[]; readonly file: string },
   options: JoinOptions,
-  file: string,
 ): Promise<object> {
   if (address === null && tcp.length === 0)
     throw notReady(
@@ -114,13 +133,10 @@ async function resourcesOf(
     throw notReady(
       `the checks of ${group} at site ${site} go to ${hosts[0]}, which is not this host: run the line there. If this host serves behind NAT or a balancer, add --despite-checks`,
     );
-  const sources = await Promise.all(
-    witnesses.flatMap(({ peers }) => peers.map((peer) => addressesOf(hostOf(peer)))),
-  );
   return {
     ...(address !== null && { addresses: placeOf(address, options.interface) }),
     ...(tcp.length > 0 && {
-      ports: { tcp, ...(udp.length > 0 && { udp }), allow: [...new Set(sources.flat())] },
+      ports: { tcp, ...(udp.length > 0 && { udp }), allow: [...sources] },
     }),
   };
 }

@@ -151,17 +151,6 @@ async function localFile(
 ): Promise<{ readonly text: string | null; readonly config: LocalConfig }> {
   const { local: path, tls } = machine.paths;
   const before = await textOf(path);
-  const yaml = parseDocument(before ?? "");
-  const host = hostOf(self.peers[0]);
-  const added: [string, object][] = [];
-  if (!machine.isStandard && !yaml.has("tls")) added.push(["tls", { directory: tls }]);
-  if (!yaml.has("listen") && (await ownHosts([host])).length === 0) {
-    cli.note(
-      `The others will reach this machine at ${host}, through NAT; it listens at ${route.localAddress}. If that is wrong, give --host.`,
-    );
-    added.push(["listen", entryOf({ ...movedTo(self, route.localAddress), site: null })]);
-  }
-  if (before === null && added.length === 0) return { text: null, config: { allow: null } };
   const read = (text: string): LocalConfig => {
     const result = parseLocalConfig(text, path);
     if (result.kind === "refused") throw notReady(...result.errors.map(formatProblem));
@@ -170,8 +159,20 @@ async function localFile(
   const owner = { cluster, witness: self.id, ...(before !== null && read(before)) };
   if (owner.cluster !== cluster || owner.witness !== self.id)
     throw occupied(path, `witness ${owner.witness} of cluster ${owner.cluster}`);
-  for (const [key, value] of added) yaml.set(key, value);
-  return { text: added.length === 0 ? null : String(yaml), config: read(String(yaml)) };
+  const yaml = parseDocument(before ?? "");
+  const written = JSON.stringify(yaml);
+  const host = hostOf(self.peers[0]);
+  const listen = entryOf({ ...movedTo(self, route.localAddress), site: null });
+  if (!machine.isStandard && !yaml.has("tls")) yaml.set("tls", { directory: tls });
+  if ((await ownHosts([host])).length > 0) {
+    // Left by an earlier try with a wrong address.
+    if (JSON.stringify(yaml.get("listen")) === JSON.stringify(listen)) yaml.delete("listen");
+  } else if (!yaml.has("listen")) {
+    cli.note(`The others will reach this machine at ${host}, through NAT; it listens at ${route.localAddress}. If that is wrong, give --host.`);
+    yaml.set("listen", listen);
+  }
+  if (yaml.contents === null) return { text: null, config: { allow: null } };
+  return { text: JSON.stringify(yaml) === written ? null : String(yaml), config: read(String(yaml)) };
 }
 
 async function portProblems({ peers, admin, dns, metrics, dashboard }: WitnessConfig): Promise<string[]> {

@@ -58,7 +58,7 @@ export interface AgentOffer extends CommonOffer {
   readonly site: string;
   readonly tlsMode: "require" | "prefer";
   readonly groups: readonly Guarded[];
-  /** It gets a further group. */
+  /** It gets a further group, or the current witnesses. */
   readonly isRunning: boolean;
   /** Agents guard all its groups at other sites, so its gate can be shut before it starts. */
   readonly isStandby: boolean;

@@ -40,7 +40,7 @@ interface AddressOptions {
 const ADMIN_PORT = 7401;
 
 const UPDATE_CONFIGURATION =
-  'Then list the witnesses in the configuration as `pointsman members` shows them, raise its "version", and copy it to all witnesses.';
+  'If the cluster is configured from files, list the witnesses in the configuration as `pointsman members` shows them, raise its "version", and copy it to all witnesses.';
 
 /** Adds the verb and its subcommands. */
 export function registerMembers(program: Command, cli: Cli, user: string): void {

@@ -32,4 +32,18 @@ export const ACCESS: readonly Mutant[] = [
     breaks: BREAKS,
     edits: [stateMachine("apply-access", "if (refusal !== null)", "if (false)")],
   },
+  {
+    id: "R5",
+    what: "a second machine may use an invitation",
+    from: "own",
+    breaks: BREAKS,
+    edits: [stateMachine("invitations", "next.key !== known.key", "false")],
+  },
+  {
+    id: "R6",
+    what: "an invitation that has ended works again",
+    from: "own",
+    breaks: BREAKS,
+    edits: [stateMachine("invitations", "!isPending(known)", "false")],
+  },
 ];
