@@ -6,8 +6,8 @@
  * answer; some repeat it once more after that. An impatient client asks once.
  */
 
-import type { Invitation } from "../src/core/model/access.js";
 import { siteId, witnessId } from "../src/core/base/ids.js";
+import type { Invitation } from "../src/core/model/access.js";
 import type { AdminRequest, AdminResponse } from "../src/core/model/admin.js";
 import { isSafeToRetry } from "../src/core/model/code.js";
 import type { WitnessConfig } from "../src/core/model/config.js";

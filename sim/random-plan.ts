@@ -440,7 +440,16 @@ function withAccess(plan: Plan): Plan {
     let atMs = dice.between(0, plan.stormMs);
     for (const stage of ["open", "used", "used", "joined", "used"] as const) {
       const invitation = { id, name: `agent/${id}`, stage, key: dice.pick(["k1", "k2"]) };
-      more.push({ kind: "ask", atMs, forMs: 0, wish: "invite", invitation, group: "", at: dice.pick(witnesses), patient: false });
+      more.push({
+        kind: "ask",
+        atMs,
+        forMs: 0,
+        wish: "invite",
+        invitation,
+        group: "",
+        at: dice.pick(witnesses),
+        patient: false,
+      });
       atMs = Math.min(plan.stormMs, atMs + dice.between(0, 1000));
     }
   }

@@ -36,11 +36,7 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
   ];
   const isRunning = isHeard(status, name);
   if (isRunning && options.replace !== undefined)
-    throw joinError(
-      "cannot_invite",
-      `agent ${name} is running`,
-      "power its host off first",
-    );
+    throw joinError("cannot_invite", `agent ${name} is running`, "power its host off first");
   // The new host would report that it has stopped serving, while the old one may go on.
   if (
     !isRunning &&
@@ -60,14 +56,20 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
     replaces: options.replace !== undefined,
     keepsKey: isRunning,
     needsFormerKey: isRunning,
-    intro: isHeard(status, name, group.id) ? [`Agent ${name} is running (for a further host, give --name). To update the witnesses in its file, run this on its host:`] : [
-      ...guarded.map((one) => describe(one, site)),
-      ...(group.fence.kind === "none"
-        ? [`Once it joins, ${group.id} cannot fail over until every site has its agent.`]
-        : []),
-      `Run this on the service's host at site ${site}, which becomes agent ${name}:`,
-    ],
-    unfinished: isHeard(status, name, group.id) ? `agent ${name} may still need a reload` : `${group.id} cannot fail over until agent ${name} runs: invite it again, or see \`pointsman config rollback\``,
+    intro: isHeard(status, name, group.id)
+      ? [
+          `Agent ${name} is running (for a further host, give --name). To update the witnesses in its file, run this on its host:`,
+        ]
+      : [
+          ...guarded.map((one) => describe(one, site)),
+          ...(group.fence.kind === "none"
+            ? [`Once it joins, ${group.id} cannot fail over until every site has its agent.`]
+            : []),
+          `Run this on the service's host at site ${site}, which becomes agent ${name}:`,
+        ],
+    unfinished: isHeard(status, name, group.id)
+      ? `agent ${name} may still need a reload`
+      : `${group.id} cannot fail over until agent ${name} runs: invite it again, or see \`pointsman config rollback\``,
     hostsAt: () => [],
     async offer() {
       const view = await viewOf(client);
@@ -145,7 +147,9 @@ function chooseGroup(
 ): GroupConfig {
   const ids = here.map(({ id }) => id);
   const found = here.find((one) =>
-    group !== undefined ? one.id === group : here.length === 1 || agentsAt(one, site).includes(replace ?? name ?? ""),
+    group !== undefined
+      ? one.id === group
+      : here.length === 1 || agentsAt(one, site).includes(replace ?? name ?? ""),
   );
   if (found !== undefined) return found;
   if (group !== undefined)

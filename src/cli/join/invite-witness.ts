@@ -37,8 +37,13 @@ export async function planWitness(cluster: Cluster, options: InviteOptions): Pro
     keepsKey: learner !== undefined,
     needsFormerKey: false,
     intro: [
-      ...(former !== undefined && allAgents(config).length > 0 ? [`If you can, give the machine the address ${hostOf(former.peers[0])}: with another one, each agent needs an update.`] : []),
-      `Run this on the machine that ${former ? "replaces" : "becomes"} witness ${name}, ${place}:`],
+      ...(former !== undefined && allAgents(config).length > 0
+        ? [
+            `If you can, give the machine the address ${hostOf(former.peers[0])}: with another one, each agent needs an update.`,
+          ]
+        : []),
+      `Run this on the machine that ${former ? "replaces" : "becomes"} witness ${name}, ${place}:`,
+    ],
     unfinished: `if \`pointsman members\` lists ${name} as a learner, invite it again or remove it`,
     offer: () => offerOf(cluster, model, former !== undefined),
     hostsAt: (host) => hostsOf(movedTo(model, host)),

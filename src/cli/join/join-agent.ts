@@ -94,7 +94,8 @@ async function agentFile(
     Object.fromEntries(offer.witnesses.map(({ id, peers }) => [id, peers.length === 1 ? peers[0] : peers])),
   );
   for (const one of offer.groups) {
-    if (yaml.hasIn(["groups", one.group])) cli.note(`${one.group} keeps the addresses and ports that ${file} gives it.`);
+    if (yaml.hasIn(["groups", one.group]))
+      cli.note(`${one.group} keeps the addresses and ports that ${file} gives it.`);
     else yaml.setIn(["groups", one.group], await resourcesOf(one, { site, sources, file }, options));
   }
   const text = yaml.toString({ lineWidth: 0 });
@@ -108,7 +109,11 @@ async function sourcesOf(peers: readonly string[]): Promise<string[]> {
 }
 
 /** Swaps former witnesses for new ones in each `ports.allow`. A witness that is left out sees the standby as dead. */
-async function allowWitnesses(yaml: Document, { witnesses, groups }: AgentConfig, sources: readonly string[]): Promise<void> {
+async function allowWitnesses(
+  yaml: Document,
+  { witnesses, groups }: AgentConfig,
+  sources: readonly string[],
+): Promise<void> {
   const known = await sourcesOf(witnesses.flatMap(({ addresses }) => addresses));
   for (const { group, ports } of groups) {
     const path = ["groups", group, "ports"];
@@ -121,7 +126,11 @@ async function allowWitnesses(yaml: Document, { witnesses, groups }: AgentConfig
 
 async function resourcesOf(
   { group, address, tcp, udp, hosts }: Guarded,
-  { site, sources, file }: { readonly site: string; readonly sources: readonly string[]; readonly file: string },
+  {
+    site,
+    sources,
+    file,
+  }: { readonly site: string; readonly sources: readonly string[]; readonly file: string },
   options: JoinOptions,
 ): Promise<object> {
   if (address === null && tcp.length === 0)

@@ -168,7 +168,9 @@ async function localFile(
     // Left by an earlier try with a wrong address.
     if (JSON.stringify(yaml.get("listen")) === JSON.stringify(listen)) yaml.delete("listen");
   } else if (!yaml.has("listen")) {
-    cli.note(`The others will reach this machine at ${host}, through NAT; it listens at ${route.localAddress}. If that is wrong, give --host.`);
+    cli.note(
+      `The others will reach this machine at ${host}, through NAT; it listens at ${route.localAddress}. If that is wrong, give --host.`,
+    );
     yaml.set("listen", listen);
   }
   if (yaml.contents === null) return { text: null, config: { allow: null } };

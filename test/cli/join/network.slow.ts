@@ -24,7 +24,9 @@ async function machines(t: TestContext, host: string) {
   });
   const sh = (machine: number, script: string): string => net.run(machine, "sh", ["-ec", script]);
   const start = (machine: number, line: string): Running => {
-    const child = net.spawn(machine, process.execPath, [MAIN, ...line.split(" ")], { stdio: ["ignore", "pipe", "pipe"] });
+    const child = net.spawn(machine, process.execPath, [MAIN, ...line.split(" ")], {
+      stdio: ["ignore", "pipe", "pipe"],
+    });
     let output = "";
     for (const stream of [child.stdout, child.stderr])
       stream?.on("data", (text: Buffer) => {
@@ -34,8 +36,10 @@ async function machines(t: TestContext, host: string) {
     return { child, done, stdout: () => "", stderr: () => output };
   };
   sh(1, `ip link add six type veth peer name six netns ${net.namespace(2)}`);
-  for (const machine of [1, 2]) sh(machine, `ip link set six up; ip addr add fd00::${machine}/64 dev six nodad`);
-  const group = '{ mode: observe, sites: { a: { targets: { web: { tcp: "10.0.1.1:80" } } }, b: { targets: { web: { http: "http://10.0.2.1:8080/" } } } } }';
+  for (const machine of [1, 2])
+    sh(machine, `ip link set six up; ip addr add fd00::${machine}/64 dev six nodad`);
+  const group =
+    '{ mode: observe, sites: { a: { targets: { web: { tcp: "10.0.1.1:80" } } }, b: { targets: { web: { http: "http://10.0.2.1:8080/" } } } } }';
   mkdirSync(`${folder}/1`);
   writeFileSync(
     `${folder}/1/pointsman.yaml`,
@@ -60,11 +64,15 @@ groups: { shop: ${group}, wiki: ${group} }
     fileOf: (path: string) => parse(readFileSync(join(folder, path), "utf8")),
     /** Resolves with a function that runs the printed line on a machine. */
     async invite(words: string) {
-      const line = await printed(call(`invite ${words} --dir ${folder}/ca -a ${address}`.split(" ")), /join \S+ pm1_\S+/);
+      const line = await printed(
+        call(`invite ${words} --dir ${folder}/ca -a ${address}`.split(" ")),
+        /join \S+ pm1_\S+/,
+      );
       return (machine: number, flags = "") => start(machine, `${line} --out ${folder}/${machine}${flags}`);
     },
     /** Runs the command that `join` asks for. */
-    obey: async (machine: number, joining: Running) => start(machine, await printed(joining, /(?<=\n {2}pointsman ).*(?=\n)/)),
+    obey: async (machine: number, joining: Running) =>
+      start(machine, await printed(joining, /(?<=\n {2}pointsman ).*(?=\n)/)),
   };
 }
 
@@ -95,7 +103,8 @@ test("two witnesses join at once, and one that a voter cannot reach does not vot
   const line = await invite("witness");
   block("ip saddr 10.0.2.1 tcp sport 7400 drop");
   refused(await line(4).done, /cannot reach w-b at 10.0.2.1:7400/);
-  const [follower, source] = (await client.members()).leader === "w-b" ? ["w-c", "10.0.3.1"] : ["w-b", "10.0.2.1"];
+  const [follower, source] =
+    (await client.members()).leader === "w-b" ? ["w-c", "10.0.3.1"] : ["w-b", "10.0.2.1"];
   block(`ip saddr ${source} tcp dport 7400 drop`);
   const joining = line(4);
   await obey(4, joining);
@@ -105,7 +114,9 @@ test("two witnesses join at once, and one that a voter cannot reach does not vot
   assert.match(succeeded(await joining.done), /w-d has joined/);
 });
 
-test("an agent joins on its own host only, and learns of a further group and a witness behind NAT", { skip }, async (t) => {
+test("an agent joins on its own host only, and learns of a further group and a witness behind NAT", {
+  skip,
+}, async (t) => {
   const { invite, obey, sh, fileOf } = await machines(t, "10.0.1.1");
   const finish = async (machine: number, joining: Running): Promise<string> => {
     await obey(machine, joining);
@@ -119,8 +130,14 @@ test("an agent joins on its own host only, and learns of a further group and a w
   assert.deepEqual(fileOf("2/agent.yaml").groups, { shop: { ports: { tcp: [8080], allow: ["10.0.1.1"] } } });
 
   // The first machine sees the third as 10.0.3.99.
-  sh(1, `nft 'table ip n { chain in { type nat hook input priority 100; ip saddr 10.0.3.1 snat to 10.0.3.99; }; chain out { type nat hook output priority -100; ip daddr 10.0.3.99 dnat to 10.0.3.1; }; }'`);
-  sh(2, "nft 'table ip n { chain out { type nat hook output priority -100; ip daddr 10.0.3.99 dnat to 10.0.3.1; }; }'");
+  sh(
+    1,
+    `nft 'table ip n { chain in { type nat hook input priority 100; ip saddr 10.0.3.1 snat to 10.0.3.99; }; chain out { type nat hook output priority -100; ip daddr 10.0.3.99 dnat to 10.0.3.1; }; }'`,
+  );
+  sh(
+    2,
+    "nft 'table ip n { chain out { type nat hook output priority -100; ip daddr 10.0.3.99 dnat to 10.0.3.1; }; }'",
+  );
   assert.match(await finish(3, (await invite("witness"))(3)), /joined at 10.0.3.99.*invite agent --name b/s);
 
   const further = await invite("agent wiki --site b --address 10.0.2.50");

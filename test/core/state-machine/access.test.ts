@@ -48,12 +48,20 @@ test("a revocation leaves those of other names in force", () => {
   );
 });
 
-test("an invitation serves one key, stays ended, and outlives changes of tokens", () => {
-  const open = { kind: "access_invite", id: "1", name: "agent/a", stage: "open", key: null, host: "", by: "anna" } as const;
+test("an invitation serves one key, stays ended, and outlives a revocation", () => {
+  const open = {
+    kind: "access_invite",
+    id: "1",
+    name: "agent/a",
+    stage: "open",
+    key: null,
+    host: "",
+    by: "anna",
+  } as const;
   const used = { ...open, stage: "used", key: "k1" } as const;
   const outcome = (next: AccessCommand, ...before: AccessCommand[]): string =>
     changeAccess({ ...EMPTY_STATE, access: accessAfter(...before) ?? assert.fail() }, next).kind;
-  assert.equal(outcome(used, open, used, { ...grant, sha256: "a" }), "changed");
+  assert.equal(outcome(used, open, used, { kind: "access_revoke", name: "agent/b", untilWallMs: 1, by: "anna" }), "changed");
   assert.equal(outcome({ ...used, key: "k2" }, open, used), "refused");
   assert.equal(outcome(used, open, used, { ...used, stage: "joined" }), "refused");
   assert.equal(outcome(used, open, { ...open, id: "2" }), "refused");
