@@ -1,8 +1,6 @@
 /** Client authentication: with a user certificate, with a token, or not at all. */
 
 import { existsSync } from "node:fs";
-import { homedir } from "node:os";
-import { join } from "node:path";
 import type { Deadline } from "../io/net/deadline.js";
 import { splitHostPort } from "../io/net/host-port.js";
 import { parseTrust, readIdentityFile, readTlsFile, TlsFileError } from "../io/tls/credentials.js";
@@ -11,7 +9,7 @@ import { expiryWarning, isLoopback } from "../io/tls/warnings.js";
 import { AdminClientError, type AdminConnection, connectAdmin } from "./connection.js";
 import type { Login } from "./connection-tls.js";
 import { AdminError } from "./error.js";
-import type { LoginSettings } from "./settings.js";
+import { type LoginSettings, usualIdentityPath } from "./settings.js";
 
 /** A program may connect many times, but should warn only once. */
 const warned = new Set<string>();
@@ -50,20 +48,11 @@ async function readLogin(login: LoginSettings): Promise<Login | undefined> {
       );
     return { trust: parseTrust(await readTlsFile(caFile), caFile), token };
   }
-  const path = identity || usualPath();
+  const path = identity || usualIdentityPath();
   if (identity === "none" || (!identity && !existsSync(path))) return undefined;
   const trust = await readIdentityFile(path);
   warnOfExpiry(trust.identity, login);
   return { trust };
-}
-
-function usualPath(): string {
-  try {
-    return join(homedir(), ".config/pointsman/identity.pem");
-  } catch {
-    // The user of a container may have no home.
-    return "";
-  }
 }
 
 function warnOfExpiry(identity: Identity, { warn }: LoginSettings): void {

@@ -1,6 +1,8 @@
 /** A client's addresses, credentials and timeouts: from the options, then the environment, then the defaults. */
+
 import { accessSync, constants } from "node:fs";
-import { userInfo } from "node:os";
+import { homedir, userInfo } from "node:os";
+import { join } from "node:path";
 import { splitHostPort } from "../io/net/host-port.js";
 import { AdminError } from "./error.js";
 
@@ -162,4 +164,13 @@ function userName(): string {
 
 function usage(message: string): AdminError {
   return new AdminError("usage", "usage", message);
+}
+
+export function usualIdentityPath(): string {
+  try {
+    return join(homedir(), ".config/pointsman/identity.pem");
+  } catch {
+    // The user of a container may have no home.
+    return "";
+  }
 }

@@ -48,6 +48,13 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
       `agent ${name} is silent, and its host may still be serving`,
       `power that host off for good, then give --replace ${name}`,
     );
+  const mode = status.groups.find((one) => one.group.id === group.id)?.group.mode;
+  if (group.fence.kind === "none" && mode !== "observe" && ticketOf(status, group.id)?.status !== "held")
+    throw joinError(
+      "cannot_invite",
+      `${group.id} has no primary, so an agent would block its traffic`,
+      `first make the serving site primary, with \`pointsman switchover ${group.id} --to SITE\``,
+    );
   const guarded = groups.map((one) => guardedOf(one, site, one === group ? options : {}));
   await listAgent(cluster, { name, site, group }, options, true);
   return {
@@ -62,6 +69,9 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
         ]
       : [
           ...guarded.map((one) => describe(one, site)),
+          ...(mode === "observe"
+            ? [`Nothing is blocked or moved before \`pointsman enable ${group.id}\`.`]
+            : []),
           ...(group.fence.kind === "none"
             ? [`Once it joins, ${group.id} cannot fail over until every site has its agent.`]
             : []),

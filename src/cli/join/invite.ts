@@ -187,22 +187,23 @@ class Inviter {
     if (waiting !== null) return { waiting, notes: [] };
     const [result = "", ...next] = await this.#newcomer.summary(host);
     const hasFormer = this.#newcomer.replaces || (this.#formerKey ?? this.#key) !== this.#key;
-    const notes = [result, ...(hasFormer ? [await this.#revokeBefore(certificate)] : []), ...next];
+    const notes = [result, ...(hasFormer ? await this.#revokeBefore(certificate) : []), ...next];
     await this.#record("joined", host);
     this.#notes = notes;
     return { waiting, notes };
   }
 
   /** Not forced, so the witness refuses unless it has seen the new certificate in use. */
-  #revokeBefore({ validFrom }: X509Certificate): Promise<string> {
+  #revokeBefore({ validFrom }: X509Certificate): Promise<string[]> {
     const { kind, name } = this.#newcomer;
     const file = shellWord(`${this.#options.dir}/${kind === "agent" ? "agent-" : ""}${name}/${kind}.crt`);
     return this.#client
       .revokeAccess({ name: this.name, untilWallMs: Date.parse(validFrom) - 1, by: this.#options.by })
       .then(
-        () => "Its earlier certificates are revoked.",
-        () =>
+        () => (this.#newcomer.replaces ? ["Its earlier certificates are revoked."] : []),
+        () => [
           `Its earlier certificates still work. To revoke them: pointsman access revoke ${this.name} --older-than ${file}`,
+        ],
       );
   }
 

@@ -1,11 +1,14 @@
 /** Makes this host an agent. The cluster starts to depend on it only after the host has passed its checks. */
+import { mkdir } from "node:fs/promises";
 import { BlockList, isIP, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Document, isMap, parseDocument } from "yaml";
+import { foreignFaults } from "../../agent/host/checks.js";
 import { type AgentConfig, parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
+import { ownAddresses } from "../../config/host-config.js";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { formatProblem } from "../../schema/problem.js";
 import { type Cli, printable } from "../../text/terminal.js";
@@ -30,6 +33,8 @@ export async function joinAgent(
   const { text, config } = await agentFile(joiner, offer, { ...options, host }, cli);
   const directory = config.tls?.directory ?? tls;
   await joiner.checkCertificates(directory, offer);
+  // The data directory is checked, and with --out it is in this folder.
+  if (!machine.isStandard) await mkdir(machine.paths.etc, { recursive: true }).catch(() => {});
   const faults = (await checkHost(config)).filter(({ problem, isNeeded }) => problem !== null && isNeeded);
   const problems = [
     ...faults.map(({ what, problem }) => `${what}: ${problem}`),
@@ -45,8 +50,22 @@ export async function joinAgent(
   // The other witnesses apply the configuration a moment later.
   for (let tries = 0; !check.ok && tries < 2; tries++) check = await sleep(1000).then(() => checkAgent(file));
   if (!check.ok) throw notReady(renderAgentCheck(check, cli.paint), "Failover waits until this agent runs.");
-  for (const { what, problem } of printable(check.host))
-    if (problem !== null) cli.note(`warning: ${what}: ${problem}`);
+  // A live service has its address already, and must keep it while the group is only observed.
+  const held = (
+    await Promise.all(
+      config.groups
+        .map(ownAddresses)
+        .filter(({ length }) => length > 0)
+        .map(foreignFaults),
+    )
+  ).flat();
+  for (const [{ address }] of held)
+    cli.note(
+      `This host has ${address} already. Once the group is enabled, and not before, remove it from the host's network configuration or from keepalived.`,
+    );
+  for (const { what, problem } of check.host)
+    if (problem !== null && !held.some(([, { message }]) => message === problem))
+      cli.note(printable(`warning: ${what}: ${problem}`));
   // At the site that serves, shutting the gate before the agent has a lease would be an outage.
   await machine.systemctl("enable", ...(offer.isStandby ? ["--now"] : []), "pointsman-fence");
   const unit = machine.agentUnit();

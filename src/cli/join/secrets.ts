@@ -49,7 +49,7 @@ export async function installSecrets(
       };
       await prompter.ask(
         { flag: "--secret-file <file>", text: `Where is a copy of the other witnesses' ${path}?`, parse },
-        undefined,
+        (await pathExists(basename(path))) ? basename(path) : undefined,
         given,
       );
     }
@@ -62,6 +62,8 @@ export async function installSecrets(
     const errors = findings.flatMap(({ line, isError }) => (isError && !despiteChecks ? line : []));
     if (errors.length > 0) throw notReady(...errors, "(--despite-checks joins anyway.)");
     for (const { line } of findings) cli.note(`warning: ${line}`);
+    if (findings.length === 0)
+      for (const path of files.keys()) cli.note(`${path} is in place, and passes its checks.`);
   } catch (error) {
     for (const path of copies) await rm(path, { force: true });
     throw error;

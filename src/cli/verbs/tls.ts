@@ -11,7 +11,7 @@ import { loadConfigOrThrow } from "../load-config.js";
 import { type ClientOptions, daysOption, parseName, withClientOptions } from "../request/options.js";
 import { copyLines, keepSafe, shellWord } from "../setup/copy-lines.js";
 import { adminOption, parseHost, TLS_FOLDER } from "../setup/options.js";
-import { dirOption } from "../setup/tls-dir.js";
+import { dirOption, withFolderLogin } from "../setup/tls-dir.js";
 import type { Issued, Subject } from "../setup/tls-folder.js";
 
 interface FolderOptions {
@@ -126,7 +126,11 @@ function registerReplace(tls: Command, cli: Cli): void {
         cli.note(
           `Asking the witnesses whether the stage \`${left.stage}\` is complete (--force skips this).`,
         );
-        const { replacement } = await (await checking()).checkTls(options, cli.note, left);
+        const { replacement } = await (await checking()).checkTls(
+          withFolderLogin(options, options.dir),
+          cli.note,
+          left,
+        );
         const { waiting = [], people = [] } = printable(replacement) ?? {};
         if (waiting.length > 0)
           throw new CliError(
@@ -171,7 +175,7 @@ function registerCheck(tls: Command, cli: Cli): void {
     const intended = dir === undefined ? null : await (await replacing()).changeIn(dir);
     // First, because the computer with the folder may not reach any witness.
     if (issued !== undefined && !options.json) cli.out(renderIssued(issued, Date.now()));
-    const result = await (await checking()).checkTls(options, cli.note, intended);
+    const result = await (await checking()).checkTls(withFolderLogin(options, dir), cli.note, intended);
     if (options.json) cli.json({ ...result, issued });
     else cli.out(renderTlsCheck(result, cli.paint));
     if (!result.ok) cli.finish(EXIT.refused);

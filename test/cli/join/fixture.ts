@@ -57,7 +57,7 @@ witnesses:
 sites: [a, b]
 groups:
   shop:
-    mode: hold
+    mode: observe
     sites:
       a: { targets: { web: { tcp: "127.0.0.1:${service}" } } }
       b: { targets: { web: { tcp: "127.0.0.2:${service}" } } }

@@ -25,6 +25,11 @@ const lab = await firstWitness(
     sites:
       a: { targets: { web: { tcp: "127.0.0.1:${port}" } } }
       b: { targets: { web: { tcp: "127.0.0.2:${port}" } } }
+  blog:
+    mode: hold
+    sites:
+      a: { targets: { web: { tcp: "127.0.0.1:${port}" } } }
+      b: { targets: { web: { tcp: "127.0.0.2:${port}" } } }
 notify:
   chat: { webhook: { secretFile: ${folder}/b/chat.url } }
 `,
@@ -50,6 +55,7 @@ test("invite prints no line that could not work", async () => {
     ["witness --replace w-a", /\[member_active\]/],
     ["agent shop", /--site is missing/],
     ["agent --site a", /name the group/],
+    ["agent blog --site a", /no primary, so an agent would block/],
     ["agent wiki --site a", /fenced by a hook/],
     ["agent shop --site a --address 10.50.0.10/33", /with its prefix/],
   ] as const) {

@@ -87,10 +87,7 @@ for (const [what, machine, host] of [
 
 test("the CA's folder can check, replace and renew the certificates of joined machines", async () => {
   const dir = ["--dir", at("ca")];
-  assert.match(
-    succeeded(await lab.ask("tls", "check", ...dir, "--identity", at("ca/admin-anna.pem"))),
-    /witness\/w-c/,
-  );
+  assert.match(succeeded(await lab.ask("tls", "check", ...dir, "--identity", "")), /witness\/w-c/);
   assert.match(succeeded(await lab.ask("tls", "replace-ca", "trust", ...dir)), /w-c -cf - ca.crt \| ssh/);
   assert.match(succeeded(await run(["tls", "renew", ...dir])), /w-c -cf - ca.crt witness.crt witness.key/);
 });

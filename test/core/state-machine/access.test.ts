@@ -61,7 +61,10 @@ test("an invitation serves one key, stays ended, and outlives a revocation", () 
   const used = { ...open, stage: "used", key: "k1" } as const;
   const outcome = (next: AccessCommand, ...before: AccessCommand[]): string =>
     changeAccess({ ...EMPTY_STATE, access: accessAfter(...before) ?? assert.fail() }, next).kind;
-  assert.equal(outcome(used, open, used, { kind: "access_revoke", name: "agent/b", untilWallMs: 1, by: "anna" }), "changed");
+  assert.equal(
+    outcome(used, open, used, { kind: "access_revoke", name: "agent/b", untilWallMs: 1, by: "anna" }),
+    "changed",
+  );
   assert.equal(outcome({ ...used, key: "k2" }, open, used), "refused");
   assert.equal(outcome(used, open, used, { ...used, stage: "joined" }), "refused");
   assert.equal(outcome(used, open, { ...open, id: "2" }), "refused");
