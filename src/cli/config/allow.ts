@@ -40,7 +40,7 @@ export async function allowSecret(
   // Another program may depend on the file's owner, so changing it is left to the operator.
   if (isPackaged && (await canUserRead(SERVICE_USER, secretFile)) === false) {
     const file = shellWord(secretFile);
-    const remedy = `run \`chown ${SERVICE_USER} ${file} && chmod 600 ${file}\`, let that user enter its folder, and repeat this command`;
+    const remedy = `run \`chown ${SERVICE_USER} ${file} && chmod 600 ${file}\`, keep it in a folder such as ${dirname(local)}, and repeat this command`;
     throw new CliError(EXIT.refused, "secret_unreadable", `the witness cannot read ${secretFile}: ${remedy}`);
   }
   if (!isListed) await machine.install(local, after, "everyone");

@@ -9,6 +9,9 @@ import { CHECK_TIMEOUT_MS } from "./look-service.js";
 
 export const PORTS = { peer: 7400, admin: 7401, metrics: 7402, dashboard: 7403 } as const;
 
+/** Outlasts the restart of a web server. */
+export const CONFIRM = "3s";
+
 export interface KeyFile {
   readonly name: string;
   readonly algorithm: string;
@@ -57,7 +60,7 @@ export function guidedFile({ move, cluster, sites, client, route, host, site }: 
         tls: {},
         witnesses: { [witness]: { site, ...Object.fromEntries(addresses) } },
         sites: ids,
-        probes: { confirm: "10s", timeout: formatDuration(CHECK_TIMEOUT_MS) },
+        probes: { confirm: CONFIRM, timeout: formatDuration(CHECK_TIMEOUT_MS) },
         groups: {
           [cluster]: {
             mode: "observe",

@@ -20,7 +20,7 @@ import { loadConfigOrThrow } from "../load-config.js";
 import { pathExists } from "../path-exists.js";
 import { shellWord } from "./copy-lines.js";
 import { askSetup } from "./dialogue.js";
-import { guidedFile, movedIn } from "./guided-file.js";
+import { CONFIRM, guidedFile, movedIn } from "./guided-file.js";
 import { refusal } from "./init.js";
 import { Machine } from "./machine.js";
 import { Prompter, reasonOf } from "./prompt.js";
@@ -61,6 +61,7 @@ export async function guidedInit(
   const next = nextCommands(machine, config, move);
   const notes = [
     `${witness.id} runs at ${witness.peers[0]}. It only observes ${config.cluster}: nothing changes until you enable it.`,
+    `A service that refuses connections for ${CONFIRM} counts as down: raise \`confirm\` if yours takes longer to restart.`,
     ...(move.includes("/")
       ? []
       : [

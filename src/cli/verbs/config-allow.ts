@@ -17,6 +17,9 @@ export function registerConfigAllow(config: Command, cli: Cli): void {
       const [file, local, to] = [secretPath(typed), resolve(options.local), options.to ?? []];
       const saved = await (await import("../config/allow.js")).allowSecret(file, to, local);
       if (options.json) cli.json({ file, to, local, saved });
-      else cli.out(`${saved ? "Saved" : "Kept the existing"} ${file}; ${local} allows it.`);
+      else
+        cli.out(
+          `${saved ? "Saved" : "Kept the existing"} ${file}; ${local} allows it. To change the secret, delete its file and repeat this.`,
+        );
     });
 }
