@@ -16,7 +16,7 @@ const CAUSE: Readonly<Partial<Record<AuditKind, RegExp>>> = {
   decision: /, by (client-\d{5}): /,
   proposal: / is rejected by (client-\d{5})/,
   abort: / is stopped by (client-\d{5})/,
-  note: /(?: granted by | revoked by | maintenance \(|^)(client-\d{5})/,
+  note: /(?: granted by | revoked by | invited by | certificate by | maintenance \(|^)(client-\d{5})/,
   config: /, asked for by (client-\d{5})/,
   member: /(client-\d{5})/,
 };

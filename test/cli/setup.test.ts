@@ -34,7 +34,7 @@ test("what is missing or wrong is named, and nothing is written", async (t) => {
     await run(`${INIT} --move www.example.com --name-server ns --zone example.org`, 2),
     /not yield a valid configuration/,
   );
-  assert.match(await run("tls issue viewer ben", 2), /ca.key does not exist: give --dir/);
+  assert.match(await run("tls issue viewer ben", 2), /ca.key does not exist: .*give --dir/);
   assert.deepEqual(readdirSync(at("")), []);
 });
 

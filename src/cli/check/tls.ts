@@ -32,6 +32,8 @@ export async function checkTls(
       .status;
   const tryAt = (address: string): Promise<StatusReport | string> =>
     ask([address]).catch((error: unknown) => {
+      if (error instanceof CliError && error.code === "tls_required")
+        return "asking it needs a login: run this where the CA's folder is, or give --identity";
       if (error instanceof CliError) return error.message;
       throw error;
     });

@@ -14,6 +14,7 @@ import { parseAddress } from "../../protocol/transport/address.js";
 import { formatProblem } from "../../schema/problem.js";
 import type { Cli } from "../../text/terminal.js";
 import { listeningOf } from "../../witness/config/own-settings.js";
+import { CliError, EXIT } from "../exit-codes.js";
 import { pathExists } from "../path-exists.js";
 import type { Machine } from "../setup/machine.js";
 import {
@@ -38,6 +39,16 @@ export async function joinWitness(
 ): Promise<readonly string[]> {
   const { machine } = joiner;
   const { paths } = machine;
+  const own = new AdminClient({ address: `unix:${paths.socket}`, timeoutMs: 5000 });
+  const status = (): Promise<StatusReport> => own.status({ filter: NO_GROUPS });
+  const running = await status().catch(() => null);
+  const isRunning = running !== null;
+  if (isRunning && (running.witness !== offer.name || running.cluster !== offer.cluster))
+    throw new CliError(
+      EXIT.refused,
+      "member_exists",
+      `this machine runs witness ${running.witness} of cluster ${running.cluster}: run the line on the new machine`,
+    );
   const disk = await diskOf(machine, offer);
   const host = options.host ?? (await usualHost(joiner, offer));
   const self = movedTo(offer.model, host);
@@ -51,9 +62,6 @@ export async function joinWitness(
   const before = await textOf(paths.config);
   if (before !== null && parseDocument(before).get("cluster") !== offer.cluster)
     throw occupied(paths.config, "another cluster");
-  const own = new AdminClient({ address: `unix:${paths.socket}`, timeoutMs: 5000 });
-  const status = (): Promise<StatusReport> => own.status({ filter: NO_GROUPS });
-  const isRunning = (await status().catch(() => null)) !== null;
   const problems = [
     ...(isRunning ? [] : await portProblems(listeningOf(self, local.config.listen))),
     ...(await unreachableWitnesses(offer)),

@@ -265,7 +265,8 @@ export function isKeyOf(key: string, certificate: X509Certificate): boolean {
 
 export async function readAuthority(folder: string): Promise<Authority> {
   const [keyPath, certPath] = [join(folder, "ca.key"), join(folder, "ca.crt")];
-  const remedy = "give --dir the folder that `pointsman init` or `pointsman tls init` wrote";
+  const remedy =
+    "run this where `pointsman init` or `pointsman tls init` wrote that folder, or give --dir your copy of it";
   if (!(await pathExists(keyPath))) throw new TlsFileError(`${keyPath} does not exist: ${remedy}`);
   const key = await readTlsFile(keyPath);
   const certificate = (await trustedIn(folder)).find((one) => isKeyOf(key, one));

@@ -15,7 +15,7 @@ export function registerJoin(program: Command, cli: Cli): void {
     .command("join")
     .description("make this machine a witness or an agent, with the line from `invite`")
     .argument("<witness>", "the address of the witness at which `invite` waits")
-    .argument("<invitation>", "begins with pm1_")
+    .argument("<invitation...>", "begins with pm1_")
     .addOption(
       new Option(
         "--host <host>",
@@ -39,8 +39,9 @@ export function registerJoin(program: Command, cli: Cli): void {
     )
     .option("--out <folder>", "write to this folder instead of /etc/pointsman, and start nothing")
     .option("--json", "print machine-readable JSON", false)
-    .action(async (witness: string, invitation: string, options: JoinOptions) => {
-      const token = readToken(invitation.trim());
+    .action(async (witness: string, invitation: readonly string[], options: JoinOptions) => {
+      // Mail and chat programs wrap long lines.
+      const token = readToken(invitation.join("").replace(/\s/g, ""));
       const to = readHostPort(isIPv6(witness) ? `[${witness}]` : witness, ADMIN_PORT);
       if (typeof to === "string")
         throw new CliError(

@@ -206,6 +206,10 @@ test("a machine that is not fit keeps its files and the invitation; once fit, it
   t.after(() => squatter.close());
   refused(await run(line), /is in use/);
   squatter.close();
+  refused(
+    await run(joinLine("a", invitation.token.replace(/.{30}/, "$& "))),
+    /this machine runs witness w-a/,
+  );
   refused(await run(joinLine("b", invitation.token, "127.0.0.1")), /is the address of w-a/);
   refused(await run([...line, "--secret-file", at("copy")]), /--secret-file/);
   assert.doesNotMatch(await lab.history(), /w-b at/);
