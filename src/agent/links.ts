@@ -11,9 +11,10 @@ import {
   type AgentTransportOptions,
   openAgentTransport,
 } from "../protocol/transport/agent-transport.js";
+import type { MemberList } from "../protocol/transport/wire/agent-stream.js";
 
 type Receiver = Required<
-  Pick<AgentTransportOptions, "onReply" | "onMessage" | "onReconnected" | "onOrder" | "onBack">
+  Pick<AgentTransportOptions, "onReply" | "onMessage" | "onReconnected" | "onOrder" | "onBack" | "onMembers">
 >;
 
 /** How long a successor waits for witnesses that it has not reached, and how often it looks. Unit: ms. */
@@ -23,11 +24,12 @@ export class Links {
   readonly transport: AgentTransport;
   /** Null: whatever arrives is for the process that still runs, or will be repeated. */
   #receiver: Receiver | null = null;
+  #members: MemberList | null = null;
   #allowListening = (): void => undefined;
 
   constructor(
     { cluster, agent, site, witnesses, listen }: AgentConfig,
-    options: Pick<AgentTransportOptions, "incarnation" | "tls" | "pins" | "log">,
+    options: Pick<AgentTransportOptions, "incarnation" | "tls" | "pins" | "log" | "members">,
   ) {
     this.transport = openAgentTransport({
       cluster,
@@ -43,6 +45,10 @@ export class Links {
       onMessage: (message, isDirect) => this.#receiver?.onMessage(message, isDirect),
       onReconnected: () => this.#receiver?.onReconnected(),
       onOrder: async (order) => this.#receiver?.onOrder(order),
+      onMembers: (members) => {
+        this.#members = members;
+        this.#receiver?.onMembers(members);
+      },
       onBack: (from) => this.#receiver?.onBack(from),
     });
   }
@@ -57,6 +63,7 @@ export class Links {
   /** From now on this process is the agent. */
   attach(receiver: Receiver): void {
     this.#receiver = receiver;
+    if (this.#members !== null) receiver.onMembers(this.#members);
     this.#allowListening();
   }
 }

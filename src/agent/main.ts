@@ -8,6 +8,7 @@
  */
 import { randomInt } from "node:crypto";
 import type { AgentConfig } from "../config/agent-file.js";
+import { withWitnesses } from "../config/agent-witnesses.js";
 import { commandsOfAgent } from "../config/commands.js";
 import { Holder } from "../core/agent/agent.js";
 import { mayStartBypassed } from "../core/agent/bypass.js";
@@ -35,6 +36,7 @@ import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
 import { watchProcess } from "./host/watch-process.js";
 import { Links } from "./links.js";
+import { loadMembers, saveMembers } from "./members-file.js";
 import { loadNote, saveNote, tryDisk } from "./note-file.js";
 import { AgentRuntime } from "./runtime.js";
 
@@ -106,7 +108,9 @@ export async function startAgent(
   const { cluster, agent, site, groups, dataDir, warnings = [] } = config;
   for (const problem of warnings) log.warn({ code: problem.code }, formatProblem(problem));
   warnOfCommands(groups.flatMap(commandsOfAgent), log);
-  const host = new LinuxHost(config, (group, error) =>
+  const members = await loadMembers(config);
+  const current = { ...config, groups: withWitnesses(groups, (members ?? config).witnesses) };
+  const host = new LinuxHost(current, (group, error) =>
     log.warn({ code: error.code, ...(group === null ? {} : { group }) }, error.message),
   );
   let release = relieve === undefined ? await claimName(`${cluster}/${agent}`) : null;
@@ -122,7 +126,7 @@ export async function startAgent(
     ]);
     const pins = await TlsPins.open(dataDir, (message) => log.error({ code: "tls_files" }, message));
     const incarnation = randomInt(2 ** 47);
-    links = new Links(config, { incarnation, tls, pins, log });
+    links = new Links(config, { incarnation, tls, pins, log, members });
     if (relieve !== undefined) {
       tryDisk(config);
       await Promise.all([host.rehearse(), links.reached()]);
@@ -232,7 +236,17 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     onChecked: (group, faults) => runtime.post({ kind: "checked", group, faults }),
     log,
   });
+  let saving = Promise.resolve();
+  const onFailed = (thrown: unknown): void =>
+    log.warn(
+      { code: codeOf(thrown) ?? "internal" },
+      `could not keep the witnesses' addresses: ${messageOf(thrown)}`,
+    );
   links.attach({
+    onMembers: (members) => {
+      host.updateAllowed(withWitnesses(groups, members.witnesses)).catch(onFailed);
+      saving = saving.then(() => saveMembers(config, members)).catch(onFailed);
+    },
     onReply: (reply) => {
       preflight.onReply(reply);
       runtime.post({ kind: "reply", reply });

@@ -37,6 +37,7 @@ import { buildDatabase, checkDatabases, databaseSchema } from "./agent-database.
 import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
 import { AGENT_PORT, checkListen } from "./agent-listen.js";
 import { buildService, serviceSchema, watchOfService } from "./agent-services.js";
+import { WITNESSES, withWitnesses } from "./agent-witnesses.js";
 import { balancersSchema, buildBalancers } from "./balancer-file.js";
 import { readDocument } from "./document.js";
 import {
@@ -116,8 +117,8 @@ const portRange = leaf("a port such as 443 or 8000-8099", (value) => {
     : new Refused("is not a port", "Write 443, or a range such as 8000-8099, within 1 to 65535.");
 });
 
-/** An address or a network. */
-const network = leaf("an address or a network such as 10.0.0.0/8", (value) => {
+const source = leaf("an address, a network such as 10.0.0.0/8, or `witnesses`", (value) => {
+  if (value === WITNESSES) return WITNESSES;
   const remedy = 'Write an address or a network: 10.1.0.5, 10.0.0.0/8, "2001:db8::/32".';
   const [address, prefix, ...more] = typeof value === "string" ? value.split("/") : [];
   const bits = isIPv4(address ?? "") ? 32 : isIPv6(address ?? "") ? 128 : 0;
@@ -249,8 +250,8 @@ const groupSchema = z.strictObject({
         tcp: describe(oneOrMore(portRange).optional(), "The TCP ports."),
         udp: describe(oneOrMore(portRange).optional(), "The UDP ports."),
         allow: describe(
-          oneOrMore(network).optional(),
-          "Sources that may always connect, such as the witnesses' probes and the other site's replication.",
+          oneOrMore(source).optional(),
+          "Sources that may always connect, such as the other site's replication. `witnesses` stands for the IP addresses in the witnesses' `peer`.",
         ),
         refuse: describe(
           word(["drop", "reset"]).optional(),
@@ -307,7 +308,7 @@ export const agentFileSchema = z.strictObject({
   ),
   witnesses: describe(
     named("witness", oneOrMore(hostPort()), witnessName),
-    "Each witness's name, mapped to its `peer` addresses.",
+    "Each witness's name, mapped to its `peer` addresses. With TLS, the agent also learns of later changes.",
   ),
   listen: describe(
     hostPort(AGENT_PORT).optional(),
@@ -382,7 +383,7 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
       ? {}
       : { balancers: buildBalancers(root.balancers, root.data ?? DEFAULTS.agent.dataDir) }),
     watchdog: root.watchdog ?? null,
-    groups: groups.filter(isWritable).map(withoutZones),
+    groups: withWitnesses(groups.filter(isWritable).map(withoutZones), witnesses),
   };
 }
 
@@ -415,13 +416,14 @@ function buildWatch(section: z.output<typeof watchSchema>): ProcessWatch[] {
 }
 
 function buildPorts(section: NonNullable<GroupSection["ports"]>): PortFence {
-  const { tcp, udp, allow, refuse } = section;
+  const { tcp, udp, allow = [], refuse } = section;
   return {
     ports: [
       ...mergeRanges(tcp ?? []).map((range) => ({ protocol: "tcp" as const, ...range })),
       ...mergeRanges(udp ?? []).map((range) => ({ protocol: "udp" as const, ...range })),
     ],
-    allow: allow ?? [],
+    allow: allow.filter((one) => one !== WITNESSES),
+    ...(allow.includes(WITNESSES) && { witnesses: [] }),
     refuse: refuse ?? DEFAULTS.agent.refuse,
   };
 }

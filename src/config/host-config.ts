@@ -24,6 +24,8 @@ export interface PortFence {
   }[];
   /** Addresses or networks (CIDR) that always come through: witnesses that probe, the other site's replication. */
   readonly allow: readonly string[];
+  /** The witnesses' addresses, which come through too; absent: `allow` lacks the word `witnesses`. */
+  readonly witnesses?: readonly string[];
   /**
    * What becomes of connections when the lease is over: `drop`, they hang until they time out; `reset`, they
    * are cut at their next packet, and new ones are refused at once.

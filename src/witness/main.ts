@@ -343,6 +343,7 @@ async function run(
         );
       },
       stopsOf: (name) => stopsOfAgent((isRestored ? witness.state.config : null) ?? config, name),
+      members: () => (isRestored && tls ? witness.state : null),
       onReport: (report) => runtime.postSoon({ kind: "agent_report", report }),
     },
     tls,

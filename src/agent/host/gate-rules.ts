@@ -22,7 +22,7 @@ import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
 import { ipv6Hex } from "../../core/base/ipv6.js";
 import { nftAddress } from "./nft-address.js";
-import { portChains, portsArriving, portsCut, portsLeaving } from "./port-rules.js";
+import { portChainNames, portChains, portsArriving, portsCut, portsLeaving } from "./port-rules.js";
 
 /** What this kernel's nftables can do; the gate leaves out what it cannot. */
 export interface GateFeatures {
@@ -123,7 +123,19 @@ export class GateRules {
     return [...removals, ...this.#inet(null), ...this.#arp(), ...this.#netdev()].join("\n");
   }
 
-  /** Follows `build` or `rewrite` in the same transaction. */
+  /** Replaces only the rules that say which sources always reach the fenced ports. */
+  rewritePorts(): string {
+    const fenced = this.groups.flatMap(({ group, ports }) => (ports === null ? [] : { group, ports }));
+    const names = [BUILT_CHAIN, ...fenced.flatMap(({ group, ports }) => portChainNames(group, ports))];
+    return [
+      ...names.map((name) => `flush chain inet ${this.table} ${name}`),
+      `table inet ${this.table} {`,
+      ...fenced.flatMap(({ group, ports }) => portChains(group, ports)),
+      "}",
+    ].join("\n");
+  }
+
+  /** Follows `build`, `rewrite` or `rewritePorts` in the same transaction. */
   sign(fingerprints: readonly string[]): string {
     const rules = fingerprints.map((one) => `return comment "${one}"`);
     return [`table inet ${this.table} {`, `chain ${BUILT_CHAIN} {`, ...rules, "}", "}"].join("\n");

@@ -17,6 +17,7 @@
  * again, and lets nothing in.
  */
 import { randomInt } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
 import { type AdoptedDoor, adoptionOf, fingerprints, isBuiltFrom } from "./adoption.js";
@@ -84,7 +85,7 @@ export async function installShutGate(
 export class Gate {
   /** Why the last periodic check could neither read nor restore the table; null: it could. */
   failure: HostError | null = null;
-  readonly #options: GateOptions;
+  #options: GateOptions;
   readonly #table: string;
   readonly #wallMs: () => number;
   readonly #shell = new NftShell();
@@ -184,6 +185,17 @@ export class Gate {
       if (this.isBypassed(group)) return;
       await this.#change(this.#installed().bypass(new Set([group])));
       this.#bypassed.add(group);
+    });
+  }
+
+  /** Changes which sources always pass, and touches no door. */
+  updateAllowed(groups: readonly GroupResources[]): Promise<void> {
+    return this.#enqueue(async () => {
+      if (this.#rules === null || isDeepStrictEqual(groups, this.#options.groups)) return;
+      this.#options = { ...this.#options, groups };
+      const rules = new GateRules(this.#table, groups, this.#rules.features);
+      await this.#change([oneLine(`${rules.rewritePorts()}\n${rules.sign(fingerprints(rules))}`)]);
+      this.#rules = rules;
     });
   }
 

@@ -119,6 +119,11 @@ export class LinuxHost implements Host {
     return this.#carryOut(group, (work) => work.bypass());
   }
 
+  /** `groups`: the same as at the start, except for the sources that their ports allow. */
+  updateAllowed(groups: HostConfig["groups"]): Promise<void> {
+    return this.#gate.updateAllowed(groups);
+  }
+
   isBypassed(group: string): boolean {
     return this.#gate.isBypassed(group);
   }

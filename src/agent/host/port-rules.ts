@@ -25,13 +25,18 @@ export function portsCut({ group, ports }: GroupResources): string[] {
   return jumps(ports, "from", `cuts-${group}`);
 }
 
+/** The chains that `portChains` declares. */
+export function portChainNames(group: string, { refuse }: PortFence): string[] {
+  return [`ports-${group}`, `answers-${group}`, ...(refuse === "reset" ? [`cuts-${group}`] : [])];
+}
+
 /** Always-allowed networks return early; all other traffic goes through the gate. */
-export function portChains(group: string, { allow, refuse }: PortFence): string[] {
+export function portChains(group: string, { allow, witnesses = [], refuse }: PortFence): string[] {
   const gate = refuse === "reset" ? `cut-${group}` : `gate-${group}`;
   const passing = (way: "saddr" | "daddr", device: string): string[] =>
     [
       `${device} "lo" return`,
-      ...allow.map((network) => {
+      ...[...allow, ...witnesses].map((network) => {
         const [address = "", prefix] = network.split("/");
         const written = prefix === undefined ? nftAddress(address) : `${nftAddress(address)}/${prefix}`;
         return `${isIPv6(address) ? "ip6" : "ip"} ${way} ${written} return`;

@@ -9,6 +9,7 @@
 import { dirname, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeWatch, findProcess } from "../../agent/host/find-process.js";
+import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupResources, ProcessWatch } from "../../config/host-config.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
@@ -135,6 +136,7 @@ async function askWitnesses(
     site,
     incarnation: 0,
     witnesses,
+    members: await loadMembers(config),
     onReply: () => undefined,
     onStops,
     tls,

@@ -4,7 +4,6 @@ import { AdminError } from "../../client/error.js";
 import { siteId, witnessId } from "../../core/base/ids.js";
 import type { StatusReport } from "../../core/model/admin.js";
 import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../../core/model/config.js";
-import { allAgents, siteOfAgent } from "../../core/model/lease.js";
 import { type Member, samePeers, witnessConfigOf } from "../../core/model/members.js";
 import { hostsOf } from "../../io/tls/warnings.js";
 import { editedConfig } from "../config/edit.js";
@@ -36,14 +35,7 @@ export async function planWitness(cluster: Cluster, options: InviteOptions): Pro
     replaces: former !== undefined,
     keepsKey: learner !== undefined,
     needsFormerKey: false,
-    intro: [
-      ...(former !== undefined && allAgents(config).length > 0
-        ? [
-            `If you can, give the machine the address ${hostOf(former.peers[0])}: with another one, each agent needs an update.`,
-          ]
-        : []),
-      `Run this on the machine that ${former ? "replaces" : "becomes"} witness ${name}, ${place}:`,
-    ],
+    intro: [`Run this on the machine that ${former ? "replaces" : "becomes"} witness ${name}, ${place}:`],
     unfinished: `if \`pointsman members\` lists ${name} as a learner, invite it again or remove it`,
     offer: () => offerOf(cluster, model, former !== undefined),
     hostsAt: (host) => hostsOf(movedTo(model, host)),
@@ -186,14 +178,9 @@ function summaryOf(
   const lines = [`${id} has joined at ${host}. ${length} witnesses vote.`];
   if (!samePeers(former?.peers ?? [], peers)) {
     const change = former === undefined ? `add ${host}` : `replace ${hostOf(former.peers[0])} with ${host}`;
-    // Agents that are listed may not be set up yet.
-    const agents = status.agents.map(({ agent }) => agent);
-    const fencing = agents.filter((agent) => siteOfAgent(config, agent) !== null);
-    if (agents.length > 0)
+    if (status.agents.length > 0)
       lines.push(
-        `${id} cannot help to fail over until each agent knows this address. Invite them again:`,
-        ...fencing.map((agent) => `  pointsman invite agent --name ${agent}`),
-        `Or, in each agent.yaml, write ${id}: "${peers[0]}" under \`witnesses\`, ${change} under any \`ports.allow\`, and reload the agent.`,
+        `The agents learn this address by themselves. Where \`ports.allow\` lists witnesses by address, ${change}.`,
       );
     if (dns !== null)
       lines.push(`It is also a name server: ${change} in \`dns.zones\` and in the parent zone.`);

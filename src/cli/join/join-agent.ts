@@ -8,6 +8,7 @@ import { type Document, isMap, parseDocument } from "yaml";
 import { foreignFaults } from "../../agent/host/checks.js";
 import { type AgentConfig, parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
+import { WITNESSES } from "../../config/agent-witnesses.js";
 import { ownAddresses } from "../../config/host-config.js";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { formatProblem } from "../../schema/problem.js";
@@ -107,7 +108,7 @@ async function agentFile(
   // Witnesses may have been replaced since the file was written.
   const former = parseAgentConfig(String(yaml), file);
   const sources = await sourcesOf(offer.witnesses.flatMap(({ peers }) => peers));
-  if (former.kind === "accepted") await allowWitnesses(yaml, former.config, sources);
+  if (former.kind === "accepted") allowWitnesses(yaml, former.config, sources);
   yaml.set(
     "witnesses",
     Object.fromEntries(offer.witnesses.map(({ id, peers }) => [id, peers.length === 1 ? peers[0] : peers])),
@@ -123,23 +124,18 @@ async function agentFile(
   return { text: JSON.stringify(yaml) === written ? null : text, config: read.config };
 }
 
+/** What `ports.allow` needs for these witnesses. The word does not cover those that have host names. */
 async function sourcesOf(peers: readonly string[]): Promise<string[]> {
-  return [...new Set((await Promise.all(peers.map((peer) => addressesOf(hostOf(peer))))).flat())];
+  const names = peers.map((peer) => hostOf(peer)).filter((host) => isIP(host) === 0);
+  return [WITNESSES, ...new Set((await Promise.all(names.map(addressesOf))).flat())];
 }
 
-/** Swaps former witnesses for new ones in each `ports.allow`. A witness that is left out sees the standby as dead. */
-async function allowWitnesses(
-  yaml: Document,
-  { witnesses, groups }: AgentConfig,
-  sources: readonly string[],
-): Promise<void> {
-  const known = await sourcesOf(witnesses.flatMap(({ addresses }) => addresses));
+/** A witness that is left out of `ports.allow` sees the standby as dead. */
+function allowWitnesses(yaml: Document, { groups }: AgentConfig, sources: readonly string[]): void {
   for (const { group, ports } of groups) {
     const path = ["groups", group, "ports"];
-    if (ports === null || !isMap(yaml.getIn(path))) continue;
-    const kept = ports.allow.filter((one) => sources.includes(one) || !known.includes(one));
-    const allow = [...new Set([...kept, ...sources.filter((one) => !known.includes(one))])];
-    if (allow.join() !== ports.allow.join()) yaml.setIn([...path, "allow"], allow);
+    if (ports !== null && isMap(yaml.getIn(path)))
+      yaml.setIn([...path, "allow"], [...new Set([...sources, ...ports.allow])]);
   }
 }
 

@@ -58,7 +58,7 @@ export function observing(input: PolicyInput, wanted: Wanted): Decision {
   const { plan, to, reason } = wanted;
   if (plan !== "failover") return say("observing", `only observing; would have moved to ${to}: ${reason}`);
   const ifFit = input.group.data === undefined ? "" : " if its data is fit";
-  const message = `would have failed over from ${from} to ${to}${ifFit}, but only observes: ${reason}`;
+  const message = `would have failed over from ${from} to ${to}${ifFit}, but only observes: ${reason.replace("is primary and down", "is down")}`;
   return { ...say("would_fail_over", message), withheld: { from, to } };
 }
 

@@ -13,6 +13,7 @@
 import { randomInt } from "node:crypto";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
 import type { PanelMessage } from "../../core/model/failsafe.js";
+import type { State } from "../../core/model/state.js";
 import { AGENT_MESSAGE_RATE } from "../../io/limits/peers.js";
 import type { TlsRefusal } from "../../io/tls/certificate-policy.js";
 import { TokenBucket } from "../../io/token-bucket.js";
@@ -45,6 +46,8 @@ export interface AgentInboundOptions {
   /** The agent's site in the configuration; null: the agent is not configured. */
   readonly siteOf: (agent: string) => string | null;
   readonly stopsOf?: ((agent: string) => readonly GroupStop[]) | undefined;
+  /** Null: not known yet. */
+  readonly members?: (() => Pick<State, "members" | "appliedIndex"> | null) | undefined;
   readonly onReport: (report: AgentReport) => void;
   /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
   readonly authorize: (remote: string, name: string, trusts?: string) => TlsRefusal | null;
@@ -214,6 +217,7 @@ class InboundAgentStream {
   private waiting: AgentReply | null = null;
   /** The same for the messages of other agents, by kind and sender. */
   private readonly waitingMessages = new Map<string, PanelMessage>();
+  private toldMembers: State["members"] | null = null;
   private ended = false;
   /** Since when every report has been late; null: the last one was on time. */
   private staleSinceMs: number | null = null;
@@ -292,9 +296,17 @@ class InboundAgentStream {
     else if (frame.value.body.kind === "panel_message") this.onMessage(frame.value.body.message, latenessMs);
     if (this.ended) return;
     this.inbound.options.onAlive(this.remote);
-    const told = this.frames === 1 ? this.greeting() : {};
-    if (!this.stream.isFull)
-      this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, ...told }));
+    if (this.stream.isFull) return;
+    const told = { ...(this.frames === 1 && this.greeting()), ...this.newMembers() };
+    this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, ...told }));
+  }
+
+  private newMembers(): Pick<WitnessFrame, "members"> {
+    const state = this.inbound.options.members?.();
+    if (!state || state.members.length === 0 || state.members === this.toldMembers) return {};
+    this.toldMembers = state.members;
+    const witnesses = state.members.map(({ witness, peers }) => ({ witness, addresses: peers }));
+    return { members: { index: state.appliedIndex, witnesses } };
   }
 
   private greeting(): Pick<WitnessFrame, "tlsRequired" | "stops"> {

@@ -22,7 +22,14 @@ import { AgentLink, type LinkContact, type LinkContext, REPORT } from "./agent-l
 import { DirectPath } from "./direct-path.js";
 import { RateLimitedLog, type TransportLog } from "./log.js";
 import { AGENT_TIMING } from "./timing.js";
-import { AGENT_STREAM_PATH, encodeAgentFrame, type GroupStop, type Numbered } from "./wire/agent-stream.js";
+import {
+  AGENT_STREAM_PATH,
+  encodeAgentFrame,
+  type GroupStop,
+  type MemberList,
+  type Numbered,
+} from "./wire/agent-stream.js";
+import { WitnessLinks } from "./witness-links.js";
 
 export interface AgentTransportOptions {
   readonly cluster: string;
@@ -31,6 +38,10 @@ export interface AgentTransportOptions {
   /** Random number of this incarnation, from 0 to 2^53 - 1. */
   readonly incarnation: number;
   readonly witnesses: readonly PeerAddress[];
+  /** The members that an earlier process learned. */
+  readonly members?: MemberList | undefined;
+  /** A witness has named other members, which are dialled from now on. */
+  readonly onMembers?: (members: MemberList) => void;
   /** Where to listen for other agents, as host:port. Absent: nowhere. */
   readonly listen?: string | undefined;
   /** Resolves when the port may be bound, which a predecessor may still hold. Absent: at once. */
@@ -51,7 +62,7 @@ export interface AgentTransportOptions {
   /** Monotonic clock. Unit: ms. */
   readonly nowMs?: () => number;
   /** Absent: plain TCP. */
-  readonly tls?: TlsEndpoint;
+  readonly tls?: TlsEndpoint | undefined;
   /** Absent: the witnesses' TLS requirements are not remembered. */
   readonly pins?: TlsPins;
 }
@@ -92,20 +103,31 @@ export function openAgentTransport(options: AgentTransportOptions): AgentTranspo
     lookup: new CachedLookup(PEER_NAMES).lookup,
     onReconnected: () => defer(() => options.onReconnected?.()),
   };
-  const links = new Map(
-    options.witnesses.map((one) => [one.witness, linkToWitness(one, context, options, defer)]),
+  const onMembers = (members: MemberList): void => {
+    if (witnesses.learn(members)) options.onMembers?.(members);
+  };
+  const witnesses = new WitnessLinks(options.witnesses, (to, isLearned) =>
+    linkToWitness(
+      to,
+      context,
+      { ...options, onMembers, tls: isLearned ? strictTls(options) : options.tls },
+      defer,
+    ),
   );
+  if (options.members !== undefined) witnesses.learn(options.members);
+  witnesses.sweep(nowMs());
+  const links = witnesses.all;
   const direct = new DirectPath(context, {
     listen: options.listen === undefined ? null : parseAddress(options.listen, "listen"),
     mayListen: options.mayListen,
-    tls: directTls(options),
+    tls: strictTls(options),
     onMessage: (message) => {
       if (message.to === agent) defer(() => options.onMessage?.(message, true));
     },
   });
   const sweep = (): void => {
     direct.sweep(nowMs());
-    for (const link of links.values()) link.sweep(nowMs());
+    witnesses.sweep(nowMs());
   };
   const timer = setInterval(sweep, AGENT_TIMING.sweepMs);
   sweep();
@@ -134,8 +156,8 @@ export function openAgentTransport(options: AgentTransportOptions): AgentTranspo
   };
 }
 
-/** A forged promise is as harmful as a forged reply, so agents require TLS of each other once any witness does. */
-function directTls({ tls, pins, witnesses }: AgentTransportOptions): TlsEndpoint | undefined {
+/** Once any witness requires TLS, it is required of other agents and of new witnesses: each could forge a lease. */
+function strictTls({ tls, pins, witnesses }: AgentTransportOptions): TlsEndpoint | undefined {
   return (
     tls && {
       ...tls,
@@ -149,7 +171,18 @@ function directTls({ tls, pins, witnesses }: AgentTransportOptions): TlsEndpoint
 function linkToWitness(
   { witness, addresses }: PeerAddress,
   context: LinkContext,
-  { agent, incarnation, tls, pins, onReply, onMessage, onOrder, onBack, onStops }: AgentTransportOptions,
+  {
+    agent,
+    incarnation,
+    tls,
+    pins,
+    onReply,
+    onMessage,
+    onOrder,
+    onBack,
+    onStops,
+    onMembers,
+  }: AgentTransportOptions,
   defer: (callback: () => void) => void,
 ): AgentLink {
   // A response that no connection has room for is dropped; the witness resends the order.
@@ -165,10 +198,11 @@ function linkToWitness(
     addresses: addresses.map((text) => parseAddress(text, `address of witness ${witness}`)),
     method: { path: AGENT_STREAM_PATH, answerBytes: FRAME_BYTES_MAX },
     secure: tls === undefined ? null : new TlsDialer(tls, witness, () => pins?.has(witness) ?? false),
-    onFrame: ({ reply, tlsRequired, stops, order, panelMessage }, isTls) => {
+    onFrame: ({ reply, tlsRequired, stops, members, order, panelMessage }, isTls) => {
       if (isTls && tlsRequired !== undefined) pins?.set(witness, tlsRequired);
       if (reply?.agent === agent && reply.incarnation === incarnation) defer(() => onReply(reply, witness));
       if (panelMessage?.to === agent) defer(() => onMessage?.(panelMessage, false));
+      if (isTls && members !== undefined) defer(() => onMembers?.(members));
       if (stops !== undefined) onStops?.(stops);
       if (order !== undefined) void carryOut(order);
     },

@@ -77,6 +77,7 @@ export interface TransportOptions {
     readonly siteOf: (agent: string) => string | null;
     /** Those of its groups that have a `stop`. */
     readonly stopsOf?: AgentInboundOptions["stopsOf"];
+    readonly members?: AgentInboundOptions["members"];
     /** Called for each report that is newer than those before it. Never while `openTransport` runs. */
     readonly onReport: (report: AgentReport) => void;
   };
@@ -257,6 +258,7 @@ class GrpcTransport implements Transport {
       streamsPerAgent: this.limits.streamsPerPeer,
       siteOf: (agent) => agents?.siteOf(agent) ?? null,
       stopsOf: agents?.stopsOf,
+      members: agents?.members,
       onReport: (report) => {
         if (this.phase === "open") agents?.onReport(report);
       },

@@ -127,7 +127,7 @@ test("an agent joins on its own host only, and learns of a further group and a w
   const first = line(2);
   const agent = await obey(2, first);
   assert.match(succeeded(await first.done), /invite agent shop --site a/);
-  assert.deepEqual(fileOf("2/agent.yaml").groups, { shop: { ports: { tcp: [8080], allow: ["10.0.1.1"] } } });
+  assert.deepEqual(fileOf("2/agent.yaml").groups, { shop: { ports: { tcp: [8080], allow: ["witnesses"] } } });
 
   // The first machine sees the third as 10.0.3.99.
   sh(
@@ -138,7 +138,12 @@ test("an agent joins on its own host only, and learns of a further group and a w
     2,
     "nft 'table ip n { chain out { type nat hook output priority -100; ip daddr 10.0.3.99 dnat to 10.0.3.1; }; }'",
   );
-  assert.match(await finish(3, (await invite("witness"))(3)), /joined at 10.0.3.99.*invite agent --name b/s);
+  assert.match(await finish(3, (await invite("witness"))(3)), /joined at 10.0.3.99.*agents learn/s);
+  await until("the agent admits it", () => sh(2, "nft list ruleset").includes("ip saddr 10.0.3.99 return"));
+  await until("the agent dials it", () => sh(2, "ss -tn state established").includes("10.0.3.99:7400"));
+  await until("the agent remembers it", () =>
+    JSON.stringify(fileOf("2/agent-data/members.json")).includes("10.0.3.99"),
+  );
 
   const further = await invite("agent wiki --site b --address 10.0.2.50");
   refused(await further(1, " --despite-checks --interface c0").done, /lacks the key/);
@@ -150,6 +155,6 @@ test("an agent joins on its own host only, and learns of a further group and a w
   succeeded(await second.done);
   const { witnesses, groups } = fileOf("2/agent.yaml");
   assert.equal(witnesses["w-c"], "10.0.3.99:7400");
-  assert.deepEqual(groups.shop.ports.allow, ["10.0.1.1", "10.0.3.99"]);
+  assert.deepEqual(groups.shop.ports.allow, ["witnesses"]);
   assert.deepEqual(groups.wiki, { addresses: { address: "10.0.2.50/24", interface: "c0" } });
 });

@@ -3,10 +3,14 @@
  * with a `WitnessFrame`, which may carry a reply. Both decoders accept any bytes and never throw.
  */
 import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
+import { WITNESSES_MAX } from "../../../core/model/config.js";
 import type { PanelMessage } from "../../../core/model/failsafe.js";
-import { AGENT_GROUPS_MAX } from "../../../io/limits/peers.js";
+import type { PeerAddress } from "../../../core/witness/contract.js";
+import { AGENT_GROUPS_MAX, PEER_ADDRESSES_MAX } from "../../../io/limits/peers.js";
+import { readHostPort } from "../../../io/net/host-port.js";
 import type { BalancerAnswer, BalancerOrder } from "../../../kinds/balancers/contract.js";
 import {
+  checked,
   count,
   flag,
   inline,
@@ -26,7 +30,7 @@ import {
 import { hasTooManyFields } from "../field-count.js";
 import { agentReply, agentReport, panelMessage } from "./agent.js";
 import { type Ack, clockMs, type Decoded, decodeWire } from "./frame.js";
-import { incarnation, name, text } from "./text.js";
+import { incarnation, name, text, witness } from "./text.js";
 import { AGENT_FRAME, pack, WITNESS_FRAME } from "./types.js";
 
 /** Full name of the stream method. */
@@ -71,12 +75,20 @@ export interface GroupStop {
   readonly stopMs: number;
 }
 
+/** The cluster's members as of a log index. A witness that is being replaced appears twice. */
+export interface MemberList {
+  readonly index: number;
+  readonly witnesses: readonly PeerAddress[];
+}
+
 export interface WitnessFrame extends Ack {
   readonly reply: AgentReply | null;
   /** In the response to the hello: whether this witness may only be reached with TLS (io/tls/pins.ts). */
   readonly tlsRequired?: boolean;
   /** In the same response, for incarnation 0, which only checks its host. */
   readonly stops?: readonly GroupStop[];
+  /** In the first acknowledgement, and after each change. */
+  readonly members?: MemberList;
   readonly order?: Numbered<BalancerOrder>;
   readonly panelMessage?: PanelMessage;
 }
@@ -120,6 +132,32 @@ const body: MessageCodec<Body> = {
   },
 };
 
+/** The name becomes part of a file name, and the addresses of firewall rules. */
+const memberAddress = message<PeerAddress>({
+  witness: checked(witness, (id) => (/^[\w.-]+$/.test(id) ? null : "is not a name")),
+  addresses: list(
+    checked(text, (one) => (typeof readHostPort(one) === "string" ? "is not host:port" : null)),
+    PEER_ADDRESSES_MAX,
+  ),
+});
+
+export const memberList = message<MemberList>({
+  index: count,
+  witnesses: list(memberAddress, 2 * WITNESSES_MAX),
+});
+
+/** A list that this agent cannot use must not end the stream that its leases need. It counts as the oldest of all. */
+const usableMembers: MessageCodec<MemberList> = {
+  encode: memberList.encode,
+  decode: (wire) => {
+    try {
+      return memberList.decode(wire);
+    } catch {
+      return { index: 0, witnesses: [] };
+    }
+  },
+};
+
 const agentFrame = message<AgentFrame>({ sentMs: clockMs, body: inline(body) });
 const witnessFrame = message<WitnessFrame>({
   frames: count,
@@ -127,6 +165,7 @@ const witnessFrame = message<WitnessFrame>({
   reply: nullable(agentReply),
   tlsRequired: optional(flag),
   stops: missingIfEmpty(list(message<GroupStop>({ group: name, stopMs: real(0) }), AGENT_GROUPS_MAX)),
+  members: optional(usableMembers),
   panelMessage: optional(panelMessage),
   order: optional(
     message<Numbered<BalancerOrder>>({

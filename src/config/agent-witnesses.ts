@@ -1,0 +1,20 @@
+/** The word `witnesses` in an agent's `ports.allow`, which stands for the witnesses' current addresses. */
+import { isIP } from "node:net";
+import { readHostPort } from "../io/net/host-port.js";
+import type { GroupResources } from "./host-config.js";
+
+export const WITNESSES = "witnesses";
+
+/** The groups with that word filled in. Firewall rules cannot hold host names, so those are left out. */
+export function withWitnesses(
+  groups: readonly GroupResources[],
+  all: readonly { readonly addresses: readonly string[] }[],
+): readonly GroupResources[] {
+  const hosts = all
+    .flatMap(({ addresses }) => addresses.map((text) => readHostPort(text)))
+    .flatMap((one) => (typeof one === "string" || isIP(one.host) === 0 ? [] : one.host.replace(/%.*/, "")));
+  const witnesses = [...new Set(hosts)].sort();
+  return groups.map((group) =>
+    group.ports?.witnesses === undefined ? group : { ...group, ports: { ...group.ports, witnesses } },
+  );
+}
