@@ -1,4 +1,4 @@
-/** A group that is introduced in stages (docs/deploy.md): what changes while it waits must not move it unasked. */
+/** A group that is introduced in stages: what changes while it waits must not move it unasked. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Clients } from "../../sim/clients.js";

@@ -40,8 +40,11 @@ export class Terminal {
     });
   }
 
+  /** Without the lines that were overwritten. */
   get output(): string {
-    return stripVTControlCharacters(this.printed).replaceAll("\r", "");
+    return stripVTControlCharacters(this.printed)
+      .replace(/\r+\n/g, "\n")
+      .replace(/.*\r(?!$)/g, "");
   }
 
   /** Resolves with the output, or rejects with it if the command fails. */

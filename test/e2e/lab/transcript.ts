@@ -1,0 +1,71 @@
+/**
+ * Plays a transcript in the lab. `MACHINE# COMMAND` is typed; a line with `>` answers the question above it;
+ * other lines are expected output, where `…` stands for anything and durations may differ. `[y/N]` is answered with y.
+ * A `join` line stands for the one that the `invite` before it prints.
+ */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Lab } from "./lab.js";
+import type { Terminal } from "./terminal.js";
+
+export interface Command {
+  readonly machine: string;
+  readonly line: string;
+  /** Output and answers. */
+  readonly shown: readonly string[];
+}
+
+export function commandsOf(transcript: string): readonly Command[] {
+  return transcript
+    .trim()
+    .split(/^ *(?=[\w-]+# )/m)
+    .map((part) => {
+      const [first = "", ...shown] = part.split("\n").flatMap((line) => line.trim() || []);
+      const [machine = "", line = ""] = first.split("# ");
+      return { machine, line, shown };
+    });
+}
+
+function matches(printed: string, shown: string): boolean {
+  const plain = (text: string): string => text.replace(/[\d.]+ m?s\b/g, "0 s").replace(/\s+/g, " ");
+  return new RegExp(
+    plain(shown)
+      .replace(/[^\w …]/g, "\\$&")
+      .replaceAll("…", ".*"),
+  ).test(plain(printed));
+}
+
+function start(lab: Lab, { machine, line, shown }: Command): Terminal {
+  const answers = shown.filter((one) => one.startsWith(">")).map((one) => one.slice(1).trim());
+  return lab.machine(machine).type(line, (prompt) => {
+    // Ctrl-D fails a command that asks more than the transcript shows.
+    if (prompt === "> ") return answers.shift() ?? "\x04";
+    return prompt.includes("[y/N]") ? "y" : undefined;
+  });
+}
+
+/** Waits for the line that a running `invite` prints. */
+export async function invitationOf(invite: Terminal): Promise<string> {
+  for (;;) {
+    const line = /^(sudo pointsman join .*)\n/m.exec(invite.output)?.[1];
+    if (line !== undefined) return line;
+    if ((await Promise.race([invite.ended, sleep(100)])) !== undefined) assert.fail(invite.output);
+  }
+}
+
+/** Every command must succeed. Resolves with the lines that the transcript shows but nothing printed. */
+export async function play(lab: Lab, commands: readonly Command[]): Promise<readonly string[]> {
+  const terminals: Terminal[] = [];
+  let invitation: string | null = null;
+  for (const command of commands) {
+    const line: string = invitation ?? command.line;
+    assert.ok(matches(line, command.line), `${line} is not ${command.line}`);
+    const terminal = start(lab, { ...command, line });
+    terminals.push(terminal);
+    invitation = line.startsWith("pointsman invite") ? await invitationOf(terminal) : null;
+    if (invitation === null) await Promise.all(terminals.map((one) => one.succeeds()));
+  }
+  return commands.flatMap(({ shown }, at) =>
+    shown.filter((one) => !matches(terminals[at]?.output ?? "", one)),
+  );
+}
