@@ -14,7 +14,8 @@ import { type Command, commandsOf, play } from "./lab/transcript.js";
 
 const PAGE = readFileSync(join(THIS, "docs/first-cluster.md"), "utf8");
 const BLOCKS = [...PAGE.matchAll(/^```console\n(.*?)^```/gms)].map(([, text = ""]) => commandsOf(text));
-const [INIT = [], WITNESSES = [], OBSERVE = [], ENABLE = [], AGENTS = [], REPLACE = [], ...UNTESTED] = BLOCKS;
+const [INIT = [], WITNESSES = [], OBSERVE = [], ENABLE = [], AGENTS = [], REPLACE = [], ...REST] = BLOCKS;
+const [HAND_OVER = [], ...UNTESTED] = REST;
 const OPTIONS = { skip: skipLab(), timeout: 600_000 };
 const HOOK = "/etc/pointsman/hooks/note";
 const HOOK_LOG = "/var/lib/pointsman/hook.log";
@@ -75,7 +76,8 @@ test("the page needs few commands, and none that edits a file", () => {
   assert.ok([INIT, WITNESSES, OBSERVE, ENABLE].flat().length <= 12);
   assert.ok(AGENTS.length <= 5);
   assert.equal(REPLACE.length, 2);
-  for (const { line } of BLOCKS.flat()) assert.match(line, /^(sudo )?pointsman (?!config)[\w .@…-]+$/);
+  for (const { line } of BLOCKS.slice(0, -1).flat())
+    assert.match(line, /^(sudo )?pointsman (?!config)[\w .@…-]+$/);
 });
 
 test("the page protects a live name without disturbing a customer", OPTIONS, (t) =>
@@ -232,8 +234,14 @@ test("agents take over a live address without disturbing a customer", OPTIONS, (
       await lab.add("d", MACHINES.c);
       await invite("witness --replace w-c", "d");
     });
-    await quietly("failover is enabled", async () => {
+    await quietly("failover is enabled, and the address is handed over", async () => {
       await play(lab, commandsOf("web-a# pointsman enable shop"));
+      await play(lab, HAND_OVER);
+      await until(
+        "the agent renews it",
+        () => a.run(`ip address show to ${VIP} | grep 'valid_lft [0-9]sec'`),
+        { timeoutMs: 45_000, everyMs: 500 },
+      );
       await shows(a, "status", /^ +ready: /m);
       await isSound(a);
     });
