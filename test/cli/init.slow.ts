@@ -48,6 +48,8 @@ const RECORDS = [
   "many AAAA ::1",
   "alias.deep CNAME www",
   "spare A 127.0.0.3",
+  "used A 127.0.0.2",
+  '_pointsman.used TXT "epoch=3 site=a group=shop"',
   "*.wild A 127.0.0.2",
 ];
 const WAITING = /Waiting for you.*\n +(.*)\n/;
@@ -181,6 +183,7 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
       ["www.example.test --addresses 127.0.0.3,127.0.0.4", /neither site/],
       ["many.example.test --standby 127.0.0.4", /points to both sites/],
       [`x.wild.example.test ${FLAGS}`, /wildcard/],
+      [`used.example.test ${FLAGS}`, /^pointsman: another cluster.*_pointsman.used.example.test TXT/m],
     ] as const) {
       const { exit, output } = await sh(`pointsman init ${words} --out refused`);
       assert.match(output, expected);

@@ -8,6 +8,7 @@ import { type Member, samePeers, witnessConfigOf } from "../../core/model/member
 import { hostsOf } from "../../io/tls/warnings.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT } from "../exit-codes.js";
+import { updateFounderFile } from "../setup/founder-file.js";
 import { entryOf, hostOf, movedTo } from "./addresses.js";
 import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
 import { joinError } from "./codes.js";
@@ -71,7 +72,10 @@ export async function planWitness(cluster: Cluster, options: InviteOptions): Pro
       }
     },
 
-    summary: async (host) => summaryOf(await viewOf(client), movedTo(model, host), former),
+    summary: async (host) => [
+      ...summaryOf(await viewOf(client), movedTo(model, host), former),
+      ...(await updateFounderFile(client, options.dir)),
+    ],
   };
 }
 

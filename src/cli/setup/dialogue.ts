@@ -219,6 +219,13 @@ async function preflight({ move, say }: Talk, sites: readonly Site[], route: Set
   );
   const faults = [...found.values()].flat().filter(({ stops }) => stops !== "nobody");
   const fatal = faults.find(({ step }) => step === "route");
+  if (
+    fatal?.code === "stale_epoch" ||
+    (fatal?.code === "foreign_change" && fatal.message.includes("_pointsman."))
+  )
+    throw usage(
+      `another cluster has managed ${move}. If that is gone for good, delete the record _pointsman.${move} TXT`,
+    );
   if (fatal !== undefined) refuse(`A failover would fail: ${fatal.message}.`);
   say(`The key may update ${move}.`);
   for (const { message } of faults) say(`warning: a move could not be verified: ${message}.`);

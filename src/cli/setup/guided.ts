@@ -30,6 +30,9 @@ import { createFolder, refuseToReplace } from "./tls-folder.js";
 const IN_USE =
   "this machine is already set up. To add a service to its cluster, use `pointsman config apply` (docs/changing.md)";
 
+const DATA_LOST =
+  "this machine's witness has no data. If its cluster still runs, use `pointsman invite witness --replace` on another witness; to start over, move this file away";
+
 /** `wanted`: the name or address, if the command line has it. Throws `CliError`. */
 export async function guidedInit(
   wanted: string | undefined,
@@ -44,7 +47,8 @@ export async function guidedInit(
   const config = await loadConfigOrThrow(paths.config);
   const [witness, ...others] = config.witnesses;
   // A witness that joined has the same first line.
-  if (witness === undefined || others.length > 0) return refuseToReplace(paths.config, IN_USE);
+  if (witness === undefined || others.length > 0)
+    return refuseToReplace(paths.config, (await machine.hasData()) ? IN_USE : DATA_LOST);
   if (isRepeated)
     cli.note(
       `Continuing with the earlier answers in ${paths.config}; change them with \`pointsman config apply\`.`,
