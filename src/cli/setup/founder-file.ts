@@ -11,7 +11,7 @@ import { fetchConfigText } from "../config/documents.js";
 import { movedIn } from "./guided-file.js";
 import { Machine } from "./machine.js";
 
-/** The file is beside `authority`, the CA's folder. Resolves with a remark if it could not be updated; never rejects. */
+/** The file is beside `authority`, the CA's folder. Never rejects; a failure becomes a remark. */
 export async function updateFounderFile(client: AdminClient, authority: string): Promise<string[]> {
   const file = join(dirname(authority), "pointsman.yaml");
   const before = await readFile(file, "utf8").catch(() => "");
