@@ -9,22 +9,26 @@ import { readBytes, replaceFile } from "../io/files.js";
 import { EPOCHS_BYTES_MAX } from "../io/limits/host.js";
 import { type MemberList, memberList } from "../protocol/transport/wire/agent-stream.js";
 
-type Owner = Pick<AgentConfig, "cluster" | "dataDir">;
+type Owner = Pick<AgentConfig, "cluster" | "dataDir" | "witnesses">;
 
-/** Undefined: there is none, or it is damaged, or another cluster's. */
+/** Undefined: it is missing or damaged, or the agent's file has named another cluster or other witnesses since. */
 export async function loadMembers(owner: Owner): Promise<MemberList | undefined> {
   try {
     const info = await stat(pathOf(owner));
     if (!info.isFile() || info.size > EPOCHS_BYTES_MAX) return undefined;
     const saved = JSON.parse(Buffer.from(await readBytes(pathOf(owner))).toString());
-    return saved.cluster === owner.cluster ? memberList.decode(saved) : undefined;
+    return saved.basis === basisOf(owner) ? memberList.decode(saved) : undefined;
   } catch {
     return undefined;
   }
 }
 
 export function saveMembers(owner: Owner, members: MemberList): Promise<void> {
-  return replaceFile(pathOf(owner), `${JSON.stringify({ cluster: owner.cluster, ...members })}\n`);
+  return replaceFile(pathOf(owner), `${JSON.stringify({ basis: basisOf(owner), ...members })}\n`);
+}
+
+function basisOf({ cluster, witnesses }: Owner): string {
+  return [cluster, ...witnesses.flatMap(({ addresses }) => addresses)].join(" ");
 }
 
 function pathOf({ dataDir }: Owner): string {

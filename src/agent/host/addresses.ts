@@ -150,7 +150,7 @@ export class Addresses {
       const owner = owners.get(plain(one.address));
       const where = `${one.address} on ${one.interface}`;
       if (foreign.has(one)) {
-        const message = `${where} was configured there by somebody else, and is left alone; the gate guards it. Remove it from the network configuration of this host: only the agent of the primary site should add it`;
+        const message = `${where} was configured there by somebody else, and is left alone; the gate guards it. Only the agent of the primary site should add it: hand it over (docs/first-cluster.md)`;
         refused.push(new HostError("hands_address_foreign", message));
       } else if (owner !== undefined && owner.isAlive !== false) {
         const doubt =

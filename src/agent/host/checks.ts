@@ -224,7 +224,7 @@ export async function foreignFaults(addresses: readonly VirtualAddress[]): Promi
     one,
     warning(
       "hands_address_foreign",
-      `somebody else put it on ${one.interface}, so it stays when the lease ends, and so does a route that BIRD announces for it. Remove it from the network configuration of this host`,
+      `somebody else put it on ${one.interface}, so it stays when the lease ends, and so does a route that BIRD announces for it. Once the group has a primary, hand it over (docs/first-cluster.md)`,
     ),
   ]);
 }

@@ -62,7 +62,7 @@ export async function joinAgent(
   ).flat();
   for (const [{ address }] of held)
     cli.note(
-      `This host has ${address} already. Once the group is enabled, and not before, remove it from the host's network configuration or from keepalived.`,
+      `This host has ${address} already. Once the group is enabled, and not before, hand it over to the agent (docs/first-cluster.md).`,
     );
   for (const { what, problem } of check.host)
     if (problem !== null && !held.some(([, { message }]) => message === problem))
