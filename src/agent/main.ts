@@ -412,6 +412,11 @@ function logEvent(log: Log, event: AgentEvent): void {
       { group: event.group },
       `${event.group}: the traffic of this host is left alone until it has a lease, or another site is primary`,
     );
+  if (event.kind === "bypass_ended")
+    return log.info(
+      { group: event.group },
+      `${event.group}: the gate is shut until this host has a lease: ${event.reason}`,
+    );
   if (event.kind === "services")
     return log.info(
       { event: "services", group: event.group },

@@ -299,7 +299,7 @@ export class Holder {
     const { gate } = group;
     const isBypassed = isBypassedAfter(reply, this.options.site, group.memory, gate.isBypassed);
     if (isBypassed && !gate.isBypassed) gate.bypass();
-    if (gate.isBypassed && !isBypassed) gate.close("from now on it needs a lease");
+    if (gate.isBypassed && !isBypassed) gate.close("the cluster manages the group");
     if (isBypassed && group.memory.ungated !== true)
       this.context.publish({ kind: "bypassed", group: group.id });
     const { seen, own } = group.memory;

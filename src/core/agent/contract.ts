@@ -199,5 +199,7 @@ export type AgentEvent =
       readonly reason: string;
     }
   | { readonly kind: "bypassed"; readonly group: string }
+  /** A gate that never had a lease was shut. It is no `gate` event, which would read as a lost lease. */
+  | { readonly kind: "bypass_ended"; readonly group: string; readonly reason: string }
   | { readonly kind: "services"; readonly group: string; readonly areRunning: boolean }
   | { readonly kind: "warning"; readonly code: string; readonly message: string };

@@ -244,8 +244,11 @@ export class Gate {
   /** Shuts the gate and forgets every lease. */
   close(reason: string): void {
     // True even if the lease has just expired, because the opening was published.
-    const wasOpen = this.open !== null || this.isBypassed;
-    if (this.isBypassed) this.bypassed = "ending";
+    const wasOpen = this.open !== null;
+    if (this.isBypassed) {
+      this.bypassed = "ending";
+      this.context.publish({ kind: "bypass_ended", group: this.group, reason });
+    }
     this.open = null;
     this.granted = null;
     this.asking = null;
