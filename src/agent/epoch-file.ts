@@ -8,11 +8,12 @@
  */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
+import { mayStartBypassed } from "../core/agent/bypass.js";
 import type { GroupMemory, Memory } from "../core/agent/contract.js";
 import { epoch, isCount } from "../core/base/ids.js";
 import { lookup as ownValue } from "../core/model/group.js";
 import { StorageError, storageError } from "../format/storage-error.js";
-import { ensureDirectory, readBytes, replaceFile } from "../io/files.js";
+import { ensureDirectory, exists, readBytes, replaceFile } from "../io/files.js";
 import { EPOCHS_BYTES_MAX } from "../io/limits/host.js";
 
 const NAME = "epochs.json";
@@ -28,6 +29,24 @@ export async function ungatedGroups(directory: string, owner: Owner): Promise<re
   return Object.entries(read?.memory ?? {}).flatMap(([group, { ungated }]) =>
     ungated === true ? [group] : [],
   );
+}
+
+/** Those of the groups whose gates have never taken effect on this host. */
+export async function newGroups(
+  directory: string,
+  owner: Owner,
+  names: readonly string[],
+): Promise<readonly string[]> {
+  if (!(await exists(epochPath(directory)))) return names;
+  const { memory } = await readEpochs(epochPath(directory), owner);
+  const known = Object.entries(memory);
+  // An empty memory is a damaged one, or a standby's under an older release. A removed group may only be renamed.
+  const isInDoubt =
+    known.length === 0 || known.some(([name, one]) => !names.includes(name) && !mayStartBypassed(one));
+  return names.filter((name) => {
+    const own = ownValue(memory, name);
+    return own === undefined ? !isInDoubt : own.ungated === true;
+  });
 }
 
 export interface OpenedEpochs {

@@ -11,7 +11,6 @@ import type { AgentConfig } from "../config/agent-file.js";
 import { withWitnesses } from "../config/agent-witnesses.js";
 import { commandsOfAgent } from "../config/commands.js";
 import { Holder } from "../core/agent/agent.js";
-import { mayStartBypassed } from "../core/agent/bypass.js";
 import type { AgentEvent } from "../core/agent/contract.js";
 import type { HandoverNote } from "../core/agent/note.js";
 import { lookup } from "../core/model/group.js";
@@ -27,7 +26,7 @@ import { formatProblem } from "../schema/problem.js";
 import { claimName } from "./agent-name.js";
 import { Balancers } from "./balancers.js";
 import { forgetRemovedDatabases, HostedDatabase, openDatabases } from "./databases.js";
-import { EpochFile, epochPath, type OpenedEpochs } from "./epoch-file.js";
+import { EpochFile, epochPath, newGroups, type OpenedEpochs } from "./epoch-file.js";
 import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
 import { addressesFound, followAddresses } from "./host/found-addresses.js";
@@ -135,7 +134,12 @@ export async function startAgent(
     release ??= await claimName(`${cluster}/${agent}`, NAME_MS);
     isHostTaken = true;
     forgetRemovedDatabases(config);
-    const { turn, doors, bypassed = [] } = await host.start(await newGroups(config));
+    const fresh = await newGroups(
+      dataDir,
+      config,
+      groups.map(({ group }) => group),
+    );
+    const { turn, doors, bypassed = [] } = await host.start(fresh);
     const deadlines: Record<string, number> = {};
     for (const [group, services] of host.services) deadlines[group] = await services.adopt();
     const saved = loadNote(config, turn);
@@ -168,22 +172,6 @@ export async function startAgent(
     release?.();
     throw thrown;
   }
-}
-
-/**
- * The groups whose gates have never taken effect here. After a damaged file, or beside a group that has been removed
- * and may only be renamed, nothing counts as new.
- */
-async function newGroups(config: AgentConfig): Promise<readonly string[]> {
-  const { memory, notice } = await EpochFile.read(config.dataDir, config);
-  const names = config.groups.map(({ group }) => group);
-  const isInDoubt =
-    notice !== null ||
-    Object.entries(memory).some(([name, one]) => !names.includes(name) && !mayStartBypassed(one));
-  return names.filter((name) => {
-    const known = lookup(memory, name);
-    return isInDoubt ? known?.ungated === true : mayStartBypassed(known);
-  });
 }
 
 interface Parts {

@@ -171,7 +171,7 @@ export class LinuxHost implements Host {
     await this.#gate.stop(isTidy);
     // Without a watchdog they are left to their deadline, so that an agent that is back in time has restarted nothing.
     if (this.#feeding !== null)
-      await Promise.allSettled(gated.map(([name]) => this.services.get(name)?.stop()));
+      await Promise.allSettled([...this.services.values()].map((one) => one.stop()));
     if (this.#feeding !== null) clearInterval(this.#feeding);
     if (!groups.some((group) => group.isOverdue) && !this.#mayServicesRun) this.#watchdog?.stop();
   }
@@ -194,7 +194,7 @@ export class LinuxHost implements Host {
   }
 
   get #mayServicesRun(): boolean {
-    return [...this.services].some(([name, { mayRun }]) => mayRun && !this.isBypassed(name));
+    return [...this.services.values()].some(({ mayRun }) => mayRun);
   }
 
   #bird(): HostNote["bird"] {
