@@ -112,8 +112,8 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
 }
 
 /**
- * What would stand in the way once the group is enabled. It is never ready, and never an alarm. Preflight checks write
- * test records and run rehearsals, so they have not begun.
+ * Lists what would prevent a failover once the group is enabled. The state is always `pending`, so it raises no alarm.
+ * There are no preflight results, because those checks write test records and run rehearsals.
  */
 function whileObserving(state: State, input: PolicyInput): Readiness {
   const { to, outage, obstacles } = readinessOf(state, asIfEnabled(input));
