@@ -1,84 +1,104 @@
 /**
- * How long a client is without an answer when agents hold the address: four cases, with the defaults (profile `wan`),
- * with `fast`, and each with `confirm` and an HTTP check. Quicker numbers are accepted too, and want a machine
- * that never makes a process wait.
+ * How long a virtual address takes to move: this build, an earlier one and Keepalived side by side, each in a network
+ * of its own with the same service, client and faults. docs/performance.md describes the method.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
-import {
-  type ActReport,
-  isolated,
-  isolatedWithLeader,
-  type Phases,
-  serviceKilled,
-  switchedOver,
-} from "../e2e/tickets/acts.js";
-import { type SceneOptions, TicketsScene } from "../e2e/tickets/scene.js";
+import { execFileSync } from "node:child_process";
+import { tmpdir } from "node:os";
+import type { SceneOptions } from "../e2e/tickets/scene.js";
+import { clockMs } from "../e2e/tickets/watched.js";
+import { THIS } from "../upgrade/packages.js";
+import { installReleased, RELEASES } from "../upgrade/released.js";
+import { type Contestant, keepLogs } from "./failover/contestant.js";
+import { Keepalived } from "./failover/keepalived.js";
+import { startPointsman } from "./failover/pointsman.js";
+import { jsonOf, type Result, tableOf } from "./failover/report.js";
+import { type Case, CLIENT_MS, playCase } from "./failover/turns.js";
 import { raisePriority } from "./priority.js";
 
-const CASES = {
-  serviceKilled,
-  siteIsolated: async (scene: TicketsScene) => {
-    await scene.lead("w-c");
-    return isolated(scene);
-  },
-  leadersSiteIsolated: isolatedWithLeader,
-  switchover: switchedOver,
-};
+const wanConfirmed: SceneOptions = { timings: { profile: "wan" }, probes: { confirm: "300ms" }, http: true };
 
 /** Nothing but what the profiles have; the scene's own pauses between two switches are no part of a failover. */
 export const SETTINGS: Readonly<Record<string, SceneOptions>> = {
   wan: { timings: { profile: "wan" }, probes: {} },
-  wanConfirmed: { timings: { profile: "wan" }, probes: { confirm: "300ms" }, http: true },
+  wanConfirmed,
   fast: { timings: { profile: "fast" }, probes: {} },
   fastConfirmed: { timings: { profile: "fast" }, probes: { confirm: "50ms" }, http: true },
+  wanConfirmed15ms: { ...wanConfirmed, delayMs: 15 },
 };
 
-/** The middle one; of an even number the lower of the two. */
-function median(numbers: readonly number[]): number | null {
-  return [...numbers].sort((a, b) => a - b)[(numbers.length - 1) >> 1] ?? null;
+export const CONTESTANTS = ["this", "release", "keepalived", "keepalived-http"] as const;
+type ContestantName = (typeof CONTESTANTS)[number];
+const RELEASE = RELEASES["0.2.0"];
+
+export interface Contest {
+  readonly rounds: number;
+  readonly settings: readonly string[];
+  readonly cases: readonly Case[];
+  readonly contestants: readonly ContestantName[];
+  /** A built checkout that takes the place of the release. */
+  readonly against: string | null;
 }
 
-function summary(reports: readonly ActReport[]): object {
-  const phases = reports.flatMap((report) => report.phases ?? []);
-  const phase = (name: keyof Phases): number | null => median(phases.map((each) => each[name]));
-  const outages = reports.map(({ outageMs }) => outageMs);
-  return {
-    rounds: reports.length,
-    totalMs: median(reports.map(({ tookMs }) => tookMs)),
-    phasesMs: { detect: phase("detect"), agree: phase("agree"), fence: phase("fence"), open: phase("open") },
-    outageMs: { median: median(outages), longest: Math.max(...outages) },
-    overlapMs: Math.max(...reports.map(({ overlapMs }) => overlapMs)),
-  };
+/** Keepalived has no leader, and its check matters only when the service dies. */
+function plays(contestant: string, name: Case): boolean {
+  if (contestant === "keepalived-http") return name === "serviceKilled";
+  return contestant !== "keepalived" || name !== "leadersSiteIsolated";
 }
 
-/** Plays each case `rounds` times at each of the named settings; `say` is told of each round. */
-export async function benchAgents(
-  rounds: number,
-  settings: readonly string[],
-  say: (line: string) => void,
-): Promise<object> {
-  const result: Record<string, Record<string, object>> = {};
-  for (const [name, options] of Object.entries(SETTINGS).filter(([one]) => settings.includes(one))) {
-    raisePriority();
-    const scene = await TicketsScene.create(options);
-    const cases: Record<string, object> = {};
+/** Prints the table and gives the JSON. Sets the exit code if two hosts of Pointsman ever served at once. */
+export async function benchAgents(contest: Contest, say: (line: string) => void): Promise<object> {
+  const { rounds, settings, cases, against } = contest;
+  const contestants = contest.contestants.filter((who) => cases.some((name) => plays(who, name)));
+  const baseline = against === null ? RELEASE.version : "other";
+  const released = against ?? (contestants.includes("release") ? installReleased(RELEASE).root : THIS);
+  const start = (who: ContestantName, options: SceneOptions): Promise<Contestant> =>
+    who === "this" || who === "release"
+      ? startPointsman(who === "this" ? THIS : released, options)
+      : Keepalived.start(who === "keepalived" ? "process" : "http", options.delayMs);
+  const fileSystem = execFileSync("findmnt", ["-fno", "FSTYPE", "-T", tmpdir()], { encoding: "utf8" }).trim();
+  const results: Result[] = [];
+  const broken: string[] = [];
+
+  async function playSetting(setting: string, options: SceneOptions): Promise<void> {
+    const running = new Map<string, Contestant>();
+    const keepOnly = async (left: readonly Case[]): Promise<void> => {
+      for (const [label, one] of running) {
+        if (left.some((name) => plays(label, name))) continue;
+        const overlapMs = one.watched.overlapMs({ fromMs: 0, toMs: clockMs() });
+        if (overlapMs > 0 && !(one instanceof Keepalived))
+          broken.push(`${setting}, ${label}: two hosts served at once for ${overlapMs} ms`);
+        running.delete(label);
+        keepLogs(one.directory, `${setting}-${label}`);
+        await one.destroy();
+      }
+    };
     try {
-      for (const [label, play] of Object.entries(CASES)) {
-        const reports: ActReport[] = [];
-        for (let round = 1; round <= rounds; round++) {
-          // Without it each fault would come at the same moment of the probes' interval and of the lease.
-          await sleep((round * 618) % 1000);
-          const report = await play(scene);
-          reports.push(report);
-          say(`agents, ${name}, ${label}, round ${round}: ${JSON.stringify(report)}`);
-        }
-        cases[label] = summary(reports);
+      for (const who of contestants) {
+        const one = await start(who, options);
+        running.set(who === "release" ? baseline : who, one);
+        one.watched.pace(CLIENT_MS.atRest);
+      }
+      for (const [i, name] of cases.entries()) {
+        await keepOnly(cases.slice(i));
+        const players = [...running].filter(([label]) => plays(label, name));
+        if (players.length === 0) continue;
+        const played = await playCase(name, players, rounds, (line) => say(`${setting}, ${line}`));
+        results.push(...played.map(([contestant, rounds]) => ({ setting, name, contestant, rounds })));
       }
     } finally {
-      await scene.destroy();
+      await keepOnly([]);
     }
-    result[name] = cases;
   }
-  return result;
+
+  raisePriority();
+  try {
+    for (const [setting, options] of Object.entries(SETTINGS))
+      if (settings.includes(setting)) await playSetting(setting, options);
+  } finally {
+    console.log(`${tableOf(results, baseline)}\n\nData directories: ${tmpdir()} (${fileSystem})`);
+    for (const line of broken) say(`BROKEN: ${line}`);
+  }
+  if (broken.length > 0) process.exitCode = 1;
+  return { ...jsonOf(results, baseline), data: { directory: tmpdir(), fileSystem }, broken };
 }

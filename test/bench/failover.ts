@@ -1,19 +1,27 @@
 /**
- * `npm run bench:failover`: how long a failover takes, and what packet loss does to it. Real witnesses, a real BIND,
- * real agents, network namespaces. Needs root, `ip`, `nft`, `named`, `ping`, `arping` and faketime.
+ * `npm run bench:failover`: how long a failover takes, and what packet loss does to it, with real processes in network
+ * namespaces. Needs root, `ip`, `nft`, `ping`, `arping`, faketime, perl, keepalived, curl and the git history; the DNS
+ * parts need `named`. Lists take commas.
  *
- *   --only WHAT   with commas: dns (names at a BIND), silent (the same, and the site is cut off), agents (an address
- *                 under a lease), loss (nothing may move with `confirm`: tickets/lossy-lines.ts); default: all
- *   --agent-rounds N  of each case with agents, at each setting (default 15)
- *   --settings NAMES  with commas: wan, wanConfirmed, fast, fastConfirmed (default: all)
- *   --minutes N   of 30 % loss between all sites during which nothing may move (default 5)
- *   --rounds N    failovers measured without loss, and again under loss (default 10 each)
- *   --loss N      per cent (default 30)
- *   --against DIR instead: the rounds without loss, in turns with a cluster of another built checkout
+ *   --only PARTS   agents (a virtual address moves), dns (names at a BIND), silent (the same, and the site is cut off),
+ *                  loss (nothing may move). Default: agents; with --rounds, --minutes or --loss, all
+ *   --against DIR  a built checkout. In agents it replaces the release; in dns it takes turns with this one, without loss
+ *
+ * For agents:
+ *   --contestants NAMES  this, release (0.2.0), keepalived, keepalived-http (default: all)
+ *   --cases NAMES        serviceKilled, siteIsolated, leadersSiteIsolated, switchover (default: all)
+ *   --settings NAMES     wanConfirmed, fastConfirmed, wanConfirmed15ms (default: these three), wan, fast
+ *   --agent-rounds N     of each case, at each setting (default 7)
+ *
+ * For the other parts:
+ *   --rounds N     failovers measured without loss, and again under loss (default 10 each)
+ *   --minutes N    of loss between all sites, during which nothing may move (default 5)
+ *   --loss N       per cent (default 30)
  *
  * A round of dns kills one service of the present primary and ends when the name server gives the other site's address;
- * those of agents end when a client is answered by the other host (tickets/bench.ts). The last line is one JSON object;
- * exit code 1 when something moved that must not.
+ * those of agents end when a client is answered by the other host. The last line is one JSON object. Exit code 1: two
+ * hosts of Pointsman served at once, or something moved that must not. POINTSMAN_E2E_KEEP names a folder for the logs of
+ * agents and loss; bench.log there has the time of each fault and of the client's answers around it.
  */
 
 import { existsSync } from "node:fs";
@@ -23,58 +31,66 @@ import { readOptions } from "../../sim/command-line.js";
 import { SERVICES, type SiteName } from "../e2e/document.js";
 import { lead, PLACE, type Scene, skipSites, withSites } from "../e2e/sites.js";
 import { skipTickets } from "../e2e/tickets/scene.js";
-import { benchAgents, SETTINGS } from "./agents.js";
+import { skipWithout } from "../support/programs.js";
+import { benchAgents, CONTESTANTS, SETTINGS } from "./agents.js";
+import { median } from "./failover/report.js";
+import { CASES } from "./failover/turns.js";
 import { benchLoss } from "./lossy-lines.js";
 
 const values = readOptions(import.meta.url, {
-  minutes: { type: "string", default: "5" },
-  rounds: { type: "string", default: "10" },
-  loss: { type: "string", default: "30" },
+  minutes: { type: "string" },
+  rounds: { type: "string" },
+  loss: { type: "string" },
   against: { type: "string" },
-  only: { type: "string", default: "dns,silent,agents,loss" },
-  settings: { type: "string", default: Object.keys(SETTINGS).join() },
-  "agent-rounds": { type: "string", default: "15" },
+  only: { type: "string" },
+  contestants: { type: "string" },
+  cases: { type: "string" },
+  settings: { type: "string", default: "wanConfirmed,fastConfirmed,wanConfirmed15ms" },
+  "agent-rounds": { type: "string", default: "7" },
 });
-const minutes = Number(values.minutes);
-const rounds = Number(values.rounds);
-const loss = Number(values.loss);
-const agentRounds = Number(values["agent-rounds"]);
-const only = values.only.split(",");
-if (![minutes, rounds, loss, agentRounds].every(Number.isFinite)) {
-  console.error("--minutes, --rounds, --agent-rounds and --loss take numbers");
+
+function refuse(why: string): never {
+  console.error(why);
   process.exit(2);
 }
-if (!only.every((part) => ["dns", "silent", "agents", "loss"].includes(part))) {
-  console.error("--only takes dns, silent, agents and loss, with commas");
-  process.exit(2);
+
+/** The names that a flag lists; all of them if it is not given. */
+function chosen<T extends string>(flag: keyof typeof values, known: readonly T[]): T[] {
+  const names: readonly string[] = values[flag]?.split(",") ?? known;
+  for (const name of names)
+    if (!known.includes(name as T))
+      refuse(`--${flag} does not know "${name}"; choose from ${known.join(", ")}`);
+  return known.filter((name) => names.includes(name));
 }
-const settings = values.settings.split(",");
-if (!settings.every((name) => Object.hasOwn(SETTINGS, name))) {
-  console.error(`--settings takes ${Object.keys(SETTINGS).join(", ")}, with commas`);
-  process.exit(2);
-}
+
+const minutes = Number(values.minutes ?? 5);
+const rounds = Number(values.rounds ?? 10);
+const loss = Number(values.loss ?? 30);
+if (![minutes, rounds, loss].every(Number.isFinite)) refuse("--minutes, --rounds and --loss take numbers");
+if (!/^[1-9]\d*$/.test(values["agent-rounds"]))
+  refuse(`--agent-rounds takes a number from 1, not "${values["agent-rounds"]}"`);
+const isPlain = (values.only ?? values.rounds ?? values.minutes ?? values.loss) === undefined;
+const only: readonly string[] = isPlain ? ["agents"] : chosen("only", ["dns", "silent", "agents", "loss"]);
 const other = values.against === undefined ? null : resolve(values.against);
-if (other !== null && !existsSync(join(other, "dist/src/cli/main.js"))) {
-  console.error(`${other} is no built checkout: run npm ci and npm run build there`);
-  process.exit(2);
-}
+if (other !== null && !existsSync(join(other, "dist/src/cli/main.js")))
+  refuse(`${other} is no built checkout: run npm ci and npm run build there`);
+const contest = {
+  rounds: Number(values["agent-rounds"]),
+  settings: chosen("settings", Object.keys(SETTINGS)),
+  cases: chosen("cases", CASES),
+  contestants: chosen("contestants", CONTESTANTS),
+  against: other,
+};
 const wants = (...parts: readonly string[]): boolean => parts.some((part) => only.includes(part));
-const reason = (wants("dns", "silent") && skipSites("bind")) || (wants("agents", "loss") && skipTickets());
-if (reason !== false) {
-  console.error(`cannot measure here: ${reason}`);
-  process.exit(2);
-}
+const hasKeepalived = wants("agents") && contest.contestants.some((name) => name.startsWith("keepalived"));
+const reason =
+  (wants("dns", "silent") && skipSites("bind")) ||
+  (wants("agents", "loss") && skipTickets()) ||
+  (hasKeepalived && skipWithout("keepalived", "curl"));
+if (reason !== false) refuse(`cannot measure here: ${reason}`);
 
 function say(line: string): void {
   console.error(`${new Date().toISOString().slice(11, 19)}  ${line}`);
-}
-
-function median(numbers: readonly number[]): number | null {
-  const sorted = [...numbers].sort((a, b) => a - b);
-  const middle = sorted.length >> 1;
-  const upper = sorted[middle];
-  if (upper === undefined) return null;
-  return sorted.length % 2 === 1 ? upper : Math.round(((sorted[middle - 1] ?? upper) + upper) / 2);
 }
 
 /**
@@ -250,7 +266,7 @@ async function measureSilence(): Promise<object> {
 }
 
 let names: object = {};
-if (other !== null) {
+if (other !== null && wants("dns")) {
   await withSites(SCENARIO, (mine) =>
     withSites({ ...SCENARIO, root: other }, async (theirs) => {
       names = await compare(mine, theirs);
@@ -263,7 +279,7 @@ if (other !== null) {
 }
 const plays = (part: string): boolean => other === null && wants(part);
 const silent = plays("silent") ? { silentSiteMs: await measureSilence() } : {};
-const agents = plays("agents") ? { agents: await benchAgents(agentRounds, settings, say) } : {};
+const agents = wants("agents") ? await benchAgents(contest, say) : {};
 const lossy = plays("loss") ? await benchLoss(loss, minutes, say) : null;
 if (Object.values(lossy ?? {}).some(({ moves, overlapMs }) => moves + overlapMs > 0)) process.exitCode = 1;
 console.log(JSON.stringify({ ...names, ...silent, ...agents, ...(lossy && { loss: lossy }) }));

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { TicketsScene } from "../e2e/tickets/scene.js";
 import { clockMs } from "../e2e/tickets/watched.js";
 import type { NetLab } from "../support/netns.js";
+import { keepLogs } from "./failover/contestant.js";
 import { raisePriority } from "./priority.js";
 
 const BURST_MS = [200, 2000] as const;
@@ -94,6 +95,7 @@ async function endure(pattern: Pattern, percent: number, minutes: number): Promi
       overlapMs: scene.overlapMs(span),
     };
   } finally {
+    keepLogs(scene.cluster.directory, `loss-${pattern.name}`);
     await scene.destroy();
   }
 }

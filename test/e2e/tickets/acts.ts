@@ -38,8 +38,8 @@ export interface Phases {
   readonly open: number;
 }
 
-function phasesOf(records: readonly AuditRecord[], fromMs: number, servedMs: number): Phases | null {
-  const at = ({ wallMs }: AuditRecord): number => Math.max(fromMs, wallMs + FROM_WALL_MS);
+export function phasesOf(records: readonly AuditRecord[], fromMs: number, servedMs: number): Phases | null {
+  const at = ({ wallMs }: AuditRecord): number => Math.min(servedMs, Math.max(fromMs, wallMs + FROM_WALL_MS));
   const decision = records.find(({ kind }) => kind === "decision");
   const fence = records.find(({ kind, step }) => kind === "step_finished" && step === "fence");
   if (decision === undefined || fence === undefined) return null;

@@ -1,8 +1,9 @@
 /**
  * A client that connects every 20 ms: `node client.js ADDRESS PORT`. One line for each attempt: when it began
- * (monotonic clock of the machine, ms) and, if it was answered, when and by whom.
+ * (monotonic clock of the machine, ms) and, if it was answered, when and by whom. A line of input sets another interval.
  */
 import { connect } from "node:net";
+import { createInterface } from "node:readline";
 
 const [host = "", port = "80"] = process.argv.slice(2);
 const EVERY_MS = 20;
@@ -11,7 +12,7 @@ const PATIENCE_MS = 500;
 
 const nowMs = (): number => Number(process.hrtime.bigint() / 1000n) / 1000;
 
-setInterval(() => {
+function attempt(): void {
   const sinceMs = nowMs();
   const socket = connect({ host, port: Number(port), noDelay: true });
   socket.setTimeout(PATIENCE_MS, () => socket.destroy());
@@ -23,6 +24,13 @@ setInterval(() => {
     process.stdout.write(`${sinceMs} ${nowMs()} ${name.toString("latin1").trim()}\n`);
     socket.destroy();
   });
-}, EVERY_MS);
+}
+
+let timer = setInterval(attempt, EVERY_MS);
 process.stdout.on("error", () => process.exit(0));
-process.stdin.on("end", () => process.exit(0)).resume();
+createInterface({ input: process.stdin })
+  .on("line", (everyMs) => {
+    clearInterval(timer);
+    timer = setInterval(attempt, Number(everyMs));
+  })
+  .on("close", () => process.exit(0));

@@ -2,6 +2,7 @@
  * The scene of the agents' tests: two hosts with a service, an agent and a witness each, a tie-breaker, a client that
  * connects every 20 ms, and a question to each host's own kernel every 20 ms.
  */
+import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -37,6 +38,10 @@ export interface SceneOptions {
   readonly probes: Section;
   /** True: the witnesses ask the services over HTTP, and not by connecting. */
   readonly http?: boolean;
+  /** How long a packet takes from one site to another. Default: no delay. Unit: ms. */
+  readonly delayMs?: number;
+  /** True: the agents run under faketime, which `stepClock` needs and which slows them down. */
+  readonly fakeClocks?: boolean;
   /** Further parts of the group. */
   readonly group?: Section;
   /** What belongs to the ticket on each host; default: the address of the segment. */
@@ -63,18 +68,19 @@ export interface SceneOptions {
 
 export class TicketsScene extends Watched {
   readonly cluster: Cluster;
-  private readonly root: SceneOptions["root"];
+  private readonly options: SceneOptions;
 
-  private constructor(network: TicketsNetwork, cluster: Cluster, root: SceneOptions["root"]) {
+  private constructor(network: TicketsNetwork, cluster: Cluster, options: SceneOptions) {
     super(network);
     this.cluster = cluster;
-    this.root = root;
+    this.options = options;
   }
 
   static async create(options: SceneOptions): Promise<TicketsScene> {
     const network = TicketsNetwork.create(options.others);
     try {
       const { lab } = network;
+      if (options.delayMs !== undefined) await lab.delay(options.delayMs);
       const sites = Object.fromEntries(
         HOSTS.map((host) => {
           const address = lab.address(HOST[host]);
@@ -103,7 +109,7 @@ export class TicketsScene extends Watched {
           writeFileSync(configFile, stringify(document));
         },
       });
-      const scene = new TicketsScene(network, cluster, options.root);
+      const scene = new TicketsScene(network, cluster, options);
       options.prepare?.(network, cluster.directory);
       for (const host of HOSTS) {
         scene.startService(host);
@@ -163,16 +169,19 @@ export class TicketsScene extends Watched {
   /** Starts the agent of a host as a process of its own. */
   startAgent(host: HostName): void {
     const words = [COMMAND, "agent", "--config", this.agentFile(host)];
-    this.cluster.startProgram(`agent-${host}`, hostMachine(this.network.lab, HOST[host], this.root), words, {
+    const machine = hostMachine(this.network.lab, HOST[host], this.options.root);
+    const faked = {
       LD_PRELOAD: FAKETIME,
       FAKETIME_TIMESTAMP_FILE: this.clockFile(host),
       FAKETIME_NO_CACHE: "1",
       FAKETIME_DONT_FAKE_MONOTONIC: "1",
-    });
+    };
+    this.cluster.startProgram(`agent-${host}`, machine, words, this.options.fakeClocks ? faked : {});
   }
 
   /** Sets the wall clock that the agent of a host sees, by so many seconds. */
   stepClock(host: HostName, seconds: number): void {
+    assert.ok(this.options.fakeClocks, "stepClock needs a scene with fakeClocks");
     writeFileSync(this.clockFile(host), `${seconds < 0 ? "" : "+"}${seconds}`);
   }
 

@@ -18,5 +18,6 @@ export const TEST_OPTIONS: SceneOptions = {
   },
   probes: { interval: "250ms", timeout: "500ms" },
   group: { fence: { agent: { drain: "5s", promote: "5s" } } },
+  fakeClocks: true,
   hooks: { drain: HOOK, promote: HOOK },
 };

@@ -41,6 +41,11 @@ export class Watched {
     this.network = network;
   }
 
+  /** Changes how often the client connects. */
+  pace(everyMs: number): void {
+    for (const { stdin } of this.watchers) stdin?.write(`${everyMs}\n`);
+  }
+
   /** Waits until the client is answered by that host; gives the first answer to an attempt after `sinceMs`. */
   served(host: HostName, sinceMs = clockMs(), timeoutMs = 90_000): Promise<Answer> {
     return until(

@@ -1,0 +1,44 @@
+/** A build of Pointsman as a contestant: three witnesses and two agents. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { AuditRecord } from "../../../src/core/model/state.js";
+import { other, phasesOf } from "../../e2e/tickets/acts.js";
+import { type SceneOptions, TicketsScene } from "../../e2e/tickets/scene.js";
+import { FROM_WALL_MS } from "../../e2e/tickets/watched.js";
+import type { Contestant } from "./contestant.js";
+
+/** A record's own time is up to a tick early, so each gets the time at which a witness first logged its commit. */
+async function committedSince(scene: TicketsScene, sinceMs: number): Promise<AuditRecord[]> {
+  const { cluster } = scene;
+  const records = await scene.history();
+  const times = new Map<unknown, number>();
+  for (const { id } of cluster.witnesses)
+    for (const { index, time } of await cluster.logLines(id))
+      times.set(index, Math.min(Date.parse(String(time)), times.get(index) ?? Number.POSITIVE_INFINITY));
+  return records
+    .map((record) => ({ ...record, wallMs: times.get(record.index) ?? record.wallMs }))
+    .filter(({ wallMs }) => wallMs + FROM_WALL_MS >= sinceMs);
+}
+
+/** `root`: a built checkout or an installed package. */
+export async function startPointsman(root: string, options: SceneOptions): Promise<Contestant> {
+  const scene = await TicketsScene.create({ ...options, root: () => root });
+  const { cluster } = scene;
+  const [periodMs, leaseMs] = options.timings["profile"] === "fast" ? [600, 1000] : [1000, 3000];
+  return {
+    watched: scene,
+    directory: cluster.directory,
+    periodMs,
+    calm: () => scene.calm(),
+    async lead(place) {
+      if ((await cluster.leader()) === `w-${place}`) return;
+      await scene.lead(`w-${place}`);
+      // In its first lease a leader is slower to end a fence. One at a site is about to be cut off anyway.
+      if (place === "c") await sleep(leaseMs);
+    },
+    killService: (host) => cluster.kill(`service-${host}`),
+    startService: (host) => scene.startService(host),
+    moveFrom: (host) => cluster.switchover("w-c", other(host), "planned"),
+    phases: async (sinceMs, { fromMs, toMs }) => phasesOf(await committedSince(scene, sinceMs), fromMs, toMs),
+    destroy: () => scene.destroy(),
+  };
+}
