@@ -4,6 +4,7 @@
  */
 
 import { execFileSync } from "node:child_process";
+import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import type { SceneOptions } from "../e2e/tickets/scene.js";
 import { clockMs } from "../e2e/tickets/watched.js";
@@ -62,6 +63,13 @@ export async function benchAgents(contest: Contest, say: (line: string) => void)
 
   async function playSetting(setting: string, options: SceneOptions): Promise<void> {
     const running = new Map<string, Contestant>();
+    // A signal ends this process without running `finally`.
+    process.once("exit", () => {
+      for (const [label, { directory }] of running) {
+        keepLogs(directory, `${setting}-${label}`);
+        rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+      }
+    });
     const keepOnly = async (left: readonly Case[]): Promise<void> => {
       for (const [label, one] of running) {
         if (left.some((name) => plays(label, name))) continue;

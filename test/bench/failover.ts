@@ -5,7 +5,7 @@
  *
  *   --only PARTS   agents (a virtual address moves), dns (names at a BIND), silent (the same, and the site is cut off),
  *                  loss (nothing may move). Default: agents; with --rounds, --minutes or --loss, all
- *   --against DIR  a built checkout. In agents it replaces the release; in dns it takes turns with this one, without loss
+ *   --against DIR  a built checkout. In agents it replaces the release; in dns the two take turns, without loss
  *
  * For agents:
  *   --contestants NAMES  this, release (0.2.0), keepalived, keepalived-http (default: all)
@@ -20,8 +20,8 @@
  *
  * A round of dns kills one service of the present primary and ends when the name server gives the other site's address;
  * those of agents end when a client is answered by the other host. The last line is one JSON object. Exit code 1: two
- * hosts of Pointsman served at once, or something moved that must not. POINTSMAN_E2E_KEEP names a folder for the logs of
- * agents and loss; bench.log there has the time of each fault and of the client's answers around it.
+ * hosts of Pointsman served at once, or something moved that must not. POINTSMAN_E2E_KEEP names a folder for the logs
+ * of agents and loss; bench.log there has the time of each fault and of the client's answers around it.
  */
 
 import { existsSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
  * A client that connects every 20 ms: `node client.js ADDRESS PORT`. One line for each attempt: when it began
- * (monotonic clock of the machine, ms) and, if it was answered, when and by whom. A line of input sets another interval.
+ * (monotonic clock of the machine, ms) and, if it was answered, when and by whom. A line of input sets the interval.
  */
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
