@@ -161,7 +161,9 @@ export class IncomingSnapshots {
     if (offset + data.length > limitBytes)
       return this.refuse(origin, inbox, "snapshot_too_large", `larger than the limit of ${limitBytes} bytes`);
     if (offset > current.reader.position) {
-      if (current.early.size < EARLY_CHUNKS) current.early.set(offset, chunk);
+      current.early.set(offset, chunk);
+      // The farthest was meant for an earlier process of this witness. A near one would never be sent again.
+      if (current.early.size > EARLY_CHUNKS) current.early.delete(Math.max(...current.early.keys()));
       return;
     }
     for (let next: SnapshotChunk | undefined = chunk; next !== undefined; next = dueOf(current)) {

@@ -217,6 +217,20 @@ test("a receiver that kept nearly all of it is not sent that part again", async 
   assert.deepEqual(sent, [offset, offset + CHUNK_BYTES]);
 });
 
+test("chunks from far ahead, sent before the receiver restarted, do not crowd out those that it needs", () => {
+  const { offer, chunk } = receiver();
+  const [first, second, ...rest] = chunksOf(STATE) as [StateChunk, StateChunk, ...StateChunk[]];
+  offer(1, snapMessage(STATE));
+  for (const one of rest.slice(8)) chunk(1, one);
+  chunk(1, second);
+  assert.deepEqual(chunk(1, first), {
+    incarnation: 5,
+    transfer: 1,
+    state: "receiving",
+    offset: 2 * CHUNK_BYTES,
+  });
+});
+
 test("a chunk opens nothing: it is asked for an offer first", () => {
   const { offer, chunk, got } = receiver();
   const chunks = chunksOf(STATE);
