@@ -46,11 +46,11 @@ interface Imposed {
 
 /** Share of packets that are duplicated even without a fault. */
 const COPIES = 0.01;
-/** Share of packets that are late by up to `STRAY_MS`. */
-const STRAY_SHARE = 1 / 200;
 const STRAY_MS = 2000;
 
 export class Network {
+  /** Share of packets that are late by up to `STRAY_MS`. */
+  strayShare = 1 / 200;
   /** Share lost on every link, 0 to 1. */
   loss: number;
   /** Packet delay, minimum and maximum. */
@@ -111,7 +111,7 @@ export class Network {
     const { resets } = link;
     const copies = link.dice.chance(sum(link, "copies") + COPIES) ? 2 : 1;
     for (let copy = 0; copy < copies; copy++) {
-      const strayMs = link.dice.chance(STRAY_SHARE) ? link.dice.between(0, STRAY_MS) : 0;
+      const strayMs = link.dice.chance(this.strayShare) ? link.dice.between(0, STRAY_MS) : 0;
       this.#agenda.in(this.#delay(link, bytes) + strayMs, () => {
         if (link.resets !== resets) return;
         if (link.waiting === null) arrive();

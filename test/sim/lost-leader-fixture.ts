@@ -24,6 +24,8 @@ export function loseLeader({ seed, profile, leaders, isBehind = false }: Loss) {
   const shape = { ...SMALL_CLUSTER, agents: 1, tickMs: timings.tickMs };
   const config = { ...documentOf(shape), timings, ...(leaders && { leaders: leaders.map(witnessId) }) };
   const world = new World({ seed, config, loss: 0, delayMs: [15, 15] });
+  // One late vote costs a second election, which may outlast a lease of the profile `fast`.
+  world.network.strayShare = 0;
   const hosts = new Hosts(world);
   watchElections(world);
   watchOnePrimary(world, hosts);

@@ -29,10 +29,12 @@ test("a witness filters its status as the command would, also when a majority co
   assert.ok(whole.kind === "status" && whole.status.selection === undefined);
   assert.doesNotMatch(JSON.stringify(whole), /"moves"/);
   const filter = { groups: ["shop*"] };
-  const { groups: expected, witnesses } = ensureFiltered(whole.status, filter);
   for (const linearizable of [false, true]) {
     const some = ask({ kind: "status", linearizable, filter });
-    assert.ok(some.kind === "status");
+    // Asked in the same tick, since the answer has ages in it.
+    const all = ask({ kind: "status", linearizable: false });
+    assert.ok(some.kind === "status" && all.kind === "status");
+    const { groups: expected, witnesses } = ensureFiltered(all.status, filter);
     assert.deepEqual(some.status.selection, { configured: 3, matching: 2, brief: false, unknownSite: false });
     assert.deepEqual([some.status.groups, some.status.witnesses], [expected, witnesses]);
   }

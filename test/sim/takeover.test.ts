@@ -212,6 +212,8 @@ scenario("an old leader that reaches only the second survivor steps down", (seed
   scene.cut(at, ...lost);
   const lift = scene.cut(at === "w-b" ? "w-d" : "w-b", ...lost);
   const hasOldLeader = () => lost.some((id) => leads(scene.world.process(id)));
+  // Word of the takeover that is still in flight must not reach them.
+  scene.world.run(3 * LEASE_MS);
   start(scene, ...lost);
   scene.until("the old majority has a leader", hasOldLeader);
   lift();
