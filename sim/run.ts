@@ -39,6 +39,7 @@ import { watchOnePrimary } from "./checks/one-primary.js";
 import { Orders } from "./checks/orders.js";
 import { watchPlans } from "./checks/plans.js";
 import { watchProcesses } from "./checks/processes.js";
+import { watchQuietVotes } from "./checks/quiet-votes.js";
 import { watchReadiness } from "./checks/readiness.js";
 import { watchReads } from "./checks/reads.js";
 import { watchReasons } from "./checks/reasons.js";
@@ -221,6 +222,7 @@ function playEnabled(plan: Plan, world: World, hosts: Hosts): void {
 function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   if (hosts.all.length > 0) keepOperatorsHonest(world, hosts.all);
   watchElections(world);
+  watchQuietVotes(world);
   watchUnheardLeaders(world);
   watchDurability(world);
   watchLogs(world);

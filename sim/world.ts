@@ -11,6 +11,7 @@ import type { AdminRequest, AdminResponse, ExerciseRequest } from "../src/core/m
 import { isClientKey } from "../src/core/model/clients.js";
 import type { ClusterConfig } from "../src/core/model/config.js";
 import { isSingleProbe } from "../src/core/model/config.js";
+import { FAILSAFE_VERSION } from "../src/core/model/failsafe.js";
 import { type Release, THIS_RELEASE } from "../src/core/model/log-version.js";
 import type { ServingSign } from "../src/core/model/observation.js";
 import type { State, StepKey } from "../src/core/model/state.js";
@@ -21,6 +22,7 @@ import { checkSpecOf } from "../src/kinds/checks/specs.js";
 import { Dice } from "./dice.js";
 import { Digest } from "./digest.js";
 import { isWrongPort, WINDOW } from "./document.js";
+import { olderMessage } from "./hosts/older-agent.js";
 import { witnessOf } from "./releases.js";
 import { Agenda } from "./world/agenda.js";
 import { BeatSenders } from "./world/beat-senders.js";
@@ -464,11 +466,12 @@ export class World {
     if (process.incarnation !== incarnation || witness === null || process.paused || turn.length === 0)
       return;
     let inputs = turn.splice(0);
-    // A late timer reports the current time, and runs before the inputs queued with it.
-    if (process.busyMs > 0 && inputs.some(({ kind }) => kind === "tick"))
+    // The timer reports the current time, and runs before the inputs queued with it.
+    if ((process.busyMs > 0 || inputs.length > 1) && inputs.some(({ kind }) => kind === "tick"))
       inputs = [this.#beat(process), ...inputs.filter(({ kind }) => kind !== "tick")];
     const first = inputs[0]?.kind;
-    const isLate = this.agenda.nowMs - process.tickedAtMs >= this.options.config.timings.tickMs;
+    const sinceTickMs = (this.agenda.nowMs - process.tickedAtMs) * Math.max(1, process.clock.rate);
+    const isLate = sinceTickMs >= this.options.config.timings.tickMs;
     if (isLate && first !== "tick" && first !== "restored") inputs.unshift(this.#beat(process));
     for (const input of inputs) for (const watcher of this.#watchers.onInput) watcher.onInput(process, input);
     const effects = witness.step(...inputs);
@@ -543,6 +546,7 @@ export class World {
       case "halt":
         return this.crash(process);
       case "agent_reply":
+      case "prompt_agent":
       case "power_off":
       case "peers":
       case "publish":
@@ -641,7 +645,10 @@ export class World {
         from: process.id,
         disk: disk.id,
         logVersion,
-        message,
+        message:
+          Math.min(logVersion, target.release.logVersion) < FAILSAFE_VERSION
+            ? olderMessage(message)
+            : message,
       });
     };
     if (snapshot === null) {

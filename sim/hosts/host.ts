@@ -402,8 +402,8 @@ export class Host {
   }
 
   /** Delivers the leader's reply or another agent's message; it is queued while the agent is not running. */
-  hear(input: Extract<AgentInput, { kind: "reply" | "message" }>): void {
-    if (this.isOlder && input.kind === "message") return;
+  hear(input: Extract<AgentInput, { kind: "reply" | "message" | "prompted" }>): void {
+    if (this.isOlder && input.kind !== "reply") return;
     const heard =
       this.isOlder && input.kind === "reply" ? { ...input, reply: olderReply(input.reply) } : input;
     const incarnation = this.#incarnation;

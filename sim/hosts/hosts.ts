@@ -96,6 +96,7 @@ export class Hosts {
     world.clientPath.openSites = (group) => (this.guards(group) ? this.open(group) : null);
     world.watch({
       onEffect: (process, effect) => {
+        if (effect.kind === "prompt_agent" && !isOlder(process)) this.#prompt(world, process, effect.agent);
         if (effect.kind !== "agent_reply") return;
         const reply = isOlder(process) ? olderReply(effect.reply) : effect.reply;
         const host = this.all.find(({ agent }) => agent === reply.agent);
@@ -105,6 +106,11 @@ export class Hosts {
         );
       },
     });
+  }
+
+  #prompt({ network }: World, { id }: Process, agent: string): void {
+    const host = this.all.find((one) => one.agent === agent);
+    if (host !== undefined) network.send(id, `site ${host.site}`, () => host.hear({ kind: "prompted" }));
   }
 
   #arrive(kind: Packet["kind"], { agent }: Host, deliver: () => void): void {

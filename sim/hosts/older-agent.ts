@@ -1,5 +1,6 @@
-/** What a release without the failsafe makes of reports and replies: it knows none of the failsafe's fields. */
+/** What a release without the failsafe makes of messages: it knows none of the failsafe's fields. */
 import type { AgentReply, AgentReport } from "../../src/core/model/agent.js";
+import type { PeerMessage } from "../../src/core/witness/contract.js";
 
 export function olderReport({ failsafe: _, address: __, ...report }: AgentReport): AgentReport {
   return report;
@@ -7,4 +8,8 @@ export function olderReport({ failsafe: _, address: __, ...report }: AgentReport
 
 export function olderReply(reply: AgentReply): AgentReply {
   return { ...reply, groups: reply.groups.map(({ floor: _, panel: __, ...group }) => group) };
+}
+
+export function olderMessage(message: PeerMessage): PeerMessage {
+  return message.kind === "raft" ? { kind: "raft", message: message.message } : message;
 }

@@ -14,7 +14,10 @@ import {
 import type { MemberList } from "../protocol/transport/wire/agent-stream.js";
 
 type Receiver = Required<
-  Pick<AgentTransportOptions, "onReply" | "onMessage" | "onReconnected" | "onOrder" | "onBack" | "onMembers">
+  Pick<
+    AgentTransportOptions,
+    "onReply" | "onMessage" | "onReconnected" | "onPrompted" | "onOrder" | "onBack" | "onMembers"
+  >
 >;
 
 /** How long a successor waits for witnesses that it has not reached, and how often it looks. Unit: ms. */
@@ -44,6 +47,7 @@ export class Links {
       onReply: (reply, from) => this.#receiver?.onReply(reply, from),
       onMessage: (message, isDirect) => this.#receiver?.onMessage(message, isDirect),
       onReconnected: () => this.#receiver?.onReconnected(),
+      onPrompted: () => this.#receiver?.onPrompted(),
       onOrder: async (order) => this.#receiver?.onOrder(order),
       onMembers: (members) => {
         this.#members = members;

@@ -241,6 +241,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     },
     onMessage: (message, isDirect) => runtime.post({ kind: "message", message, isDirect }),
     onReconnected: () => runtime.post({ kind: "reconnected" }),
+    onPrompted: () => runtime.post({ kind: "prompted" }),
     onOrder: (order) => balancers.carryOut(order),
     // Neighbours may have learnt something else while the link was down.
     onBack: () => host.announce(),

@@ -41,6 +41,7 @@ export interface World {
   checkDisk(): Promise<string | null>;
   peers(effect: Extract<Effect, { kind: "peers" }>): void;
   send(effect: Extract<Effect, { kind: "send" }>): void;
+  promptAgent(agent: string): void;
   /** `onClosed`: the target has ended the connection that was kept open afterwards. */
   probe(effect: Extract<Effect, { kind: "probe" }>, onClosed: () => void): Promise<ProbeResult>;
   look(effect: Extract<Effect, { kind: "look" }>): Promise<Look>;
@@ -122,7 +123,9 @@ export class Runtime {
       const atMs = monoMs();
       this.lateness.observe(Math.max(0, atMs - beforeMs - tickMs) / 1000);
       beforeMs = atMs;
-      this.post(this.tick(atMs));
+      // Ahead of what is waiting, which may have been read long after the last tick.
+      this.waiting.unshift(this.tick(atMs));
+      this.run();
     };
     tick();
     const stop = everyBeat(tickMs, tick);
@@ -318,6 +321,8 @@ export class Runtime {
       case "agent_reply":
         for (const listener of this.agentListeners) listener(effect.reply);
         return;
+      case "prompt_agent":
+        return this.world.promptAgent(effect.agent);
       case "publish":
         for (const listener of this.listeners) listener(effect.event);
         return;

@@ -65,6 +65,10 @@ export class WitnessWorld implements World {
     this.#drivers.transport.send(to, message, { urgent });
   }
 
+  promptAgent(agent: string): void {
+    this.#drivers.transport.promptAgent(agent);
+  }
+
   async probe(
     { target, spec, timeoutMs, keepOpenMs, wasDown }: Of<"probe">,
     onClosed: () => void,

@@ -138,6 +138,20 @@ scenario("a failed stop rolls a planned move back", (seed) => {
   runsAt(scene, "b");
 });
 
+scenario("a failed stop is heard even if the cluster was long without a leader", (seed) => {
+  const scene = serving(seed, { failsafe: "off", stopMs: 2500 });
+  at(scene, "a").failing.add("stop");
+  const hear = scene.apart("a-1");
+  scene.untilFence();
+  const heals = scene.world.processes.map(({ id }, i, all) => scene.cut(id, all.at(i - 1)?.id ?? id));
+  scene.world.run(8 * LEASE_MS);
+  for (const heal of heals) heal();
+  scene.leader();
+  scene.world.run(LEASE_MS);
+  hear();
+  untilHold(scene, /stop_failed/);
+});
+
 for (const remedy of ["healthy again", "powered off", "unmounted"])
   scenario(`a failed stop holds a failover, which is resumed with the old site ${remedy}`, (seed) => {
     const scene = serving(seed, { stopMs: 2500 });

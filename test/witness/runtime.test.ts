@@ -40,6 +40,7 @@ function stage(voters: readonly string[] = ["w-a", "w-b", "w-c"]): Stage {
   const entries: number[] = [];
   const writes: { resolve: () => void; reject: (error: Error) => void }[] = [];
   const world: World = {
+    promptAgent: () => undefined,
     persist: (effect) => {
       entries.push(effect.entries.length);
       log.push(`persist ${effect.write}`);
@@ -227,4 +228,18 @@ test("a process that was stopped knows it before it takes what lay in its socket
   stop();
   assert.equal(s.log[0], "stalled");
   assert.ok(s.log.length > 1, "the heartbeat is answered then");
+});
+
+test("an input that is still waiting when the timer fires gets the new time", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
+  const kinds: string[] = [];
+  const step = (...inputs: { kind: string }[]) => {
+    kinds.push(...inputs.map(({ kind }) => kind));
+    return [];
+  };
+  const runtime = new Runtime({ step, config: null } as unknown as Witness, {} as World, "test");
+  t.after(runtime.startClock(25, () => 0));
+  runtime.postSoon({ kind: "persisted", write: 1 });
+  t.mock.timers.tick(50);
+  assert.deepEqual(kinds.slice(0, 3), ["tick", "tick", "persisted"]);
 });

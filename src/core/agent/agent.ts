@@ -176,6 +176,7 @@ export class Holder {
           this.exchange.onMessage(input.message, input.isDirect, this.heardIndex, monoMs);
         return;
       case "reconnected":
+      case "prompted":
         this.context.isReportDue = true;
         return;
       case "performed":

@@ -41,6 +41,7 @@ import type { BootstrapDriver } from "./bootstrap-driver.js";
 import { DueGroups } from "./due-groups.js";
 import { dueLease } from "./gating.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
+import { lookAhead } from "./look-ahead.js";
 import type { NewSiteWatch } from "./new-site-watch.js";
 import type { Panels } from "./panels.js";
 import { decideCommand, policyInputOf } from "./policy-input.js";
@@ -66,6 +67,8 @@ interface Parts {
   readonly upgrade: Pick<Upgrade, "waitsFor">;
   readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
 }
+
+type DriveInput = PolicyInput & Pick<PlanInput, "isComplete">;
 
 /** This witness's local configuration, to be proposed. */
 interface OwnConfig {
@@ -197,8 +200,8 @@ export class Conductor {
     this.touchDue(config);
     this.observe(config, since.monoMs);
     const groups = this.due.take().flatMap((id) => findGroup(config, id) ?? []);
-    for (const group of groups.sort(byPriority)) this.judge(config, group, since);
-    for (const group of this.slots.admit(config)) this.judge(config, group, since);
+    for (const group of groups.sort(byPriority)) this.judge(config, group);
+    for (const group of this.slots.admit(config)) this.judge(config, group);
     return groups;
   }
 
@@ -231,7 +234,7 @@ export class Conductor {
   }
 
   /** Does what the group needs next, and notes whether that may change with time. */
-  private judge(config: ClusterConfig, group: GroupConfig, since: Moment): void {
+  private judge(config: ClusterConfig, group: GroupConfig): void {
     const { state, moment } = this.context;
     const current = state.groups[group.id];
     this.due.setWaiting(group.id, current !== undefined);
@@ -250,8 +253,7 @@ export class Conductor {
       return { verdicts: judged.verdicts, heard: this.parts.views.newest(moment.monoMs, member.id) };
     });
     if (input === null) return;
-    if (current.plan?.status === "running")
-      return this.drive({ ...input, isComplete }, current.plan, moment.monoMs - since.monoMs);
+    if (current.plan?.status === "running") return this.drive({ ...input, isComplete }, current.plan);
     this.slots.release(group.id);
     // A partner's pending proposal may be the decision for all of them.
     if (input.partners?.some((one) => this.context.isProposed(`group ${one.group.id}`))) return;
@@ -360,7 +362,7 @@ export class Conductor {
         decision.plan === "rollback" || decision.from === null ? [] : [input, ...(others ?? [])];
       // Ask about every group, because the first question starts that group's wait.
       if (leaving.map((one) => this.parts.panels.mayLeave(one)).every(Boolean))
-        propose(decideCommand(input, decision, "policy"));
+        this.advance({ ...input, isComplete }, decideCommand(input, decision, "policy"));
       return false;
     }
     // A leader that has not heard from everyone yet would report a problem when it merely lacks information.
@@ -394,10 +396,22 @@ export class Conductor {
     return false;
   }
 
-  /** Does what the running plan needs next. `leadingMs`: how long this leader has led. */
-  private drive(input: PolicyInput & Pick<PlanInput, "isComplete">, plan: Plan, leadingMs: number): void {
+  /** Proposes a command of the group's plan, and those that can follow it at once. */
+  private advance(input: DriveInput, command: Command): void {
     const { config, group } = input;
-    const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
+    if (!this.context.propose(`group ${group.id}`, command)) return;
+    const state = lookAhead(this.context, input.state, command);
+    if (state?.plan == null) return;
+    const verdicts = judgeGroup(config, group, this.currentRecords(group).witnesses, state);
+    this.drive({ ...input, state, verdicts }, state.plan);
+  }
+
+  /** Does what the running plan needs next. */
+  private drive(input: DriveInput, plan: Plan): void {
+    const { config, group } = input;
+    const { monoMs } = this.context.moment;
+    const leadingMs = monoMs - (this.leadingSince?.monoMs ?? monoMs);
+    const propose = (command: Command): void => this.advance(input, command);
     const agents = this.parts.tickets.judge(
       group,
       input.state,

@@ -62,7 +62,8 @@ export interface PeerAddress {
 
 /** One-way messages between witnesses. The transport never waits for a response. */
 export type PeerMessage =
-  | { readonly kind: "raft"; readonly message: Message }
+  /** `quietMs`, in a vote: the time since the sender last heard a leader, led, or started. Absent: zero. */
+  | { readonly kind: "raft"; readonly message: Message; readonly quietMs?: number }
   | { readonly kind: "view"; readonly view: View }
   | { readonly kind: "view_part"; readonly part: ViewPart }
   | { readonly kind: "view_request"; readonly request: ViewRequest }
@@ -272,6 +273,8 @@ export type Effect =
   | { readonly kind: "reply"; readonly id: string; readonly response: AdminResponse }
   /** Send to that incarnation of the agent over all its connections to this witness. Does nothing if there are none. */
   | { readonly kind: "agent_reply"; readonly reply: AgentReply }
+  /** Ask the agent for a report now, if it is connected to this witness. */
+  | { readonly kind: "prompt_agent"; readonly agent: string }
   | { readonly kind: "publish"; readonly event: PublishedEvent }
   /** Stop the process with that exit code, once all earlier writes are durable. */
   | { readonly kind: "halt"; readonly code: number; readonly reason: string };

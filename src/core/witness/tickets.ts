@@ -2,10 +2,10 @@
  * Grants leases: how a leader replies to agents, and when it may declare a lease expired.
  *
  * A renewal is answered only after a quorum round that began after it arrived (ReadIndex), and only if the state
- * applied by then allows the agent to hold the ticket in that epoch. So any later leader was elected after the lease
- * was requested. Since the lease's time started before the request, it is enough to wait one full lease: from its
- * election for a new leader, and from the last renewal it answered for a continuing one. docs/protocol.md has the
- * proof.
+ * applied by then allows the agent to hold the ticket in that epoch. So a voter of any later leader heard this one
+ * after the lease was requested. Since the lease's time started before the request, it is enough to wait one full
+ * lease: from when its voters last heard a leader (leader-quiet.ts), and from the last renewal that it answered itself.
+ * docs/protocol.md has the proof.
  *
  * Times come from this process's monotonic clock as of the last tick. An input happens less than one tick later, so a
  * tick is added to every stored time. The clock stops while the machine sleeps, because the length of a sleep cannot be
@@ -105,6 +105,8 @@ export class Tickets {
   private readonly stopsDue = new Map<string, { readonly epoch: number; readonly atMonoMs: number }>();
   /** Null: this witness does not lead. */
   leadingSinceMonoMs: number | null = null;
+  /** Every lease of an earlier leader was requested before this. */
+  private quietSinceMonoMs = 0;
   private roundCount = 0;
   /** The rounds under way, oldest first. */
   private rounds: readonly Round[] = [];
@@ -122,8 +124,9 @@ export class Tickets {
   }
 
   /** Called on becoming leader. */
-  begin(): void {
+  begin(quietSinceMonoMs: number = this.afterTickMonoMs): void {
     this.end();
+    this.quietSinceMonoMs = quietSinceMonoMs;
     this.leadingSinceMonoMs = this.afterTickMonoMs;
   }
 
@@ -449,8 +452,10 @@ export class Tickets {
     }
     if (unstopped.length > 0) return null;
     // Service that began before there were agents ends only when they release it.
-    if (lease === undefined || running.length > 0 || monoMs < this.leadingSinceMonoMs + this.waitMs(lease))
-      return null;
+    if (lease === undefined) return null;
+    // A stop may have failed, and this leader hears of that only from its election on.
+    const sinceMonoMs = lease.stopMs === undefined ? this.quietSinceMonoMs : this.leadingSinceMonoMs;
+    if (running.length > 0 || monoMs < sinceMonoMs + this.waitMs(lease)) return null;
     if (isPanelRunning()) return null;
     return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out`);
   }

@@ -179,6 +179,9 @@ export class WitnessContext {
       changes.length === 0 ? this.raft.propose(envelope) : this.raft.proposeChange(envelope, changes);
     if (result.kind === "refused") return false;
     this.proposals.add(key, result.index);
+    // A rival decision would be refused, but the commands that follow it (look-ahead.ts) would fit this plan's epoch.
+    for (const one of command.kind === "decide_together" ? command.decisions : [command])
+      if (one.kind === "decide") this.proposals.add(`group ${one.group}`, result.index);
     return true;
   }
 }

@@ -35,6 +35,7 @@ import { FirstRefusals } from "./first-refusals.js";
 import { Generations } from "./generations.js";
 import { HoldTimers } from "./hold-timers.js";
 import { LeaderAlarm } from "./leader-alarm.js";
+import { isVote, LeaderQuiet } from "./leader-quiet.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
 import { isFromLeader, Membership, type Sender } from "./membership.js";
 import { NewSiteWatch } from "./new-site-watch.js";
@@ -78,6 +79,7 @@ export class Witness {
   private readonly preflights: PreflightSchedule;
   private readonly readinessNotes: ReadinessNotes;
   private readonly tickets: Tickets;
+  private readonly leaderQuiet: LeaderQuiet;
   private readonly holdTimers: HoldTimers;
   private readonly panels: Panels;
   private readonly powerOff: PowerOff;
@@ -127,6 +129,7 @@ export class Witness {
     this.membership = new Membership(context, this.leadershipTransfer);
     this.data = new DataWatch(context, (target) => this.detector.failingSinceMs(target));
     this.tickets = new Tickets(context, (group) => this.data.readingOf(group));
+    this.leaderQuiet = new LeaderQuiet(context);
     this.panels = new Panels(context, this.tickets);
     this.holdTimers = new HoldTimers(context);
     this.powerOff = new PowerOff(context, this.panels);
@@ -368,6 +371,8 @@ export class Witness {
     const { clock, proposals, monoMs } = this.context;
     clock.onEntry(after.clusterTimeMs, monoMs, false);
     proposals.onApplied(after.appliedIndex);
+    // After a takeover, no voter is shared with the former leaders.
+    this.leaderQuiet.onLeader();
     this.generations.onInstalled(before, after);
     this.conductDue = true;
     if (after.config !== null) {
@@ -393,6 +398,7 @@ export class Witness {
     context.wallMs = wallMs;
     context.openWindows = openWindows;
     this.conductDue = true;
+    this.leaderQuiet.onTick();
     this.detector.followTickets(this.state);
     const { probes, stalled } = this.detector.tick(monoMs, busy);
     for (const probe of probes)
@@ -401,7 +407,7 @@ export class Witness {
         ...probe,
         ...(wasLastDown(this.state, probe.target) && { wasDown: true }),
       });
-    this.firstRefusals.send();
+    this.firstRefusals.onTick();
     this.clientProbes.onTick(stalled, busy);
     this.beatRelay.onTick();
     this.discovery.onTick();
@@ -453,7 +459,8 @@ export class Witness {
     if (message.kind === "roll_call") return this.rollCall.onCalled(from);
     if (message.kind === "roll_call_answer") return this.rollCall.onAnswer(from, message);
     if (message.kind === "superseded") return this.generations.onSuperseded(from, message.node);
-    if (message.kind === "raft") return this.onRaft({ from, disk, logVersion }, message.message);
+    if (message.kind === "raft")
+      return this.onRaft({ from, disk, logVersion }, message.message, message.quietMs);
     if (message.kind === "refused" && message.code === "no_member") this.leaderAlarm.onRemoved();
     if (message.kind === "refused") return this.membership.onRefused(from, message.code, message.message);
     if (message.kind === "muster") return this.bootstrap.onMessage(from, disk, message);
@@ -489,13 +496,15 @@ export class Witness {
     }
   }
 
-  private onRaft(sender: Sender, message: Message): void {
+  private onRaft(sender: Sender, message: Message, quietMs = 0): void {
     const { raft, monoMs } = this.context;
     if (!this.membership.admits(sender, message)) return;
     if (raft.renames(message)) this.settle(raft);
     const adopted = raft.onMessage(message);
     if (adopted !== null) this.bootstrap.adopt(adopted);
+    if (isVote(message)) this.leaderQuiet.onLeader(quietMs);
     if (!isFromLeader(message)) return;
+    this.leaderQuiet.onLeader();
     this.membership.onLeaderHeard();
     if (raft.witnessOf(raft.node.basicStatus.lead) === sender.from) this.leaderHeardAtMonoMs = monoMs;
   }
@@ -546,9 +555,10 @@ export class Witness {
     const { context } = this;
     for (let round = 0; ; round++) {
       assert(round < ROUNDS_MAX, "a step does not terminate");
+      if (context.isLeader) this.leaderQuiet.onLeader();
       const { effects, applied, reads } = replica.drain();
       this.bootstrap.beforeWrites(effects);
-      context.emit(...effects);
+      context.emit(...effects.map((effect) => this.leaderQuiet.stamp(effect)));
       // Before the role changes: a leader that an entry removed still knows the outcome of that entry.
       for (const entry of applied) this.requests.onApplied(entry);
       this.onRole(replica);
@@ -616,7 +626,7 @@ export class Witness {
     if (state === "StateLeader" && (led || was.state !== "StateLeader")) {
       this.requestHandler.begin();
       this.leadershipTransfer.begin();
-      this.tickets.begin();
+      this.tickets.begin(this.leaderQuiet.sinceMonoMs);
       this.notifier.begin();
       this.conductor.begin();
     }

@@ -102,6 +102,14 @@ export class AgentInbound {
       if (stream.incarnation === reply.incarnation) stream.reply(reply);
   }
 
+  /** Asks for a report over one stream only: each copy would cause a report, and the next is due soon anyway. */
+  prompt(agent: string): void {
+    this.known
+      .get(agent)
+      ?.streams.findLast(({ isAlive, incarnation }) => isAlive && incarnation !== 0)
+      ?.prompt();
+  }
+
   /** Sends the order repeatedly over every stream of the agent, until it responds or goes silent. */
   readonly ask: AskBalancer = (agent, order, { timeoutMs, signal }) =>
     new Promise((resolve) => {
@@ -241,6 +249,11 @@ class InboundAgentStream {
   order(order: Numbered<BalancerOrder>): void {
     if (!this.ended && !this.stream.isFull)
       this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, order }));
+  }
+
+  prompt(): void {
+    if (!this.ended && !this.stream.isFull)
+      this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, reportNow: true }));
   }
 
   start(): void {

@@ -52,6 +52,8 @@ export interface AgentTransportOptions {
   readonly onMessage?: (message: PanelMessage, isDirect: boolean) => void;
   /** A link works for the first time, or again: what was sent over it before may have been lost. */
   readonly onReconnected?: () => void;
+  /** A witness is waiting for a report. */
+  readonly onPrompted?: () => void;
   /** Carries out an order for a balancer, and never rejects. Absent or undefined: the order gets no answer. */
   readonly onOrder?: (order: BalancerOrder) => Promise<BalancerAnswer | undefined>;
   /** An unreachable witness is responding again, so its side's view of the network may be out of date. */
@@ -180,6 +182,7 @@ function linkToWitness(
     onMessage,
     onOrder,
     onBack,
+    onPrompted,
     onStops,
     onMembers,
   }: AgentTransportOptions,
@@ -198,11 +201,12 @@ function linkToWitness(
     addresses: addresses.map((text) => parseAddress(text, `address of witness ${witness}`)),
     method: { path: AGENT_STREAM_PATH, answerBytes: FRAME_BYTES_MAX },
     secure: tls === undefined ? null : new TlsDialer(tls, witness, () => pins?.has(witness) ?? false),
-    onFrame: ({ reply, tlsRequired, stops, members, order, panelMessage }, isTls) => {
+    onFrame: ({ reply, tlsRequired, stops, members, order, panelMessage, reportNow }, isTls) => {
       if (isTls && tlsRequired !== undefined) pins?.set(witness, tlsRequired);
       if (reply?.agent === agent && reply.incarnation === incarnation) defer(() => onReply(reply, witness));
       if (panelMessage?.to === agent) defer(() => onMessage?.(panelMessage, false));
       if (isTls && members !== undefined) defer(() => onMembers?.(members));
+      if (reportNow === true) defer(() => onPrompted?.());
       if (stops !== undefined) onStops?.(stops);
       if (order !== undefined) void carryOut(order);
     },

@@ -160,6 +160,8 @@ export interface Transport {
   updatePeers(peers: readonly PeerAddress[]): void;
   /** Sends a reply to that incarnation of the agent, over each of its streams to this witness, if it has any. */
   reply(reply: AgentReply): void;
+  /** Asks an agent that is connected to this witness for a report. */
+  promptAgent(agent: string): void;
   /** Gives an order to an agent that is connected to this witness. */
   readonly askBalancer: AskBalancer;
   stats(): readonly PeerStats[];
@@ -347,6 +349,10 @@ class GrpcTransport implements Transport {
 
   reply(reply: AgentReply): void {
     this.agentInbound.reply(reply);
+  }
+
+  promptAgent(agent: string): void {
+    this.agentInbound.prompt(agent);
   }
 
   abandonSnapshots(): void {

@@ -129,7 +129,7 @@ test("an outcome counts for the attempt that runs, in the leadership that began 
   conductor.onActuated({ ...PROMOTE, attempt: 2 }, OK);
   assert.deepEqual(conduct(20, 20), [], "another attempt's");
   conductor.onActuated(PROMOTE, OK);
-  assert.deepEqual(conduct(30, 30), ["finish"]);
+  assert.deepEqual(conduct(30, 30), ["finish", "close"]);
 });
 
 test("a leadership that ends cancels what it runs, and takes no outcome of it any more", () => {

@@ -1,5 +1,5 @@
 /**
- * Family S: the failsafe (docs/protocol.md, F1 to F9). Most need one agent to miss what another hears, which random
+ * Family S: the failsafe (docs/protocol.md, F1 to F10). Most need one agent to miss what another hears, which random
  * faults seldom arrange, so each names the scenario that is written to catch it.
  */
 import { agent, type Edit, type Mutant, model, stateMachine, witness } from "../mutant.js";
@@ -7,6 +7,8 @@ import { agent, type Edit, type Mutant, model, stateMachine, witness } from "../
 const host = (find: string, replace: string): Edit => ({ file: "sim/hosts/host.js", find, replace });
 const scenarioIn = (file: string) => (name: string) => ({ file: `sim/failsafe-${file}`, name });
 const [serving, fence, recovery] = [scenarioIn("serving"), scenarioIn("fence"), scenarioIn("recovery")];
+const election = scenarioIn("election");
+const quick = (name: string) => ({ file: "sim/quick-failover", name });
 
 const FENCED = { from: "own", breaks: "S1 FencedIsShut" };
 const ONE = { from: "own", breaks: "S1 OnePrimary" };
@@ -509,5 +511,90 @@ export const FAILSAFE: readonly Mutant[] = [
     ...OUTAGE,
     scenario: serving("and then resumes"),
     edits: [agent("agent", "{ ...reply, renewed: null,", "{ ...reply, serve: false, renewed: null,")],
+  },
+  {
+    id: "S59",
+    what: "F10: the voters' time is ignored",
+    ...FENCED,
+    scenario: election("only its voter heard"),
+    edits: [witness("witness", "if (isVote(message))", "if (false)")],
+  },
+  {
+    id: "S60",
+    what: "F10: the new leader's own time is ignored",
+    ...FENCED,
+    scenario: election("only the new leader"),
+    edits: [witness("leader-quiet", "Math.max(this.lastMonoMs, ", "Math.max(")],
+  },
+  {
+    id: "S61",
+    what: "F10: leading does not reset the time",
+    ...FENCED,
+    scenario: election("elected again"),
+    edits: [witness("witness", "if (context.isLeader)\n                this.leaderQuiet.onLeader();", "")],
+  },
+  {
+    id: "S62",
+    what: "F10: a restart does not reset the time",
+    ...FENCED,
+    scenario: election("has restarted"),
+    edits: [witness("leader-quiet", "??= this.afterTickMonoMs", "??= -1e9")],
+  },
+  {
+    id: "S63",
+    what: "F10: hearing a leader does not reset the time",
+    ...FENCED,
+    scenario: election("only its voter heard"),
+    edits: [witness("witness", "this.leaderQuiet.onLeader();\n        this.membership", "this.membership")],
+  },
+  {
+    id: "S64",
+    what: "F10: a missing time counts as a long one",
+    ...FENCED,
+    scenario: election("which is of an older release"),
+    edits: [witness("witness", "quietMs = 0", "quietMs = 1e9")],
+  },
+  {
+    id: "S65",
+    what: "F10: the time is corrected for drift with the wrong sign",
+    ...FENCED,
+    scenario: election("fast clocks"),
+    edits: [
+      witness(
+        "tickets",
+        "this.quietSinceMonoMs = quietSinceMonoMs;",
+        "const d = this.terms.maxClockDrift; this.quietSinceMonoMs = this.afterTickMonoMs - (this.afterTickMonoMs - quietSinceMonoMs) * (1 + d) / (1 - d);",
+      ),
+    ],
+  },
+  {
+    id: "S66",
+    what: "F10: votes carry no time",
+    ...STUCK,
+    scenario: election("does not wait again"),
+    edits: [witness("leader-quiet", "quietMs <= 0", "true")],
+  },
+  {
+    id: "S67",
+    what: "F10: a new leader has no time to hear of a failed stop",
+    from: "own",
+    breaks: "S1 OneSiteRuns",
+    scenario: { file: "sim/services", name: "long without a leader" },
+    edits: [witness("tickets", "lease.stopMs === undefined ?", "true ?")],
+  },
+  {
+    id: "S68",
+    what: "a failover's commands are applied to an operator's plan",
+    from: "own",
+    breaks: "a planned move is checked first",
+    scenario: quick("keeps its own precheck"),
+    edits: [witness("witness-context", 'one.kind === "decide"', "false")],
+  },
+  {
+    id: "S69",
+    what: "the standby's agent is not asked to report",
+    ...STUCK,
+    scenario: quick("next regular report"),
+    edits: [witness("first-refusals", "this.toPrompt.add(agent)", "void agent")],
   },
 ];

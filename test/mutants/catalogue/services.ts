@@ -32,11 +32,7 @@ export const SERVICES: readonly Mutant[] = [
     "a new leader waits no longer for services",
     FENCED,
     "a new leader",
-    witness(
-      "tickets",
-      "this.leadingSinceMonoMs + this.waitMs(lease)",
-      "this.leadingSinceMonoMs + lease.waitMs",
-    ),
+    witness("tickets", "sinceMonoMs + this.waitMs(lease)", "sinceMonoMs + lease.waitMs"),
   ),
   bug(
     "X4",

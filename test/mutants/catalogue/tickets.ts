@@ -42,7 +42,7 @@ export const TICKETS: readonly Mutant[] = [
     what: "a new leader does not wait for the leases that the last one gave",
     from: "issue 5",
     breaks: "S1 FencedIsShut",
-    edits: [witness("tickets", "this.leadingSinceMonoMs + this.waitMs(lease)", "this.leadingSinceMonoMs")],
+    edits: [witness("tickets", "sinceMonoMs + this.waitMs(lease)", "sinceMonoMs")],
   },
   {
     id: "T5",

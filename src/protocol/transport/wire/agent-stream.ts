@@ -91,6 +91,7 @@ export interface WitnessFrame extends Ack {
   readonly members?: MemberList;
   readonly order?: Numbered<BalancerOrder>;
   readonly panelMessage?: PanelMessage;
+  readonly reportNow?: boolean;
 }
 
 const FLOOD = { kind: "refused", unreadable: true, reason: "too many fields in one message" } as const;
@@ -164,6 +165,7 @@ const witnessFrame = message<WitnessFrame>({
   heldMs: clockMs,
   reply: nullable(agentReply),
   tlsRequired: optional(flag),
+  reportNow: optional(flag),
   stops: missingIfEmpty(list(message<GroupStop>({ group: name, stopMs: real(0) }), AGENT_GROUPS_MAX)),
   members: optional(usableMembers),
   panelMessage: optional(panelMessage),

@@ -27,6 +27,7 @@ import {
   nullable,
   oneOf,
   only,
+  optional,
   real,
   termCount,
   union,
@@ -128,7 +129,7 @@ type Of<Kind extends PeerMessage["kind"]> = Omit<Extract<PeerMessage, { kind: Ki
 const peerMessage = union<PeerMessage>(
   "body",
   {
-    raft: only("message", raftMessage),
+    raft: message<Of<"raft">>({ message: inline(raftMessage), quietMs: optional(count) }),
     view: only("view", view),
     view_part: only("part", viewPart),
     view_request: only("request", viewRequest),

@@ -1,0 +1,68 @@
+/** What a failover waits for between the confirmation of a failure and the grant. */
+import assert from "node:assert/strict";
+import { Violation } from "../../sim/violation.js";
+import { siteId } from "../../src/core/base/ids.js";
+import { targetKey } from "../../src/core/model/config.js";
+import { Scene, scenario } from "./failsafe-fixture.js";
+
+function failService(scene: Scene): void {
+  scene.world.outside.set(targetKey("shop", siteId("a"), "web"), "refused");
+}
+
+/** The history of the last plan, one string for each log entry. */
+function entriesOf(scene: Scene): string[] {
+  const records = scene.state.history.filter(({ epoch }) => epoch === scene.group()?.lastEpoch);
+  return [...new Set(records.map(({ index }) => index))].map((at) =>
+    records
+      .filter(({ index }) => index === at)
+      .map(({ kind, step }) => (step === null ? kind : `${step} ${kind.replace("step_", "")}`))
+      .join(", "),
+  );
+}
+
+scenario("a failover needs two log entries from its decision to the grant", (seed) => {
+  const scene = new Scene(seed).begin();
+  failService(scene);
+  scene.movesTo("b");
+  const [first, second] = entriesOf(scene);
+  assert.equal(first, "decision, precheck begun, precheck finished, fence begun");
+  assert.match(second ?? "", /^fence finished, grant/);
+});
+
+scenario("a switchover keeps its own precheck when a failover falls due at the same moment", (seed) => {
+  const scene = new Scene(seed).begin();
+  const { world } = scene;
+  scene.hold();
+  failService(scene);
+  world.run(2000);
+  const leader = scene.leader();
+  // The end of the hold is applied while the operator's decision is still on its way.
+  world.request(leader, { kind: "resume", group: "shop", by: "ann" }, () => undefined);
+  world.run(4);
+  world.request(
+    leader,
+    { kind: "switchover", group: "shop", to: siteId("b"), by: "ann", reason: "" },
+    () => undefined,
+  );
+  scene.movesTo("b");
+  if (scene.group()?.plan?.kind === "switchover" && entriesOf(scene)[1] !== "precheck begun")
+    throw new Violation("PrecheckSkipped", entriesOf(scene).join("; "));
+});
+
+scenario("a failover does not wait for the standby's next regular report", (seed) => {
+  const renewEveryMs = 2000;
+  const scene = new Scene(seed, { confirmMs: 100 }, (config) => ({
+    ...config,
+    timings: { ...config.timings, leaseMs: 3 * renewEveryMs, renewEveryMs },
+  })).begin();
+  scene.world.run(5 * renewEveryMs);
+  let hasReported = false;
+  scene.intercept(({ kind, agent }) => {
+    hasReported ||= kind === "report" && agent === "b-1";
+    return false;
+  });
+  scene.until("the standby reports", () => hasReported);
+  scene.world.run(100);
+  failService(scene);
+  scene.until("the failover is decided", () => scene.group()?.plan?.kind === "failover", renewEveryMs / 2);
+});
