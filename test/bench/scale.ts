@@ -2,6 +2,7 @@
  * `npm run bench:scale -- GROUPS`: what many groups cost, and how long they take to move. Three real witnesses with
  * profile `wan`; each group has two sites with three targets, and one name. Needs root, `ip`, `nft` and `haproxy`.
  *
+ *   --agents         groups with agents instead; add --help for its options
  *   --interval TIME  between the probes of a target (default 5s)
  *   --route WHAT     embedded (default), or bind: updates to a real BIND
  *   --checkout DIR   measures another checkout that is built
@@ -35,6 +36,11 @@ import { type Figures, problemsOf, tableOf } from "./scale/report.js";
 import { measureRest, sizeOf, timed } from "./scale/rest.js";
 import { type Scene, type SceneOptions, withScene } from "./scale/scene.js";
 import { Viewers } from "./scale/viewers.js";
+
+if (process.argv.includes("--agents")) {
+  await import("./fleet.js");
+  process.exit();
+}
 
 const PHASES = ["rest", "refused", "silent", "restart"] as const;
 

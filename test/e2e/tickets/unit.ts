@@ -90,7 +90,7 @@ export class Unit {
     process.kill(this.pid(), signal);
   }
 
-  private pid(): number {
+  pid(): number {
     assert.ok(this.mainPid !== null && this.isRunning, `${this.name} does not run`);
     return this.mainPid;
   }
