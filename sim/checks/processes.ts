@@ -2,6 +2,7 @@
  * An agent reports the end of a watched process as soon as it has lasted for `confirm` (S4), and neither before that
  * nor after the process is back (S5). Times are those of the agent's own ticks.
  */
+import { FEW_GROUPS, GAP_PER_GROUP_MS } from "../../src/core/model/agent-pace.js";
 import { type Host, PROCESS_CONFIRM_MS, PROCESS_ENDED } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
@@ -34,8 +35,8 @@ export function watchProcesses(hosts: Hosts): void {
     if (input.kind === "watched" && input.absent === null) absentSinceMs.delete(input.group);
     else if (input.kind === "watched" && !absentSinceMs.has(input.group))
       absentSinceMs.set(input.group, nowMs);
-    const isOver = (group: string): boolean =>
-      nowMs - (absentSinceMs.get(group) ?? nowMs) >= PROCESS_CONFIRM_MS;
+    const isOver = (group: string, forMs = 0): boolean =>
+      nowMs - (absentSinceMs.get(group) ?? nowMs) >= PROCESS_CONFIRM_MS + forMs;
     for (const effect of effects)
       for (const { group, trouble } of effect.kind === "report" ? effect.report.groups : []) {
         hasTrouble.set(group, trouble !== null);
@@ -45,8 +46,9 @@ export function watchProcesses(hosts: Hosts): void {
             `${host.agent} wrongly reports that the process of ${group} has ended`,
           );
       }
+    const gapMs = host.gates.size > FEW_GROUPS ? host.gates.size * GAP_PER_GROUP_MS : 0;
     for (const group of absentSinceMs.keys())
-      if (isOver(group) && hasTrouble.get(group) === false)
+      if (isOver(group, gapMs) && hasTrouble.get(group) === false)
         throw new Violation(
           "S4 EndIsReported",
           `${host.agent} does not report that the process of ${group} has ended`,

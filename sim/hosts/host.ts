@@ -68,6 +68,8 @@ export class Host {
    * the gate opens.
    */
   tools: "work" | "fail" | "crawl" | "too slow" = "work";
+  /** Scales the time that working tools take for each order. */
+  toolTimeFactor = 1;
   /** When an order to the kernel last failed. Unit: ms, virtual. */
   failedAtMs = Number.NEGATIVE_INFINITY;
   /** Since when its watched process is absent; null: it runs. Unit: ms, virtual. */
@@ -535,7 +537,7 @@ export class Host {
   /** The oldest order reaches the kernel after a while, and the agent hears of it after another. */
   #next(incarnation: number): void {
     const { agenda } = this.#around;
-    const slow = this.tools === "crawl" ? 40 : 1;
+    const slow = this.tools === "crawl" ? 40 : this.toolTimeFactor;
     const extraMs = this.tools === "too slow" ? this.#armedForMs * 0.6 : 0;
     agenda.in(this.#dice.between(0, 6) * slow + extraMs, () =>
       this.#when(() => {

@@ -12,6 +12,7 @@
 import { assert, assertNever } from "../base/assert.js";
 import { type Epoch, epoch, type LogIndex, logIndex, type SiteId } from "../base/ids.js";
 import type { AgentGroupReply, AgentGroupReport, AgentReply, AgentReport, Order } from "../model/agent.js";
+import { AgentPace } from "../model/agent-pace.js";
 import { lookup } from "../model/group.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/lease.js";
 import { cutFaultText, FAULTS_MAX, type HostFault } from "../model/readiness.js";
@@ -92,6 +93,7 @@ const OVERDUE_REPEATS = 4;
 export class Holder {
   private readonly options: HolderOptions;
   private readonly context = new HolderContext();
+  private readonly pace = new AgentPace();
   private groups: readonly HeldGroup[] = [];
   private exchange: PanelExchange;
   private terms: LeaseTerms = LEASE_DEFAULTS.wan;
@@ -270,8 +272,9 @@ export class Holder {
     this.heardIndex = reply.index;
     this.terms = reply.terms;
     if (this.stoppingUntilMonoMs !== null) return;
+    const replies = new Map(reply.groups.map((each) => [each.group, each]));
     for (const group of this.groups) {
-      const groupReply = reply.groups.find((each) => each.group === group.id);
+      const groupReply = replies.get(group.id);
       if (groupReply !== undefined) this.onGroupReply(group, this.placed(group, groupReply));
     }
     this.exchange.onReplies(reply.groups, this.monoMs);
@@ -418,6 +421,7 @@ export class Holder {
       this.noteBypass(group);
     }
     this.persist();
+    this.renewTogether();
     for (const group of this.groups) {
       group.gate.tick(monoMs, terms, group.durable.own);
       this.runHooks(group);
@@ -428,11 +432,15 @@ export class Holder {
     }
     const isOverdue = this.groups.some(({ gate }) => gate.isOverdue(monoMs, terms));
     const everyMs = terms.renewEveryMs / (isOverdue ? OVERDUE_REPEATS : 1);
-    if (this.context.isReportDue || monoMs - this.reportedAtMonoMs >= everyMs) {
+    const { isReportDue, hasRenewal } = this.context;
+    const isDue = isReportDue || (hasRenewal && !this.groups.some(({ gate }) => gate.isArming));
+    if (
+      monoMs - this.reportedAtMonoMs >= everyMs ||
+      (isDue && this.pace.take(this.groups.length, terms, monoMs))
+    ) {
       this.report();
       this.exchange.ask(monoMs);
     }
-    // After the report, so that the leader also hears of an ask that needs no promise.
     this.exchange.open(monoMs);
     // A lease on promises moves the deadlines too.
     for (const group of this.groups) {
@@ -440,6 +448,13 @@ export class Holder {
       this.runServices(group);
     }
     if (this.handingOverUntilMonoMs !== null) this.handOver(this.handingOverUntilMonoMs);
+  }
+
+  /** A lease that is due takes along those that are half due, so that all soon share one report and one reply. */
+  private renewTogether(): void {
+    const { groups, monoMs, terms } = this;
+    if (!groups.some(({ gate }) => gate.unrenewedMs(monoMs) >= terms.renewEveryMs)) return;
+    for (const { gate } of groups) if (gate.unrenewedMs(monoMs) >= terms.renewEveryMs / 2) gate.renewNow();
   }
 
   private persist(): void {
@@ -457,6 +472,7 @@ export class Holder {
 
   private report(): void {
     this.context.isReportDue = false;
+    this.context.hasRenewal = false;
     this.reportedAtMonoMs = this.monoMs;
     const { agent, incarnation, address } = this.options;
     const failsafe = this.exchange.reports(this.terms, this.monoMs);

@@ -114,9 +114,19 @@ export class Gate {
     return this.bypassed === "no";
   }
 
-  /** Renews the open lease now, so that a successor has a whole lease to start in. */
+  /** Renews the open lease now: with the others, or so that a successor has a whole lease to start in. */
   renewNow(): void {
     this.dueAsk = (this.granted ?? this.open)?.ask ?? 0;
+  }
+
+  /** The age of the open lease; 0 if there is none, or its renewal has begun. Unit: ms. */
+  unrenewedMs(monoMs: number): number {
+    const { open, granted, asking } = this;
+    return open === null || granted !== null || asking !== null ? 0 : monoMs - open.sinceMonoMs;
+  }
+
+  get isArming(): boolean {
+    return this.asking?.stage === "arming";
   }
 
   /** The gate is shut, or has been renewed since `renewNow`. */
@@ -282,7 +292,8 @@ export class Gate {
     } else if (asking?.stage === "arming" && asking.op === op) {
       if (failure === null) asking.stage = "asked";
       else this.asking = null;
-      this.context.isReportDue = true;
+      if (failure === null && this.open?.epoch === asking.epoch) this.context.hasRenewal = true;
+      else this.context.isReportDue = true;
     } else if (granted?.stage === "opening" && granted.op === op) {
       if (failure === null) this.opened(granted);
       else this.close("it could not be opened");

@@ -4,6 +4,8 @@ import type { AgentEffect, AgentEvent } from "./contract.js";
 export class HolderContext {
   /** The next report is due at once. */
   isReportDue = true;
+  /** It is due once no gate is being armed, so that renewals share it. */
+  hasRenewal = false;
   private effects: AgentEffect[] = [];
   private ops = 0;
   private requests = 0;

@@ -30,6 +30,8 @@ export class PanelExchange {
   private strays = new Map<string, Promises>();
   /** By holder: the last message that was answered. */
   private readonly answered = new Map<string, Pick<PanelMessage, "incarnation" | "seq">>();
+  /** The numbers of the lease requests in the last report. */
+  private reported: ReadonlySet<number | undefined> = new Set();
   private seq = 0;
 
   constructor(self: Identity, context: HolderContext, groups: readonly PanelGroup[], monoMs: number) {
@@ -86,8 +88,9 @@ export class PanelExchange {
     this.context.emit({ kind: "send", message, address: null });
   }
 
-  /** Sends every pending lease request to its panel, in one message for each member. */
+  /** After each report: sends every pending lease request to its panel, in one message for each member. */
   ask(monoMs: number): void {
+    this.reported = new Set([...this.groups.values()].map(({ gate }) => gate.ask?.ask));
     const byMember = new Map<string, { address: string | null; readonly asks: PanelAsk[] }>();
     for (const { gate, promises, database } of this.groups.values())
       for (const { member, ask } of gate.ask === null ? [] : promises.asksFor(gate.ask.ask, monoMs)) {
@@ -107,7 +110,8 @@ export class PanelExchange {
   /** Opens the gates whose panels have promised. */
   open(monoMs: number): void {
     for (const { gate, promises } of this.groups.values()) {
-      const { ask } = gate;
+      // The leader must also hear of an ask that needs no promise.
+      const ask = this.reported.has(gate.ask?.ask) ? gate.ask : null;
       if (ask !== null && gate.isHeld(ask.epoch) && promises.use(ask.ask, monoMs)) gate.onPromised(monoMs);
     }
   }

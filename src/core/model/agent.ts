@@ -5,6 +5,7 @@
  * that does not lead forwards it to the leader. The reply returns along every path that the report took, and the leader
  * sends an unsolicited one when something has changed for the agent. So any one path is enough, a lost message only
  * causes a delay, and duplicates are harmless. docs/protocol.md has the rules of both sides and their proof.
+ * agent-pace.ts limits the messages of an agent with many groups.
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { DataClaim, DataReply } from "./data.js";

@@ -21,6 +21,7 @@ import type {
   AgentReport,
   LeaseRequest,
 } from "../model/agent.js";
+import { AgentPace } from "../model/agent-pace.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { mayBeWritable, type SourceReading } from "../model/data.js";
 import { hasUnknownPanels } from "../model/failsafe.js";
@@ -60,6 +61,9 @@ interface AgentRecord extends AgentContact {
   readonly pending: Map<string, number>;
   /** The last reply, as text. */
   lastReply: string;
+  /** The state has changed since in a way that concerns the agent. */
+  isReplyDue: boolean;
+  readonly pace: AgentPace;
   /** The times of recent incarnation changes. */
   restarts: readonly number[];
 }
@@ -114,7 +118,7 @@ export class Tickets {
   private roundsOf = { monoMs: 0, count: 0 };
   /** Agents whose request arrived after the last round began. */
   private waiting = new Set<AgentRecord>();
-  /** The state for which every agent has its reply. */
+  /** The state with which every agent's last reply was compared. */
   private repliedFor: Pick<State, "groups" | "config"> | null = null;
   private readonly readingOf: (group: string) => SourceReading | undefined;
 
@@ -197,6 +201,8 @@ export class Tickets {
       granted: new Map(),
       pending: new Map(),
       lastReply: "",
+      isReplyDue: false,
+      pace: new AgentPace(),
       restarts: [],
     };
     this.agents.set(report.agent, record);
@@ -267,10 +273,13 @@ export class Tickets {
       this.context.readIndex(round.name);
     }
     this.beginRound();
-    if (this.repliedFor?.groups === state.groups && this.repliedFor.config === state.config) return;
+    const hasChanged = this.repliedFor?.groups !== state.groups || this.repliedFor.config !== state.config;
     this.repliedFor = { groups: state.groups, config: state.config };
-    for (const record of this.agents.values())
-      if (JSON.stringify(this.replyBody(record)) !== record.lastReply) this.answerAll(record);
+    for (const record of this.agents.values()) {
+      record.isReplyDue ||= hasChanged && JSON.stringify(this.replyBody(record)) !== record.lastReply;
+      if (record.isReplyDue && record.pace.take(record.report.groups.length, this.terms, awakeMs))
+        this.answerAll(record);
+    }
   }
 
   private answerRound({ asks }: Round): void {
@@ -326,6 +335,7 @@ export class Tickets {
   }
 
   private answerAll(record: AgentRecord): void {
+    record.isReplyDue = false;
     this.answer(
       record,
       [...record.relays.keys()].filter((relay) => this.isFresh(record, relay)),

@@ -31,7 +31,8 @@ export interface Cost {
 const COUNTER = `table ip fleet { chain out { type filter hook output priority 0;
   tcp dport { 7400, 7404 } counter; tcp sport { 7400, 7404 } counter; }; }`;
 
-const program = (name: string): string => fileURLToPath(new URL(`./${name}.js`, import.meta.url));
+const SERVICE = fileURLToPath(new URL("./service.js", import.meta.url));
+const CLIENT = fileURLToPath(new URL("./client.js", import.meta.url));
 
 function rewrite(file: string, change: (text: string) => string): void {
   writeFileSync(file, change(readFileSync(file, "utf8")));
@@ -46,7 +47,9 @@ export function fleetOf({ groups, interval, root, profile }: FleetOptions): Depl
     for (const host of HOSTS) {
       const file = on.host(host).outside("/etc/pointsman/agent.yaml");
       rewrite(file, (text) => stringify({ ...parse(text), groups: held }));
-      lab.spawn(HOST[host], process.execPath, [program("service"), host, `${groups}`], { stdio: "inherit" });
+      lab.spawn(HOST[host], process.execPath, [SERVICE, host, `${groups}`], {
+        stdio: "inherit",
+      });
     }
     for (const place of PLACES) {
       lab.run(PLACE[place], "nft", ["-f", "-"], { input: COUNTER });
@@ -76,7 +79,7 @@ export function fleetOf({ groups, interval, root, profile }: FleetOptions): Depl
 /** Starts a client, which runs until the end. Its `source` address selects its path (network.ts). */
 export function startClient(on: Deployment, groups: number, source: string, everyMs: number): Answers {
   const answers = Array.from({ length: groups }, (): Answers[number][number][] => []);
-  const words = [program("client"), `${groups}`, source, `${everyMs}`];
+  const words = [CLIENT, `${groups}`, source, `${everyMs}`];
   const { stdout } = on.network.spawnClient(process.execPath, words, {
     stdio: ["ignore", "pipe", "inherit"],
   });

@@ -1,4 +1,4 @@
-/** The services of one host: `node service.js NAME GROUPS`. Each accepts checks, and returns datagrams with the name. */
+/** One host's services: `node service.js NAME GROUPS`. Each accepts checks, and returns datagrams with the name. */
 import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 import { portOf } from "./groups.js";

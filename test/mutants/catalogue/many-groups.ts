@@ -1,5 +1,5 @@
 /** Family G: work that grows with the number of groups, and what is missed by doing less of it. */
-import { health, type Mutant, policy, witness } from "../mutant.js";
+import { agent, health, type Mutant, model, policy, witness } from "../mutant.js";
 
 const OWN = "own";
 
@@ -109,5 +109,53 @@ export const MANY_GROUPS: readonly Mutant[] = [
     from: OWN,
     breaks: "S4 FaultIsActedUpon",
     edits: [witness("conductor", "this.due.touchSoon(ids.filter(mayWait));", "")],
+  },
+  {
+    id: "G30",
+    what: "an agent reports each event of each group by itself",
+    from: OWN,
+    breaks: "S8 Cost",
+    edits: [agent("agent", "this.pace.take(this.groups.length,", "this.pace.take(1,")],
+    scenario: { file: "sim/agent-pace", name: "share their messages" },
+  },
+  {
+    id: "G31",
+    what: "a leader tells an agent of each change of each group by itself",
+    from: OWN,
+    breaks: "S8 Cost",
+    edits: [witness("tickets", "take(record.report.groups.length,", "take(1,")],
+    scenario: { file: "sim/agent-pace", name: "share their messages" },
+  },
+  {
+    id: "G32",
+    what: "each group of an agent renews at its own time",
+    from: OWN,
+    breaks: "S8 Cost",
+    edits: [agent("agent", "this.renewTogether();", "")],
+    scenario: { file: "sim/agent-pace", name: "share their messages" },
+  },
+  {
+    id: "G33",
+    what: "a report does not wait for the other renewals",
+    from: OWN,
+    breaks: "S8 Cost",
+    edits: [agent("agent", "gate.isArming", "false")],
+    scenario: { file: "sim/agent-pace", name: "share their messages" },
+  },
+  {
+    id: "G34",
+    what: "the reports of one switch wait because the agent has many groups",
+    from: OWN,
+    breaks: "S4 NoMissedEvent",
+    edits: [model("agent-pace", "BURST = 12", "BURST = 1")],
+    scenario: { file: "sim/agent-pace", name: "waits for no report" },
+  },
+  {
+    id: "G35",
+    what: "a renewal that needs no promise is never reported",
+    from: OWN,
+    breaks: "S4 NoMissedEvent",
+    edits: [agent("panel-exchange", "this.reported.has(gate.ask?.ask)", "true")],
+    scenario: { file: "sim/agent-pace", name: "hears of every renewal" },
   },
 ];
