@@ -189,7 +189,7 @@ export const readers = [
     name: "what nft prints",
     inputs: nftAnswer.filter((text) => !text.includes("datatype mark")),
     call: askNft,
-    refuses: (error) => error instanceof Error && error.name === "NftLost",
+    refuses: (error) => error instanceof Error && error.name === "ProcessLost",
     holds: (heard, answer) => assert.equal(heard, `${Buffer.from(answer).toString()}\n`),
     worst: { lines: (size) => run("a\n", size), "one line": (size) => run("a", size) },
     limit: NFT_ANSWER_MAX,

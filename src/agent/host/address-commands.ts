@@ -24,11 +24,12 @@ export function prefixOn({ address, prefix, interface: device }: VirtualAddress)
 /** Adds it, or extends its lifetime. Unit: s. */
 export function addCommands(one: VirtualAddress, lifetime: number): string[] {
   const { address, prefix, interface: device } = one;
-  const place = `${address}/${prefixOn(one)} dev ${device}`;
+  const own = prefixOn(one);
+  const place = `${address}/${own} dev ${device}`;
   // Not preferred as the source of this host's own connections, which may outlive the lease.
   if (isIPv6(address)) return [`addr replace ${place} nodad valid_lft ${lifetime} preferred_lft 0`];
   const lines = [`addr replace ${place} valid_lft ${lifetime} preferred_lft ${lifetime}`];
-  if (prefixOn(one) === prefix) return lines;
+  if (own === prefix) return lines;
   const bits = address.split(".").reduce((sum, byte) => sum * 256 + Number(byte), 0);
   const host = bits % 2 ** (32 - prefix);
   const network = [24, 16, 8, 0].map((shift) => ((bits - host) / 2 ** shift) & 0xff).join(".");

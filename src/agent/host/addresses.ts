@@ -7,14 +7,16 @@
  *
  * Before an address is taken, the neighbours are probed for it through the kernel's own resolution (`ip neigh … use`),
  * for IPv4 and IPv6 alike. This happens while the lease request is in flight, so that a failover need not wait for it.
+ * If the preflight check found no stranger, the wait is brief, and a later answer is only reported.
  */
 
 import type { VirtualAddress } from "../../config/host-config.js";
 import { addCommands, prefixOn, removeCommand } from "./address-commands.js";
+import { type Enqueue, oneAtATime } from "./batches.js";
 import { firstLine, HostError } from "./host-error.js";
 import { linkState } from "./interface.js";
-import { askNeighbours, plain } from "./neighbours.js";
-import { ipBatch, ipShow } from "./tools.js";
+import { ipBatch, ipShow, type Link, namesOf } from "./ip-shell.js";
+import { askNeighbours, isUncontested, lateAnswers, plain } from "./neighbours.js";
 
 /** How long a verdict is cached; after that a refused address is evaluated again. */
 const VERDICT_MS = 2000;
@@ -24,8 +26,7 @@ const LIFETIME_S_MAX = 601;
 /** What `ip addr del` prints for a missing address or interface. */
 const IS_GONE = /address not found|cannot assign requested address|cannot find device/i;
 
-interface AddressInfo {
-  readonly ifname?: string;
+interface AddressInfo extends Link {
   readonly addr_info?: readonly AddressShown[];
 }
 
@@ -37,7 +38,7 @@ interface AddressShown {
 }
 
 type Place = Omit<VirtualAddress, "prefix">;
-type Found = AddressShown & { readonly place: string };
+type Found = AddressShown & { readonly devices: readonly string[] };
 
 /** For the addresses that are not held: which are free, and why the others are not. */
 interface Verdict {
@@ -58,7 +59,7 @@ export class Addresses {
   /** The lifetimes as last set; null: an address still has to be added. */
   #lifetime: { readonly forMs: number; readonly endsAt: number } | null = null;
   #verdict: Verdict = UNKNOWN;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #enqueue: Enqueue = oneAtATime();
 
   constructor(addresses: readonly VirtualAddress[]) {
     this.#addresses = addresses;
@@ -81,12 +82,7 @@ export class Addresses {
 
   /** Removes what a previous process left behind. */
   async start(): Promise<void> {
-    if (this.#addresses.length === 0) return;
-    await this.#enqueue(async () => {
-      const foreign = await this.foreign();
-      for (const one of this.#addresses) if (!foreign.has(one)) this.#held.add(one);
-      await this.#release();
-    });
+    await Promise.all([this.adopt(), this.release()]);
   }
 
   /** Takes over what a previous process added. The next `take` extends the lifetimes, and adds what is missing. */
@@ -103,20 +99,14 @@ export class Addresses {
     return this.#enqueue(async () => {});
   }
 
-  #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(work);
-    this.#queue = result.catch(() => {});
-    return result;
-  }
-
   /**
    * Adds the free addresses for at most `forMs` plus a second, and extends those already held. Returns one error for
-   * each address that was not added.
+   * each address that was not added. `mayHurry`: nothing suggests that the last preflight check is outdated.
    */
-  take(forMs: number): Promise<HostError[]> {
+  take(forMs: number, mayHurry = false): Promise<HostError[]> {
     return this.#enqueue(async () => {
       await this.#dropUnasked();
-      await this.#evaluate();
+      await this.#evaluate(mayHurry);
       for (const one of this.#verdict.free) {
         this.#held.add(one);
         this.#lifetime = null;
@@ -136,14 +126,15 @@ export class Addresses {
   }
 
   /** Evaluates the addresses that are not held, unless that was done a moment ago. */
-  async #evaluate(): Promise<void> {
+  async #evaluate(mayHurry: boolean): Promise<void> {
     const missing = this.#addresses.filter((one) => !this.#held.has(one));
     if (missing.length === 0 || performance.now() < this.#verdict.at + VERDICT_MS) return;
     this.#unasked = [
       ...this.#unasked.filter((one) => this.#held.has(one)),
       ...missing.filter((one) => linkState(one.interface) !== "up"),
     ];
-    const [foreign, owners] = await Promise.all([this.foreign(), askNeighbours(missing)]);
+    const isBrief = mayHurry && missing.every(isUncontested);
+    const [owners, foreign] = await Promise.all([askNeighbours(missing, isBrief), this.foreign()]);
     const free: VirtualAddress[] = [];
     const refused: HostError[] = [];
     for (const one of missing) {
@@ -167,6 +158,22 @@ export class Addresses {
       }
     }
     this.#verdict = { at: performance.now(), free, refused };
+    if (isBrief) void this.#finishCheck(free.filter((one) => !owners.has(plain(one.address))));
+  }
+
+  /**
+   * The next `take` reports who answered late. The address stays: only a ping tells a host from a slow proxy, and for
+   * that this host would have to give the address up while clients use it.
+   */
+  async #finishCheck(taken: readonly VirtualAddress[]): Promise<void> {
+    const { at } = this.#verdict;
+    // A failing `ip` is reported when the lifetimes are extended.
+    const late = (await lateAnswers(taken).catch(() => [])).map(({ address, hardware }) => {
+      const message = `${address} was already taken when ${hardware} answered for it, and stays here. Unless that is the network itself (proxy ARP, ARP suppression), clients may reach either host: remove the address there`;
+      return new HostError("hands_address_doubtful", message);
+    });
+    if (this.#verdict.at === at)
+      this.#verdict = { ...this.#verdict, refused: [...this.#verdict.refused, ...late] };
   }
 
   /** Removes the addresses that we added. Rejects if one remains; it then expires with its lifetime. */
@@ -192,8 +199,8 @@ export class Addresses {
     if (held.length === 0 || isLongEnough) return [];
     const lifetime = Math.ceil(forMs / 1000) + 1;
     this.#lifetime = null;
-    const { output, exitCode } = await ipBatch(held.flatMap((one) => addCommands(one, lifetime)));
-    if (exitCode === 0) {
+    const { output, hasFailed } = await ipBatch(held.flatMap((one) => addCommands(one, lifetime)));
+    if (!hasFailed) {
       this.#lifetime = { forMs, endsAt: now + lifetime * 1000 };
       return [];
     }
@@ -236,14 +243,17 @@ async function show(places: readonly Place[]): Promise<Found[]> {
   if (places.length === 0) return [];
   const lines = places.map(({ address, interface: device }) => `addr show to ${address} dev ${device}`);
   return ipShow(lines, (shown: readonly AddressInfo[]) =>
-    shown.flatMap(({ ifname, addr_info = [] }) =>
-      addr_info.map((info) => ({ ...info, place: `${plain(info.local)} ${ifname}` })),
+    shown.flatMap(({ addr_info = [], ...link }) =>
+      addr_info
+        // Each other address of the interface is shown as an empty object.
+        .filter(({ local }) => local !== undefined)
+        .map((info) => ({ ...info, local: plain(info.local), devices: namesOf(link) })),
     ),
   );
 }
 
-function isAt({ place }: Found, one: Place): boolean {
-  return place === `${plain(one.address)} ${one.interface}`;
+function isAt({ local, devices }: Found, one: Place): boolean {
+  return local === plain(one.address) && devices.includes(one.interface);
 }
 
 function isOurs(

@@ -11,9 +11,10 @@
  */
 import { isIPv6 } from "node:net";
 import type { VirtualAddress } from "../../config/host-config.js";
+import { batches, oneAtATime } from "./batches.js";
 import { firstLine, HostError } from "./host-error.js";
 import { carrierChanges, hasNeighbours } from "./interface.js";
-import { runTool, type Tool } from "./tools.js";
+import { launch, type ToolCommand } from "./launcher.js";
 
 /** Delays between repeats; the last delay recurs. Unit: ms. */
 const PAUSES_MS: readonly number[] = [200, 1000, 3000, 10_000];
@@ -22,6 +23,39 @@ const POLL_MS = 200;
 const RESUME_MS = 3000;
 /** An interface that has just come up fails for a second or two; only failures in later rounds are reported. */
 const EARLY_ROUNDS = 3;
+/** Each announcement needs a process, which lives for a second. The repeats of all groups run so many at a time. */
+const REPEATS_MAX = 10;
+
+const repeat = batches<() => Promise<void>, void>(
+  oneAtATime(),
+  async (batch) => void (await Promise.all(batch.map(({ request, resolve }) => request().then(resolve)))),
+  REPEATS_MAX,
+);
+
+/** One timer for each interface, however many groups use it. */
+const watched = new Map<string, { readonly listeners: Set<() => void>; readonly timer: NodeJS.Timeout }>();
+
+/** Returns a function that ends the watch. */
+function watchCarrier(device: string, onChange: () => void): () => void {
+  let seen = carrierChanges(device);
+  const poll = (): void => {
+    const before = seen;
+    seen = carrierChanges(device);
+    if (seen !== before) for (const listener of watch.listeners) listener();
+  };
+  const watch = watched.get(device) ?? {
+    listeners: new Set<() => void>(),
+    timer: setInterval(poll, POLL_MS),
+  };
+  watched.set(device, watch);
+  watch.listeners.add(onChange);
+  return () => {
+    watch.listeners.delete(onChange);
+    if (watch.listeners.size > 0) return;
+    clearInterval(watch.timer);
+    watched.delete(device);
+  };
+}
 
 export class Announcer {
   readonly #onProblem: (error: HostError) => void;
@@ -29,8 +63,9 @@ export class Announcer {
   /** A missing program fails every ten seconds, but is reported once. */
   readonly #reported = new Set<string>();
   #next: NodeJS.Timeout | null = null;
-  #poll: NodeJS.Timeout | null = null;
-  #carriers = "";
+  #unwatch: readonly (() => void)[] = [];
+  /** The addresses whose repeat waits for its turn. */
+  readonly #due = new Set<VirtualAddress>();
 
   constructor(onProblem: (error: HostError) => void) {
     this.#onProblem = onProblem;
@@ -56,14 +91,8 @@ export class Announcer {
     this.stop();
     this.count = addresses.length;
     this.#addresses = addresses.filter((one) => hasNeighbours(one.interface));
-    if (this.#addresses.length === 0) return;
-    this.#carriers = this.#readCarriers();
-    this.#poll = setInterval(() => {
-      const carriers = this.#readCarriers();
-      if (carriers === this.#carriers) return;
-      this.#carriers = carriers;
-      this.again();
-    }, POLL_MS);
+    const devices = new Set(this.#addresses.map((one) => one.interface));
+    this.#unwatch = [...devices].map((device) => watchCarrier(device, () => this.again()));
   }
 
   /** A link has recovered: restarts the announcements from the first round. */
@@ -73,9 +102,10 @@ export class Announcer {
 
   stop(): void {
     if (this.#next !== null) clearTimeout(this.#next);
-    if (this.#poll !== null) clearInterval(this.#poll);
+    for (const unwatch of this.#unwatch) unwatch();
     this.#next = null;
-    this.#poll = null;
+    this.#unwatch = [];
+    this.#due.clear();
     this.#addresses = [];
     this.count = 0;
   }
@@ -83,18 +113,22 @@ export class Announcer {
   #announceRound(round: number): void {
     if (this.#next !== null) clearTimeout(this.#next);
     for (const one of this.#addresses) {
-      announceOnce(one, round).catch((error: HostError) => {
-        if (error.code === "hands_not_announced" && round < EARLY_ROUNDS) return;
-        if (!this.#reported.has(error.message)) this.#onProblem(error);
-        this.#reported.add(error.message);
-      });
+      if (round === 0) void this.#send(one, round);
+      else if (!this.#due.has(one)) {
+        this.#due.add(one);
+        void repeat(async () => (this.#due.delete(one) ? this.#send(one, round) : undefined));
+      }
     }
     const pause = PAUSES_MS[Math.min(round, PAUSES_MS.length - 1)];
     this.#next = setTimeout(() => this.#announceRound(round + 1), pause);
   }
 
-  #readCarriers(): string {
-    return this.#addresses.map((one) => carrierChanges(one.interface)).join(" ");
+  #send(one: VirtualAddress, round: number): Promise<void> {
+    return announceOnce(one, round).catch((error: HostError) => {
+      if (error.code !== "hands_no_tool" && (round < EARLY_ROUNDS || !this.#addresses.includes(one))) return;
+      if (!this.#reported.has(error.message)) this.#onProblem(error);
+      this.#reported.add(error.message);
+    });
   }
 }
 
@@ -104,13 +138,13 @@ export class Announcer {
  */
 async function announceOnce({ address, interface: device }: VirtualAddress, round: number): Promise<void> {
   const form = round % 2 === 0 ? "-U" : "-A";
-  const [tool, args]: readonly [Tool, readonly string[]] = isIPv6(address)
-    ? ["ndptool", ["-t", "na", "-U", "-T", address, "-i", device, "send"]]
-    : ["arping", ["-q", form, "-c", "1", "-w", "1", "-I", device, "-s", address, address]];
-  const { exitCode, output } = await runTool(tool, args);
+  const command: ToolCommand = isIPv6(address)
+    ? ["ndptool", "-t", "na", "-U", "-T", address, "-i", device, "send"]
+    : ["arping", "-q", form, "-c", "1", "-w", "1", "-I", device, "-s", address, address];
+  const { exitCode, output } = await launch(command);
   if (exitCode === 0) return;
   const remedy =
     "Until that works, neighbours may keep sending to the old host. `pointsman agent check` checks the program";
-  const message = `${address} could not be announced on ${device}: ${tool} failed (${firstLine(output)}). ${remedy}`;
+  const message = `${address} could not be announced on ${device}: ${command[0]} failed (${firstLine(output)}). ${remedy}`;
   throw new HostError("hands_not_announced", message);
 }

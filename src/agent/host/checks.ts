@@ -20,8 +20,9 @@ import { askBird } from "./bird.js";
 import { reachHelper } from "./exabgp.js";
 import type { HostCode } from "./host-error.js";
 import { hasIpv6, hasNeighbours, linkState, readInterfaces } from "./interface.js";
-import { answersDirectly, isNear, plain, whoAnswers, withoutStatic } from "./neighbours.js";
-import { ipShow, runTool, TOOL_PACKAGES, type Tool, tryTool } from "./tools.js";
+import { IP_ARGS, ipShow } from "./ip-shell.js";
+import { answersDirectly, findStrangers, isNear, plain } from "./neighbours.js";
+import { runTool, TOOL_PACKAGES, type Tool, tryTool } from "./tools.js";
 
 /** The fault of one of several addresses that were checked together. */
 export type AddressFault = readonly [VirtualAddress, HostFault];
@@ -38,7 +39,7 @@ function warning(code: HostCode, message: string): HostFault {
 export async function listedName(device: string): Promise<string | null> {
   if (readInterfaces()(device)) return device;
   const first = (shown: readonly { readonly ifname?: string }[]): string | null => shown[0]?.ifname ?? null;
-  return ipShow([`link show dev ${device}`], first).catch(() => null);
+  return ipShow([`addr show dev ${device}`], first).catch(() => null);
 }
 
 /** `name`: what `listedName` returned. */
@@ -99,8 +100,11 @@ export async function missingToolFault(tool: Tool): Promise<HostFault | null> {
 /** Whether the program of that name has the options that are needed. Rejects with a HostError when it cannot be run. */
 export async function wrongToolFault(tool: Tool): Promise<HostFault | null> {
   if (tool === "ip") {
-    const lists = await ipShow(["link show dev lo"], (shown) => shown.length > 0);
-    return lists ? null : unusable(tool, "this program does not support the options -json and -batch");
+    // The `ip` that is kept running may be of an earlier installation.
+    const { output } = await runTool(tool, IP_ARGS, "link show dev lo\n");
+    return /^\[/m.test(output)
+      ? null
+      : unusable(tool, "this program does not support the options -json and -batch");
   }
   const { output } = await runTool(tool, ["-V"]);
   // BusyBox's arping takes the same options. Another program of the same name announces nothing.
@@ -273,8 +277,8 @@ export async function unexpectedOwnerFaults(
   const faults: AddressFault[] = [];
   const byAddress = new Map(addresses.map((one) => [plain(one.address), one]));
   // Each hardware address is evaluated once, because a router answers for all addresses.
-  const evaluated = new Map<string, HostFault | null>(holders.map((hardware) => [hardware, null]));
-  for (const { address, hardware } of await whoAnswers(await withoutStatic(addresses))) {
+  const evaluated = new Map<string, HostFault | null>();
+  for (const { address, hardware } of await findStrangers(addresses, holders)) {
     const one = byAddress.get(address);
     if (one === undefined) continue;
     if (!evaluated.has(hardware)) evaluated.set(hardware, await unexpectedOwnerFault(one, hardware));

@@ -82,17 +82,21 @@ export class GateRules {
   readonly table: string;
   readonly groups: readonly GroupResources[];
   readonly features: GateFeatures;
+  /** Interfaces on which IPv4 addresses are announced. */
+  readonly #devices: readonly string[];
 
   constructor(table: string, groups: readonly GroupResources[], features: GateFeatures) {
     this.table = table;
     this.groups = groups;
     this.features = features;
+    const announced = groups.flatMap(({ addresses }) => addresses).filter(isAnnounced);
+    this.#devices = [...new Set(announced.map((one) => one.interface))].sort();
   }
 
   /** The families that get a table. */
   get families(): GateFamily[] {
     const hasIpv4 = this.groups.some((group) => ipv4(group).length > 0);
-    const isNeeded = { inet: true, arp: hasIpv4, netdev: this.features.egress && this.#devices().length > 0 };
+    const isNeeded = { inet: true, arp: hasIpv4, netdev: this.features.egress && this.#devices.length > 0 };
     return FAMILIES.filter((family) => isNeeded[family]);
   }
 
@@ -196,7 +200,7 @@ export class GateRules {
     const hasIpv4 = addresses.some(({ address }) => !isIPv6(address));
     const chains: GateChain[] = [{ family: "inet", chain, refusal: DROP }];
     if (hasIpv4) chains.push({ family: "arp", chain, refusal: DROP });
-    if (hasIpv4 && this.features.egress && this.#devices().length > 0) {
+    if (hasIpv4 && this.features.egress && this.#devices.length > 0) {
       chains.push({ family: "netdev", chain, refusal: DROP });
     }
     if (ports?.refuse === "reset") {
@@ -207,12 +211,6 @@ export class GateRules {
       });
     }
     return chains;
-  }
-
-  /** Interfaces on which IPv4 addresses are announced. */
-  #devices(): string[] {
-    const all = this.groups.flatMap(({ addresses }) => addresses);
-    return [...new Set(all.filter(isAnnounced).map((one) => one.interface))].sort();
   }
 
   #sets(family: GateFamily): string[] {
@@ -269,7 +267,7 @@ export class GateRules {
   }
 
   #netdev(): string[] {
-    const devices = this.features.egress ? this.#devices() : [];
+    const devices = this.features.egress ? this.#devices : [];
     if (devices.length === 0) return [];
     return [
       `table netdev ${this.table} {`,

@@ -7,7 +7,8 @@
  * one, from a tool that was frozen or left behind by a previous process, finds a different number and fails entirely.
  * So changes apply in order or not at all. `arm` starts the timer of a slot that passes no traffic. `open` adds the
  * rule that passes traffic through that slot, and never touches a timer: if it runs late, the slot has expired and
- * nothing passes.
+ * nothing passes. Changes of different groups that wait together share a transaction, because `nft` reads the sets and
+ * chains of all groups for each one.
  *
  * A new process takes the turn first, so that no earlier one can change anything any more. Only then does it read which
  * doors are open, and it leaves those open that it can adopt (adoption.ts).
@@ -21,6 +22,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
 import { type AdoptedDoor, adoptionOf, fingerprints, isBuiltFrom } from "./adoption.js";
+import { batches, type Enqueue, oneAtATime, type Waiting } from "./batches.js";
 import { gateFeatures, refusedHost, tryRules } from "./gate-features.js";
 import { type GateListing, type GuardedAddress, readListing } from "./gate-listing.js";
 import { endTimers, FAMILIES, type GateFeatures, GateRules, removeTables, tableName } from "./gate-rules.js";
@@ -33,6 +35,8 @@ import { hostMs } from "./route.js";
 const CHECK_MS = 1000;
 /** Maximum attempts at a change when the `nft` process is lost. */
 const TRIES = 3;
+/** The most groups in one transaction, so that a renewal never waits long for the one before. */
+const GROUPS_MAX = 50;
 const ALL_FEATURES: GateFeatures = { egress: true, time: true };
 
 export interface GateOptions {
@@ -46,6 +50,12 @@ export interface GateOptions {
   /** The clock that `meta time` of nftables reads. Unit: ms since 1970. */
   readonly wallMs?: () => number;
 }
+
+/** Prepares one group's part of a transaction, just before that is sent. `wallMs`: the time, read before it is sent. */
+type GroupChange = (
+  rules: GateRules,
+  wallMs: () => number,
+) => { readonly commands: readonly string[]; done(): void };
 
 /** What a new process found. */
 export interface GateStart {
@@ -82,6 +92,7 @@ export async function installShutGate(
   }
 }
 
+/** A group must wait for one of its changes to end before it asks for the next. */
 export class Gate {
   /** Why the last periodic check could neither read nor restore the table; null: it could. */
   failure: HostError | null = null;
@@ -98,7 +109,12 @@ export class Gate {
   #features: GateFeatures | null = null;
   #rules: GateRules | null = null;
   #turn = 0;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #enqueue: Enqueue = oneAtATime();
+  readonly #changeGroup = batches<GroupChange, void>(
+    this.#enqueue,
+    (batch) => this.#changeAll(batch),
+    GROUPS_MAX,
+  );
   #checkTimer: NodeJS.Timeout | null = null;
 
   constructor(options: GateOptions) {
@@ -157,25 +173,27 @@ export class Gate {
 
   /** Resolves when the timer runs in the kernel. If traffic passes through that slot, it is stopped first. */
   arm(group: GroupResources, slot: Slot, forMs: number): Promise<void> {
-    return this.#enqueue(async () => {
-      const rules = this.#installed();
+    return this.#changeGroup((rules, wallMs) => {
       const isOpen = this.#open.get(group.group) === slot;
-      const until = this.#wallMs() + forMs;
-      await this.#change([
-        ...(isOpen ? rules.shut(group) : []),
-        ...rules.arm(group, slot, Math.floor(forMs)),
-      ]);
-      if (isOpen) this.#open.delete(group.group);
-      this.#until.set(`${group.group} ${slot}`, until);
+      const until = wallMs() + forMs;
+      return {
+        commands: [...(isOpen ? rules.shut(group) : []), ...rules.arm(group, slot, Math.floor(forMs))],
+        done: () => {
+          if (isOpen) this.#open.delete(group.group);
+          this.#until.set(`${group.group} ${slot}`, until);
+        },
+      };
     });
   }
 
   /** Lets traffic in while the timer of this slot runs, ignoring the other slot. */
   open(group: GroupResources, slot: Slot): Promise<void> {
-    return this.#enqueue(async () => {
+    return this.#changeGroup((rules) => {
       this.#bypassed.delete(group.group);
-      await this.#change(this.#installed().open(group, slot, this.#until.get(`${group.group} ${slot}`) ?? 0));
-      this.#open.set(group.group, slot);
+      return {
+        commands: rules.open(group, slot, this.#until.get(`${group.group} ${slot}`) ?? 0),
+        done: () => this.#open.set(group.group, slot),
+      };
     });
   }
 
@@ -205,11 +223,12 @@ export class Gate {
 
   /** Lets nothing in, and ends both timers. */
   shut(group: GroupResources): Promise<void> {
-    return this.#enqueue(async () => {
-      const rules = this.#installed();
+    return this.#changeGroup((rules) => {
       this.#bypassed.delete(group.group);
-      await this.#change([...rules.shut(group), ...rules.disarm(group)]);
-      this.#open.delete(group.group);
+      return {
+        commands: [...rules.shut(group), ...rules.disarm(group)],
+        done: () => this.#open.delete(group.group),
+      };
     });
   }
 
@@ -245,12 +264,6 @@ export class Gate {
       this.#shell.close();
       return this.#turn;
     });
-  }
-
-  #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(work);
-    this.#queue = result.catch(() => {});
-    return result;
   }
 
   async #probe(): Promise<GateFeatures> {
@@ -360,6 +373,26 @@ export class Gate {
   #installed(): GateRules {
     if (this.#rules !== null) return this.#rules;
     throw new HostError("hands_gate_lost", "the gate was never installed: start the agent again");
+  }
+
+  async #changeAll(batch: readonly Waiting<GroupChange, void>[]): Promise<void> {
+    let now: number | undefined;
+    const wallMs = (): number => (now ??= this.#wallMs());
+    const changes = batch.map(({ request }) => request(this.#installed(), wallMs));
+    try {
+      await this.#change(changes.flatMap(({ commands }) => commands));
+    } catch (error) {
+      const isRefused = error instanceof HostError && error.code === "hands_gate_refused" && !error.cause;
+      if (!isRefused || batch.length === 1) throw error;
+      // One group's damaged rules must not cost the others their leases.
+      for (const half of [batch.slice(0, batch.length >> 1), batch.slice(batch.length >> 1)])
+        await this.#changeAll(half).catch((failure: unknown) => {
+          for (const { reject } of half) reject(failure);
+        });
+      return;
+    }
+    for (const change of changes) change.done();
+    for (const { resolve } of batch) resolve();
   }
 
   /** Runs one transaction, in order or not at all. */

@@ -51,8 +51,8 @@ export const HOST_CODES = {
     "find the host by the hardware address in the message",
   ],
   hands_address_doubtful: [
-    "the network answers for the address, but no host does; it was taken",
-    "proxy ARP or ARP suppression in the network causes this; if clients reach the wrong host, clear its ARP tables",
+    "the network answers for the address, but no host does, or the answer came late; it was taken",
+    "proxy ARP or ARP suppression in the network causes this; if clients reach the wrong host, clear its ARP tables. If the hardware address is a host's, remove the address there",
   ],
   hands_not_announced: [
     "the neighbours could not be told where an address is now",

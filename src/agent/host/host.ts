@@ -2,7 +2,7 @@
  * Carries out what the agent's core (core/agent) asks of its host, with the tools of Linux.
  */
 
-import type { HostConfig } from "../../config/host-config.js";
+import { type HostConfig, ownAddresses } from "../../config/host-config.js";
 import type { HookOrder } from "../../core/agent/contract.js";
 import type { HostFault } from "../../core/model/readiness.js";
 import type { StepOutcome } from "../../core/model/state.js";
@@ -14,6 +14,7 @@ import { runAgentHook } from "./hooks.js";
 import { HostError } from "./host-error.js";
 import { HostedGroup } from "./hosted-group.js";
 import { readInterfaces } from "./interface.js";
+import { prepareLauncher } from "./launcher.js";
 import { type HostedServices, servicesOf } from "./services.js";
 import { Watchdog } from "./watchdog.js";
 
@@ -81,6 +82,7 @@ export class LinuxHost implements Host {
       if (door !== undefined) group.adopt(door.untilMs);
       else if (!this.isBypassed(name)) group.start();
     }
+    if (this.#config.groups.flatMap(ownAddresses).length > 0) prepareLauncher();
     if (this.#watchdog === null) return { turn, doors, bypassed };
     await this.#watchdog.start();
     this.#feeding = setInterval(() => {

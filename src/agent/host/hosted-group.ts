@@ -10,14 +10,15 @@ import { type GroupResources, ownAddresses, type RouteAnnouncement } from "../..
 import type { Slot } from "../../core/agent/contract.js";
 import { Addresses } from "./addresses.js";
 import { Announcer } from "./announcer.js";
+import { type Enqueue, oneAtATime } from "./batches.js";
 import { BirdRoute } from "./bird.js";
 import { ExabgpRoute } from "./exabgp.js";
 import type { Gate } from "./gate.js";
 import { HostError } from "./host-error.js";
 import type { IsThere } from "./interface.js";
+import { ipBatch } from "./ip-shell.js";
 import { KeepalivedLease } from "./keepalived.js";
 import { hostMs, type Route, type RouteLease } from "./route.js";
-import { runTool } from "./tools.js";
 
 interface Armed {
   readonly forMs: number;
@@ -39,7 +40,7 @@ export class HostedGroup {
   readonly #armed = new Map<Slot, Armed>();
   /** Messages that were already reported. */
   #reported: ReadonlySet<string> = new Set();
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #enqueue: Enqueue = oneAtATime();
   /** What the last `open` still does behind the gate. */
   #behind: Promise<unknown> = Promise.resolve();
   /** What was opened; null after the gate was confirmed shut. */
@@ -82,7 +83,7 @@ export class HostedGroup {
       seen.isChecked = true;
       void this.#try(async () => {
         // An interface may have more names than the one that it is listed by.
-        const { output } = await runTool("ip", ["link", "show", "dev", missing.interface]);
+        const { output } = await ipBatch([`addr show to ${missing.address} dev ${missing.interface}`]);
         if (!/does not exist/.test(output)) return;
         seen.trouble = `${missing.address} has no interface here: ${missing.interface} is missing, or has another name now (see \`ip link\`)`;
         throw new HostError("hands_address_failed", seen.trouble);
@@ -134,10 +135,8 @@ export class HostedGroup {
       // flight.
       if (this.#lease === null && !this.#gate.isBypassed(this.#group.group)) {
         if (hostMs() < this.#answerByMs) this.#answerByMs = hostMs() + forMs * UNANSWERED_SHARE;
-        soon(() => {
-          this.#addresses.take(forMs).catch(() => {
-            // `open` will report it.
-          });
+        this.#addresses.take(forMs, hostMs() < this.#answerByMs).catch(() => {
+          // `open` will report it.
         });
       }
     });
@@ -169,7 +168,8 @@ export class HostedGroup {
       this.#lease = null;
       this.#answerByMs = Number.POSITIVE_INFINITY;
     });
-    void this.#enqueue(() => new Promise<void>((resolve) => soon(() => resolve(this.#release()))));
+    // The report that the gate is shut goes first.
+    void this.#enqueue(() => new Promise<void>((resolve) => setImmediate(() => resolve(this.#release()))));
     return shut;
   }
 
@@ -202,11 +202,8 @@ export class HostedGroup {
       result.status === "rejected" ? [asHostError(result.reason)] : (result.value ?? []),
     );
     // A renewal does not wait for this, and may have been overtaken by a `close`.
-    if (this.#isServing && (isNew || this.#addresses.held.length !== this.#announcer.count)) {
-      soon(() => {
-        if (this.#isServing) this.#announcer.announce(this.#addresses.held);
-      });
-    }
+    if (this.#isServing && (isNew || this.#addresses.held.length !== this.#announcer.count))
+      this.#announcer.announce(this.#addresses.held);
     // An address added by an operator also serves, guarded by the gate; it is only reported.
     const blocking = errors.filter(
       ({ code }) => code !== "hands_address_foreign" && code !== "hands_address_doubtful",
@@ -237,17 +234,6 @@ export class HostedGroup {
       this.#onProblem(asHostError(error));
     }
   }
-
-  #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(work);
-    this.#queue = result.catch(() => {});
-    return result;
-  }
-}
-
-/** Defers work until waiting callers have resumed: starting a program blocks this process for milliseconds. */
-function soon(work: () => void): void {
-  setImmediate(work);
 }
 
 function routeOf(route: RouteAnnouncement): Route {

@@ -6,11 +6,15 @@ import { isIPv6 } from "node:net";
 import type { VirtualAddress } from "../../config/host-config.js";
 import { ipv6Hex } from "../../core/base/ipv6.js";
 import type { HostError } from "./host-error.js";
-import { hasNeighbours, isJustUp } from "./interface.js";
-import { ipBatch, ipShow, runTool } from "./tools.js";
+import { hardwareAddresses, hasNeighbours, isJustUp } from "./interface.js";
+import { ipBatch, ipShow } from "./ip-shell.js";
+import { type Launched, launch } from "./launcher.js";
 
 /** How long to wait for neighbours to answer; on one network it takes about a millisecond. */
 const ANSWER_MS = 100;
+/** The same where a preflight check has found no stranger, and for how long that finding counts. */
+const BRIEF_MS = 10;
+const UNCONTESTED_MS = 120_000;
 /** Maximum wait for an interface that has just come up, and the polling interval. */
 const UP_MS = 3000;
 const POLL_MS = 50;
@@ -31,9 +35,58 @@ export interface Owner {
   readonly isAlive: boolean | null;
 }
 
+export interface Answer {
+  /** In `plain` form. */
+  readonly address: string;
+  readonly hardware: string;
+}
+
+/** By place: when a preflight check last heard nobody but the primary's hosts (`performance.now()`). */
+const uncontestedAt = new Map<string, number>();
+/** An `ip` that does not know this word exits, so it is not tried again. */
+let knowsUse = true;
+
+function placeOf({ address, interface: device }: VirtualAddress): string {
+  return `${address} dev ${device}`;
+}
+
+/** Whether a brief wait is enough. Never for IPv6: the kernel discards late answers once it has the address itself. */
+export function isUncontested(one: VirtualAddress): boolean {
+  if (!hasNeighbours(one.interface)) return true;
+  const at = uncontestedAt.get(placeOf(one));
+  return at !== undefined && performance.now() < at + UNCONTESTED_MS && !isIPv6(one.address);
+}
+
+/** The preflight check: who answers, other than the `expected` hardware addresses. */
+export async function findStrangers(
+  addresses: readonly VirtualAddress[],
+  expected: readonly string[],
+): Promise<Answer[]> {
+  const asked = await withoutStatic(addresses);
+  await probe(asked, ANSWER_MS);
+  const strangers = await answersFor(asked, expected);
+  for (const one of asked)
+    if (!strangers.some(({ address }) => address === plain(one.address)))
+      uncontestedAt.set(placeOf(one), performance.now());
+  return strangers;
+}
+
+/** After a brief `askNeighbours`: waits the full time, and returns who has answered by then. */
+export async function lateAnswers(addresses: readonly VirtualAddress[]): Promise<Answer[]> {
+  await pause(ANSWER_MS);
+  const answers = await answersFor(addresses.filter((one) => hasNeighbours(one.interface)));
+  // By now the network may have reflected this host's own announcement.
+  return answers.filter(({ hardware }) => !hardwareAddresses().includes(hardware));
+}
+
 /** The owner of each address, keyed by its `plain` form. */
-export async function askNeighbours(addresses: readonly VirtualAddress[]): Promise<Map<string, Owner>> {
-  const owners = await whoAnswers(addresses);
+export async function askNeighbours(
+  addresses: readonly VirtualAddress[],
+  isBrief: boolean,
+): Promise<Map<string, Owner>> {
+  const asked = addresses.filter((one) => hasNeighbours(one.interface));
+  await probe(asked, isBrief ? BRIEF_MS : ANSWER_MS);
+  const owners = await answersFor(asked);
   return new Map(
     await Promise.all(
       owners.map(async ({ address, hardware }) => {
@@ -45,30 +98,32 @@ export async function askNeighbours(addresses: readonly VirtualAddress[]): Promi
   );
 }
 
-/** The hardware address that answers first, for each address (in `plain` form) for which one does. */
-export async function whoAnswers(
-  addresses: readonly VirtualAddress[],
-): Promise<{ readonly address: string; readonly hardware: string }[]> {
-  const asked = addresses.filter((one) => hasNeighbours(one.interface));
+/** The first answer to each probe, unless it was `expected`. Such an address is no longer uncontested. */
+async function answersFor(
+  asked: readonly VirtualAddress[],
+  expected: readonly string[] = [],
+): Promise<Answer[]> {
   if (asked.length === 0) return [];
-  await probe(asked);
-  return ipShow(
-    asked.map(({ address, interface: device }) => `neigh show to ${address} dev ${device}`),
+  const answers = await ipShow(
+    asked.map((one) => `neigh show to ${placeOf(one)}`),
     (neighbours: readonly Neighbour[]) =>
       neighbours.flatMap(({ dst, lladdr }) =>
-        lladdr === undefined ? [] : [{ address: plain(dst), hardware: String(lladdr) }],
+        lladdr === undefined || expected.includes(lladdr)
+          ? []
+          : [{ address: plain(dst), hardware: String(lladdr) }],
       ),
   );
+  for (const one of asked)
+    if (answers.some(({ address }) => address === plain(one.address))) uncontestedAt.delete(placeOf(one));
+  return answers;
 }
 
 /** The addresses without a static neighbour entry; probing would replace such an entry. */
-export async function withoutStatic(
-  addresses: readonly VirtualAddress[],
-): Promise<readonly VirtualAddress[]> {
+async function withoutStatic(addresses: readonly VirtualAddress[]): Promise<readonly VirtualAddress[]> {
   const asked = addresses.filter((one) => hasNeighbours(one.interface));
   if (asked.length === 0) return [];
   const fixed = await ipShow(
-    asked.map(({ address, interface: device }) => `neigh show to ${address} dev ${device} nud all`),
+    asked.map((one) => `neigh show to ${placeOf(one)} nud all`),
     (neighbours: readonly Neighbour[]) =>
       neighbours.flatMap(({ dst, state = [] }) =>
         state.includes("PERMANENT") || state.includes("NOARP") ? [plain(dst)] : [],
@@ -78,25 +133,24 @@ export async function withoutStatic(
 }
 
 /** Probes the network and waits for the replies. */
-async function probe(asked: readonly VirtualAddress[]): Promise<void> {
+async function probe(asked: readonly VirtualAddress[], waitMs: number): Promise<void> {
+  if (asked.length === 0) return;
   const ipv6 = asked.filter(({ address }) => isIPv6(address));
   const endAt = performance.now() + UP_MS;
   while (ipv6.some((one) => isJustUp(one.interface)) && performance.now() < endAt) await pause(POLL_MS);
-  const place = (one: VirtualAddress): string => `neigh replace ${one.address} dev ${one.interface}`;
   // A stale entry would pass for an answer. (`neigh del` of a missing entry aborts the whole batch.)
-  const { output } = await ipBatch([
-    ...asked.map((one) => `${place(one)} nud none`),
-    ...asked.map((one) => `${place(one)} use`),
-  ]);
+  const lines = (knowsUse ? ["nud none", "use"] : ["nud none"]).flatMap((what) =>
+    asked.map((one) => `neigh replace ${placeOf(one)} ${what}`),
+  );
+  if (/"use" is a garbage/.test((await ipBatch(lines)).output)) knowsUse = false;
+  if (knowsUse) return pause(waitMs);
   // Before 5.16 `ip` does not know `use`. The kernel learns from replies to other programs too.
-  if (/"use" is a garbage/.test(output)) {
-    for (const { address, interface: device } of asked) {
-      const asking = isIPv6(address)
-        ? runTool("ndptool", ["-t", "ns", "-T", address, "-i", device, "send"])
-        : runTool("arping", ["-q", "-D", "-c", "1", "-w", "1", "-I", device, address]);
-      // A missing program is reported when the address is announced.
-      asking.catch(() => {});
-    }
+  for (const { address, interface: device } of asked) {
+    const asking = isIPv6(address)
+      ? launch(["ndptool", "-t", "ns", "-T", address, "-i", device, "send"])
+      : launch(["arping", "-q", "-D", "-c", "1", "-w", "1", "-I", device, address]);
+    // A missing program is reported when the address is announced.
+    asking.catch(() => {});
   }
   await pause(ANSWER_MS);
 }
@@ -124,14 +178,14 @@ export async function answersDirectly(one: VirtualAddress): Promise<boolean> {
   return answer?.exitCode === 0 && /\bttl=(64|128|255)\b/.test(answer.output);
 }
 
-function ping({ address, interface: device }: VirtualAddress): ReturnType<typeof runTool> {
-  return runTool("ping", ["-c", "1", "-W", "1", "-I", device, address]);
+function ping({ address, interface: device }: VirtualAddress): Promise<Launched> {
+  return launch(["ping", "-c", "1", "-W", "1", "-I", device, address]);
 }
 
 /** Whether this host reaches the address on that interface without a gateway, from an address of its own. */
 export async function isNear({ address, interface: device }: VirtualAddress): Promise<boolean> {
-  const { exitCode, output } = await runTool("ip", ["route", "get", "fibmatch", address, "oif", device]);
-  return exitCode === 0 && !/ via /.test(output);
+  const { hasFailed, output } = await ipBatch([`route get fibmatch ${address} oif ${device}`]);
+  return !hasFailed && !/"gateway":|"via":| via /.test(output);
 }
 
 function pause(ms: number): Promise<void> {

@@ -65,7 +65,7 @@ export interface Holders {
   readonly hardware: readonly string[] | null;
 }
 
-/** Number of addresses checked by one run of `ip`. */
+/** Number of addresses checked by one request to `ip`. */
 const BATCH = 64;
 /** Interval between searches for an unlisted interface under its other names; each starts a process. Unit: ms. */
 const OTHER_NAMES_MS = 20_000;
@@ -193,7 +193,7 @@ export function toolChecks(groups: readonly GroupResources[]): Check[] {
   );
 }
 
-/** Each check starts a few processes for a batch of addresses. */
+/** Each check covers a batch of addresses. */
 export function addressChecks(groups: readonly GroupResources[], holders: Holders): Check[] {
   const all = groups.flatMap((group) => ownAddresses(group).map((one) => [one, group] as const));
   return Array.from({ length: Math.ceil(all.length / BATCH) }, (_, at) =>

@@ -3,7 +3,7 @@
  *
  * The checks are divided among a few queues. A queue runs one check at a time and a limited number per round, and
  * resumes there in the next round. So the idle cost is bounded however many groups there are, and a hung file system
- * blocks only one queue and one thread. Nothing here shares a queue or a process with lease renewal.
+ * blocks only one queue and one thread. Nothing here shares a queue or a process with the gate.
  */
 
 import type { HostConfig, ProcessWatch } from "../../config/host-config.js";
@@ -39,6 +39,8 @@ const STUCK_MS = 120_000;
 const WRITE_STUCK_MS = 10_000;
 /** Maximum number of checks per round. */
 const QUICK_CHECKS = 32;
+/** The same for batches of addresses; each address takes one of the 1,024 entries of the neighbour table. */
+const ADDRESS_BATCHES = 4;
 
 export interface PreflightOptions extends Omit<HostConfig, "watchdog"> {
   readonly dataDir: string;
@@ -89,7 +91,7 @@ export class HostPreflight {
     const queue = (checks: readonly Check[], perRound: number, everyMs: number): Queue => {
       return { checks, perRound, everyMs, next: 0, dueAt: 0, running: null };
     };
-    this.#addresses = queue(addressChecks(groups, this.#holders), 1, SLOW_MS);
+    this.#addresses = queue(addressChecks(groups, this.#holders), ADDRESS_BATCHES, SLOW_MS);
     this.#rehearsals = queue(
       rehearsalChecks(options, this.#holders, this.#stopping.signal),
       QUICK_CHECKS,

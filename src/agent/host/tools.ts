@@ -1,7 +1,7 @@
 /** The few programs besides `nft` that change a host or query it. Each runs to completion, with a timeout. */
 import { baseEnvironment, type CommandResult, runCommand } from "../../io/exec/run-command.js";
 import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
-import { HostError } from "./host-error.js";
+import { firstLine, HostError } from "./host-error.js";
 
 /** The package of each program, as named by Debian, its derivatives and most other distributions. */
 export const TOOL_PACKAGES = {
@@ -35,41 +35,29 @@ export function tryTool(
  */
 export async function runTool(tool: Tool, args: readonly string[], stdinText = ""): Promise<CommandResult> {
   const result = await tryTool(tool, args, stdinText);
-  if (result.timedOut) throw toolFailed(tool, args, `did not end within ${TOOL_MS_MAX} ms`);
-  if (result.spawnError === null) return result;
-  const { code } = result.spawnError;
-  throw new HostError(
+  if (result.timedOut) throw toolFailed([tool, ...args], `${tool} did not end within ${TOOL_MS_MAX} ms`);
+  if (result.spawnError !== null) throw noTool(tool, result.spawnError.code);
+  return result;
+}
+
+/** Whether a shell's exit status means that it could not start the program. */
+export function isNotStarted(status: number): boolean {
+  return status === 126 || status === 127;
+}
+
+/** `said`: an error code, or the message of a shell, whose line number is left out because it varies. */
+export function noTool(tool: Tool, said: string): HostError {
+  const why = firstLine(said).replace(/^.*?\d+: (?:exec: )?/, "");
+  return new HostError(
     "hands_no_tool",
-    `${tool} could not be started (${code}): install the package ${TOOL_PACKAGES[tool]}, and make sure that PATH has its directory`,
+    `${tool} could not be started (${why}): install the package ${TOOL_PACKAGES[tool]}, and make sure that PATH has its directory`,
   );
 }
 
-/** Every line is tried, even after one fails. */
-export function ipBatch(lines: readonly string[]): Promise<CommandResult> {
-  return runTool("ip", ["-force", "-batch", "-"], `${lines.join("\n")}\n`);
-}
-
-/**
- * Queries only the given items (a host may have thousands of addresses and neighbours), and passes the parsed lists to
- * `read`. Rejects with `hands_tool_failed` when the output is unusable.
- */
-export async function ipShow<T, R>(lines: readonly string[], read: (shown: readonly T[]) => R): Promise<R> {
-  const args = ["-force", "-json", "-batch", "-"];
-  const { output, outputCut } = await runTool("ip", args, `${lines.join("\n")}\n`);
-  if (outputCut) throw toolFailed("ip", args, `printed more than ${TOOL_OUTPUT_BYTES_MAX} bytes`);
-  // One list for each command. Errors, such as a missing interface, are on lines of their own.
-  const lists = output.split("\n").filter((line) => line.startsWith("["));
-  // Parsing a flood of small lists would delay the renewal of leases.
-  if (lists.length > lines.length)
-    throw toolFailed("ip", args, `printed ${lists.length} lists, but was asked for ${lines.length}`);
-  try {
-    return read(lists.flatMap((line) => JSON.parse(line) as T[]));
-  } catch (error) {
-    throw toolFailed("ip", args, `printed unreadable output (${String(error)})`, error);
-  }
-}
-
-function toolFailed(tool: Tool, args: readonly string[], what: string, cause?: unknown): HostError {
-  const message = `${tool} ${what}: to see why, run \`${[tool, ...args].join(" ")}\` by hand`;
-  return new HostError("hands_tool_failed", message, cause);
+export function toolFailed(command: readonly string[], what: string, cause?: unknown): HostError {
+  return new HostError(
+    "hands_tool_failed",
+    `${what}: to see why, run \`${command.join(" ")}\` by hand`,
+    cause,
+  );
 }

@@ -28,7 +28,7 @@ export const NOTE_BYTES_MAX = 4 * 1024 * 1024;
 /** Output of `ip`, `arping` or `ping`. Ten addresses and their neighbours take 10 KB. Unit: bytes. */
 export const TOOL_OUTPUT_BYTES_MAX = 1024 * 1024;
 
-/** Run time of `ip`, `arping` or `ping`. Those that wait for a reply get a timeout of one second. Unit: ms. */
+/** Time for a response from `ip`, `arping` or `ping`. The last two wait one second for a reply. Unit: ms. */
 export const TOOL_MS_MAX = 3000;
 
 /** Length of a response from `nft`. The longest lists the gate, with about 2,000 per group. Unit: characters. */

@@ -145,6 +145,7 @@ test("an address that a person put on is neither changed nor removed, and he is 
   for (const slot of [1, 0, 1] as const) await agent.serve({ slot, forMs: LONG_MS, fresh: false });
   assert.equal(agent.problems.filter(({ code }) => code === "hands_address_foreign").length, 1);
   await agent.call("close");
+  await agent.call("idle");
   assert.match(addressesOf(1), /10\.77\.0\.50\/32 scope global eth0\n\s+valid_lft forever/);
   assert.doesNotMatch(addressesOf(1), /fd77::50/, "ours is gone");
   await agent.call("stop");
@@ -181,6 +182,7 @@ test("a renewal prolongs the lifetime, and without one the kernel removes the ad
     /10\.77\.0\.50[^\n]*\n\s+valid_lft (5\d\d|60\d)sec/.test(addressesOf(1)),
   );
   await agent.serve({ slot: 0, forMs: 1000, fresh: false });
+  await agent.call("idle");
   agent.process.kill("SIGSTOP");
   await until("the kernel has removed both", () => !/10\.77\.0\.50|fd77::50/.test(addressesOf(1)));
 });

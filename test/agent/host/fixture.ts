@@ -18,11 +18,14 @@ export interface Call {
     | "close"
     | "bypass"
     | "trouble"
+    | "idle"
+    | "preflight"
     | "announce"
     | "hook"
     | "stop"
     | "leave"
     | "inherit";
+  /** `*`: all groups at once. */
   readonly group?: string;
   readonly slot?: Slot;
   readonly forMs?: number;

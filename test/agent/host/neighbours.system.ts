@@ -63,9 +63,8 @@ test("an ip that does not know `use` asks all the same (iproute2 before 5.16)", 
   const ip = execFileSync("sh", ["-c", "command -v ip"], { encoding: "utf8" }).trim();
   // The old program ends a batch at the first word that it does not know.
   const old = `case "$*" in *-batch*) ;; *) exec ${ip} "$@" ;; esac
-lines=$(cat)
-echo "$lines" | sed '/ use$/,$d' | ${ip} "$@" || exit
-case "$lines" in *" use"*) echo 'Error: either "to" is duplicate, or "use" is a garbage.' >&2; exit 255 ;; esac`;
+sed -u '/ use$/{s/use$/unknown/;q}' | ${ip} "$@" 2>&1 | sed -u 's/"unknown"/"use"/'
+exit 255`;
   await refuses(t, front(t, "ip", old));
 });
 

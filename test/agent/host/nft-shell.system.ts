@@ -8,10 +8,10 @@ import { gateFeatures } from "../../../src/agent/host/gate-features.js";
 import { NftShell } from "../../../src/agent/host/nft-shell.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 
-test("after so many lines another process answers, and what was asked is kept for nobody", {
+test("after so much input another process answers, and what was asked is kept for nobody", {
   skip: skipWithoutNetns(),
 }, async () => {
-  const shell = new NftShell(2);
+  const shell = new NftShell(30);
   const kept = join(homedir(), ".nft.history");
   const history = (): string => (existsSync(kept) ? readFileSync(kept, "utf8") : "");
   const before = history();

@@ -11,6 +11,7 @@ import { type TestContext, test } from "node:test";
 import { Addresses } from "../../../src/agent/host/addresses.js";
 import { BirdRoute } from "../../../src/agent/host/bird.js";
 import { HostError } from "../../../src/agent/host/host-error.js";
+import { launch } from "../../../src/agent/host/launcher.js";
 import { NftShell } from "../../../src/agent/host/nft-shell.js";
 import {
   HOST_MESSAGE_MAX,
@@ -52,12 +53,14 @@ async function failure(work: Promise<unknown>): Promise<HostError> {
 
 const ADDRESSES = [{ address: "192.0.2.10", prefix: 24, interface: "eth0" }];
 /** What `ip` does when it is asked what is there; and it notes what it is told to do. */
-const ip = (answer: string): string => `case "$*" in *-json*) ${answer};; *) cat >> "$HERE/told";; esac`;
+const ip = (answer: string): string =>
+  `read -r line; case "$line" in *show*) ${answer};; *) echo "$line" >> "$HERE/told";; esac`;
 
 const answers: readonly (readonly [string, string, RegExp])[] = [
-  ["never ends", "exec sleep 60", /^ip did not end within 3000 ms: to see why, run `ip -force -json/],
-  ["never stops talking", `exec yes '[{"ifname":"eth0"}]'`, /^ip did not end within/],
-  ["says too much", `head -c ${2 * TOOL_OUTPUT_BYTES_MAX} /dev/zero`, /^ip printed more than \d+ bytes/],
+  ["never ends", "exec sleep 60", /^ip gave no answer within 3000 ms: to see why, run `ip -force -json/],
+  ["never stops talking", `exec yes '[{"ifname":"eth0"}]'`, /^the output of ip is too long/],
+  ["says too much", `head -c ${2 * TOOL_OUTPUT_BYTES_MAX} /dev/zero`, /^the output of ip is too long/],
+  ["is killed", "kill $$", /^ip ended: no output/],
   ["breaks off", `echo '[{"ifname"'`, /^ip printed unreadable output/],
   ["says what it never said", `echo '[{"addr_info":5}]'`, /^ip printed unreadable output/],
   ["floods with lists", "yes '[]' | head -n 1000", /^ip printed 1000 lists, but was asked for 1:/],
@@ -68,7 +71,7 @@ for (const [what, answer, expected] of answers) {
     slowClock(t);
     const folder = stand(t, "ip", ip(`: > "$HERE/started"; ${answer}`));
     const failing = failure(new Addresses(ADDRESSES).start());
-    if (what.startsWith("never")) {
+    if (what === "never ends") {
       await until("ip runs", () => existsSync(join(folder, "started")));
       t.mock.timers.tick(TOOL_MS_MAX);
     }
@@ -81,9 +84,43 @@ for (const [what, answer, expected] of answers) {
 
 test("with an ip that answers, what an earlier run left is taken off", async (t) => {
   slowClock(t);
-  const folder = stand(t, "ip", ip(`echo '[{"ifname":"eth0","addr_info":[]}]'`));
+  const folder = stand(
+    t,
+    "ip",
+    ip(`echo '[{"ifname":"eth0","addr_info":[{"local":"192.0.2.10","prefixlen":32,"valid_life_time":3}]}]'`),
+  );
   await new Addresses(ADDRESSES).start();
   assert.match(readFileSync(join(folder, "told"), "utf8"), /addr del 192\.0\.2\.10\/32 dev eth0/);
+});
+
+test("an interface name that ip would misread never reaches it", async (t) => {
+  const folder = stand(t, "ip", `: > "$HERE/started"`);
+  for (const name of ["eth0#1", '"eth0"', "eth0\\", "eth0\naddr"]) {
+    const error = await failure(
+      new Addresses([{ address: "192.0.2.10", prefix: 24, interface: name }]).start(),
+    );
+    assert.match(error.message, /^ip would misread/);
+  }
+  assert.equal(existsSync(join(folder, "started")), false);
+});
+
+test("programs that share a shell get their arguments as written, and each has its own result", async (t) => {
+  slowClock(t);
+  stand(t, "ping", `printf %s "$2"; exit "$1"`);
+  const odd = "a'; echo $HOME `echo b` \\n *\n#";
+  const [first, second, missing] = await Promise.all([
+    launch(["ping", "0", odd]),
+    launch(["ping", "2", ""]),
+    failure(launch(["ping", "127", "/bin/sh: 12: exec: ping: not found"])),
+  ]);
+  assert.deepEqual(
+    [first, second],
+    [
+      { exitCode: 0, output: odd },
+      { exitCode: 2, output: "" },
+    ],
+  );
+  assert.match(missing.message, /^ping could not be started \(ping: not found\): install/);
 });
 
 test("an nft that never stops talking is ended, and the next one is asked", async (t) => {

@@ -3,6 +3,7 @@
  * holds while the agent is stopped or killed can only be seen from outside. fixture.ts speaks with it.
  */
 import { createInterface } from "node:readline";
+import { unexpectedOwnerFaults } from "../../../src/agent/host/checks.js";
 import type { HostNote } from "../../../src/agent/host/contract.js";
 import { LinuxHost } from "../../../src/agent/host/host.js";
 import { hostMs } from "../../../src/agent/host/route.js";
@@ -12,12 +13,14 @@ import { epoch } from "../../../src/core/base/ids.js";
 import type { Call, Said } from "./fixture.js";
 
 const say = (said: Said): void => void process.stdout.write(`${JSON.stringify(said)}\n`);
-const host = new LinuxHost(JSON.parse(process.argv[2] ?? "") as HostConfig, (group, error) =>
+const config = JSON.parse(process.argv[2] ?? "") as HostConfig;
+const host = new LinuxHost(config, (group, error) =>
   say({ kind: "problem", group, code: error.code, message: error.message }),
 );
 
 async function carryOut(call: Call): Promise<unknown> {
   const { group = "web", slot = 0 } = call;
+  if (group === "*") return Promise.all(config.groups.map((one) => carryOut({ ...call, group: one.group })));
   switch (call.verb) {
     case "start": {
       const { turn, doors } = await host.start(call.fresh === true ? [group] : []);
@@ -41,6 +44,13 @@ async function carryOut(call: Call): Promise<unknown> {
       return host.close({ group, reason: "the test says so" });
     case "bypass":
       return host.bypass({ group });
+    case "idle":
+      return host.idle();
+    case "preflight":
+      return unexpectedOwnerFaults(
+        config.groups.flatMap(({ addresses }) => addresses),
+        [],
+      );
     case "trouble":
       return host.troubles().get(group);
     case "announce":
