@@ -35,6 +35,8 @@ export function watchPlans(world: World): void {
     const old = was.plan;
     if (plan === null) return;
     const what = `${plan.kind} of ${id} to ${plan.to}, epoch ${plan.epoch}`;
+    if (plan.status === "done" && plan.aborted != null)
+      throw new Violation("S6 AbortIsObeyed", `${what} is done, although it was stopped`);
     const isRouted = now.routed !== null && now.routed.epoch !== was.routed?.epoch;
     const names = world.outside.changes.some(
       ({ group, record }) => group === id && record.epoch === now.routed?.epoch,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Violation } from "../../sim/violation.js";
 import { siteId } from "../../src/core/base/ids.js";
 import { targetKey } from "../../src/core/model/config.js";
-import { Scene, scenario } from "./failsafe-fixture.js";
+import { Scene, scenario, withGroups } from "./failsafe-fixture.js";
 
 function failService(scene: Scene): void {
   scene.world.outside.set(targetKey("shop", siteId("a"), "web"), "refused");
@@ -65,4 +65,50 @@ scenario("a failover does not wait for the standby's next regular report", (seed
   scene.world.run(100);
   failService(scene);
   scene.until("the failover is decided", () => scene.group()?.plan?.kind === "failover", renewEveryMs / 2);
+});
+
+scenario("an abort that is on its way when the last step ends is obeyed", (seed) => {
+  const scene = new Scene(
+    seed,
+    {},
+    withGroups((group) => ({ ...group, announce: [] })),
+  ).begin();
+  const { world } = scene;
+  const deliver = world.input.bind(world);
+  world.input = (process, incarnation, input) => {
+    if (input.kind === "actuated" && input.key.step === "verify") {
+      world.input = deliver;
+      const request = { kind: "abort", group: "shop", by: "ann", reason: "" } as const;
+      deliver(process, incarnation, { kind: "request", id: "abort", request });
+    }
+    deliver(process, incarnation, input);
+  };
+  scene.switchover("b");
+  scene.until("the move is rolled back", () => scene.group()?.plan?.kind === "rollback");
+  scene.movesTo("a");
+});
+
+scenario("a transfer of leadership waits for a failover that has only just been proposed", (seed) => {
+  const withSlowFence = withGroups((group) => ({
+    ...group,
+    fence: { kind: "exec", hook: { ...(group.promote ?? assert.fail()), timeoutMs: 30_000 } },
+  }));
+  const scene = new Scene(seed, { agents: 0 }, withSlowFence);
+  const { world } = scene;
+  scene.until("the group has a primary", () => scene.group()?.plan?.status === "done");
+  world.run(3000);
+  const leader = scene.leader();
+  let isProposed = false;
+  world.watch({
+    onEffect: (_, effect) => {
+      isProposed ||=
+        effect.kind === "persist" &&
+        effect.entries.some(({ data }) => Buffer.from(data).includes('"decide"'));
+    },
+  });
+  failService(scene);
+  scene.until("a failover is proposed", () => isProposed);
+  const to = world.processes.find((one) => one !== leader)?.id ?? assert.fail();
+  world.request(leader, { kind: "transfer", to }, () => undefined);
+  scene.until("b has the ticket", () => scene.group()?.ticket.site === "b", 5000);
 });

@@ -19,6 +19,7 @@ import { isUnreadable, lacksMeans, type StepName } from "../model/step.js";
 import { TRIES_OF_ONE, whoTried } from "../model/turns.js";
 import type { ProgressStatus } from "../raft/types.js";
 import type { Origin, PendingRequests } from "./pending-requests.js";
+import { ANY_DECISION } from "./proposals.js";
 import { StrandedWitnesses } from "./stranded.js";
 import type { WitnessContext } from "./witness-context.js";
 
@@ -125,8 +126,8 @@ export class LeadershipTransfer {
   private startRequested(): void {
     const { requested } = this;
     if (requested?.isWaiting !== true) return;
-    const { raft, state, monoMs, timings, isLeader } = this.context;
-    if (isLeader && monoMs < requested.deadlineMonoMs && progressingGroups(state.groups).length > 0) return;
+    const { raft, monoMs, timings, isLeader } = this.context;
+    if (isLeader && monoMs < requested.deadlineMonoMs && this.hasProgressingPlan()) return;
     this.requested = { ...requested, isWaiting: false, deadlineMonoMs: monoMs + 2 * timings.electionMaxMs };
     const node = raft.nodeOf(requested.to);
     if (isLeader && node !== null) raft.node.transferLeader(node);
@@ -173,11 +174,11 @@ export class LeadershipTransfer {
 
   /** `relay` has passed this leader a view that `witness` made under an older configuration. */
   onOutdatedView(witness: WitnessId, configVersion: number, relay: WitnessId): void {
-    const { raft, state, monoMs } = this.context;
+    const { raft, monoMs } = this.context;
     const progress = raft.status().progress.find(({ id }) => id === raft.nodeOf(witness));
     if (progress === undefined || progress.active || progress.isLearner) return;
     if (!this.stranded.onView(witness, configVersion, monoMs)) return;
-    if (this.isTransferBarred() || progressingGroups(state.groups).length > 0) return;
+    if (this.isTransferBarred() || this.hasProgressingPlan()) return;
     const successor = this.candidates().find(({ id }) => id === raft.nodeOf(relay));
     if (successor === undefined) return;
     this.stranded.onTransfer(witness, monoMs);
@@ -288,8 +289,7 @@ export class LeadershipTransfer {
       lookup(lookup(state.witnesses, witness ?? "")?.preflights ?? {}, group.id);
     const isHindered = (report: RecordedPreflight | undefined): boolean =>
       currentFaults(report, group).some(({ step, stops }) => step === "route" && stops === "this_witness");
-    if (!isHindered(reportOf(self)) || this.isTransferBarred() || progressingGroups(state.groups).length > 0)
-      return;
+    if (!isHindered(reportOf(self)) || this.isTransferBarred() || this.hasProgressingPlan()) return;
     const able = this.candidates().filter(({ id }) => {
       const report = reportOf(raft.witnessOf(id));
       return report?.checked === true && !isHindered(report);
@@ -304,6 +304,15 @@ export class LeadershipTransfer {
     return report?.faults.some((fault) => fault.step === step && fault.stops === "this_witness") === true;
   }
 
+  /** A decision counts before it is applied, since its entry may already begin a hook (look-ahead.ts). */
+  private hasProgressingPlan(exceptOf?: string): boolean {
+    const { context } = this;
+    return (
+      context.isProposed(ANY_DECISION) ||
+      progressingGroups(context.state.groups).some((id) => id !== exceptOf)
+    );
+  }
+
   private isTransferBarred(): boolean {
     const { raft } = this.context;
     return this.requested !== null || raft.changeRunning || raft.status().leadTransferee !== NO_NODE;
@@ -314,10 +323,10 @@ export class LeadershipTransfer {
    * announcement never forces one: the next leader would have to wait out whatever is running here.
    */
   private isBusyWithOthers(group: string, failed: StepRecord): boolean {
-    const { state, moment } = this.context;
+    const { moment } = this.context;
     if (failed.step !== "announce" && moment.nowMs - (failed.finishedAtMs ?? 0) >= OTHER_PLANS_WAIT_MS)
       return false;
-    return progressingGroups(state.groups).some((id) => id !== group);
+    return this.hasProgressingPlan(group);
   }
 
   /** Whether the witness has been neither silent nor paused for `SETTLED_MS`. */

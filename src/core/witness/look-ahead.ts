@@ -11,15 +11,19 @@ import { currentStep, runningPlan } from "../model/group.js";
 import type { GroupState } from "../model/state.js";
 import { isPlanned } from "../model/together.js";
 import { apply } from "../state-machine/apply.js";
+import { ANY_REQUEST } from "./proposals.js";
 import type { WitnessContext } from "./witness-context.js";
 
 /** The group's state after the command, if its plan can continue without waiting for the commit; otherwise null. */
 export function lookAhead(
-  { state, moment, self }: Pick<WitnessContext, "state" | "moment" | "self">,
+  context: Pick<WitnessContext, "state" | "moment" | "self" | "isProposed">,
   group: GroupState,
   command: Command,
 ): GroupState | null {
   if (groupOfCommand(command) !== group.id) return null;
+  // A pending abort, or a switchover with the same epoch, would make the prediction wrong without failing the commands.
+  if (context.isProposed(ANY_REQUEST)) return null;
+  const { state, moment, self } = context;
   const applied = apply(
     { ...state, groups: { [group.id]: group }, history: [] },
     { index: logIndex(state.appliedIndex + 1), term: state.appliedTerm },

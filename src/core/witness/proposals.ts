@@ -7,6 +7,11 @@
  */
 import type { LogIndex } from "../base/ids.js";
 
+/** Pending while an operator's write is. */
+export const ANY_REQUEST = "any request";
+/** Pending while a plan has been proposed that the state does not show yet. */
+export const ANY_DECISION = "any decision";
+
 export class Proposals {
   private readonly indexByKey = new Map<string, LogIndex>();
 

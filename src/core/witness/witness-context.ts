@@ -17,7 +17,7 @@ import type { StateType } from "../raft/types.js";
 import { confChangeOf } from "../state-machine/apply-members.js";
 import { ClusterClock } from "./cluster-clock.js";
 import type { Effect, PeerMessage } from "./contract.js";
-import { Proposals } from "./proposals.js";
+import { ANY_DECISION, ANY_REQUEST, Proposals } from "./proposals.js";
 import type { Replica } from "./replica.js";
 
 export interface WitnessOptions {
@@ -179,9 +179,8 @@ export class WitnessContext {
       changes.length === 0 ? this.raft.propose(envelope) : this.raft.proposeChange(envelope, changes);
     if (result.kind === "refused") return false;
     this.proposals.add(key, result.index);
-    // A rival decision would be refused, but the commands that follow it (look-ahead.ts) would fit this plan's epoch.
-    for (const one of command.kind === "decide_together" ? command.decisions : [command])
-      if (one.kind === "decide") this.proposals.add(`group ${one.group}`, result.index);
+    if (request !== null && command.kind !== "noop") this.proposals.add(ANY_REQUEST, result.index);
+    if (command.kind === "decide") this.proposals.add(ANY_DECISION, result.index);
     return true;
   }
 }

@@ -588,7 +588,7 @@ export const FAILSAFE: readonly Mutant[] = [
     from: "own",
     breaks: "a planned move is checked first",
     scenario: quick("keeps its own precheck"),
-    edits: [witness("witness-context", 'one.kind === "decide"', "false")],
+    edits: [witness("witness-context", 'command.kind !== "noop"', 'command.kind === "abort"')],
   },
   {
     id: "S69",
@@ -596,5 +596,20 @@ export const FAILSAFE: readonly Mutant[] = [
     ...STUCK,
     scenario: quick("next regular report"),
     edits: [witness("first-refusals", "this.toPrompt.add(agent)", "void agent")],
+  },
+  {
+    id: "S70",
+    what: "a plan is closed as done in spite of a pending abort",
+    from: "own",
+    breaks: "S6 AbortIsObeyed",
+    scenario: quick("an abort"),
+    edits: [witness("look-ahead", "context.isProposed(ANY_REQUEST)", "false")],
+  },
+  {
+    id: "S71",
+    what: "the leader hands over with a hook's begin in flight",
+    ...STUCK,
+    scenario: quick("a transfer"),
+    edits: [witness("leadership-transfer", "context.isProposed(ANY_DECISION)", "false")],
   },
 ];
