@@ -429,6 +429,15 @@ export class World {
     this.agenda.in(tickMs + process.dice.between(0, 4), () => this.#tick(process, incarnation));
   }
 
+  #wake(process: Process, incarnation: number, atMonoMs: number): void {
+    const { clock } = process;
+    const inMs = Math.ceil((atMonoMs - clock.uptimeMs(this.agenda.nowMs)) / clock.rate);
+    this.agenda.in(Math.max(1, inMs), () => {
+      if (process.incarnation === incarnation && !process.paused)
+        this.input(process, incarnation, this.#beat(process));
+    });
+  }
+
   /** A tick now. */
   #beat(process: Process): Input {
     const { nowMs } = this.agenda;
@@ -545,6 +554,8 @@ export class World {
       }
       case "halt":
         return this.crash(process);
+      case "wake":
+        return this.#wake(process, incarnation, effect.atMonoMs);
       case "agent_reply":
       case "prompt_agent":
       case "power_off":

@@ -98,8 +98,8 @@ export class Runtime {
   private requestCount = 0;
   private clock: { readonly tickMs: number; readonly monoMs: () => number; tickedAtMonoMs: number } | null =
     null;
-  /** This thread's total idle time, as of the last tick. */
-  private waited = { atMs: 0, idleMs: 0 };
+  /** This thread's total idle time and recent utilization, as last measured. */
+  private waited = { atMs: 0, idleMs: 0, busy: 0 };
   private isStepping = false;
   /** The queued inputs will be processed at the end of this turn of the event loop. */
   private isRunDue = false;
@@ -123,9 +123,7 @@ export class Runtime {
       const atMs = monoMs();
       this.lateness.observe(Math.max(0, atMs - beforeMs - tickMs) / 1000);
       beforeMs = atMs;
-      // Ahead of what is waiting, which may have been read long after the last tick.
-      this.waiting.unshift(this.tick(atMs));
-      this.run();
+      this.postTick(atMs);
     };
     tick();
     const stop = everyBeat(tickMs, tick);
@@ -230,11 +228,31 @@ export class Runtime {
     return () => void this.agentListeners.delete(listener);
   }
 
+  /** The tick goes ahead of what is waiting, which may have been read long after the last one. */
+  private postTick(monoMs: number): void {
+    this.waiting.unshift(this.tick(monoMs));
+    this.run();
+  }
+
+  private wakeAt(atMonoMs: number): void {
+    const onTimer = (): void => {
+      const { clock } = this;
+      if (clock === null || clock.tickedAtMonoMs >= atMonoMs) return;
+      // A timer may fire a moment early.
+      if (clock.monoMs() < atMonoMs) this.wakeAt(atMonoMs);
+      else this.postTick(clock.monoMs());
+    };
+    if (this.clock !== null) setTimeout(onTimer, Math.max(1, atMonoMs - this.clock.monoMs())).unref();
+  }
+
   private tick(monoMs: number): Input {
     if (this.clock !== null) this.clock.tickedAtMonoMs = monoMs;
     const [before, atMs, idleMs] = [this.waited, performance.now(), performance.nodeTiming.idleTime];
-    this.waited = { atMs, idleMs };
-    const busy = 1 - Math.min(1, (idleMs - before.idleMs) / Math.max(1, atMs - before.atMs));
+    const spanMs = atMs - before.atMs;
+    // The moment between two close ticks says nothing about the load.
+    if (spanMs >= (this.clock?.tickMs ?? 0) / 2)
+      this.waited = { atMs, idleMs, busy: 1 - Math.min(1, (idleMs - before.idleMs) / Math.max(1, spanMs)) };
+    const { busy } = this.waited;
     const wallMs = Date.now();
     const { config } = this.witness;
     const open = config === null ? [] : openWindows(config, wallMs);
@@ -321,6 +339,8 @@ export class Runtime {
       case "agent_reply":
         for (const listener of this.agentListeners) listener(effect.reply);
         return;
+      case "wake":
+        return this.wakeAt(effect.atMonoMs);
       case "prompt_agent":
         return this.world.promptAgent(effect.agent);
       case "publish":

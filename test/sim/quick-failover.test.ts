@@ -112,3 +112,15 @@ scenario("a transfer of leadership waits for a failover that has only just been 
   world.request(leader, { kind: "transfer", to }, () => undefined);
   scene.until("b has the ticket", () => scene.group()?.ticket.site === "b", 5000);
 });
+
+scenario("a killed service is confirmed on time, however the ticks fall", (seed) => {
+  const scene = new Scene(seed, { confirmMs: 210, tickMs: 100, agents: 0 });
+  const { world } = scene;
+  world.network.strayShare = 0;
+  scene.until("the group has a primary", () => scene.group()?.plan?.status === "done");
+  world.run(3000);
+  const isDecided = (): boolean => scene.group()?.plan?.kind === "failover";
+  failService(scene);
+  assert.equal(world.runUntil(isDecided, 200), false);
+  scene.until("the failover is decided", isDecided, 100);
+});

@@ -106,6 +106,8 @@ export interface DetectorOptions {
   readonly stallMs: number;
   /** Its opinions are part of the view. Absent: there are none. */
   readonly data?: Pick<DataWatch, "judge" | "observationOf">;
+  /** A probe that confirms a failure is due at that time, which may be between two ticks. */
+  readonly onUrgent?: (dueMs: number) => void;
 }
 
 /** A probe to start now. Its result comes back with the same `probe` number. */
@@ -348,17 +350,22 @@ export class Detector {
   }
 
   /**
-   * There is a sign that the target has failed. If it has `confirm`, it is probed on the next tick, but only once per
+   * There is a sign that the target has failed. If it has `confirm`, it is probed at `dueMs`, but only once per
    * interval, so that neither a server that closes every connection nor another witness can cause a flood.
    */
-  askAgain(target: TargetKey, nowMs: number): void {
+  askAgain(target: TargetKey, nowMs: number, dueMs: number = nowMs): void {
     const schedule = this.#schedules.get(target);
     if (schedule?.dueMs == null) return;
     const { config, opinion, refusals } = schedule.watch;
     if (config.confirmMs === undefined || opinion !== "up" || refusals > 0) return;
     if (nowMs - (schedule.askedAgainMs ?? Number.NEGATIVE_INFINITY) < config.intervalMs) return;
     schedule.askedAgainMs = nowMs;
-    schedule.dueMs = Math.min(schedule.dueMs, nowMs);
+    this.#hurry(schedule, dueMs);
+  }
+
+  #hurry(schedule: Schedule, dueMs: number): void {
+    schedule.dueMs = Math.min(schedule.dueMs ?? dueMs, dueMs);
+    this.#options.onUrgent?.(dueMs);
   }
 
   /**
@@ -398,12 +405,14 @@ export class Detector {
     const { watch, group } = schedule;
     if (watch.config.confirmMs === undefined) return;
     const { confirmAtMs } = watch;
-    if (confirmAtMs !== null) schedule.dueMs = Math.min(schedule.dueMs ?? confirmAtMs, confirmAtMs);
+    if (confirmAtMs !== null) this.#hurry(schedule, confirmAtMs);
     if (watch.refusals > 1 || !isRequiredOfPrimary(watch.config)) return;
     this.#refused.push(watch.key);
     const watched = watchedOf(group);
     const failing = watched.find(({ key }) => key === watch.key)?.site;
-    for (const { key, site } of watched) if (site !== failing) this.askAgain(key, nowMs);
+    // Not at once: a cause that hits both sites needs a moment to show at the second.
+    const dueMs = nowMs + this.#options.config.timings.tickMs;
+    for (const { key, site } of watched) if (site !== failing) this.askAgain(key, nowMs, dueMs);
   }
 
   /** True when the opinion changed. */

@@ -231,7 +231,9 @@ function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanActi
   if (isAgentsOnly(input, record.step)) return agentsAction(input, plan, record, key);
   if (input.mine(key)) {
     const allowedMs = deadlineMs(group, record.step);
-    const overdueAtMs = (record.begunAtMs ?? 0) + allowedMs + input.takeoverMs;
+    // A slow commit must not use up the attempt, but a successor counts a hook's time from the log.
+    const sinceMs = mayOutliveLeader(group, record.step) ? undefined : input.committedAtMs;
+    const overdueAtMs = (sinceMs ?? record.begunAtMs ?? 0) + allowedMs + input.takeoverMs;
     if (nowMs < overdueAtMs && unlessSiteDown(input, plan, record.step, null) !== null)
       return { kind: "stop", key };
     if (nowMs < overdueAtMs)

@@ -41,6 +41,8 @@ export interface PlanInput {
   readonly me: WitnessId;
   /** Whether this leader began the attempt in its current term, and so can learn its outcome. */
   readonly mine: (key: StepKey) => boolean;
+  /** The cluster time at which this leader applied the `begin` of that attempt; absent: when it was proposed. */
+  readonly committedAtMs?: number | undefined;
   /** This leader has checked that it could carry out every step, and found no fault. */
   readonly hasLooked?: boolean;
   readonly takeoverMs: number;

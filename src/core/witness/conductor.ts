@@ -88,8 +88,9 @@ export class Conductor {
   private readonly context: Context;
   private readonly parts: Parts;
   private leadingSince: Moment | null = null;
-  /** By group: the last attempt begun in this leadership, and its outcome. Only a group's latest attempt counts. */
+  /** By group: the last attempt begun in this leadership, when, and its outcome. Only the latest attempt counts. */
   private readonly mine = new Map<string, string>();
+  private readonly committedAtMs = new Map<string, number>();
   private readonly outcomes = new Map<string, StepOutcome>();
   private readonly running = new Map<string, StepKey>();
   /** The running steps that have been cancelled. */
@@ -127,6 +128,7 @@ export class Conductor {
     this.running.clear();
     this.stopping.clear();
     this.mine.clear();
+    this.committedAtMs.clear();
     this.outcomes.clear();
     this.due.clear();
     this.verdicts.clear();
@@ -169,6 +171,7 @@ export class Conductor {
   onBegun(key: StepKey, leader: WitnessId, entryTerm: Term, ownTerm: Term): void {
     if (this.leadingSince === null || leader !== this.context.self || entryTerm !== ownTerm) return;
     this.mine.set(key.group, keyText(key));
+    this.committedAtMs.set(key.group, this.context.moment.nowMs);
     this.outcomes.delete(key.group);
   }
 
@@ -448,6 +451,7 @@ export class Conductor {
       turns,
       me: this.context.self,
       mine: (key) => this.mine.get(key.group) === keyText(key),
+      committedAtMs: this.committedAtMs.get(group.id),
       takeoverMs: config.timings.electionMaxMs,
       // Uses the local monotonic clock: cluster time jumps when a new leader learns its predecessor's timestamps.
       leaderSinceMs: input.nowMs - leadingMs,

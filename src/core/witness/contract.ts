@@ -273,6 +273,8 @@ export type Effect =
   | { readonly kind: "reply"; readonly id: string; readonly response: AdminResponse }
   /** Send to that incarnation of the agent over all its connections to this witness. Does nothing if there are none. */
   | { readonly kind: "agent_reply"; readonly reply: AgentReply }
+  /** Deliver an extra tick as soon as the clock has reached that time, unless a regular one has by then. */
+  | { readonly kind: "wake"; readonly atMonoMs: number }
   /** Ask the agent for a report now, if it is connected to this witness. */
   | { readonly kind: "prompt_agent"; readonly agent: string }
   | { readonly kind: "publish"; readonly event: PublishedEvent }

@@ -30,6 +30,7 @@ import { ClientProbes } from "./client-probes.js";
 import { ClientStatuses } from "./client-status.js";
 import { Conductor } from "./conductor.js";
 import type { Effect, Input } from "./contract.js";
+import { ExtraTicks } from "./extra-ticks.js";
 import { PrimaryDiscovery } from "./first-look.js";
 import { FirstRefusals } from "./first-refusals.js";
 import { Generations } from "./generations.js";
@@ -133,6 +134,7 @@ export class Witness {
     this.panels = new Panels(context, this.tickets);
     this.holdTimers = new HoldTimers(context);
     this.powerOff = new PowerOff(context, this.panels);
+    const extraTicks = new ExtraTicks(context);
     this.detector = new Detector({
       config: options.config,
       witness: options.self,
@@ -141,6 +143,7 @@ export class Witness {
       // A gap between ticks that is longer than this is this witness's own stall.
       stallMs: Math.max(4 * timings.tickMs, timings.electionMinMs),
       data: this.data,
+      onUrgent: (dueMs) => extraTicks.request(dueMs),
     });
     this.conductor = new Conductor(context, {
       views,

@@ -22,7 +22,7 @@ const PROMOTE: StepKey = { group: "shop", epoch: epoch(1), step: "promote", atte
  * A conductor over a log that takes everything at once; the plan's promote was begun by `by` at cluster time 0.
  * `underWay`: the key of a proposal that is in the log and not applied.
  */
-function stage(by = ME, underWay = "") {
+function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
   let state: State = EMPTY_STATE;
   const said: string[] = [];
   const commands: Command[] = [];
@@ -37,10 +37,10 @@ function stage(by = ME, underWay = "") {
   const config = twoSites();
   write({ kind: "configure", config, hash: "h" });
   const to = siteId("a");
-  const decision = { from: null, to, reason: "", evidence: [], by: "policy", steps: ["promote"] } as const;
+  const decision = { from: null, to, reason: "", evidence: [], by: "policy", steps: [key.step] } as const;
   write({ kind: "decide", group: "shop", epoch: epoch(1), plan: "initial", ...decision });
   write({ kind: "grant", group: "shop", epoch: epoch(1), site: to });
-  write({ kind: "begin", key: PROMOTE, leader: by });
+  write({ kind: "begin", key, leader: by });
   const context = {
     self: ME,
     options: { self: ME, config, configHash: "h", seed: 1, incarnation: 1 },
@@ -208,4 +208,16 @@ test("a step is told the records of earlier configurations, which it may replace
   conduct(10, 10);
   const former = effects.flatMap((effect) => (effect.kind === "actuate" ? (effect.formerRecords ?? []) : []));
   assert.ok(former.some(({ records }) => records[0]?.values[0] === "192.0.2.1"));
+});
+
+test("a slow commit of its begin uses up the attempt of a hook, but of no other step", () => {
+  for (const [key, expected] of [
+    [PROMOTE, "finish"],
+    [{ ...PROMOTE, step: "verify" }, "actuate"],
+  ] as const) {
+    const { conductor, begin, conduct } = stage(ME, "", key);
+    begin(600_000, 600_000);
+    conductor.onBegun(key, ME, TERM, TERM);
+    assert.deepEqual(conduct(600_000, 600_000), [expected]);
+  }
 });

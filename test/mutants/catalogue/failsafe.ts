@@ -612,4 +612,11 @@ export const FAILSAFE: readonly Mutant[] = [
     scenario: quick("a transfer"),
     edits: [witness("leadership-transfer", "context.isProposed(ANY_DECISION)", "false")],
   },
+  {
+    id: "S72",
+    what: "the probes that confirm a failure wait for regular ticks",
+    ...STUCK,
+    scenario: quick("confirmed on time"),
+    edits: [witness("extra-ticks", "recent.length >= PER_SECOND", "true")],
+  },
 ];
