@@ -23,14 +23,20 @@ const POLL_MS = 200;
 const RESUME_MS = 3000;
 /** An interface that has just come up fails for a second or two; only failures in later rounds are reported. */
 const EARLY_ROUNDS = 3;
-/** Each announcement needs a process, which lives for a second. The repeats of all groups run so many at a time. */
+/** Each announcement needs a process, which lives for a second. A queue of repeats runs so many at a time. */
 const REPEATS_MAX = 10;
 
-const repeat = batches<() => Promise<void>, void>(
-  oneAtATime(),
-  async (batch) => void (await Promise.all(batch.map(({ request, resolve }) => request().then(resolve)))),
-  REPEATS_MAX,
-);
+function repeatQueue(): (send: () => Promise<void>) => Promise<void> {
+  return batches<() => Promise<void>, void>(
+    oneAtATime(),
+    async (batch) => void (await Promise.all(batch.map(({ request, resolve }) => request().then(resolve)))),
+    REPEATS_MAX,
+  );
+}
+
+/** An address that has just moved here does not wait behind the routine repeats of all others. */
+const repeatEarly = repeatQueue();
+const repeatRoutine = repeatQueue();
 
 /** One timer for each interface, however many groups use it. */
 const watched = new Map<string, { readonly listeners: Set<() => void>; readonly timer: NodeJS.Timeout }>();
@@ -112,6 +118,8 @@ export class Announcer {
 
   #announceRound(round: number): void {
     if (this.#next !== null) clearTimeout(this.#next);
+    const repeat = round < EARLY_ROUNDS ? repeatEarly : repeatRoutine;
+    if (round === 0) this.#due.clear();
     for (const one of this.#addresses) {
       if (round === 0) void this.#send(one, round);
       else if (!this.#due.has(one)) {

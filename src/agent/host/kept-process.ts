@@ -11,6 +11,8 @@ import { baseEnvironment } from "../../io/exec/run-command.js";
 
 /** Programs keep a history or leak memory, so each is replaced after this much input. Unit: characters. */
 const INPUT_MAX = 2_000_000;
+/** What a shorter request counts as. */
+const REQUEST_MIN = 1000;
 /** A killed process that does not exit (uninterruptible sleep) is left behind. */
 const GONE_MS = 500;
 /** No marker is longer. Unit: characters. */
@@ -108,7 +110,7 @@ export class KeptProcess {
     } catch (error) {
       return this.#lose(`${this.#name} could not be started: ${String(error)}`);
     }
-    this.#input += request.text.length;
+    this.#input += Math.max(request.text.length, REQUEST_MIN);
     this.#child.stdin?.write(`${request.text}\n${markerCommand}\n`);
   }
 

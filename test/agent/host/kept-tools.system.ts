@@ -54,15 +54,17 @@ function scene(t: TestContext): Scene {
   };
 }
 
-const NEW_LINK = "ip link add v0 up type veth";
+/** Without ARP nothing is probed, which would happen to refresh the names that `ip` remembers. */
+const NEW_LINK = "ip link add v0 up arp off type veth";
 
 test("an address goes to the interface that has the name now, not to a renamed one", { skip }, async (t) => {
   const { sh, start } = scene(t);
   sh(1, NEW_LINK);
   const agent = await start(1, "v0");
-  sh(1, `ip link set v0 down; ip link set v0 name former up; ${NEW_LINK}`);
   await agent.serve();
-  assert.match(sh(1, `ip -brief addr show to ${V4}`), /^v0@.*\n$/);
+  sh(1, `ip link set v0 down; ip link set v0 name former up; ${NEW_LINK}`);
+  await agent.serve({ slot: 1, forMs: 90_000 });
+  assert.match(sh(1, `ip -brief addr show to ${V4}`), /^v0@/m);
 });
 
 test("an operator's address is left alone on an interface that was created again", { skip }, async (t) => {

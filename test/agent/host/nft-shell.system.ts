@@ -11,7 +11,7 @@ import { skipWithoutNetns } from "../../support/netns.js";
 test("after so much input another process answers, and what was asked is kept for nobody", {
   skip: skipWithoutNetns(),
 }, async () => {
-  const shell = new NftShell(30);
+  const shell = new NftShell(2000);
   const kept = join(homedir(), ".nft.history");
   const history = (): string => (existsSync(kept) ? readFileSync(kept, "utf8") : "");
   const before = history();
