@@ -5,8 +5,13 @@
  * these numbers over the whole view. A receiver's numbers are never higher than the sender's, so the two sums are equal
  * only if no group is missing or out of date. Until then the receiver uses none of the parts and requests the rest.
  *
+ * While a witness abstains, the header alone says so, and its opinions stay as they were last sent. To withdraw and
+ * restore thousands of them would keep every witness busy for long enough to make the next one abstain.
+ *
  * Invariant: however parts are lost, duplicated or reordered, the receiver only ever holds a view that the sender had.
  */
+
+import { isClientKey } from "../model/clients.js";
 import {
   type GroupView,
   isSameOpinion,
@@ -80,8 +85,12 @@ export class ViewSplitter {
     },
   ): ViewPart[] {
     const chosen = new Map<string, NumberedGroupView>();
+    const viewOf = (group: string): GroupView =>
+      header.abstaining && !this.reconfigured.has(group)
+        ? withSuspended(this.viewOf(group), this.sent.get(group))
+        : this.viewOf(group);
     for (const group of this.firstSeq === null ? this.groups : [...this.reconfigured, ...what.touched]) {
-      const [before, now] = [this.sent.get(group), this.viewOf(group)];
+      const [before, now] = [this.sent.get(group), viewOf(group)];
       if (!this.reconfigured.delete(group) && before !== undefined && isSameContent(before, now)) continue;
       const numbered = { ...now, changedSeq: header.seq };
       this.checksum += header.seq - (before?.changedSeq ?? 0);
@@ -91,7 +100,7 @@ export class ViewSplitter {
     this.firstSeq ??= header.seq;
     const again = (group: string): number => {
       const view = chosen.get(group) ?? {
-        ...this.viewOf(group),
+        ...viewOf(group),
         changedSeq: this.sent.get(group)?.changedSeq ?? 0,
       };
       chosen.set(group, view);
@@ -106,6 +115,17 @@ export class ViewSplitter {
     const { firstSeq, checksum } = this;
     return inBatches(chosen.values(), what.size).map((groups) => ({ ...header, firstSeq, checksum, groups }));
   }
+}
+
+/** The view with each opinion that a stall has suspended as it was `before`. Client checks count despite the header. */
+function withSuspended(view: GroupView, before: GroupView | undefined): GroupView {
+  const observations = view.observations.map((one, at) => {
+    const sent = before?.observations[at];
+    return one.evidence.kind === "stall" && sent?.target === one.target && !isClientKey(one.target)
+      ? sent
+      : one;
+  });
+  return { ...view, observations };
 }
 
 function inBatches(groups: Iterable<NumberedGroupView>, size: number): NumberedGroupView[][] {

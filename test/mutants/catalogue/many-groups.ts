@@ -111,6 +111,22 @@ export const MANY_GROUPS: readonly Mutant[] = [
     edits: [witness("conductor", "this.due.touchSoon(ids.filter(mayWait));", "")],
   },
   {
+    id: "G15",
+    what: "a paused witness withdraws and restores each of its many opinions",
+    from: OWN,
+    breaks: "S8 Cost",
+    edits: [witness("view-parts", "header.abstaining && !this.reconfigured.has(group)", "false")],
+    scenario: { file: "core/witness/abstention", name: "is logged once" },
+  },
+  {
+    id: "G16",
+    what: "opinions from before a pause count again without a fresh result that agrees",
+    from: OWN,
+    breaks: "S5 NoFalseSwitch",
+    edits: [witness("view-parts", "header.abstaining && !this", "!this")],
+    scenario: { file: "core/witness/abstention", name: "never counts again" },
+  },
+  {
     id: "G30",
     what: "an agent reports each event of each group by itself",
     from: OWN,
