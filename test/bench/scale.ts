@@ -17,7 +17,9 @@
  *
  * `refused` and `silent` each lose the site that is primary then, and bring it back. POINTSMAN_E2E_KEEP names a
  * directory for the witnesses' logs. Prints a column of Markdown, then one line of JSON. Exit code 1 unless each group
- * moved exactly once for each loss, within the bound of `config check`, and all name servers said so.
+ * moved exactly once for each loss, within the bound of `config check`, and all name servers said so. In `rest`,
+ * each log must grow by less than 100 KB a minute, and reading from the leader (`status --json` five times, /metrics,
+ * a backup) must cause no election. `300 --phases rest --rest 60` checks only that, in about two minutes.
  */
 import { existsSync } from "node:fs";
 import { stat } from "node:fs/promises";

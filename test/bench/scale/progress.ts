@@ -12,6 +12,7 @@ import { SERVICES, type SiteName, WITNESSES } from "../../e2e/document.js";
 export interface LogLine {
   readonly time: string;
   readonly msg: string;
+  readonly code?: string;
   readonly event?: string;
   readonly group?: string;
   readonly index?: number;
@@ -26,6 +27,8 @@ export class Progress {
   /** Who was elected in the highest term. */
   leader: string | null = null;
   elections = 0;
+  /** How often a witness said that it was paused. */
+  pauses = 0;
   /** By group: the switches that were decided. */
   readonly moves = new Map<string, number>();
   /** The groups whose latest switch has ended well. */
@@ -41,13 +44,15 @@ export class Progress {
 
   begin(): void {
     this.elections = 0;
+    this.pauses = 0;
     for (const map of [this.moves, this.arrived, this.downAt, this.routedAt]) map.clear();
   }
 
   /** Takes the next line of a witness's log. */
   take(witness: string, line: LogLine): void {
     const { event, msg, group = "", epoch = 0 } = line;
-    if (event === "observation") this.observe(line);
+    if (line.code === "stalled") this.pauses++;
+    else if (event === "observation") this.observe(line);
     else if (event === "decision" && epoch > (this.epochs.get(group) ?? 0)) {
       this.epochs.set(group, epoch);
       this.moves.set(group, (this.moves.get(group) ?? 0) + 1);
@@ -130,7 +135,7 @@ export function followLogs(
 
 function parseLine(text: string): LogLine[] {
   try {
-    return /"event":"(observation|decision|plan_done|routed|role)"/.test(text)
+    return /"event":"(observation|decision|plan_done|routed|role)"|"code":"stalled"/.test(text)
       ? [JSON.parse(text) as LogLine]
       : [];
   } catch {

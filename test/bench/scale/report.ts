@@ -23,8 +23,19 @@ export interface Figures {
   dataBytesAtEnd?: readonly number[];
 }
 
+/** A witness that logs this much has not settled. Unit: bytes a minute. */
+const LOG_GROWTH_MAX = 100_000;
+
+function problemsAtRest({ witnesses, elections }: Rest): string[] {
+  const growth = Math.max(...witnesses.map(({ logBytesPerMinute }) => logBytesPerMinute));
+  return [
+    ...(growth >= LOG_GROWTH_MAX ? [`rest: a witness's log grew by ${size([growth])} a minute`] : []),
+    ...(elections > 0 ? ["rest: there was an election, though the leader was only read from"] : []),
+  ];
+}
+
 /** The promises that were broken, one sentence each. */
-export function problemsOf({ groups, start, losses, viewers }: Figures): string[] {
+export function problemsOf({ groups, start, rest, losses, viewers }: Figures): string[] {
   const judge = (name: string, moves: Moves, bound = Number.POSITIVE_INFINITY): string[] => {
     const { moved, movesPerGroup, afterEvent, wrongAnswers } = moves;
     const last = afterEvent?.last ?? 0;
@@ -37,6 +48,7 @@ export function problemsOf({ groups, start, losses, viewers }: Figures): string[
   };
   return [
     ...(start === undefined ? [] : judge("start", start)),
+    ...(rest === undefined ? [] : problemsAtRest(rest)),
     ...losses.flatMap((loss) => judge(titleOf(loss), loss, loss.bound)),
     ...(viewers !== undefined && electionsWatched(viewers, losses) > 0
       ? ["there was an election while viewers watched"]
@@ -103,7 +115,8 @@ function viewerRows(figures: ViewerFigures, losses: readonly LostSite[]): Row[] 
   ];
 }
 
-function restRows({ witnesses, benchCpuPercent, status, statusJson, metrics }: Rest): Row[] {
+function restRows(rest: Rest): Row[] {
+  const { witnesses, benchCpuPercent, status, statusJson, metrics, backup } = rest;
   const each = (field: keyof WitnessAtRest): number[] => witnesses.map((witness) => witness[field]);
   return [
     ["each witness at rest: CPU of a core", `${range(each("cpuPercent"), 1)} %`],
@@ -116,6 +129,9 @@ function restRows({ witnesses, benchCpuPercent, status, statusJson, metrics }: R
     ["`status`", answer(status)],
     ["`status --json`", `${statusJson.seconds.toFixed(1)} s, ${size([statusJson.bytes])}`],
     ["`/metrics`", `${metrics.seconds.toFixed(2)} s, ${size([metrics.bytes])}`],
+    ["`backup`", `${backup.seconds.toFixed(1)} s`],
+    ["longest delay of the leader during these reads", `under ${rest.readsLateMs} ms`],
+    ["elections; pauses", `${rest.elections}; ${rest.pauses}`],
   ];
 }
 

@@ -32,34 +32,73 @@ export interface Rest {
   /** What the measuring itself takes: the services and this process. */
   readonly benchCpuPercent: number;
   readonly status: Answer;
+  /** The slowest of `STATUS_ROUNDS`. */
   readonly statusJson: Answer;
   readonly metrics: Answer;
+  readonly backup: Answer;
+  /** The longest delay of the leader's event loop during those reads, as the upper end of its bucket. */
+  readonly readsLateMs: number;
+  /** At rest and during the reads. `pauses`: how often a witness said that it was paused. */
+  readonly elections: number;
+  readonly pauses: number;
 }
 
-/** For the work of the start to end. Unit: ms. */
+const STATUS_ROUNDS = 5;
+/** For the effects of what went before to show; longer than an election. Unit: ms. */
 const SETTLE_MS = 3000;
 const LATE = "pointsman_event_loop_delay_seconds";
 
 export async function measureRest(scene: Scene, seconds: number): Promise<Rest> {
-  await sleep(SETTLE_MS);
+  const { cluster, progress, groups, script } = scene;
+  const counts = async (): Promise<Pick<Rest, "elections" | "pauses">> => {
+    await sleep(SETTLE_MS);
+    await scene.reach(() => true);
+    return { elections: progress.elections, pauses: progress.pauses };
+  };
+  // The names point to a site before its plan has ended.
+  await scene.reach(() => progress.arrived.size === groups.length);
+  const before = await counts();
   const own = [process.pid, ...SITES.map((site) => scene.services[site].pid)];
   const [witnesses, shares] = await Promise.all([
     Promise.all(WITNESSES.map((id) => watchWitness(scene, id, seconds))),
     Promise.all(own.map((pid) => cpuPercent(pid, seconds))),
   ]);
-  const status = async (...words: string[]): Promise<string> => {
-    const address = scene.cluster.place(scene.progress.leader ?? "w-c").admin;
-    const ended = await command(["status", ...words, "--address", address], { script: scene.script });
-    if (ended.stdout === "") throw new Error(`status ended with ${ended.exit}: ${ended.stderr}`);
-    return ended.stdout;
-  };
+  const leader = progress.leader ?? "w-c";
+  const ask = (...words: string[]): Promise<Answer> =>
+    timed(async () => {
+      const ended = await command([...words, "--address", cluster.place(leader).admin], { script });
+      if (ended.stdout === "" || ended.stdout.startsWith('{"error"'))
+        throw new Error(`${words.join(" ")} ended with ${ended.exit}: ${ended.stderr}${ended.stdout}`);
+      return ended.stdout;
+    });
+  const beforeReads = await scrape(scene, leader);
+  const status = await ask("status");
+  const rounds: Answer[] = [];
+  while (rounds.length < STATUS_ROUNDS) rounds.push(await ask("status", "--json"));
+  const metrics = await timed(() => scrape(scene, leader));
+  const backup = await ask("backup", "--out", join(cluster.directory, `${Date.now()}.backup`));
+  const after = await counts();
   return {
     witnesses,
     benchCpuPercent: sum(shares),
-    status: await timed(() => status()),
-    statusJson: await timed(() => status("--json")),
-    metrics: await timed(() => scrape(scene, "w-c")),
+    status,
+    statusJson: rounds.reduce((one, other) => (one.seconds > other.seconds ? one : other)),
+    metrics,
+    backup,
+    readsLateMs: lateMs(beforeReads, await scrape(scene, leader), 1),
+    elections: after.elections - before.elections,
+    pauses: after.pauses - before.pauses,
   };
+}
+
+/** The delay within which that share of the ticks between two scrapes came. */
+function lateMs(before: string, after: string, share: number): number {
+  const growth = (name: string): number => total(after, name) - total(before, name);
+  const ticks = growth(`${LATE}_count`);
+  const bounds = [...after.matchAll(new RegExp(`^${LATE}_bucket\\{le="([\\d.]+)"`, "gm"))];
+  return (
+    1000 * Number(bounds.find(([bucket]) => growth(bucket) >= share * ticks)?.[1] ?? Number.POSITIVE_INFINITY)
+  );
 }
 
 export async function timed(ask: () => Promise<string>): Promise<Answer> {
@@ -92,13 +131,11 @@ async function watchWitness(scene: Scene, id: string, seconds: number): Promise<
   const elapsed = (after.atMs - before.atMs) / 1000;
   const growth = (name: string): number => total(after.metrics, name) - total(before.metrics, name);
   const turns = growth(`${LATE}_count`);
-  const bounds = [...after.metrics.matchAll(new RegExp(`^${LATE}_bucket\\{le="([\\d.]+)"`, "gm"))];
-  const p99 = bounds.find(([bucket]) => growth(bucket) >= 0.99 * turns)?.[1];
   return {
     ...cost,
     probesPerSecond: growth("pointsman_probe_results_total") / elapsed,
     lateMeanMs: (1000 * growth(`${LATE}_sum`)) / turns,
-    lateP99Ms: 1000 * Number(p99 ?? Number.POSITIVE_INFINITY),
+    lateP99Ms: lateMs(before.metrics, after.metrics, 0.99),
     logBytes: after.logBytes,
     logBytesPerMinute: (60 * (after.logBytes - before.logBytes)) / elapsed,
     dataBytes: await sizeOf(data),
