@@ -7,6 +7,7 @@
  * others send.
  */
 import type { Histogram } from "../core/base/histogram.js";
+import { mapEach, type Work } from "../core/base/work.js";
 
 export type Labels = Readonly<Record<string, string>>;
 
@@ -22,7 +23,7 @@ export type Family =
       readonly name: string;
       readonly help: string;
       readonly type: "counter" | "gauge";
-      readonly samples: readonly Sample[];
+      readonly samples: Iterable<Sample>;
     }
   | {
       readonly name: string;
@@ -57,20 +58,28 @@ export function oneOf(
   return states.map((state) => ({ labels: { ...labels, [label]: state }, value: state === current ? 1 : 0 }));
 }
 
-/** The whole answer to a scrape. Families without a sample are left out. */
-export function metricsText(families: readonly Family[]): string {
-  const lines = families.flatMap((family) => {
-    const { name, type, help } = family;
-    const samples =
-      type === "histogram" ? histogramLines(name, family.histogram) : plainLines(name, family.samples);
-    const escaped = help.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
-    return samples.length === 0 ? [] : [`# HELP ${name} ${escaped}`, `# TYPE ${name} ${type}`, ...samples];
-  });
-  return `${lines.join("\n")}\n`;
+/** The samples of many items, each made only when it is written. */
+export function samplesOf<T>(items: readonly T[], of: (item: T) => readonly Sample[]): Iterable<Sample> {
+  return {
+    *[Symbol.iterator]() {
+      for (const item of items) yield* of(item);
+    },
+  };
 }
 
-function plainLines(name: string, samples: readonly Sample[]): string[] {
-  return samples.map(({ labels, value }) => `${name}${labelText(labels)} ${value}`);
+/** The whole answer to a scrape. Families without a sample are left out. */
+export function* metricsText(families: readonly Family[]): Work<string> {
+  let text = "";
+  for (const family of families) {
+    const { name, type, help } = family;
+    const lines =
+      type === "histogram"
+        ? histogramLines(name, family.histogram)
+        : yield* mapEach(family.samples, ({ labels, value }) => `${name}${labelText(labels)} ${value}`);
+    const escaped = help.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
+    if (lines.length > 0) text += `# HELP ${name} ${escaped}\n# TYPE ${name} ${type}\n${lines.join("\n")}\n`;
+  }
+  return text;
 }
 
 function histogramLines(name: string, { bounds, counts, count, sum }: Histogram): string[] {

@@ -24,9 +24,11 @@ import type { AlarmResult, DeliveryResult } from "../core/model/notify.js";
 import type { Look, ProbeResult } from "../core/model/observation.js";
 import type { Fault } from "../core/model/readiness.js";
 import type { AuditRecord, State, StepOutcome } from "../core/model/state.js";
+import { NO_GROUPS } from "../core/model/status-filter.js";
 import type { Effect, Input, PublishedEvent } from "../core/witness/contract.js";
 import type { Witness } from "../core/witness/witness.js";
 import { everyBeat } from "../io/aligned-timers.js";
+import { reads } from "../io/slices.js";
 import { EXIT_SOFTWARE, EXIT_STORAGE } from "../runtime/failure.js";
 import { withCleanText } from "./outside-text.js";
 
@@ -177,6 +179,7 @@ export class Runtime {
 
   /** Asks the witness; resolves with its answer. An aborted signal means that nobody wants the answer any more. */
   request(request: AdminRequest | ExerciseRequest, signal: AbortSignal): Promise<AdminResponse> {
+    if (request.kind === "status" && request.filter !== NO_GROUPS) return this.report(request, signal);
     // The listeners close a moment after the witness; a request in between never reaches it.
     if (this.isHalted) return Promise.resolve(STOPPING);
     const id = `${this.requestPrefix}-${++this.requestCount}`;
@@ -193,6 +196,22 @@ export class Runtime {
         },
       });
       this.postSoon({ kind: "request", id, request });
+    });
+  }
+
+  /**
+   * Evaluating every group would make a step too long. So the step only confirms the read, and the report is made
+   * afterwards, in slices, from a state that is at least as new.
+   */
+  private async report(
+    request: Extract<AdminRequest, { kind: "status" }>,
+    signal: AbortSignal,
+  ): Promise<AdminResponse> {
+    const confirmed = await this.request({ ...request, filter: NO_GROUPS }, signal);
+    if (confirmed.kind !== "status") return confirmed;
+    const work = this.witness.statusInPieces(request.filter);
+    return await reads.run({
+      next: () => (this.isHalted || signal.aborted ? { done: true, value: STOPPING } : work.next()),
     });
   }
 

@@ -26,7 +26,9 @@ async function withData(context: TestContext, dataLoss: number | "none", shape: 
         .join("\n") ?? "",
     metric: (name: string, site?: string) =>
       dataFamilies([report()])
-        .flatMap((one) => (one.name === `pointsman_data_${name}` && one.type === "gauge" ? one.samples : []))
+        .flatMap((one) =>
+          one.name === `pointsman_data_${name}` && one.type === "gauge" ? [...one.samples] : [],
+        )
         .find(({ labels }) => labels?.["site"] === site)?.value,
   };
 }

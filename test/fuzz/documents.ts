@@ -24,6 +24,7 @@ import {
 import { parseAgentConfig } from "../../src/config/agent-file.js";
 import { parseConfig } from "../../src/config/config.js";
 import { ipv6Hex } from "../../src/core/base/ipv6.js";
+import { atOnce } from "../../src/core/base/work.js";
 import { CONFIG_BYTES_MAX } from "../../src/io/limits/files.js";
 import { createLog, type Log } from "../../src/io/log/log.js";
 import { protectSecret, redact, sanitize } from "../../src/io/log/redact.js";
@@ -454,7 +455,11 @@ export const readers = [
       value: anyText(fc.constant("shop"), ["\\", '"', "\n", "\\n", "}", ","]),
     }),
     call: ({ name, value }) =>
-      metricsText([{ name, help: value, type: "gauge", samples: [{ labels: { group: value }, value: 1 }] }]),
+      atOnce(
+        metricsText([
+          { name, help: value, type: "gauge", samples: [{ labels: { group: value }, value: 1 }] },
+        ]),
+      ),
     holds: (text, { value }) => {
       const written = text.split("\n");
       assert.equal(written.length, 4);

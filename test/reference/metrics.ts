@@ -21,7 +21,7 @@ export function metricsPage(): string {
 
 function row(family: Family): string[] {
   const { name, type, help } = family;
-  const samples = type === "histogram" ? [{ labels: {} }] : family.samples;
+  const samples = type === "histogram" ? [{ labels: {} }] : [...family.samples];
   assert.ok(samples.length > 0, `the labels of ${name} are unknown: give it a value in sampleFigures()`);
   const labels = new Set(samples.flatMap((sample) => Object.keys(sample.labels ?? {})));
   return [code(name), type, [...labels].map(code).join(", "), prose(help)];

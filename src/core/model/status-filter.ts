@@ -4,6 +4,8 @@
  * The witness applies the filter, so that an answer costs what was asked for. A witness of an older release ignores it,
  * and the command then applies the same functions to the whole answer.
  */
+
+import { atOnce, mapEach, type Work } from "../base/work.js";
 import type { GroupReport, StatusFilter, StatusReport } from "./admin.js";
 import type { ClientStatus } from "./clients.js";
 import { lookup } from "./group.js";
@@ -24,16 +26,16 @@ export interface Candidate {
  * The status with the candidates that match the filter, and only their observations. `configured`: the number of all
  * groups, if `candidates` leaves some out.
  */
-export function filteredStatus(
+export function* filteredStatus(
   status: Omit<StatusReport, "groups">,
   candidates: readonly Candidate[],
   { groups: patterns, site, problems, briefAbove }: StatusFilter,
   configured = candidates.length,
-): StatusReport {
-  const matching = candidates
+): Work<StatusReport> {
+  const chosen = candidates
     .filter(({ state }) => patterns?.some((pattern) => matchesGlob(pattern, state.id)) ?? true)
-    .filter(({ state }) => site === undefined || isAt(state, site))
-    .map(({ report }) => report());
+    .filter(({ state }) => site === undefined || isAt(state, site));
+  const matching = yield* mapEach(chosen, ({ report }) => report());
   const groups = problems === true ? matching.filter(hasProblem) : matching;
   const brief = briefAbove !== undefined && groups.length > briefAbove;
   const whole = brief ? [] : groups;
@@ -43,7 +45,7 @@ export function filteredStatus(
   );
   return {
     ...status,
-    witnesses: status.witnesses.map((record) => ({
+    witnesses: yield* mapEach(status.witnesses, (record) => ({
       ...record,
       observations: Object.fromEntries(
         targets.flatMap((target) => {
@@ -52,7 +54,7 @@ export function filteredStatus(
         }),
       ),
     })),
-    groups: brief ? groups.map(briefReport) : groups,
+    groups: brief ? yield* mapEach(groups, briefReport) : groups,
     agents: status.agents.map((agent) => ({
       ...agent,
       groups: agent.groups.filter(({ group }) => ids.has(group)),
@@ -71,7 +73,7 @@ export function filteredStatus(
 export function ensureFiltered(status: StatusReport, filter: StatusFilter): StatusReport {
   if (status.selection !== undefined) return status;
   const candidates = status.groups.map((one) => ({ state: one.group, sites: one.sites, report: () => one }));
-  return filteredStatus(status, candidates, filter);
+  return atOnce(filteredStatus(status, candidates, filter));
 }
 
 /** The site has the ticket or had it last, or a switch from or to it is running. */

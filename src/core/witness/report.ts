@@ -3,6 +3,7 @@
  */
 import { assert } from "../base/assert.js";
 import type { NodeId, WitnessId } from "../base/ids.js";
+import { mapEach, type Work } from "../base/work.js";
 import type {
   DataReport,
   Explanation,
@@ -113,8 +114,8 @@ export function explain(
   };
 }
 
-/** The status of one witness. */
-export function statusReport(input: {
+/** The status of one witness. Its first piece takes all that can change, so the rest describes that moment. */
+export function* statusReport(input: {
   readonly self: WitnessId;
   /** `refusal`: why it may not replace the replicated configuration, though it is newer. */
   readonly own: { readonly config: ClusterConfig; readonly hash: string; readonly refusal: string | null };
@@ -134,7 +135,7 @@ export function statusReport(input: {
   readonly openWindows?: Present["openWindows"];
   /** Undefined: all groups, in full. */
   readonly filter: StatusFilter | undefined;
-}): StatusReport {
+}): Work<StatusReport> {
   const { replica, own } = input;
   const { state } = replica;
   const raft = replica.status();
@@ -181,12 +182,13 @@ export function statusReport(input: {
     ...(state.maintenance === undefined ? {} : { maintenance: state.maintenance }),
   };
   // The dashboard asks this every second, so it builds no list of groups.
-  if (input.filter === NO_GROUPS) return filteredStatus(status, [], NO_GROUPS, state.config?.groups.length);
+  if (input.filter === NO_GROUPS)
+    return yield* filteredStatus(status, [], NO_GROUPS, state.config?.groups.length);
   const { nowMs, heard, hearing, openWindows } = input;
   const candidates = candidatesOf(state, { nowMs, heard, hearing, openWindows });
   return input.filter === undefined
-    ? { ...status, groups: candidates.map(({ report }) => report()) }
-    : filteredStatus(status, candidates, input.filter);
+    ? { ...status, groups: yield* mapEach(candidates, ({ report }) => report()) }
+    : yield* filteredStatus(status, candidates, input.filter);
 }
 
 /** Display names of Raft's states. */

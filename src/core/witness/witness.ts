@@ -11,6 +11,7 @@
 import { assert, assertNever } from "../base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type WitnessId } from "../base/ids.js";
 import { decodeUtf8 } from "../base/utf8.js";
+import { atOnce, type Work } from "../base/work.js";
 import { DataWatch, Detector, wasLastDown } from "../health/health.js";
 import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
@@ -514,10 +515,15 @@ export class Witness {
 
   /** Has no side effects, so it may be called between steps. */
   status(filter?: StatusFilter): AdminResponse {
+    return atOnce(this.statusInPieces(filter));
+  }
+
+  /** The status as of the first piece, whatever steps are taken between the others. */
+  *statusInPieces(filter?: StatusFilter): Work<AdminResponse> {
     const { context, membership } = this;
     if (context.replica === null) return STARTING;
     const { self, config, configHash: hash } = context.options;
-    const status = statusReport({
+    const status = yield* statusReport({
       self,
       own: { config, hash, refusal: this.conductor.configRefusal() },
       replica: context.raft,

@@ -1,6 +1,7 @@
 /** Answers the calls of the dashboard's thread. This is all the work that viewers cause in the main thread. */
 import { inspect } from "node:util";
 import { assert } from "../../core/base/assert.js";
+import type { Work } from "../../core/base/work.js";
 import {
   type AdminRequest,
   type AdminResponse,
@@ -15,11 +16,12 @@ import type { Present } from "../../core/witness/policy-input.js";
 import { withDeadline } from "../../io/deadline.js";
 import { countRefused } from "../../io/listener/refusals.js";
 import type { StructuredLog } from "../../io/log/levels.js";
+import type { Slices } from "../../io/slices.js";
 import type { Logins } from "../../io/tls/logins.js";
 import type { ClusterInput } from "./cluster-view.js";
 import type { Call, Calls, ToWorker } from "./messages.js";
 import type { Reading } from "./renderer.js";
-import { Slices, type SliceTimes, type Work } from "./slices.js";
+import { dashboardSlices, type SliceTimes } from "./slices.js";
 import { changesOf, type Split } from "./thread-copy.js";
 
 /** The parts of a reading that grow with the number of groups. */
@@ -74,7 +76,7 @@ export class WitnessCalls {
     const { logins, log, source, host } = parts;
     this.#parts = parts;
     this.#post = post;
-    this.#slices = new Slices(parts.sliceTimes);
+    this.#slices = dashboardSlices(parts.sliceTimes);
     this.#handlers = {
       read: (release) => this.#slices.run(this.#read(release)),
       checkLogin: (presented, needed) => logins.check(presented, needed),

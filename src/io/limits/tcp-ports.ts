@@ -110,6 +110,9 @@ export const ADMIN_CALLS_MAX = 1024;
 /** Time spent on admin requests before the witness resumes its own work. Unit: ms. */
 export const ADMIN_TURN_MS = 10;
 
+/** The longest that a busy witness works on a status or on metrics before it resumes its own work. Unit: ms. */
+export const READ_TURN_MAX_MS = 50;
+
 /** Admin responses that clients have not yet read, in total. This is twice the largest response. Unit: bytes. */
 export const ADMIN_UNREAD_BYTES_MAX = 128 * 1024 * 1024;
 
@@ -135,8 +138,7 @@ export const WATCHES_MAX = 128;
 export const EXERCISES_MAX = 64;
 
 /**
- * Concurrent reads waiting for a majority; further reads queue. Each waits only briefly, and all are answered in one
- * step.
+ * Status requests in progress that need a majority, and as many that do not; further ones queue.
  */
 export const MAJORITY_READS_MAX = 8;
 

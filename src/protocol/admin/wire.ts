@@ -82,7 +82,9 @@ const evidence = message<Omit<Evidence, "epoch">>({
   loss: nullable(real()),
 });
 
-const recordedObservation = message<Omit<RecordedObservation, "wasDown">>({
+export const recordedObservation: MessageCodec<Omit<RecordedObservation, "wasDown">> = message<
+  Omit<RecordedObservation, "wasDown">
+>({
   opinion,
   sinceMs: millis,
   sinceWallMs: millis,
@@ -90,7 +92,9 @@ const recordedObservation = message<Omit<RecordedObservation, "wasDown">>({
   evidence,
 });
 
-const witnessRecord = message<Omit<WitnessRecord, "preflights">>({
+export const witnessRecord: MessageCodec<Omit<WitnessRecord, "preflights">> = message<
+  Omit<WitnessRecord, "preflights">
+>({
   witness,
   stale: flag,
   abstaining: flag,
@@ -267,7 +271,7 @@ const standing = message<PolicyStatus>({
   noteworthy: flag,
 });
 
-const groupReport = message<GroupReport>({
+export const groupReport: MessageCodec<GroupReport> = message<GroupReport>({
   group: groupState,
   sites: list(siteVerdict),
   fence: openEnum(["none", "exec", "agent"], "FENCE"),

@@ -6,16 +6,32 @@
  * in flight are held in memory. The end message carries the overall digest; without it the reader has no backup.
  */
 
-import { createHash } from "node:crypto";
+import { createHash, type Hash } from "node:crypto";
 import type { ServerWritableStream } from "@grpc/grpc-js";
 import { crc32c } from "../../core/base/crc32c.js";
+import type { Work } from "../../core/base/work.js";
 import type { AdminResponse } from "../../core/model/admin.js";
 import { encodeState } from "../../core/model/snapshot.js";
 import type { State } from "../../core/model/state.js";
+import { reads } from "../../io/slices.js";
 import { toGrpcStatus } from "../../protocol/admin/grpc-status.js";
 import { readerOf } from "../../protocol/admin/vocabulary.js";
 import { type BackupChunk, backupChunk } from "../../protocol/admin/wire.js";
 import type { WireObject } from "../../protocol/protobuf/codec.js";
+
+const PIECE_BYTES = 64 * 1024;
+
+/** Adds the part to the digest, and returns its own checksum. The first part holds all groups, and may be large. */
+function* checksum(part: Uint8Array, digest: Hash): Work<number> {
+  let crc = 0;
+  for (let at = 0; at < part.length; at += PIECE_BYTES) {
+    const piece = part.subarray(at, at + PIECE_BYTES);
+    digest.update(piece);
+    crc = crc32c(piece, crc);
+    yield;
+  }
+  return crc;
+}
 
 /** Serves one backup; resolves when the stream has ended, successfully or not. */
 export async function serveBackup(
@@ -41,7 +57,7 @@ export async function serveBackup(
     return;
   }
   async function write(chunk: BackupChunk): Promise<void> {
-    if (!backupChunk.isReadable(chunk, reader)) return;
+    if (gone.aborted || !backupChunk.isReadable(chunk, reader)) return;
     if (call.write(backupChunk.encode(chunk, reader))) return;
     await new Promise<void>((resolve) => {
       call.once("drain", resolve);
@@ -55,9 +71,9 @@ export async function serveBackup(
   let parts = 0;
   for (const data of encodeState(state)) {
     if (gone.aborted) return;
-    digest.update(data);
+    const crc = await reads.run(checksum(data, digest));
     parts += 1;
-    await write({ kind: "part", data, crc: crc32c(data) });
+    await write({ kind: "part", data, crc });
   }
   await write({ kind: "end", parts, sha256: digest.digest() });
   call.end();

@@ -35,6 +35,7 @@ import {
   WATCHES_MAX,
 } from "../../io/limits/tcp-ports.js";
 import type { StructuredLog } from "../../io/log/levels.js";
+import { reads } from "../../io/slices.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
 import { formatDate } from "../../io/tls/verify.js";
 import { beatReceipt, type TakeBeat } from "../../protocol/admin/beat.js";
@@ -52,6 +53,7 @@ import {
   readRequest,
   watchQuery,
 } from "../../protocol/admin/requests.js";
+import { statusBytes } from "../../protocol/admin/status-bytes.js";
 import { readerOf } from "../../protocol/admin/vocabulary.js";
 import { answerCodec, historyPage } from "../../protocol/admin/wire.js";
 import type { ConfigBackend } from "../../protocol/admin/wire-config.js";
@@ -83,10 +85,12 @@ export interface AdminBackend {
   readonly beat?: TakeBeat;
 }
 
+/** A buffer is a response that is serialized already. */
+type Answer = WireObject | Buffer | Refusal;
 type UnaryCall = ServerUnaryCall<WireObject, WireObject>;
 type UploadCall = ServerReadableStream<WireObject, WireObject>;
 /** The handler of a call with a single response. */
-type UnaryHandler<Call = UnaryCall> = (call: Call, callback: sendUnaryData<WireObject>) => void;
+type UnaryHandler<Call = UnaryCall> = (call: Call, callback: sendUnaryData<WireObject | Buffer>) => void;
 type StreamHandler = (call: ServerWritableStream<WireObject, WireObject>) => void;
 type DuplexHandler = (call: ServerDuplexStream<WireObject, WireObject>) => void;
 type StreamName = "Watch" | "Backup";
@@ -124,7 +128,7 @@ export class AdminCalls {
   ) {
     const hasTls = tlsMode !== null;
     this.hasTls = hasTls;
-    this.backend = limitLinearizableReads(backend);
+    this.backend = limitStatusReads(limitStatusReads(backend, true), false);
     this.log = log;
     this.greeting.set("pointsman-version", version);
     const config = configCalls(backend.config, hasTls, tlsMode !== "require");
@@ -199,12 +203,7 @@ export class AdminCalls {
 
   private unary(
     method: string,
-    work: (
-      wire: WireObject,
-      signal: AbortSignal,
-      caller: string,
-      reader?: Reader,
-    ) => Promise<WireObject | Refusal>,
+    work: (wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader) => Promise<Answer>,
   ): UnaryHandler {
     return this.answered<UnaryCall>(method, (call, signal, caller, reader) =>
       work(call.request, signal, caller, reader),
@@ -213,7 +212,7 @@ export class AdminCalls {
 
   private answered<Call extends UnaryCall | UploadCall>(
     method: string,
-    work: (call: Call, signal: AbortSignal, caller: string, reader?: Reader) => Promise<WireObject | Refusal>,
+    work: (call: Call, signal: AbortSignal, caller: string, reader?: Reader) => Promise<Answer>,
   ): UnaryHandler<Call> {
     return (call, callback) => {
       const reader = readerOf(call.metadata);
@@ -362,15 +361,16 @@ function withTime(request: Extract<AdminRequest, { kind: "access_revoke" }>): Ad
 }
 
 /**
- * Wraps the backend to limit concurrent linearizable reads. All reads waiting for a majority are answered in one step
- * of the core, and two hundred reports on a large cluster would block it for seconds.
+ * Wraps the backend to limit concurrent status requests, since each report in the making holds memory. Those that need
+ * a majority have their own queue, so that the others are answered while there is none.
  */
-function limitLinearizableReads(backend: AdminBackend): AdminBackend {
+function limitStatusReads(backend: AdminBackend, linearizable: boolean): AdminBackend {
   const waiting: (() => void)[] = [];
   let slots = MAJORITY_READS_MAX;
   return {
     request: async (request, signal) => {
-      if (request.kind !== "status" || !request.linearizable) return await backend.request(request, signal);
+      if (request.kind !== "status" || request.linearizable !== linearizable)
+        return await backend.request(request, signal);
       if (slots > 0) slots -= 1;
       else await new Promise<void>((resolve) => waiting.push(resolve));
       try {
@@ -416,6 +416,7 @@ function unanswered(request: AdminRequest): Refusal {
   };
 }
 
-function encodeResponse(response: AdminResponse, reader: Reader | undefined): WireObject | Refusal {
+async function encodeResponse(response: AdminResponse, reader: Reader | undefined): Promise<Answer> {
+  if (response.kind === "status") return await reads.run(statusBytes(response.status, reader));
   return response.kind === "refused" ? response : answerCodec(response.kind).encode(response, reader);
 }

@@ -27,6 +27,7 @@ import { METRICS_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";
 import { closeIfBodyIsLong, httpListener, remoteOf } from "../../io/listener/http.js";
 import type { ListenerLog } from "../../io/listener/refusals.js";
 import { metricsText, Tally } from "../../io/metrics-text.js";
+import { reads } from "../../io/slices.js";
 import { type Caller, Logins } from "../../io/tls/logins.js";
 import type { TakeBeat } from "../../protocol/admin/beat.js";
 import { beatQuery, isRefusal, readQuery } from "../../protocol/admin/requests.js";
@@ -101,6 +102,8 @@ export interface MetricsServer {
 
 /** A witness that cannot produce its status within this time reports that it is not ready. */
 const STATUS_TIMEOUT_MS = 2000;
+/** The status of all groups may take as long as Prometheus waits by default. */
+const GROUPS_TIMEOUT_MS = 10_000;
 
 const PLAIN_TEXT = "text/plain; charset=utf-8";
 const BEAT_PATH = "/beat/";
@@ -142,7 +145,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
       const status = await statusOf(options);
       return typeof status === "string"
         ? { code: 503, text: `${status}\n` }
-        : { code: 200, text: metricsText(witnessFamilies(figuresOf(options, status))) };
+        : { code: 200, text: await reads.run(metricsText(witnessFamilies(figuresOf(options, status)))) };
     }),
   };
   const listener = httpListener(
@@ -215,11 +218,12 @@ function end(response: ServerResponse, code: number, text: string): void {
 
 /** The status, or a one-line reason why it is unavailable. */
 async function statusOf({ status }: MetricsOptions, filter?: StatusFilter): Promise<StatusReport | string> {
-  const response = await withDeadline(status(filter), STATUS_TIMEOUT_MS, null);
+  const timeoutMs = filter === NO_GROUPS ? STATUS_TIMEOUT_MS : GROUPS_TIMEOUT_MS;
+  const response = await withDeadline(status(filter), timeoutMs, null);
   if (response?.kind === "status") return response.status;
   return response?.kind === "refused"
     ? `${response.code}: ${response.message}`
-    : `not_ready: the witness did not answer within ${STATUS_TIMEOUT_MS} ms`;
+    : `not_ready: the witness did not answer within ${timeoutMs} ms`;
 }
 
 function figuresOf(

@@ -11,7 +11,7 @@ import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { FAILSAFE_STATES } from "../../core/model/failsafe-status.js";
 import { READINESS_STATES } from "../../core/model/readiness.js";
 import { refusedConnections } from "../../io/listener/refusals.js";
-import { type Family, oneOf, type Sample, type Tally } from "../../io/metrics-text.js";
+import { type Family, oneOf, type Sample, samplesOf, type Tally } from "../../io/metrics-text.js";
 import { authoritiesOf, warningTimeOf } from "../../io/tls/warnings.js";
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
 import { observedOf } from "../../text/observing.js";
@@ -73,7 +73,7 @@ export function witnessFamilies(figures: Figures): Family[] {
   ];
 }
 
-const gauge = (name: string, help: string, samples: readonly Sample[] | number | boolean): Family => ({
+const gauge = (name: string, help: string, samples: Iterable<Sample> | number | boolean): Family => ({
   name: `pointsman_${name}`,
   help,
   type: "gauge",
@@ -206,7 +206,7 @@ function diskFamilies({ status, disk }: Figures): Family[] {
 function groupFamilies({ groups, agents }: StatusReport): Family[] {
   const each = (value: (report: GroupReport) => number | boolean): Sample[] =>
     groups.map((report) => ({ labels: { group: report.group.id }, value: Number(value(report)) }));
-  const primaries = groups.flatMap(({ group: { id, ticket }, sites }) =>
+  const primaries = samplesOf(groups, ({ group: { id, ticket }, sites }) =>
     sites.map(({ site }) => ({
       labels: { group: id, site },
       value: ticket.status === "held" && ticket.site === site ? 1 : 0,
@@ -218,7 +218,7 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
       ? []
       : [{ labels: { group: id, plan: plan.kind, step: step.step }, value: 1 }];
   });
-  const states = groups.flatMap(({ group: { id }, readiness }) =>
+  const states = samplesOf(groups, ({ group: { id }, readiness }) =>
     oneOf(READINESS_STATES, readiness?.state ?? "pending", "state", { group: id }),
   );
   const obstacles = groups.flatMap(({ group: { id }, readiness }) =>
@@ -229,7 +229,7 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
   const outages = groups.flatMap(({ group: { id }, readiness }) =>
     readiness?.outage == null ? [] : [{ labels: { group: id }, value: readiness.outage.serviceMs / 1000 }],
   );
-  const failsafes = groups.flatMap(({ group: { id }, failsafe }) =>
+  const failsafes = samplesOf(groups, ({ group: { id }, failsafe }) =>
     failsafe === undefined ? [] : oneOf(FAILSAFE_STATES, failsafe.state, "state", { group: id }),
   );
   const heard = agents.map(({ agent, ageMs }) => ({ labels: { agent }, value: ageMs / 1000 }));
@@ -307,12 +307,12 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
 }
 
 function detectionFamilies({ status, tallies }: Figures): Family[] {
-  const sites = status.groups.flatMap(({ group, sites: all }) =>
+  const sites = samplesOf(status.groups, ({ group, sites: all }) =>
     all.flatMap(({ site, verdict }) => oneOf(OPINIONS, verdict, "verdict", { group: group.id, site })),
   );
   const own = status.witnesses.find(({ witness }) => witness === status.witness);
-  const observations = Object.entries(own?.observations ?? {}).flatMap(([target, { opinion }]) =>
-    oneOf(OPINIONS, opinion, "opinion", { target }),
+  const observations = samplesOf(Object.entries(own?.observations ?? {}), ([target, { opinion }]) =>
+    oneOf(OPINIONS, own?.abstaining ? "unknown" : opinion, "opinion", { target }),
   );
   return [
     gauge("site_verdict", "1 for the majority's verdict on the site: up, down or unknown.", sites),

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Histogram } from "../../../src/core/base/histogram.js";
-import { Slices } from "../../../src/dashboard/server/slices.js";
+import { dashboardSlices } from "../../../src/dashboard/server/slices.js";
 import { DASHBOARD_RARE_TURN_MS } from "../../../src/io/limits/dashboard.js";
 
 test("the event loop gets a turn whenever a slice has used up its time, however many tasks wait", async () => {
-  const slices = new Slices({ elapsed: new Histogram([1]), cpu: new Histogram([1]) });
+  const slices = dashboardSlices({ elapsed: new Histogram([1]), cpu: new Histogram([1]) });
   const events: string[] = [];
   function* work(): Generator<void, void, void> {
     for (let piece = 0; piece < 2; piece++) {

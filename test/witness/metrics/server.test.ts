@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
 import { Histogram } from "../../../src/core/base/histogram.js";
+import { atOnce } from "../../../src/core/base/work.js";
 import { type AdminResponse, refuse, type StatusReport } from "../../../src/core/model/admin.js";
 import { metricsText } from "../../../src/io/metrics-text.js";
 import { type MetricsServer, startMetricsServer, Tallies } from "../../../src/witness/metrics/server.js";
@@ -103,9 +104,11 @@ test("a scrape has each family once, with help and type before its samples, and 
 });
 
 test("a name with quotes, backslashes or a line break cannot break the format", () => {
-  const text = metricsText([
-    { name: "a", help: "one\ntwo \\", type: "gauge", samples: [{ labels: { x: 'q" \\ \n' }, value: 1 }] },
-  ]);
+  const text = atOnce(
+    metricsText([
+      { name: "a", help: "one\ntwo \\", type: "gauge", samples: [{ labels: { x: 'q" \\ \n' }, value: 1 }] },
+    ]),
+  );
   assert.equal(text, '# HELP a one\\ntwo \\\\\n# TYPE a gauge\na{x="q\\" \\\\ \\n"} 1\n');
 });
 
