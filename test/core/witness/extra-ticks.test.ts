@@ -1,3 +1,4 @@
+/** The limit on ticks between the regular ones. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Effect } from "../../../src/core/witness/contract.js";
