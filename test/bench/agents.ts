@@ -13,7 +13,7 @@ import { installReleased, RELEASES } from "../upgrade/released.js";
 import { type Contestant, keepLogs } from "./failover/contestant.js";
 import { Keepalived } from "./failover/keepalived.js";
 import { startPointsman } from "./failover/pointsman.js";
-import { jsonOf, type Result, tableOf } from "./failover/report.js";
+import { jsonOf, merged, type Result, tableOf } from "./failover/report.js";
 import { type Case, CLIENT_MS, playCase } from "./failover/turns.js";
 import { raisePriority } from "./priority.js";
 
@@ -47,6 +47,33 @@ function plays(contestant: string, name: Case): boolean {
   return contestant !== "keepalived" || name !== "leadersSiteIsolated";
 }
 
+/** Contestants that run at the same time. */
+interface Heat {
+  readonly contestants: readonly ContestantName[];
+  readonly rounds: number;
+  /** Tells the folders of its logs from those of an earlier heat. */
+  readonly suffix?: string;
+}
+
+/**
+ * Two newly started clusters with the profile `fast` can fill two cores while idle, and would measure each other. So
+ * they run one at a time, in an order that cancels a steady drift of the machine's speed.
+ */
+function heatsOf(all: Heat, { timings }: SceneOptions): Heat[] {
+  const builds = all.contestants.filter(isPointsman);
+  if (timings["profile"] !== "fast" || builds.length < 2) return [all];
+  const half = all.rounds >> 1;
+  return [
+    ...builds.map((who) => ({ contestants: [who], rounds: all.rounds - half })),
+    { ...all, contestants: all.contestants.filter((who) => !isPointsman(who)) },
+    ...builds.toReversed().map((who) => ({ contestants: [who], rounds: half, suffix: "-2" })),
+  ].filter(({ rounds }) => rounds > 0);
+}
+
+function isPointsman(who: ContestantName): boolean {
+  return who === "this" || who === "release";
+}
+
 /** Prints the table and gives the JSON. Sets the exit code if two hosts of Pointsman ever served at once. */
 export async function benchAgents(contest: Contest, say: (line: string) => void): Promise<object> {
   const { rounds, settings, cases, against } = contest;
@@ -54,22 +81,23 @@ export async function benchAgents(contest: Contest, say: (line: string) => void)
   const baseline = against === null ? RELEASE.version : "other";
   const released = against ?? (contestants.includes("release") ? installReleased(RELEASE).root : THIS);
   const start = (who: ContestantName, options: SceneOptions): Promise<Contestant> =>
-    who === "this" || who === "release"
+    isPointsman(who)
       ? startPointsman(who === "this" ? THIS : released, options)
       : Keepalived.start(who === "keepalived" ? "process" : "http", options.delayMs);
   const fileSystem = execFileSync("findmnt", ["-fno", "FSTYPE", "-T", tmpdir()], { encoding: "utf8" }).trim();
   const results: Result[] = [];
   const broken: string[] = [];
 
-  async function playSetting(setting: string, options: SceneOptions): Promise<void> {
+  async function playHeat(setting: string, options: SceneOptions, heat: Heat): Promise<void> {
     const running = new Map<string, Contestant>();
     // A signal ends this process without running `finally`.
-    process.once("exit", () => {
+    const onExit = (): void => {
       for (const [label, { directory }] of running) {
-        keepLogs(directory, `${setting}-${label}`);
+        keepLogs(directory, `${setting}-${label}${heat.suffix ?? ""}`);
         rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
       }
-    });
+    };
+    process.once("exit", onExit);
     const keepOnly = async (left: readonly Case[]): Promise<void> => {
       for (const [label, one] of running) {
         if (left.some((name) => plays(label, name))) continue;
@@ -77,12 +105,12 @@ export async function benchAgents(contest: Contest, say: (line: string) => void)
         if (overlapMs > 0 && !(one instanceof Keepalived))
           broken.push(`${setting}, ${label}: two hosts served at once for ${overlapMs} ms`);
         running.delete(label);
-        keepLogs(one.directory, `${setting}-${label}`);
+        keepLogs(one.directory, `${setting}-${label}${heat.suffix ?? ""}`);
         await one.destroy();
       }
     };
     try {
-      for (const who of contestants) {
+      for (const who of heat.contestants) {
         const one = await start(who, options);
         running.set(who === "release" ? baseline : who, one);
         one.watched.pace(CLIENT_MS.atRest);
@@ -91,22 +119,24 @@ export async function benchAgents(contest: Contest, say: (line: string) => void)
         await keepOnly(cases.slice(i));
         const players = [...running].filter(([label]) => plays(label, name));
         if (players.length === 0) continue;
-        const played = await playCase(name, players, rounds, (line) => say(`${setting}, ${line}`));
+        const played = await playCase(name, players, heat.rounds, (line) => say(`${setting}, ${line}`));
         results.push(...played.map(([contestant, rounds]) => ({ setting, name, contestant, rounds })));
       }
     } finally {
       await keepOnly([]);
+      process.off("exit", onExit);
     }
   }
 
   raisePriority();
   try {
     for (const [setting, options] of Object.entries(SETTINGS))
-      if (settings.includes(setting)) await playSetting(setting, options);
+      if (settings.includes(setting))
+        for (const heat of heatsOf({ contestants, rounds }, options)) await playHeat(setting, options, heat);
   } finally {
-    console.log(`${tableOf(results, baseline)}\n\nData directories: ${tmpdir()} (${fileSystem})`);
+    console.log(`${tableOf(merged(results), baseline)}\n\nData directories: ${tmpdir()} (${fileSystem})`);
     for (const line of broken) say(`BROKEN: ${line}`);
   }
   if (broken.length > 0) process.exitCode = 1;
-  return { ...jsonOf(results, baseline), data: { directory: tmpdir(), fileSystem }, broken };
+  return { ...jsonOf(merged(results), baseline), data: { directory: tmpdir(), fileSystem }, broken };
 }

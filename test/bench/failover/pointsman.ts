@@ -3,8 +3,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AuditRecord } from "../../../src/core/model/state.js";
 import { other, phasesOf } from "../../e2e/tickets/acts.js";
 import { type SceneOptions, TicketsScene } from "../../e2e/tickets/scene.js";
-import { FROM_WALL_MS } from "../../e2e/tickets/watched.js";
+import { clockMs, FROM_WALL_MS } from "../../e2e/tickets/watched.js";
 import type { Contestant } from "./contestant.js";
+
+/** After a move, the agents take this long to announce the address and check it again. Unit: ms. */
+const SETTLE_MS = 2500;
 
 /** A record's own time is up to a tick early, so each gets the time at which a witness first logged its commit. */
 async function committedSince(scene: TicketsScene, sinceMs: number): Promise<AuditRecord[]> {
@@ -28,7 +31,11 @@ export async function startPointsman(root: string, options: SceneOptions): Promi
     watched: scene,
     directory: cluster.directory,
     periodMs,
-    calm: () => scene.calm(),
+    async calm() {
+      const at = await scene.calm();
+      const first = scene.answers[scene.answers.findLastIndex(({ from }) => from !== at) + 1];
+      await sleep(Math.max(0, (first?.atMs ?? 0) + SETTLE_MS - clockMs()));
+    },
     async lead(place) {
       if ((await cluster.leader()) === `w-${place}`) return;
       await scene.lead(`w-${place}`);

@@ -1,5 +1,5 @@
 /** The results of the contestants, as a table and as JSON. */
-import type { Case, Round } from "./turns.js";
+import { CASES, type Case, type Round } from "./turns.js";
 
 export interface Result {
   readonly setting: string;
@@ -16,6 +16,18 @@ export function median(numbers: readonly number[]): number | null {
   const upper = sorted[middle];
   if (upper === undefined) return null;
   return sorted.length % 2 === 1 ? upper : Math.round(((sorted[middle - 1] ?? upper) + upper) / 2);
+}
+
+/** One result for each setting, case and contestant, in that order. */
+export function merged(results: readonly Result[]): Result[] {
+  const byKey = new Map<string, Result>();
+  for (const one of results) {
+    const key = `${one.setting} ${one.name} ${one.contestant}`;
+    byKey.set(key, { ...one, rounds: [...(byKey.get(key)?.rounds ?? []), ...one.rounds] });
+  }
+  const rank = ({ setting, name }: Result): number =>
+    results.findIndex((one) => one.setting === setting) * CASES.length + CASES.indexOf(name);
+  return [...byKey.values()].sort((a, b) => rank(a) - rank(b));
 }
 
 function figuresOf(result: Result | undefined): number[] {
