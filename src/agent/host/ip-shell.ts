@@ -17,6 +17,11 @@ export const IP_ARGS: readonly string[] = ["-force", "-json", "-batch", "-"];
 const NAMES_MS = 500;
 /** What `ip` reads as another line, a comment, a quotation or a continued line. */
 const SYNTAX = /[\n\r\0#]|\s["']|\\$/;
+/** Requests that wait together are sent together, and share the limits of one answer. */
+const REQUESTS_MAX = 100;
+/** The line between two of them, and what `ip` says to it. */
+const NEXT = "\nnext-request\n";
+const NEXT_SAID = /Object "next-request" is unknown.*\nCommand failed .*\n/;
 
 export interface IpAnswer {
   readonly output: string;
@@ -35,7 +40,7 @@ const ip = new KeptProcess({
   timeoutMs: TOOL_MS_MAX,
   answerMax: TOOL_OUTPUT_BYTES_MAX,
 });
-const request = batches(oneAtATime(), runAll);
+const request = batches(oneAtATime(), runAll, REQUESTS_MAX);
 
 /**
  * Runs idempotent commands; the lines after a failed one are tried too, unless `ip` exits. Rejects with `hands_no_tool`
@@ -75,13 +80,12 @@ function readLists<T, R>(output: string, asked: number, read: (shown: readonly T
 async function runAll(batch: readonly Waiting<string, IpAnswer>[]): Promise<void> {
   const devices = new Set(batch.flatMap(({ request }) => request.match(/(?<= (?:dev|oif) )\S+/g) ?? []));
   if (ip.isRunning && !(await knows([...devices]).catch(() => false))) ip.close();
-  let hasFailed = false;
-  for (const { request, resolve } of batch) {
-    const answer = await run(request);
-    hasFailed ||= answer.hasFailed;
-    resolve(answer);
+  const left = [...batch];
+  while (left.length > 0) {
+    const answers = await run(left.map(({ request }) => request).join(NEXT));
+    for (const answer of answers) left.shift()?.resolve(answer);
+    if (answers.some(({ hasFailed }) => hasFailed)) ip.close();
   }
-  if (hasFailed) ip.close();
 }
 
 async function knows(devices: readonly string[]): Promise<boolean> {
@@ -91,10 +95,10 @@ async function knows(devices: readonly string[]): Promise<boolean> {
   );
 }
 
-async function run(text: string, isRepeat = false): Promise<IpAnswer> {
+/** One answer for each request that `ip` has begun. */
+async function run(text: string, isRepeat = false): Promise<IpAnswer[]> {
   try {
-    const output = await ip.ask(text);
-    return { output, hasFailed: /^Command failed/m.test(output) };
+    return answersIn(await ip.ask(text));
   } catch (error) {
     const { end, output, message } = error as ProcessLost;
     // Whoever stops the agent may kill its `ip` at the same moment.
@@ -102,8 +106,12 @@ async function run(text: string, isRepeat = false): Promise<IpAnswer> {
     if (typeof end !== "number") throw failed(message, error);
     if (isNotStarted(end)) throw noTool("ip", output);
     // It exits at a word or an option that it does not know.
-    return { output, hasFailed: true };
+    return answersIn(`${output}\nCommand failed`);
   }
+}
+
+function answersIn(text: string): IpAnswer[] {
+  return text.split(NEXT_SAID).map((output) => ({ output, hasFailed: /^Command failed/m.test(output) }));
 }
 
 function failed(what: string, cause?: unknown): HostError {

@@ -96,6 +96,17 @@ test("an ip that was stopped or killed is replaced, and no opening fails", { ski
   }
 });
 
+test("a request that fails, or ends ip, does not affect those sent with it", { skip }, (t) => {
+  const script = `const { ipBatch } = await import("${new URL("../../../src/agent/host/ip-shell.js", import.meta.url)}");
+    const lines = ["dev lo", "dev absent0", "to nonsense", "dev eth0"];
+    for (const { hasFailed, output } of await Promise.all(lines.map((line) => ipBatch(["addr show " + line]))))
+      console.log(hasFailed, /"(lo|absent0|nonsense|eth0)"/.exec(output)[1]);`;
+  assert.equal(
+    scene(t).segment.run(1, process.execPath, ["--input-type=module", "-e", script]),
+    "false lo\ntrue absent0\ntrue nonsense\nfalse eth0\n",
+  );
+});
+
 test("a stranger that came after the preflight check still keeps the address", { skip }, async (t) => {
   const { sh, start } = scene(t);
   const agent = await start();
@@ -131,7 +142,7 @@ test("a stranger that answers after the brief wait is named, and the address sta
 
 test("a hundred groups share processes and transactions, but not their failures", { skip }, async (t) => {
   const { sh, wrap, start } = scene(t);
-  const ips = wrap("ip", 'echo $$ >> $LOG; exec ip "$@"');
+  const ip = wrap("ip", 'echo started >> $LOG; tee -a $LOG | ip "$@"');
   const lines = wrap("nft", 'tee -a $LOG | nft "$@"');
   sh(2, "echo 1 > /proc/sys/net/ipv4/conf/eth0/arp_accept");
   const agent = await start(100);
@@ -140,7 +151,8 @@ test("a hundred groups share processes and transactions, but not their failures"
     return results.flatMap((failure, at) => (failure === null ? [] : [at]));
   };
   assert.deepEqual([await failed("arm", 0), await failed("open", 0)], [[], []]);
-  assert.ok(ips().length < 10, `${ips().length} processes`);
+  assert.ok(ip().filter((line) => line === "started").length < 10, "processes");
+  assert.ok(ip().filter((line) => line === "end-of-answer").length < 200, "round trips");
   assert.ok(lines().filter((line) => line.startsWith("delete element")).length < 10);
   await until("all are announced", () => sh(2, "ip -4 neigh").match(/\.\d{2,3} dev/g)?.length === 100);
   sh(1, "nft delete set arp pointsman-acme-host-1 lease-web7-1");
