@@ -692,9 +692,12 @@ export class Witness {
     this.leaderAlarm.onAgentReport(report);
     this.rollCall.onAgentReport(report);
     if (isLeader) {
+      const known = this.tickets.contactOf(report.agent)?.report;
+      this.tickets.onReport(report, from);
+      // Every witness relays a copy, which is no reason to evaluate the waiting groups again.
+      if (this.tickets.contactOf(report.agent)?.report === known) return;
       this.conductDue = true;
       this.conductor.onAgentReport();
-      this.tickets.onReport(report, from);
     } else if (from === null && role.leader !== null)
       this.context.send(role.leader, { kind: "agent_report", report });
   }
