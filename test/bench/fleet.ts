@@ -16,6 +16,7 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { readOptions } from "../../sim/command-line.js";
+import { witnessId } from "../../src/core/base/ids.js";
 import type { GroupReport } from "../../src/core/model/admin.js";
 import { type Deployment, PLACES, withDeployment } from "../e2e/tickets/deployment.js";
 import { HOST, HOSTS, type HostName, TicketsNetwork } from "../e2e/tickets/network.js";
@@ -102,6 +103,17 @@ function settled(on: Deployment): Promise<readonly GroupReport[]> {
   return until("every group has settled", look, { everyMs: 2000, timeoutMs });
 }
 
+/** Like `Deployment.lead`, which would read every group from every witness four times a second. */
+async function leadAtPrimary(on: Deployment): Promise<void> {
+  const look = async (): Promise<boolean> => {
+    const { leader } = (await on.status("c")).raft;
+    const place = PLACES.find((one) => leader === `w-${one}`) ?? "c";
+    if (place !== "a") await on.ask(place, { kind: "transfer", to: witnessId("w-a") });
+    return place === "a";
+  };
+  await until("w-a leads", look, { everyMs: 1000, timeoutMs });
+}
+
 /** The questions that were lost between each group's answers from that host since then. */
 function unanswered(answers: Answers, host: HostName, fromMs: number): number {
   const lost = answers.map((all) => {
@@ -117,19 +129,23 @@ async function run(on: Deployment): Promise<void> {
   const startMs = clockMs();
   const answers = startClient(on, groups, "0.0.0.0", EVERY_MS.client);
   await served(answers, "a");
-  record("start", { seconds: seconds(clockMs() - startMs) }, { lapses: on.shuts("a").length });
-  await on.lead("a");
   const before = await settled(on);
+  record("start", { seconds: seconds(clockMs() - startMs) }, { lapses: on.shuts("a").length });
 
   const idleMs = clockMs();
+  const earlier = on.shuts("a").length;
   await served(answers, "a");
   const idle = await costOf(on, () => sleep(minutes * 60_000));
   const atHost = (host: HostName): Answers =>
     startClient(on, groups, TicketsNetwork.lineTo(host).near, EVERY_MS.host);
   const [atA, atB] = [atHost("a"), atHost("b")];
   await Promise.all([served(answers, "a"), served(atA, "a")]);
-  record("idle", idle, { lapses: on.shuts("a").length, unanswered: unanswered(answers, "a", idleMs) });
+  record("idle", idle, {
+    lapses: on.shuts("a").length - earlier,
+    unanswered: unanswered(answers, "a", idleMs),
+  });
 
+  await leadAtPrimary(on);
   let lostMs = 0;
   const loss = await costOf(on, () => {
     lostMs = clockMs();

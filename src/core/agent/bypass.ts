@@ -37,6 +37,8 @@ export function withBypass(
   isBypassed: boolean,
   reply: Pick<AgentGroupReply, "over" | "primary"> | null,
 ): GroupMemory {
+  // The usual case, for each group after every input.
+  if (!isBypassed && memory.ungated === (memory.seen === 0 ? false : undefined)) return memory;
   const { ungated, ...epochs } = memory;
   if (isBypassed) return reply === null || ungated === true ? memory : { ...epochs, ungated: true };
   const knowsTicket = ungated === false || (reply !== null && !isBeforeTicket(reply));

@@ -125,8 +125,9 @@ export class Gate {
     return open === null || granted !== null || asking !== null ? 0 : monoMs - open.sinceMonoMs;
   }
 
+  /** The timer for a renewal is being started. */
   get isArming(): boolean {
-    return this.asking?.stage === "arming";
+    return this.open !== null && this.asking?.stage === "arming";
   }
 
   /** The gate is shut, or has been renewed since `renewNow`. */

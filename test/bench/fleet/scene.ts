@@ -22,7 +22,7 @@ export interface FleetOptions {
 export type Answers = readonly (readonly (Answer & { readonly round: number })[])[];
 
 export interface Cost {
-  /** Of one core, by process. An agent's `nft`, `ip` and `arping` are its "tools" while they run, then its own. */
+  /** Of one core, by process. An agent's includes its `nft`, `ip` and `arping`. */
   readonly cpuPercent: Readonly<Record<string, number>>;
   /** Sent over the ports of witnesses and agents by all hosts, with the packets' headers. */
   readonly bytesPerSecond: number;
@@ -117,10 +117,8 @@ async function readMeters(
   for (const place of PLACES) {
     const listing = on.network.lab.run(PLACE[place], "nft", ["list", "table", "ip", "fleet"]);
     for (const [, count] of listing.matchAll(/bytes (\d+)/g)) bytes += Number(count);
-    const names = new Map([[on.witness(place).pid(), `witness ${place}`]]);
-    if (place !== "c") names.set(on.agent(place).pid(), `agent ${place}`);
     for (const pid of on.host(place).processes()) {
-      const name = names.get(pid) ?? `tools ${place}`;
+      const name = `${pid === on.witness(place).pid() ? "witness" : "agent"} ${place}`;
       cpu.set(name, (cpu.get(name) ?? 0) + (await cpuSeconds(pid).catch(() => 0)));
     }
   }
