@@ -68,8 +68,11 @@ for (const sites of [2, 3])
     world.run(20_000);
     assert.match(notes(), /is ready for a failover again.*$/);
     assert.match(await printed("switchover shop --to a --wait"), /no acknowledged write was lost\n$/);
-    assert.match(await printed("status"), /after the switch of epoch 2, data may be lost/);
-    assert.doesNotMatch(await printed("status"), /timeline/);
+    const after = await printed("status");
+    assert.match(after, /after the switch of epoch 2, data may be lost/);
+    assert.doesNotMatch(after, /timeline/);
+    // The leader hands over to a witness at another site.
+    world.run(3000);
     const [{ data, group }] = JSON.parse(await printed("status --json")).groups;
     assert.deepEqual(
       [data.source, data.lastLoss.epoch, group.plan.loss],
