@@ -403,7 +403,7 @@ export class Gate {
     for (let attempt = 0; attempt < TRIES; attempt++) {
       let answer: string;
       try {
-        answer = await this.#shell.ask(`${line}\n${this.#turnQuery()}`);
+        answer = await this.#shell.transact(line, this.#turnQuery());
       } catch (error) {
         // It may or may not have run; the next attempt will tell, because both name the same turn.
         lost = error;

@@ -90,6 +90,10 @@ export class KeptProcess {
     this.#lose(`${this.#name} is no longer needed`);
   }
 
+  protected countInput(text: string): void {
+    this.#input += text.length;
+  }
+
   #next(): void {
     if (this.#current !== null) return;
     const request = this.#waiting.shift();

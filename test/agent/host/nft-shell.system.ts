@@ -1,12 +1,22 @@
 /** The long-lived `nft`, which remembers all that it was ever told: so none lives for ever. */
 import assert from "node:assert/strict";
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gateFeatures } from "../../../src/agent/host/gate-features.js";
 import { NftShell } from "../../../src/agent/host/nft-shell.js";
 import { skipWithoutNetns } from "../../support/netns.js";
+import { until } from "../../support/until.js";
 
 test("after so much input another process answers, and what was asked is kept for nobody", {
   skip: skipWithoutNetns(),
@@ -56,3 +66,34 @@ test("an nft that prints its prompt and what it reads is understood", {
     assert.match(await shell.ask("delete table inet pointsman-nobody"), /^Error: .*No such file/);
   }
 });
+
+for (const [name, files, setUp, includes] of [
+  ["goes through a file", "files", "true", 3],
+  ["works if no file can be written", "missing", "true", 0],
+  ["works if nft cannot read the file", "files", "mount -t tmpfs none files", 2],
+] as const)
+  test(`a long transaction is all or nothing, and ${name}`, { skip: skipWithoutNetns() }, async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "pointsman-include-"));
+    mkdirSync(join(folder, "files"));
+    const before = process.env["PATH"];
+    const script = `cd ${folder}; ${setUp}; PATH='${before}'; tee input | nft -i`;
+    writeFileSync(join(folder, "nft"), `#!/usr/bin/env -S unshare --net --mount sh\n${script}\n`, {
+      mode: 0o755,
+    });
+    process.env["PATH"] = `${folder}:${before}`;
+    const shell = new NftShell(undefined, join(folder, files));
+    t.after(() => {
+      process.env["PATH"] = before;
+      shell.close();
+      rmSync(folder, { recursive: true });
+    });
+    const run = (last: string) =>
+      shell.transact(`${"add table inet one; ".repeat(300)}${last}`, "list tables");
+    assert.match(await run("delete table inet nobody"), /^Error: .*No such file/);
+    assert.equal(await shell.ask("list tables"), "");
+    assert.equal(await run("add table inet two"), "table inet one\ntable inet two\n");
+    assert.equal(await run("delete table inet two"), "table inet one\n");
+    await shell.ask("list tables");
+    assert.equal(readFileSync(join(folder, "input"), "utf8").split("include ").length - 1, includes);
+    await until("no file is left", () => readdirSync(join(folder, "files")).length === 0);
+  });
