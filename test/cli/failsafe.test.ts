@@ -87,7 +87,11 @@ test("`failsafe: always` is ready with a caution, and --primary-off starts the f
 test("--primary-off lets a switch that waits at its fence go on, and follows it", async (context) => {
   const { world, hosts, primary, standby, command, printed, report, happens } = await cluster(context);
   primary.powerOff();
+  // The standby must not hear of the fence, which begins with the decision.
+  hosts.intercepts = ({ kind }) => kind === "reply";
   assert.ok(happens(() => report().group.plan?.status === "running", 10_000));
+  world.run(100);
+  hosts.intercepts = () => false;
   const mend = world.network.impose("site b", ANYWHERE, { cut: true });
   assert.ok(happens(() => report().group.notedCode === "primary_silent", 10_000));
   assert.ok(
