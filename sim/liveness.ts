@@ -240,7 +240,7 @@ function heal(
 
 /**
  * A witness knows that it was removed, but the core still counts it as a voter. If a disk is also lost, no majority is
- * left that could tell the core (docs/failure-modes.md).
+ * left that could tell the core (docs/operate/members.md).
  */
 function missesRemoval(core: readonly Process[], joined: readonly Process[]): boolean {
   return joined.some(({ id, witness: removed }) => {

@@ -1,4 +1,4 @@
-/** What `import … from "pointsman"` gives; docs/api.md shows how it is used. */
+/** What `import … from "pointsman"` gives; docs/guides/api.md shows how it is used. */
 // biome-ignore lint/performance/noBarrelFile: the entry point of the package
 export { AdminClient, type HistoryOptions, type RequestOf } from "./client/admin-client.js";
 export type { BeatResult } from "./client/beat.js";

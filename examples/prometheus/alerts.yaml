@@ -1,5 +1,5 @@
-# Alerts on Pointsman for Prometheus; docs/monitoring.md says what to do for each.
-# They expect the witnesses in a job called pointsman; docs/security.md ("Give a program access") has one.
+# Alerts on Pointsman for Prometheus; the annotation `action` says what to do.
+# They expect the witnesses in a job called pointsman; docs/operate/monitoring.md has one.
 
 groups:
   - name: pointsman

@@ -1,5 +1,5 @@
 # Three datacentres with a witness and two services each, as small as it can be: for a first deployment, and to rehearse
-# disasters with (docs/simulation.md). The witnesses answer for gtm.example.com themselves, so no name server has to be moved.
+# disasters with (docs/guides/rehearsal.md). The witnesses answer for gtm.example.com themselves, so no name server has to be moved.
 
 cluster: acme
 version: 1

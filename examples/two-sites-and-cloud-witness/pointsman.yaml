@@ -3,7 +3,7 @@
 #
 #   pointsman run --config /etc/pointsman/pointsman.yaml --witness w-a
 #
-# `pointsman config check` says what is wrong with it, and what is legal and unwise. docs/configuration.md explains each key.
+# `pointsman config check` says what is wrong with it, and what is legal and unwise. docs/reference/configuration.md explains each key.
 
 cluster: acme
 version: 1                  # raise it with every edit

@@ -1,7 +1,7 @@
 /**
- * What holds around a takeover (docs/protocol.md). While the operator's word is true, there is one primary. A machine
- * that has been in contact with a survivor never again acts for a superseded generation, even after a restart. And
- * the return of the lost machines costs the new primary nothing.
+ * What holds around a takeover (docs/internals/protocol.md). While the operator's word is true, there is one primary. A
+ * machine that has been in contact with a survivor never again acts for a superseded generation, even after a restart.
+ * And the return of the lost machines costs the new primary nothing.
  */
 import type { SiteId } from "../../src/core/base/ids.js";
 import { SKIPPED_EPOCHS, SKIPPED_NODE_IDS } from "../../src/core/state-machine/restore.js";

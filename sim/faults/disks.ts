@@ -69,7 +69,7 @@ export const DISKS: Family<"disk_stall" | "disk_slow" | "disk_full" | "disk_lost
     },
     disk_old: {
       // Never drawn at random: nothing in a complete copy shows that it is old, so restoring one is forbidden
-      // (docs/decisions.md, "The disk"). Tests use it deliberately to show the effect.
+      // (docs/internals/decisions.md, "The disk"). Tests use it deliberately to show the effect.
       weight: 0,
       lastsMs: [500, 10_000],
       draw: (dice, { expendable }) => ({ witness: dice.pick(expendable) }),

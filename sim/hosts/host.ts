@@ -385,7 +385,7 @@ export class Host {
   /**
    * Sets the wall clock forward or back, unless the machine is asleep. If it were set back after a sleep that the agent
    * has not yet noticed, nothing on the host could tell that the lease has expired: S1 excludes that
-   * (docs/protocol.md).
+   * (docs/internals/protocol.md).
    */
   setWallClock(byMs: number): void {
     this.#disturb();

@@ -2,8 +2,8 @@
  * Exit codes of the `pointsman` command, for scripts.
  *
  * The code tells the caller what to do next. 1: retrying will not help. 3: nothing was done, so retrying is safe. 4:
- * check the state first. Codes from 64 up are those of sysexits.h. docs/errors.md has the same table, and a test
- * compares the two.
+ * check the state first. Codes from 64 up are those of sysexits.h. docs/reference/errors.md has the same table, and a
+ * test compares the two.
  */
 import { type AdminError, kindOfRefusal } from "../client/error.js";
 import type { RefusalCode } from "../core/model/code.js";

@@ -418,11 +418,11 @@ function checked<K extends Kind>(
       throw new AdminError(
         "usage",
         "usage",
-        `${lost} is not a field of ${kind}: docs/api.md lists the fields`,
+        `${lost} is not a field of ${kind}: docs/reference/client.md lists the fields`,
       );
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
-    const message = `a field of ${JSON.stringify(given)} is missing or of a wrong type: docs/api.md lists the fields`;
+    const message = `a field of ${JSON.stringify(given)} is missing or of a wrong type: docs/reference/client.md lists the fields`;
     throw new AdminError("refused", "invalid", message);
   }
   return request;

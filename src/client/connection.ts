@@ -63,7 +63,7 @@ import type { Codec, WireObject } from "../protocol/protobuf/codec.js";
 import { abortableTarget } from "./abortable-target.js";
 import { type Login, WitnessCredentials } from "./connection-tls.js";
 
-/** Stable codes for a call that got no response from the witness; docs/errors.md explains each. */
+/** Stable codes for a call that got no response from the witness; docs/reference/errors.md explains each. */
 export const ADMIN_CLIENT_CODES = {
   admin_unreachable: "no connection to that address in time; nothing was sent",
   admin_no_answer: "the connection broke or the time ran out before a read was answered",

@@ -14,7 +14,7 @@ export type AdminErrorKind = "usage" | "refused" | "unreachable" | "unknown";
 export class AdminError extends Error {
   override readonly name = "AdminError";
   readonly kind: AdminErrorKind;
-  /** Stable; docs/errors.md explains each. */
+  /** Stable; docs/reference/errors.md explains each. */
   readonly code: string;
   /** Further details, such as `leader`. */
   readonly facts: Readonly<Record<string, unknown>>;

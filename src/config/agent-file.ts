@@ -147,7 +147,7 @@ const hook = z.strictObject({
   exec: describe(command, "The hook's command, run by the agent on this host."),
   rehearse: describe(
     command.optional(),
-    "A [dry run](agents.md#hooks) of `exec` that you provide: it should change nothing, and fail if `exec` would fail.",
+    "A [dry run](guides/hooks.md#hooks-of-an-agent) of `exec` that you provide: it should change nothing, and fail if `exec` would fail.",
   ),
   timeout: describe(
     duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
@@ -242,7 +242,7 @@ const groupSchema = z.strictObject({
   ),
   keepalived: describe(
     filePath.optional(),
-    "The lease file for [Keepalived](keepalived.md), which then adds the addresses in place of the agent. Keepalived keeps them only while this file says that the host holds the lease.",
+    "The lease file for [Keepalived](guides/keepalived.md), which then adds the addresses in place of the agent. Keepalived keeps them only while this file says that the host holds the lease.",
   ),
   ports: describe(
     z
@@ -268,15 +268,15 @@ const groupSchema = z.strictObject({
   ),
   database: describe(
     databaseSchema.optional(),
-    "The [database](databases.md) on this host, which is writable only while the site is primary. The group needs `data` in the witnesses' configuration.",
+    "The [database](guides/databases.md) on this host, which is writable only while the site is primary. The group needs `data` in the witnesses' configuration.",
   ),
   services: describe(
     oneOrMore(serviceSchema).optional(),
-    "[Units of systemd](services.md) that run only while the site is primary. They start in this order, and stop in reverse.",
+    "[Units of systemd](guides/services.md) that run only while the site is primary. They start in this order, and stop in reverse.",
   ),
   watch: describe(
     oneOrMore(watchSchema).optional(),
-    "[Processes](agents.md#watch-a-process) that must be running; otherwise the site counts as down. Each entry has exactly one of `pidFile`, `process`, `unit` and `container`.",
+    "[Processes](guides/agents.md#watch-a-process) that must be running; otherwise the site counts as down. Each entry has exactly one of `pidFile`, `process`, `unit` and `container`.",
   ),
   drain: describe(
     hook.optional(),
@@ -316,9 +316,9 @@ export const agentFileSchema = z.strictObject({
   ),
   watchdog: describe(
     filePath.optional(),
-    "A [device](agents.md#watchdog) that resets the host if the agent hangs.",
+    "A [device](guides/services.md#watchdog) that resets the host if the agent hangs.",
   ),
-  tls: describe(machineTlsSchema.optional(), "The agent's [certificates](configuration.md#tls).", {
+  tls: describe(machineTlsSchema.optional(), "The agent's [certificates](operate/certificates.md).", {
     defaultText: "`{ mode: prefer }`",
   }),
   groups: describe(
@@ -327,7 +327,7 @@ export const agentFileSchema = z.strictObject({
   ),
   balancers: describe(
     balancersSchema.optional(),
-    "For each group, the [balancer](balancers.md) on this host that sends clients to its primary. Each has exactly one kind.",
+    "For each group, the [balancer](guides/balancers.md) on this host that sends clients to its primary. Each has exactly one kind.",
   ),
 });
 const groupsSchema = named("group", z.unknown());

@@ -8,7 +8,7 @@ import { isSingleProbe } from "../core/model/config.js";
 import { checkSpecOf } from "../kinds/checks/specs.js";
 import { singleProbes } from "./single-probes.js";
 
-/** On a virtual machine with two cores (docs/performance.md). */
+/** On a virtual machine with two cores (docs/reference/performance.md). */
 export const COSTS = {
   /** Of one core, without groups. */
   idleCores: 0.015,

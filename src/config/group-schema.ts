@@ -70,7 +70,7 @@ const window = leaf(
 export const groupSchema = z.strictObject({
   mode: describe(
     word(["automatic", "approve", "hold", "observe"]).default("automatic"),
-    "`observe`: a new group [changes nothing](operations.md#observe-first-mode-observe) until you enable it. `approve`: [a person decides](operations.md#a-person-decides-mode-approve). `hold`: a new group [starts on hold](configuration.md#groupsname), and becomes automatic once you resume it.",
+    "`observe`: a new group [changes nothing](operate/modes.md#observe-first) until you enable it. `approve`: [a person decides](operate/modes.md#a-person-decides). `hold`: a new group [starts on hold](operate/modes.md#hold-a-group), and becomes automatic once you resume it.",
   ),
   approveWithin: describe(
     duration({ minMs: 10_000 }).optional(),
@@ -79,7 +79,7 @@ export const groupSchema = z.strictObject({
   ),
   priority: describe(
     integer(-1_000_000, 1_000_000).optional(),
-    "When groups [wait for a server](configuration.md#many-groups-on-one-server), the highest priority moves first.",
+    "When groups [wait for a server](reference/routes.md#many-groups-on-one-server), the highest priority moves first.",
     { default: 0 },
   ),
   after: describe(
@@ -88,7 +88,7 @@ export const groupSchema = z.strictObject({
   ),
   with: describe(
     oneOrMore(id).optional(),
-    "The group has the same primary as these groups, and [moves together](together.md) with them.",
+    "The group has the same primary as these groups, and [moves together](guides/linked-groups.md) with them.",
   ),
   sites: describe(
     named(
@@ -100,7 +100,7 @@ export const groupSchema = z.strictObject({
             z.strictObject({
               any: describe(
                 oneOrMore(id),
-                "Agents of which one is enough for the site to serve, as with a [VRRP pair](keepalived.md).",
+                "Agents of which one is enough for the site to serve, as with a [VRRP pair](guides/keepalived.md).",
               ),
             }),
           ).optional(),
@@ -109,11 +109,11 @@ export const groupSchema = z.strictObject({
         ),
         targets: describe(
           named("target", targetSchema),
-          "The site's [health checks](configuration.md#groupsnamesitessitetargetsname). Each has exactly one kind, such as `http` or `tcp`. At least one target must be `required`. Timing keys that a target omits come from `probes`.",
+          "The site's [health checks](guides/checks.md). Each has exactly one kind, such as `http` or `tcp`. At least one target must be `required`. Timing keys that a target omits come from `probes`.",
         ),
         records: describe(
           recordsSchema.optional(),
-          "The group's [DNS records](configuration.md#groupsnamesitessite) while this site is primary, by domain name. All sites must list the same names.",
+          "The group's [DNS records](guides/dns.md) while this site is primary, by domain name. All sites must list the same names.",
         ),
       }),
       siteName,
@@ -122,7 +122,7 @@ export const groupSchema = z.strictObject({
   ),
   client: describe(
     clientSchema.optional(),
-    "A check of [the name or address that clients use](configuration.md#what-clients-see), of exactly one kind. If it keeps failing, the group is reported as NOT SERVED. It never causes a failover.",
+    "A check of [the name or address that clients use](guides/checks.md#what-clients-see), of exactly one kind. If it keeps failing, the group is reported as NOT SERVED. It never causes a failover.",
   ),
   stability: describe(
     duration({ minMs: 0 }).optional(),
@@ -144,7 +144,7 @@ export const groupSchema = z.strictObject({
         within: describe(duration({ minMs: 1000 }), "The length of the period."),
       })
       .optional(),
-    "[Limits the number](configuration.md#groupsname) of automatic switches. Without a budget, only `holdDown` limits how often the group moves.",
+    "[Limits the number](concepts/detection.md#flapping) of automatic switches. Without a budget, only `holdDown` limits how often the group moves.",
   ),
   failback: describe(
     shortOr(
@@ -156,7 +156,7 @@ export const groupSchema = z.strictObject({
         ),
         within: describe(
           oneOrMore(window).optional(),
-          "An automatic failback begins only [in these hours](operations.md#fail-back-after-a-failover).",
+          "An automatic failback begins only [in these hours](operate/moves.md#fail-back).",
           { defaultText: "at any time" },
         ),
       }),
@@ -167,37 +167,37 @@ export const groupSchema = z.strictObject({
   ),
   fence: describe(
     fenceSchema.optional(),
-    "Keeps the old site from serving, with [agents](agents.md) or a [hook](configuration.md#hooks-fence-drain-promote). With `none` the group is `unfenced`: an isolated site keeps serving.",
+    "Keeps the old site from serving, with [agents](guides/agents.md) or a [hook](guides/hooks.md). With `none` the group is `unfenced`: an isolated site keeps serving.",
     { default: "none" },
   ),
   data: describe(
     dataSchema.optional(),
-    "With `fence: agent`: the agents manage the group's [database](databases.md).",
+    "With `fence: agent`: the agents manage the group's [database](guides/databases.md).",
   ),
   failsafe: describe(
     word(["standbys", "always", "off"]).optional(),
-    "With `fence: agent`: what keeps the primary serving [without a leader](configuration.md#the-failsafe). `standbys`: the promises of the other sites' agents. `always`: it needs nobody, but a silent primary is replaced only once its hosts are powered off. `off`: it stops.",
+    "With `fence: agent`: what keeps the primary serving [without a leader](concepts/fencing.md#the-failsafe). `standbys`: the promises of the other sites' agents. `always`: it needs nobody, but a silent primary is replaced only once its hosts are powered off. `off`: it stops.",
     { default: "standbys" },
   ),
   powerOff: describe(
     hookSchema.optional(),
-    "With `fence: agent`: a hook that [powers off the primary's hosts](configuration.md#the-failsafe) when their agents are silent and may still be serving on the failsafe.",
+    "With `fence: agent`: a hook that [powers off the primary's hosts](guides/two-locations.md#power-fencing) when their agents are silent and may still be serving on the failsafe.",
   ),
   drain: describe(
     hookSchema.optional(),
-    "A [hook](configuration.md#hooks-fence-drain-promote) that asks the old site to finish its work before a switchover or failback. It runs after the load balancers have drained.",
+    "A [hook](guides/hooks.md) that asks the old site to finish its work before a switchover or failback. It runs after the load balancers have drained.",
   ),
   promote: describe(
     hookSchema.optional(),
-    "A [hook](configuration.md#hooks-fence-drain-promote) that prepares the new site to serve, typically by promoting its database.",
+    "A [hook](guides/hooks.md) that prepares the new site to serve, typically by promoting its database.",
   ),
   route: describe(
     listOf(routeSchema).optional(),
-    "How clients are [sent to the primary](routes.md). Each entry has exactly one kind, such as `rfc2136` or `haproxy`.",
+    "How clients are [sent to the primary](reference/routes.md). Each entry has exactly one kind, such as `rfc2136` or `haproxy`.",
   ),
   adoptRecords: describe(
     flag.optional(),
-    "[Replace](changing.md#existing-dns-records) records that existed before Pointsman first wrote the group's names. Otherwise such records stop the switch.",
+    "[Replace](guides/dns.md#existing-dns-records) records that existed before Pointsman first wrote the group's names. Otherwise such records stop the switch.",
     { default: false },
   ),
   verify: describe(
@@ -229,7 +229,7 @@ export const groupSchema = z.strictObject({
         ),
       })
       .optional(),
-    "How to [check](configuration.md#groupsnameverify) that clients are sent to the new primary.",
+    "How to [check](reference/switches.md#verify) that clients are sent to the new primary.",
   ),
   announce: describe(
     listOf(
@@ -238,11 +238,11 @@ export const groupSchema = z.strictObject({
         announceSchema,
       ),
     ).optional(),
-    "Whom to [notify](configuration.md#groupsnameannounce) at the end of a switch. A URL alone is a `webhook`.",
+    "Whom to [notify](reference/switches.md#announce) at the end of a switch. A URL alone is a `webhook`.",
   ),
   retry: describe(
     z.strictObject(retryShape).optional(),
-    "How many times each step is [tried](configuration.md#groupsnameretry).",
+    "How many times each step is [tried](reference/switches.md#retries).",
   ),
   steps: describe(
     z
@@ -256,7 +256,7 @@ export const groupSchema = z.strictObject({
         announce: describe(stepSchema, "The step that reports the switch."),
       })
       .optional(),
-    "Overrides for [individual steps](configuration.md#groupsnamestepsstep).",
+    "Overrides for [individual steps](reference/switches.md#when-a-step-fails).",
   ),
   onFailure: describe(
     word(["next", "wait"]).default("wait"),

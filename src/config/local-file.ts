@@ -1,6 +1,6 @@
 /**
  * The local file of a witness: what concerns one machine alone, and what a replicated configuration may do there.
- * docs/changing.md explains its use.
+ * docs/operate/changes.md explains its use.
  */
 import { z } from "zod";
 import type { AllowLists } from "../io/allow/allowance.js";
@@ -105,7 +105,7 @@ export const localFileSchema = z.strictObject({
         ),
       })
       .optional(),
-    "What a replicated configuration [may do on this machine](changing.md#the-local-file), beyond what the witness's own `--config` file does.",
+    "What a replicated configuration [may do on this machine](operate/changes.md#the-local-file), beyond what the witness's own `--config` file does.",
   ),
 });
 

@@ -1,4 +1,7 @@
-/** The section `notify`: its shape, and the receivers that it defines. docs/notify.md describes each key. */
+/**
+ * The section `notify`: its shape, and the receivers that it defines. docs/reference/configuration.md describes each
+ * key.
+ */
 
 import { z } from "zod";
 import { assert } from "../core/base/assert.js";
@@ -27,7 +30,7 @@ const receiverSchema = z
     ...keysOfKinds(channels),
     events: describe(
       oneOrMore(word(ALL_EVENTS)).optional(),
-      "Which [events](notify.md#events) the receiver gets. Any critical event, and `witness_lost`, implies `no_leader` and `leader_back`.",
+      "Which [events](reference/events.md#events) the receiver gets. Any critical event, and `witness_lost`, implies `no_leader` and `leader_back`.",
       { defaultText: "all; for `pagerduty` and `opsgenie`, only critical events" },
     ),
     groups: describe(
@@ -47,7 +50,7 @@ const receiverSchema = z
     ),
     flapWindow: describe(
       duration({ minMs: 1000, maxMs: 86_400_000 }).optional(),
-      "How often a summary is sent for something that [keeps changing state](notify.md#many-events-few-messages).",
+      "How often a summary is sent for something that [keeps changing state](reference/events.md#many-events-few-messages).",
       durationDefault(DEFAULTS.notify.flapWindowMs),
     ),
   })

@@ -35,11 +35,11 @@ export const probeKinds = {
         every: describe(duration({ minMs: 100, maxMs: 86_400_000 }), "How often the job sends a beat."),
       })
       .optional(),
-    "Up while a job [sends beats](configuration.md#a-heartbeat).",
+    "Up while a job [sends beats](guides/heartbeats.md).",
   ),
   any: describe(
     plainParts.optional(),
-    "Up when [one of these checks](configuration.md#several-checks-as-one) passes.",
+    "Up when [one of these checks](guides/checks.md#several-checks-as-one) passes.",
   ),
   all: describe(plainParts.optional(), "Up when each of these checks passes."),
   of: describe(

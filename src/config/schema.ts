@@ -46,16 +46,16 @@ export const rootSchema = z.strictObject({
   ),
   leaders: describe(
     section(() => leadersSchema),
-    "The witnesses that [should lead](configuration.md#top-level).",
+    "The witnesses that [should lead](reference/switches.md#who-leads).",
     { defaultText: "those that are not at a primary site or a site under maintenance" },
   ),
   timings: describe(
     section(() => timingsSchema),
-    "How fast witnesses detect each other's failure, and [related timings](configuration.md#timings).",
+    "How fast witnesses detect each other's failure, and [related timings](concepts/overview.md#timing-profiles).",
   ),
   probes: describe(
     section(() => probesSchema),
-    "The [timing](configuration.md#probes-and-the-same-keys-at-each-target) of every health check that does not set its own.",
+    "The [timing](concepts/detection.md) of every health check that does not set its own.",
   ),
   dns: describe(
     section(() => dnsSchema),
@@ -63,11 +63,11 @@ export const rootSchema = z.strictObject({
   ),
   tls: describe(
     section(() => tlsSchema),
-    "[Certificates and logins](configuration.md#tls); `{}` uses the defaults. Without it, anyone who can reach a port has full access.",
+    "[Certificates and logins](operate/access.md); `{}` uses the defaults. Without it, anyone who can reach a port has full access.",
   ),
   notify: describe(
     section(() => notifySchema),
-    "The receivers of [notifications](notify.md). Each has exactly one channel, such as `mail` or `slack`.",
+    "The receivers of [notifications](guides/notifications.md). Each has exactly one channel, such as `mail` or `slack`.",
   ),
   groups: describe(
     section(() => named("group", groupSchema)),
@@ -87,11 +87,11 @@ export const witnessesSchema = named(
     dns: describe(hostPort(53).optional(), "Where the embedded name server listens, on UDP and TCP."),
     metrics: describe(
       hostPort().optional(),
-      "The address for [monitoring](monitoring.md) over HTTP, or HTTPS with `tls`.",
+      "The address for [monitoring](operate/monitoring.md) over HTTP, or HTTPS with `tls`.",
     ),
     dashboard: describe(
       hostPort().optional(),
-      "The address of the [dashboard](dashboard.md) over HTTP, or HTTPS with `tls`.",
+      "The address of the [dashboard](operate/dashboard.md) over HTTP, or HTTPS with `tls`.",
     ),
   }),
   witnessName,
@@ -175,7 +175,7 @@ export const timingsSchema = z.strictObject({
   ),
   maxClockDrift: describe(
     clockDrift.optional(),
-    "The maximum error in any [clock's rate](deploy.md#clocks): 0.1% to 10%.",
+    "The maximum error in any [clock's rate](start/install.md#clocks): 0.1% to 10%.",
     profileDefault(
       ({ timings }) => LEASE_DEFAULTS[timings.profile].maxClockDrift,
       (share) => `${share * 100}%`,

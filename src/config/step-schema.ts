@@ -19,7 +19,7 @@ export const hookTimeout = duration({ minMs: 100, maxMs: 3_600_000 }).optional()
 const hookOptions = {
   rehearse: describe(
     command.optional(),
-    "A dry run of `exec` that you provide: it should change nothing, and fail if `exec` would fail. Every witness runs it in its [preflight checks](preflight.md#rehearse-a-hook).",
+    "A dry run of `exec` that you provide: it should change nothing, and fail if `exec` would fail. Every witness runs it in its [preflight checks](guides/hooks.md#rehearse-a-hook).",
   ),
   timeout: describe(
     hookTimeout,
@@ -64,7 +64,7 @@ export const fenceSchema = shortOr(
             ),
             stop: describe(
               hookTimeout,
-              "How long the agents' [services](services.md) may outlast the lease. A failover from a silent site takes this much longer.",
+              "How long the agents' [services](guides/services.md) may outlast the lease. A failover from a silent site takes this much longer.",
             ),
           })
           .optional(),
@@ -86,17 +86,14 @@ export const announceSchema = z
   .strictObject({
     webhook: describe(
       httpUrl.optional(),
-      "Receives a [POST about the switch](configuration.md#groupsnameannounce). Write either `webhook` or `exec`.",
+      "Receives a [POST about the switch](reference/switches.md#announce). Write either `webhook` or `exec`.",
     ),
     caFile: describe(
       filePath.optional(),
       "With `webhook`: the CA certificates to trust (PEM), at every witness.",
       { defaultText: "the system's" },
     ),
-    exec: describe(
-      command.optional(),
-      "A command that runs like a [hook](configuration.md#hooks-fence-drain-promote).",
-    ),
+    exec: describe(command.optional(), "A command that runs like a [hook](guides/hooks.md)."),
     rehearse: hookOptions.rehearse,
     timeout: describe(hookTimeout, "The time limit for one attempt.", {
       defaultText: `\`${formatDuration(DEFAULTS.webhookTimeoutMs)}\` for a webhook, \`${formatDuration(DEFAULTS.hookTimeoutMs)}\` for a command`,
@@ -152,7 +149,7 @@ export const stepSchema = z
     backoffMax: describe(retryShape.backoffMax, "The longest pause.", FROM_RETRY),
     onFailure: describe(
       word(["retry", "skip", "rollback", "next", "wait"]).optional(),
-      "[What to do](configuration.md#groupsnamestepsstep) when the last attempt has failed.",
+      "[What to do](reference/switches.md#when-a-step-fails) when the last attempt has failed.",
       { defaultText: "depends on the step and the kind of switch" },
     ),
   })

@@ -24,7 +24,7 @@ const probeShape = {
   ),
   confirm: describe(
     duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
-    "How long a target must keep [refusing connections](configuration.md#notice-a-killed-service-at-once) before it is down, accurate to one `tick`. A short value also [detects a silent host sooner](configuration.md#notice-a-silent-site-sooner).",
+    "How long a target must keep [refusing connections](concepts/detection.md#refusal-and-silence) before it is down, accurate to one `tick`. A short value also [detects a silent host sooner](concepts/detection.md#refusal-and-silence).",
   ),
   rise: describe(
     integer(1, 100).optional(),
@@ -47,16 +47,16 @@ export const targetSchema = z
     atLeast: atLeastSchema.optional(),
     required: describe(
       needed.optional(),
-      "If a required target is down, so is its site. `promotion` makes it a [check before a promotion](configuration.md#checks-before-a-promotion). With `primary` it counts only [where the service should be running](configuration.md#a-cold-standby).",
+      "If a required target is down, so is its site. `promotion` makes it a [check before a promotion](guides/checks.md#checks-before-a-promotion). With `primary` it counts only [where the service should be running](guides/checks.md#a-cold-standby).",
       { defaultText: "`true`, or `false` with `weight` or `passesAt`" },
     ),
     passesAt: describe(
       word(["primary"]).optional(),
-      "Marks a check that passes only at the serving site. It shows [which site already serves](configuration.md#the-first-primary) when you add a group.",
+      "Marks a check that passes only at the serving site. It shows [which site already serves](concepts/overview.md#the-first-primary) when you add a group.",
     ),
     weight: describe(
       integer(1, 255).optional(),
-      "How much the target's failure [degrades the site](configuration.md#a-degraded-site).",
+      "How much the target's failure [degrades the site](guides/checks.md#a-degraded-site).",
     ),
     ...probeShape,
   })

@@ -39,8 +39,8 @@
  *     then takes the old one's place, then to the mirror. A crash before, between or after leaves: the same damage
  *     again; no LevelDB, which is recovering too; or claim 1. `recovering` is copied into every later mark until the
  *     commit index covers it. Not detected: a whole directory restored from an older copy, or a disk that lies about
- *     everything (docs/decisions.md, "The disk" says what protects then; docs/recovery.md says not to restore a witness
- *     from a backup).
+ *     everything (docs/internals/decisions.md, "The disk" says what protects then; docs/operate/backup.md says not to
+ *     restore a witness from a backup).
  */
 import { logIndex, NO_NODE, term } from "../core/base/ids.js";
 import type { Entry, HardState } from "../core/raft/types.js";

@@ -2,13 +2,13 @@
  * Storage errors.
  *
  * Every exception from node:fs and LevelDB goes through `storageError`, so that no foreign error escapes. All of them
- * are fatal for the running witness (docs/decisions.md, "The disk"): after a failed sync the disk's contents are
- * unknown (the kernel may have dropped the pages and forgotten the error), so the only safe response is to stop and
+ * are fatal for the running witness (docs/internals/decisions.md, "The disk"): after a failed sync the disk's contents
+ * are unknown (the kernel may have dropped the pages and forgotten the error), so the only safe response is to stop and
  * reread everything. `retriable` therefore means that a restart may succeed without an operator (a full disk that gets
  * freed up), not that the call may be repeated.
  */
 
-/** Stable codes; the meaning of each is in docs/errors.md. */
+/** Stable codes; the meaning of each is in docs/reference/errors.md. */
 export type StorageCode =
   | "STORAGE_IN_USE"
   | "STORAGE_OTHER_CLUSTER"

@@ -12,7 +12,7 @@ export interface DriverErrorFacts {
 }
 
 export class DriverError<Code extends string = string> extends Error {
-  /** Stable; docs/errors.md lists them. */
+  /** Stable; docs/reference/errors.md lists them. */
   readonly code: Code;
   readonly maybeDone: boolean;
   readonly retriable: boolean;

@@ -5,11 +5,11 @@
 import { StorageError } from "../format/storage-error.js";
 import type { Log } from "../io/log/log.js";
 
-/** Exit codes (sysexits.h), documented in docs/errors.md. */
+/** Exit codes (sysexits.h), documented in docs/reference/errors.md. */
 export const EXIT_SOFTWARE = 70;
 export const EXIT_STORAGE = 74;
 
-/** Exit codes (sysexits.h), documented in docs/errors.md. */
+/** Exit codes (sysexits.h), documented in docs/reference/errors.md. */
 export const EXIT_UNAVAILABLE = 69;
 export const EXIT_CONFIG = 78;
 

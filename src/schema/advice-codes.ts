@@ -3,23 +3,23 @@
  */
 import type { Path } from "./problem.js";
 
-/** The closed list of warnings, each with what it means; docs/configuration.md says more. */
+/** The closed list of warnings, each with what it means; docs/reference/errors.md says more. */
 export const ADVICE_CODES = {
   few_witnesses: "losing one witness stops every decision",
   even_witnesses: "the last witness adds no safety",
   site_holds_majority: "the loss of one site stops every decision, just when one is needed",
   single_peer_address: "the other witnesses have only one path to this one",
   peer_not_reachable: "the other witnesses would connect to their own machine instead of this one",
-  no_tls: "whoever reaches a port of a witness can vote and move production: [switch TLS on](tls.md)",
+  no_tls: "whoever reaches a port of a witness can vote and move production: [switch TLS on](operate/tls.md)",
   tls_prefer: "connections without TLS are still accepted, so roles protect nothing",
   expired_refused:
     "when the certificates expire, or a clock is wrong, nothing fails over and sites with agents stop serving",
   certificate_expires:
-    "with `--witness`, in `status` and in the log: a certificate or its CA expires soon, or has expired; [renew the certificate](security.md#renew-certificates), or [replace the CA](security.md#replace-the-ca)",
+    "with `--witness`, in `status` and in the log: a certificate or its CA expires soon, or has expired; [renew the certificate](operate/certificates.md#renew-certificates), or [replace the CA](operate/certificates.md#replace-the-ca)",
   certificate_hosts:
     "with `--witness`: the certificate lacks a host of this witness, so curl, grpcurl and Prometheus refuse it there",
   service_retired:
-    "a receiver uses a service that its vendor is shutting down: [use its successor](notify.md#pagers)",
+    "a receiver uses a service that its vendor is shutting down: [use its successor](guides/notifications.md#channels)",
   election_below_rtt: "the election timeout is short for the measured round trip",
   view_timeout_tight: "a few lost messages are enough to discard a healthy witness's observations",
   lease_below_election: "a site may stop serving for a moment when the leader is lost",
@@ -29,7 +29,7 @@ export const ADVICE_CODES = {
   exec_probe_fast: "a process is started at a high rate",
   plugin_warning: "a service that only answers slowly counts neither as up nor as down",
   check_before_election:
-    "the group may leave a site while [Patroni](databases.md#patroni) is still electing another leader there",
+    "the group may leave a site while [Patroni](guides/patroni.md) is still electing another leader there",
   duplicate_probe: "two targets are probed in the same way",
   false_alarm_extreme: "a silent target is marked down too early or too late",
   tls_unverified: "the probe accepts any certificate",
@@ -45,7 +45,8 @@ export const ADVICE_CODES = {
     "`verify.timeout` is not longer than the TTL, so a switch may end while resolvers still return the old records",
   no_resolvers: "nothing verifies what clients' resolvers return",
   unsigned_update: "anyone who can send from an allowed address may change the zone",
-  cannot_compare: "the target cannot refuse an [outdated order](routes.md#outdated-orders) by itself",
+  cannot_compare:
+    "the target cannot refuse an [outdated order](reference/routes.md#outdated-orders) by itself",
   edit_overwritten:
     "a move at Cloudflare overwrites a manual edit that is made after Pointsman has read the records",
   key_clear_text: "anyone who can intercept the connection can read the key and move the traffic",

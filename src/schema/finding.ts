@@ -177,7 +177,7 @@ function causeOf(value: unknown, isAlone: boolean): Pick<Finding, "message" | "r
 const UNEXPLAINED = {
   code: "invalid",
   message: undefined,
-  remedy: "See docs/configuration.md.",
+  remedy: "See docs/reference/configuration.md.",
   hide: true,
 } as const;
 

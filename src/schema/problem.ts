@@ -14,7 +14,7 @@ import { alike } from "./merge-warnings.js";
 /** Where in the configuration: mapping keys and list positions from the root. */
 export type Path = readonly (string | number)[];
 
-/** The stable codes of what makes a configuration unusable; `docs/configuration.md` lists them. */
+/** The stable codes of what makes a configuration unusable; `docs/reference/errors.md` lists them. */
 export type ProblemCode =
   /** The file cannot be read. */
   | "unreadable"

@@ -9,7 +9,7 @@ export const SECRET_PLACES = ["secretFile", "secretEnv"] as const;
 export const secretPlaces = {
   secretFile: describe(
     filePath.optional(),
-    "The [file with the secret](configuration.md#files-with-secrets), on every witness, with mode 0600. Write either this or `secretEnv`.",
+    "The [file with the secret](operate/changes.md#secrets), on every witness, with mode 0600. Write either this or `secretEnv`.",
   ),
   secretEnv: describe(envName.optional(), "The environment variable with the secret, on every witness."),
 };

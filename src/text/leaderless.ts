@@ -50,7 +50,7 @@ export function nextSteps(status: StatusReport): NextStep[] {
       commands: [],
     },
     takeoverStep(status) ?? {
-      text: "If they are lost for good, see docs/recovery.md#no-leader",
+      text: "If they are lost for good, see docs/incidents/no-leader.md",
       commands: [],
     },
   ];
@@ -86,7 +86,7 @@ function takeoverStep(status: StatusReport): NextStep | null {
     if (to === undefined) continue;
     const sites = lost.length === 1 ? `site ${lost[0]} is` : `sites ${listed(lost)} are`;
     return {
-      text: `Only if ${sites} really lost and powered off, run this on a surviving witness's machine (docs/recovery.md#take-over)`,
+      text: `Only if ${sites} really lost and powered off, run this on a surviving witness's machine (docs/incidents/no-leader.md#take-over)`,
       commands: [`sudo pointsman takeover --to ${to}`],
     };
   }

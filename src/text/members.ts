@@ -131,7 +131,7 @@ function takeoverWarnings(members: readonly MemberReport[]): string[] {
   const rejoin =
     awaited.length === 1 ? "has yet to rejoin" : "rejoin automatically, shortly after two witnesses are back";
   return [
-    `since the takeover, only ${listed(voters)} ${vote}. ${listed(awaited)} ${rejoin} (docs/recovery.md#after-a-takeover)`,
+    `since the takeover, only ${listed(voters)} ${vote}. ${listed(awaited)} ${rejoin} (docs/incidents/no-leader.md#after-a-takeover)`,
   ];
 }
 

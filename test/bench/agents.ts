@@ -1,6 +1,6 @@
 /**
  * How long a virtual address takes to move: this build, an earlier one and Keepalived side by side, each in a network
- * of its own with the same service, client and faults. docs/performance.md describes the method.
+ * of its own with the same service, client and faults. docs/reference/performance.md describes the method.
  */
 
 import { execFileSync } from "node:child_process";

@@ -17,8 +17,8 @@ function sources(folder: string): string {
     .join("\n");
 }
 
-it("is what docs/errors.md says; `npm run docs:errors` writes it anew", () => {
-  assert.equal(readFileSync(`${ROOT}/docs/errors.md`, "utf8"), codesPage());
+it("is what docs/reference/errors.md says; `npm run docs:errors` writes it anew", () => {
+  assert.equal(readFileSync(`${ROOT}/docs/reference/errors.md`, "utf8"), codesPage());
 });
 
 it("has a cell for each column, and none that breaks its row", () => {

@@ -13,8 +13,8 @@ test("each RPC of admin.proto has a method of its name in AdminClient", () => {
   assert.deepEqual(missing, [], "add these to src/client/admin-client.ts");
 });
 
-test("docs/api.md lists each of these methods", () => {
-  const page = readFileSync(new URL("../../../docs/api.md", import.meta.url), "utf8");
+test("docs/reference/client.md lists each of these methods", () => {
+  const page = readFileSync(new URL("../../../docs/reference/client.md", import.meta.url), "utf8");
   const listed = page.match(/^\| `[^|]*/gm)?.join() ?? "";
   assert.deepEqual(
     wanted.filter((name) => !listed.includes(`\`${name}\``)),

@@ -58,7 +58,7 @@ for (const version of Object.keys(RELEASES)) {
         `${name} is gone`,
       );
     for (const { set, values } of OPEN_SETS) {
-      // A witness cannot tell these two apart, and 0.2.0 keeps its codes (docs/api.md).
+      // A witness cannot tell these two apart, and 0.2.0 keeps its codes (docs/reference/client.md).
       const from = version === "0.1.0" && set === "REFUSAL_CODE" ? RELEASED["0.2.0"]?.sets : sets;
       const known = from?.[set]?.split(" ");
       if (known === undefined) continue;

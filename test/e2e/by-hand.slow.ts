@@ -1,4 +1,4 @@
-/** The manual's emergency procedures (docs/incidents.md, docs/recovery.md), with real agents and firewalls. */
+/** The manual's emergency procedures (docs/incidents), with real agents and firewalls. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../support/until.js";

@@ -1,4 +1,4 @@
-/** Types the commands of docs/first-cluster.md on machines with the .deb, while a customer uses the service. */
+/** Types the commands of docs/start/first-cluster.md on machines with the .deb, while a customer uses the service. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { Lab, skipLab } from "./lab/lab.js";
 import type { Machine } from "./lab/machine.js";
 import { type Command, commandsOf, play } from "./lab/transcript.js";
 
-const PAGE = readFileSync(join(THIS, "docs/first-cluster.md"), "utf8");
+const PAGE = readFileSync(join(THIS, "docs/start/first-cluster.md"), "utf8");
 const BLOCKS = [...PAGE.matchAll(/^```console\n(.*?)^```/gms)].map(([, text = ""]) => commandsOf(text));
 const [INIT = [], WITNESSES = [], OBSERVE = [], ENABLE = [], AGENTS = [], REPLACE = [], ...REST] = BLOCKS;
 const [HAND_OVER = [], ...UNTESTED] = REST;

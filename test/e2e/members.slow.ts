@@ -1,7 +1,7 @@
 /**
  * Members that come and go while clients write, with real processes and a state of 50 MB: a learner that catches up
  * by a snapshot and is promoted, a leader that is replaced, a wiped disk, a machine that is gone. One scene for
- * all, in the words of docs/members.md; at the end the ledger compares what the clients were told with what
+ * all, in the words of docs/operate/members.md; at the end the ledger compares what the clients were told with what
  * every member has.
  */
 import assert from "node:assert/strict";
@@ -66,7 +66,7 @@ function newest({ members: all }: MembersReport, id: string): MemberReport | und
 const shown = ({ members: all }: MembersReport): string =>
   all.map(({ member }) => `${member.witness}=${member.node}:${member.role}`).join(" ");
 
-/** Adds a learner as docs/members.md says it. */
+/** Adds a learner as docs/operate/members.md says it. */
 async function joinLearner(cluster: Cluster): Promise<void> {
   await cluster.move("w-d", LOOPBACK, { version: 2, witnesses: ["w-a", "w-b", "w-c", "w-d"] });
   const added = members(cluster, "add", "w-d", ...placeWords(cluster, "w-d"), ...WAITING);

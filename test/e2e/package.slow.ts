@@ -1,7 +1,7 @@
 /**
  * The package as users get it: packed, installed away from the repository, and run there. Shows that `files`
  * of package.json holds all that runs, that the proto files are found, and that nothing needs a development
- * dependency. A new user then follows docs/api.md with it.
+ * dependency. A new user then follows docs/guides/api.md with it.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFile, spawn } from "node:child_process";
@@ -165,10 +165,12 @@ it("the package holds all that its pages link to, and no map without its source"
   );
 });
 
-describe("a new user follows docs/api.md", {
+describe("a new user follows docs/guides/api.md", {
   skip: skipWithout("grpcurl", "protoc", "grpc_python_plugin"),
 }, () => {
-  const examples = examplesOf(join(ROOT, "docs/api.md"));
+  const examples = ["docs/guides/api.md", "docs/guides/rehearsal.md", "docs/reference/client.md"]
+    .flatMap((page) => examplesOf(join(ROOT, page)))
+    .filter(({ section }) => section !== "");
   const done = new Set<string>();
   let cluster: Cluster;
   let project: string;
@@ -185,7 +187,7 @@ describe("a new user follows docs/api.md", {
     const chosen = examples.filter((one) => one.section === section);
     assert.ok(chosen.length > 0, `no examples under "${section}"`);
     done.add(section);
-    const written = ["10.1.0.5:7401", "10.2.0.5:7401", "192.0.2.77:7401"];
+    const written = ["10.1.0.5:7401", "10.2.0.5:7401", "10.3.0.5:7401"];
     const adapt = (text: string): string =>
       text.replace(/[\d.]+:7401/g, (one) => cluster.adminAddresses[written.indexOf(one)] ?? assert.fail(one));
     return shell(prepare(chosen, project, adapt));
@@ -349,7 +351,7 @@ describe("a new user follows docs/api.md", {
       import "pointsman/dist/sim/fault-plan.js";
       const require = createRequire(process.cwd() + "/");
       require("pointsman/package.json");
-      for (const file of ["proto/pointsman/v1/admin.proto", "docs/errors.md", "sim/page/page.html"])
+      for (const file of ["proto/pointsman/v1/admin.proto", "docs/reference/errors.md", "sim/page/page.html"])
         require.resolve("pointsman/" + file);'`);
   });
 });

@@ -1,4 +1,7 @@
-/** Follows docs/postgresql.md with its own code blocks: real systemd, the supplied agent unit, and Debian's layout. */
+/**
+ * Follows docs/guides/postgresql.md with its own code blocks: real systemd, the supplied agent unit, and Debian's
+ * layout.
+ */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -20,7 +23,7 @@ const AGENT_FILE = "/etc/pointsman/agent.yaml";
 /** An agent must restart within a lease, even on a busy machine. */
 const LEASE_MS = 8000;
 /** With the lab's addresses. */
-const GUIDE = readFileSync(join(THIS, "docs/postgresql.md"), "utf8")
+const GUIDE = readFileSync(join(THIS, "docs/guides/postgresql.md"), "utf8")
   .replace(/10\.(\d)\.0\.10/g, "10.0.$1.1")
   .replaceAll("192.0.2.10", VIP)
   .replaceAll("eth0", "lan0");
@@ -28,7 +31,7 @@ const BLOCKS = [...GUIDE.matchAll(/^```\w+\n([^`]*)```/gm)].map(([, text = ""]) 
 const [BOTH = "", AT_A = "", AT_B = "", INIT = "", DATA = "", DATABASE = "", ...REST] = BLOCKS;
 const [UNITS = "", CHECK = "", KILL = "", MOVE_BACK = "", BY_HAND = "", ...UNTESTED] = REST;
 const DISCARD =
-  /^pointsman rejoin .*/m.exec(readFileSync(join(THIS, "docs/databases.md"), "utf8"))?.[0] ?? "";
+  /^pointsman rejoin .*/m.exec(readFileSync(join(THIS, "docs/guides/databases.md"), "utf8"))?.[0] ?? "";
 
 /** What installing the package leaves, and a way in for the test's client. */
 const INSTALL = `rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/lib/postgresql/.pgpass

@@ -1,4 +1,6 @@
-/** A cluster from `init`, with agents, changes its CA as docs/security.md says, while a client keeps asking. */
+/**
+ * A cluster from `init`, with agents, changes its CA as docs/operate/certificates.md says, while a client keeps asking.
+ */
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** What happens to a deployment around a takeover at w-b, and what its operator types there (docs/recovery.md). */
+/**
+ * What happens to a deployment around a takeover at w-b, and what its operator types there
+ * (docs/incidents/no-leader.md).
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";

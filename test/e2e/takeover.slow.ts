@@ -1,6 +1,6 @@
 /**
- * The primary's site and the tie-breaker are lost, and the operator follows docs/recovery.md, on the packaged layout
- * with the files from `init`: agents, TLS, default timings, and witnesses that run as an ordinary user.
+ * The primary's site and the tie-breaker are lost, and the operator follows docs/incidents/no-leader.md, on the
+ * packaged layout with the files from `init`: agents, TLS, default timings, and witnesses that run as an ordinary user.
  */
 import assert from "node:assert/strict";
 import { chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";

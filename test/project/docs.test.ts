@@ -40,7 +40,8 @@ function found(files: readonly string[], pattern: RegExp): { file: string; what:
 }
 
 function headings(file: string): string[] {
-  return found([file], /^#+ +(.+)$/gm).map(({ what }) =>
+  const prose = textOf(file).replace(/```.*?```/gs, "");
+  return [...prose.matchAll(/^#+ +(.+)$/gm)].map(([, what = ""]) =>
     what
       .toLowerCase()
       .replace(/[^\p{L}\p{N} _-]/gu, "")
@@ -49,7 +50,9 @@ function headings(file: string): string[] {
 }
 
 test("every relative link of a document leads to a file, and every anchor to a heading", () => {
-  const links = found(DOCUMENTS, /\]\(([^)\s]+)\)/g).filter(({ what }) => !/^[a-z]+:/.test(what));
+  const links = found(DOCUMENTS, /(?:\]\(|<img src=")([^)"\s]+)[)"]/g).filter(
+    ({ what }) => !/^[a-z]+:/.test(what),
+  );
   assert.ok(links.length > 15, `only ${links.length} links found`);
   const broken = links.filter(({ file, what }) => {
     const [path = "", anchor] = what.split("#");
@@ -58,6 +61,40 @@ test("every relative link of a document leads to a file, and every anchor to a h
     return anchor !== undefined && !headings(target).includes(anchor);
   });
   assert.deepEqual(broken, []);
+});
+
+test("every page and anchor that a message, a script or an example names exists", () => {
+  const texts = FILES.filter((file) => !/\.(png|tgz)$/.test(file));
+  const named = [
+    ...found(texts, /\bdocs\/([\w/-]+\.md(?:#[\w-]+)?)/g),
+    ...found(
+      texts.filter((file) => file.startsWith("src/")),
+      /\]\(([\w/-]+\.md(?:#[\w-]+)?)\)/g,
+    ),
+  ];
+  assert.ok(named.length > 200, `only ${named.length} found`);
+  const broken = named.filter(({ what }) => {
+    const [page = "", anchor] = `docs/${what}`.split("#");
+    return !FILES.includes(page) || (anchor !== undefined && !headings(page).includes(anchor));
+  });
+  assert.deepEqual(broken, []);
+});
+
+test("the index links to every page, and every picture is shown", () => {
+  const linked = found(["docs/README.md"], /\]\(([^)#]+)/g).map(({ what }) => join("docs", what));
+  const shown = found(DOCUMENTS, /\b(images\/[\w.-]+)/g).map(({ what }) => join("docs", what));
+  const known = new Set(["docs/README.md", ...linked, ...shown]);
+  assert.deepEqual(
+    FILES.filter((file) => file.startsWith("docs/") && !known.has(file)),
+    [],
+  );
+});
+
+test("the README and the manual stay short enough to read", () => {
+  const words = (files: readonly string[]): number => found(files, /(\S+)/g).length;
+  const manual = DOCUMENTS.filter((file) => /^docs\/(?!reference|internals)/.test(file));
+  assert.ok(words(["README.md"]) <= 900, `the README has ${words(["README.md"])} words`);
+  assert.ok(words(manual) <= 35_000, `the manual has ${words(manual)} words`);
 });
 
 test("every npm script that a document names is in package.json", () => {
@@ -145,11 +182,13 @@ test("the tree in ARCHITECTURE.md is the tree of the project, with every folder"
   );
 });
 
-test("a decision that the code refers to stands in docs/decisions.md under that heading", () => {
-  const headings = [...textOf("docs/decisions.md").matchAll(/^## (.*)$/gm)].map((match) => match[1]);
+test("a decision that the code refers to stands in docs/internals/decisions.md under that heading", () => {
+  const headings = [...textOf("docs/internals/decisions.md").matchAll(/^## (.*)$/gm)].map(
+    (match) => match[1],
+  );
   const cited = found(
     FILES.filter((file) => file.endsWith(".ts")),
-    /docs\/decisions\.md,[\s*/]+"([^"]+)"/g,
+    /docs\/internals\/decisions\.md,[\s*/]+"([^"]+)"/g,
   );
   assert.ok(cited.length > 5, `only ${cited.length} found`);
   assert.deepEqual(

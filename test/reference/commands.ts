@@ -16,7 +16,7 @@ export function commandsPage(): string {
   return page("Commands", "the command definitions in src/cli", [
     [
       "`pointsman COMMAND --help` prints the same information, and `pointsman --version` prints the release.",
-      "[errors.md](../errors.md) lists the exit codes.",
+      "See also [the exit codes](errors.md#exit-codes-of-pointsman) and [scripting](scripting.md).",
     ].join("\n"),
     ...[...new Set(program.commands.map((command) => command.helpGroup()))].map((group) => {
       const links = program.commands

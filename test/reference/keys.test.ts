@@ -63,7 +63,7 @@ test("editors get descriptions with their defaults, without relative links or ke
     text,
     /"description":"The time between probes\. Default: `1s` \(profile wan\), `100ms` \(fast\)\."/,
   );
-  assert.doesNotMatch(text, /\]\([\w-]+\.md|defaultText/);
+  assert.doesNotMatch(text, /\]\([\w/-]+\.md|defaultText/);
 });
 
 test("a page lists the keys of each kind once, and no two tables have one anchor", () => {

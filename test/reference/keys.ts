@@ -14,19 +14,19 @@ export const KEY_PAGES: Record<string, () => string> = {
   "docs/reference/configuration.md": () =>
     page(
       "Configuration keys",
-      "These are the keys of the cluster's configuration; [the guide](../configuration.md) has examples and explanations.",
+      "These are the keys of the cluster's configuration; [the guides](../README.md#guides) have examples and explanations.",
       { ...jsonSchemaOf(rootSchema), required: configJsonSchema().required ?? [] },
     ),
   "docs/reference/agent-file.md": () =>
     page(
       "Keys of an agent's file",
-      "These are the keys of `/etc/pointsman/agent.yaml`; [the guide to agents](../agents.md) says what they do to the host.",
+      "These are the keys of `/etc/pointsman/agent.yaml`; [the guide to agents](../guides/agents.md) has examples.",
       jsonSchemaOf(agentFileSchema),
     ),
   "docs/reference/local-file.md": () =>
     page(
       "Keys of a witness's local file",
-      "These are the keys of `pointsman-local.yaml`; [the guide](../changing.md#the-local-file) says when you need that file.",
+      "These are the keys of `pointsman-local.yaml`; [the guide](../operate/changes.md#the-local-file) says when you need that file.",
       jsonSchemaOf(localFileSchema),
     ),
 };
@@ -47,7 +47,7 @@ function page(title: string, introduction: string, root: JsonSchema): string {
     "A key with an empty default is optional, unless its description says otherwise.",
     "`NAME` is a name that you choose, and `[]` is an item of a list.",
     "Mappings with the same keys share one table, under the first of their paths.",
-    "See also [how values are written](../configuration.md#how-values-are-written).",
+    "See also [how values are written](syntax.md#how-values-are-written).",
     ...sections({ path: "", schema: root }, [], new Map()),
   ];
   return `${lines.join("\n")}\n`;

@@ -19,8 +19,11 @@ const MULTIPLES: Readonly<Record<string, Readonly<Record<string, number>>>> = {
 
 export async function limitsPage(): Promise<string> {
   const sections = await Promise.all(readdirSync(new URL(FOLDER, ROOT)).sort().map(section));
-  return page("Limit values", `the constants in ${FOLDER}`, [
-    "Each value is a maximum unless its description says otherwise. [limits.md](../limits.md) explains how they apply.",
+  return page("Limits", `the constants in ${FOLDER}`, [
+    "A cluster can have 15 witnesses and 16,384 checks, and is [measured](performance.md#many-groups) with up to 1,000 groups.",
+    "Every external input has a fixed limit, so that no outsider can keep a witness from voting, or an agent from renewing its lease. Input beyond it is refused at once, with a message that names the sender.",
+    "Connections are reserved for witnesses, accepted agents and the machine itself. An IPv6 /64 counts as one address.",
+    "Each value is a maximum unless its description says otherwise.",
     ...sections.flat(),
   ]);
 }

@@ -11,7 +11,7 @@ import { code, page, prose, table } from "./markdown.js";
 export function metricsPage(): string {
   return page("Metrics", "the help texts in src/witness/metrics", [
     [
-      "A witness serves these at `/metrics`; [monitoring.md](../monitoring.md#with-prometheus) has the setup and the alerts.",
+      "A witness serves these at `/metrics`; [Monitoring](../operate/monitoring.md#with-prometheus) has the setup and the alerts.",
       "Durations are in seconds.",
       "A metric with nothing to report is omitted, such as those of the name server on a witness that runs none.",
     ].join("\n"),

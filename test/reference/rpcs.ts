@@ -18,9 +18,9 @@ export function rpcsPage(): string {
   const header = source.slice(0, source.search(/^syntax/m)).replace(/^\/\/ ?/gm, "");
   return page("Admin API", `the comments in ${PROTO}`, [
     ...header.split("\n\n").map(prose),
-    `The service is ${code(`${PACKAGE}.Admin`)}, defined in [admin.proto](../../${PROTO}). [api.md](../api.md) has examples.`,
+    `The service is ${code(`${PACKAGE}.Admin`)}, defined in [admin.proto](../../${PROTO}). [The guide](../guides/api.md) has examples.`,
     "## Calls",
-    "The second column is the [role](../security.md#roles) that the caller needs.",
+    "The second column is the [role](../operate/access.md#roles) that the caller needs.",
     table(["call", "role", "request", "response", "description"], service.methodsArray.map(callRow)),
     "## Types",
     ...definitionsIn(root).flatMap((definition) => [

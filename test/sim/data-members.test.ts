@@ -1,4 +1,4 @@
-/** Sites whose servers elect their own leader (docs/protocol.md, C7). */
+/** Sites whose servers elect their own leader (docs/internals/protocol.md, C7). */
 import assert from "node:assert/strict";
 import { DataScene, LOSS } from "./data-fixture.js";
 import { type Edit, scenario, withGroups, withLease } from "./failsafe-fixture.js";

@@ -1,4 +1,6 @@
-/** Databases (docs/protocol.md, C1 to C6). The scene's checkers catch every acknowledged write that is lost. */
+/**
+ * Databases (docs/internals/protocol.md, C1 to C6). The scene's checkers catch every acknowledged write that is lost.
+ */
 import assert from "node:assert/strict";
 import { takeOver } from "../../sim/world/takeover-command.js";
 import { DataScene, LOSS } from "./data-fixture.js";

@@ -1,4 +1,7 @@
-/** A new leader shortens its wait by the time for which its voters have heard no leader (docs/protocol.md, F10). */
+/**
+ * A new leader shortens its wait by the time for which its voters have heard no leader (docs/internals/protocol.md,
+ * F10).
+ */
 import assert from "node:assert/strict";
 import { olderMessage } from "../../sim/hosts/older-agent.js";
 import { Violation } from "../../sim/violation.js";

@@ -1,6 +1,6 @@
 /**
  * A failover from a primary that is serving on promises: its gate is shut before the fence finishes, and the fence does
- * finish. The rules F1 to F8 are those of docs/protocol.md.
+ * finish. The rules F1 to F8 are those of docs/internals/protocol.md.
  */
 import assert from "node:assert/strict";
 import type { Packet } from "../../sim/hosts/hosts.js";

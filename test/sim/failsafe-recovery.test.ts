@@ -1,6 +1,6 @@
 /**
  * Agents may be serving on a panel that the witnesses know nothing of: that of a cluster which was restored or
- * re-created (rule F9 of docs/protocol.md), or that of a group under its former name.
+ * re-created (rule F9 of docs/internals/protocol.md), or that of a group under its former name.
  */
 import assert from "node:assert/strict";
 import type { ClusterShape } from "../../sim/document.js";

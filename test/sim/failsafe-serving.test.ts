@@ -1,4 +1,7 @@
-/** The failsafe keeps a healthy primary serving without a gap, and stops it only where docs/protocol.md says so. */
+/**
+ * The failsafe keeps a healthy primary serving without a gap, and stops it only where docs/internals/protocol.md says
+ * so.
+ */
 import assert from "node:assert/strict";
 import { LEASE_MS, Scene, scenario, withoutAgent } from "./failsafe-fixture.js";
 

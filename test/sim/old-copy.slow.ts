@@ -1,6 +1,6 @@
 /**
- * A whole data directory restored from an older copy, which nothing in it reveals (docs/decisions.md, "The disk"). The
- * others protect what was decided, as long as the old copy is not needed for a majority.
+ * A whole data directory restored from an older copy, which nothing in it reveals (docs/internals/decisions.md, "The
+ * disk"). The others protect what was decided, as long as the old copy is not needed for a majority.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

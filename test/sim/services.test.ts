@@ -1,4 +1,6 @@
-/** Services under the lease (docs/services.md). The scene's checkers catch both an overlap and a needless stop. */
+/**
+ * Services under the lease (docs/guides/services.md). The scene's checkers catch both an overlap and a needless stop.
+ */
 import assert from "node:assert/strict";
 import { withStop } from "../../sim/config-edits.js";
 import type { ClusterShape } from "../../sim/document.js";

@@ -2,7 +2,8 @@
  * A real HAProxy for tests: one backend over TCP, its runtime API on a port and on a unix socket, all in a private
  * directory, ended by the process id that we started.
  *
- * Servers are written `disabled`, as docs/routes.md advises: a restarted HAProxy sends to nobody until it is told.
+ * Servers are written `disabled`, as docs/guides/balancers.md advises: a restarted HAProxy sends to nobody until it is
+ * told.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";

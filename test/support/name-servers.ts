@@ -44,7 +44,7 @@ export interface NameServerOptions {
   readonly nameServers?: readonly string[];
   /** Default: a fresh hmac-sha256 key. */
   readonly key?: TestKey;
-  /** BIND: the record types that the key may change. Default: those in docs/deploy.md. */
+  /** BIND: the record types that the key may change. Default: those in docs/guides/dns.md. */
   readonly types?: string;
   /** Further keys that the server knows but that may not update the zone. */
   readonly otherKeys?: readonly TestKey[];
@@ -144,8 +144,8 @@ function bindConfig(dir: string, server: ServerPlace, keys: readonly TestKey[]) 
   return [
     `options { directory "${dir}"; listen-on ${isV6 ? "{ none; }" : listen}; listen-on-v6 ${isV6 ? listen : "{ none; }"};`,
     "pid-file none; session-keyfile none; recursion no; dnssec-validation no; empty-zones-enable no;",
-    // As docs/routes.md advises: the second change within 5 s would be told late. BIND 9.20 gives its zones to nobody
-    // unless it is told to.
+    // As docs/guides/dns.md advises: the second change within 5 s would be told late. BIND 9.20 gives its zones to
+    // nobody unless it is told to.
     server.secondaryPort === undefined
       ? "notify no; };"
       : `allow-transfer { any; }; notify explicit; notify-delay 0; also-notify { ${server.host} port ${server.secondaryPort}; }; };`,

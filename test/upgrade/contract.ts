@@ -2,7 +2,7 @@
  * What programs rely on, as lines of text: one for each promise of a build. A later build keeps every line of an
  * earlier one, and adds its own.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -108,9 +108,11 @@ export function protocols(root: string): string[] {
   });
 }
 
-/** The codes that docs/errors.md explains: every code that a program may compare with. */
+/** The codes that docs/reference/errors.md explains: every code that a program may compare with. */
 export function codes(root: string): string[] {
-  const page = readFileSync(join(root, "docs/errors.md"), "utf8");
+  // Up to 0.2.0, the manual had no folders.
+  const folder = existsSync(join(root, "docs/reference")) ? "docs/reference" : "docs";
+  const page = readFileSync(join(root, folder, "errors.md"), "utf8");
   return [...page.matchAll(/^\| `([^`]+)` \|/gm)].map((match) => match[1] ?? "");
 }
 

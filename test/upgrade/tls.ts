@@ -1,4 +1,4 @@
-/** A cluster that the released build founded changes over to TLS and back, by the steps in docs/tls.md. */
+/** A cluster that the released build founded changes over to TLS and back, by the steps in docs/operate/tls.md. */
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

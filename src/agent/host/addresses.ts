@@ -141,7 +141,7 @@ export class Addresses {
       const owner = owners.get(plain(one.address));
       const where = `${one.address} on ${one.interface}`;
       if (foreign.has(one)) {
-        const message = `${where} was configured there by somebody else, and is left alone; the gate guards it. Only the agent of the primary site should add it: hand it over (docs/first-cluster.md)`;
+        const message = `${where} was configured there by somebody else, and is left alone; the gate guards it. Only the agent of the primary site should add it: hand it over (docs/start/first-cluster.md)`;
         refused.push(new HostError("hands_address_foreign", message));
       } else if (owner !== undefined && owner.isAlive !== false) {
         const doubt =

@@ -1,5 +1,5 @@
 /**
- * What a new process keeps of the gates that it finds in the kernel (docs/protocol.md, F7).
+ * What a new process keeps of the gates that it finds in the kernel (docs/internals/protocol.md, F7).
  *
  * A group's gate is adopted if its door still admits traffic and the group has the resources that the gate was built
  * for. The table itself says what those were: it carries a fingerprint of each group. A table of release 0.2.0 has

@@ -228,7 +228,7 @@ export async function foreignFaults(addresses: readonly VirtualAddress[]): Promi
     one,
     warning(
       "hands_address_foreign",
-      `somebody else put it on ${one.interface}, so it stays when the lease ends, and so does a route that BIRD announces for it. Once the group has a primary, hand it over (docs/first-cluster.md)`,
+      `somebody else put it on ${one.interface}, so it stays when the lease ends, and so does a route that BIRD announces for it. Once the group has a primary, hand it over (docs/start/first-cluster.md)`,
     ),
   ]);
 }

@@ -4,7 +4,7 @@
 
 import { HOST_MESSAGE_MAX } from "../../io/limits/host.js";
 
-/** Code, meaning and remedy of every failure and problem of this folder; docs/errors.md lists them. */
+/** Code, meaning and remedy of every failure and problem of this folder; docs/reference/errors.md lists them. */
 export const HOST_CODES = {
   hands_no_nft: [
     "nftables cannot be used on this host: the program, a permission or a kernel feature is missing",

@@ -15,7 +15,7 @@ import { chronySlewPpm, timesyncdSlewPpm } from "./clock-rate.js";
 import { finding, findingOf, type HostFinding, warning } from "./finding.js";
 import { checkLeftovers } from "./leftovers.js";
 
-/** The time that docs/agents.md recommends for a watchdog. Unit: s. */
+/** The time that docs/guides/services.md recommends for a watchdog. Unit: s. */
 const WATCHDOG_S = 5;
 
 export async function checkHost(config: AgentConfig): Promise<HostFinding[]> {

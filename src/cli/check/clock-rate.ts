@@ -1,8 +1,8 @@
 /**
  * How much a host speeds up or slows down its clock while correcting the time.
  *
- * Lease expiry assumes a clock rate that is accurate to within `maxClockDrift` (docs/protocol.md). ntpd and the
- * oscillator itself stay below 0.1 %. Two other daemons correct an offset by slewing the clock, which also affects
+ * Lease expiry assumes a clock rate that is accurate to within `maxClockDrift` (docs/internals/protocol.md). ntpd and
+ * the oscillator itself stay below 0.1 %. Two other daemons correct an offset by slewing the clock, which also affects
  * kernel timers:
  * - chrony slews by up to 8.3 % unless `maxslewrate` is lower (chrony.conf(5)).
  * - systemd-timesyncd leaves offsets below 0.4 s to the kernel's loop, which removes a fraction each second. The

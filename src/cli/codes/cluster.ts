@@ -110,12 +110,12 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
   },
   {
     heading: "Why a group is not ready",
-    text: "[Readiness](readiness.md) also uses the codes above, and those of the step that would fail.",
+    text: "[Readiness](operate/status.md#readiness) also uses the codes above, and those of the step that would fail.",
     columns: [MEANING],
     rows: [
       ...rowsOf(READINESS_CODES),
       ["names_differ", "a name does not point to the primary; a switch would work, and correct it"],
-      ["preflight_timeout", "a part of the [preflight check](preflight.md) took longer than 10 s"],
+      ["preflight_timeout", "a part of the [preflight check](reference/readiness.md) took longer than 10 s"],
     ],
   },
 ];

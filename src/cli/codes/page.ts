@@ -1,5 +1,6 @@
 /**
- * Every stable code of this program, with its meaning and any remedy. The source of docs/errors.md (`pointsman codes
+ * Every stable code of this program, with its meaning and any remedy. The source of docs/reference/errors.md
+ * (`pointsman codes
  * --markdown`) and of `pointsman codes CODE`.
  */
 
@@ -29,7 +30,7 @@ const AFTER_EXITS = `As with any program, 141 means that the reader of the outpu
 
 With \`--json\` a failure prints one document \`{"error":{"code","message","exit",…}}\` on standard output; the readable message goes to standard error.`;
 
-/** The page docs/errors.md. */
+/** The page docs/reference/errors.md. */
 export function codesPage(): string {
   const exits = (Object.keys(EXIT) as ExitName[]).map((name) => [
     String(EXIT[name]),
@@ -51,7 +52,9 @@ export function codesPage(): string {
       ),
     ].join("\n\n"),
   );
-  return `${[OPENING, table(["exit", "name", MEANING], exits), AFTER_EXITS, ...parts].join("\n\n")}\n`;
+  const page = [OPENING, table(["exit", "name", MEANING], exits), AFTER_EXITS, ...parts].join("\n\n");
+  // Links in the source are relative to docs.
+  return `${page.replace(/\]\((?!#)/g, "](../")}\n`;
 }
 
 /** The entries for a code, one per table that has it, because the same code may occur in several tables. */

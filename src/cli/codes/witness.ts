@@ -91,7 +91,7 @@ export const WITNESS: readonly CodeTable[] = [
       [
         "dashboard_listen",
         "the witness cannot listen on its dashboard address",
-        "the message gives the cause; correct `dashboard`, or set `listen.dashboard` in the [local file](changing.md#the-local-file)",
+        "the message gives the cause; correct `dashboard`, or set `listen.dashboard` in the [local file](operate/changes.md#the-local-file)",
       ],
       ...rowsOf(TRANSPORT),
       [
@@ -134,7 +134,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
     rows: [
       [
         "disk_stalled",
-        "its disk has not finished a write for longer than an election timeout, or has recovered; see [recovery.md](recovery.md#messages-about-a-disk)",
+        "its disk has not finished a write for longer than an election timeout, or has recovered; see [Messages about a disk](incidents/witness.md#messages-about-a-disk)",
       ],
       [
         "node_http2",
@@ -150,12 +150,12 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "stalled",
-        "the process was paused; it abstains until it has fresh probe results; see [logs.md](logs.md#a-witness-was-paused)",
+        "the process was paused; it abstains until it has fresh probe results; see [A witness was paused](incidents/witness.md#a-witness-was-paused)",
       ],
       ["log_anomaly", "two logs contradict each other: a data directory was removed, restored or copied"],
       [
         "local_file",
-        "its [local file](changing.md#the-local-file) has errors, or lacks what the command line leaves out",
+        "its [local file](operate/changes.md#the-local-file) has errors, or lacks what the command line leaves out",
       ],
       [
         "config_forbidden",
@@ -168,11 +168,11 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "admin_socket",
-        "the [local socket](security.md#when-everything-has-expired) could not be created, often because the path of the data directory is too long; the witness runs without it",
+        "the [local socket](operate/certificates.md#when-everything-has-expired) could not be created, often because the path of the data directory is too long; the witness runs without it",
       ],
       [
         "notify_failed",
-        "a receiver did not accept a notification, which is tried again; or a mail server refused some of its addresses; see [notify.md](notify.md#when-a-receiver-is-unreachable)",
+        "a receiver did not accept a notification, which is tried again; or a mail server refused some of its addresses; see [When a receiver is unreachable](reference/events.md#when-a-receiver-is-unreachable)",
       ],
       [
         "token_expires",
@@ -180,23 +180,23 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "power_off_failed",
-        "the [`powerOff` hook](configuration.md#the-failsafe) failed, and is run again; in readiness: it could not start, or its rehearsal fails",
+        "the [`powerOff` hook](guides/two-locations.md#power-fencing) failed, and is run again; in readiness: it could not start, or its rehearsal fails",
       ],
       ["agent_twice", "two agents have the same name: give each host its own"],
       [
         "superseded",
-        "another witness has taken over; this one [rejoins by itself](recovery.md#after-a-takeover)",
+        "another witness has taken over; this one [rejoins by itself](incidents/no-leader.md#after-a-takeover)",
       ],
       [
         "no_voice",
-        "it cannot vote yet: the cluster has not formed, or formed without its disk; see [deploy.md](deploy.md#the-first-start)",
+        "it cannot vote yet: the cluster has not formed, or formed without its disk; see [The first start](start/from-files.md#the-first-start)",
       ],
     ],
   },
   {
     heading: "What an agent says about its host",
     text: `The agent's log has these codes; each message names cause and remedy.
-[agents.md](agents.md) says what the agent does to its host, and how to check it by hand.`,
+[The reference](reference/agent.md) says what the agent does to its host, and how to check it by hand.`,
     columns: [MEANING, REMEDY],
     rows: [
       [
@@ -280,7 +280,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ...rowsOf(REFUSAL_REASONS),
       [
         "other_disk",
-        "the cluster knows this witness with another disk: its data directory was [wiped or replaced](members.md#the-disk-was-wiped-or-replaced-other_disk)",
+        "the cluster knows this witness with another disk: its data directory was [wiped or replaced](incidents/witness.md#the-disk-was-wiped)",
       ],
       [
         "no_member",

@@ -67,19 +67,22 @@ export function importKeepalived(
       },
     ];
   });
-  const configuration = toYaml("Imported from keepalived.conf; docs/keepalived.md says what to fill in.", {
-    cluster,
-    version: 1,
-    tls: {},
-    witnesses: Object.fromEntries(
-      witnesses.map(({ id, site, host }) => [
-        id,
-        { site, peer: formatHostPort({ host, port: 7400 }), admin: formatHostPort({ host, port: 7401 }) },
-      ]),
-    ),
-    sites,
-    groups: Object.fromEntries(groups),
-  });
+  const configuration = toYaml(
+    "Imported from keepalived.conf; docs/guides/keepalived.md says what to fill in.",
+    {
+      cluster,
+      version: 1,
+      tls: {},
+      witnesses: Object.fromEntries(
+        witnesses.map(({ id, site, host }) => [
+          id,
+          { site, peer: formatHostPort({ host, port: 7400 }), admin: formatHostPort({ host, port: 7401 }) },
+        ]),
+      ),
+      sites,
+      groups: Object.fromEntries(groups),
+    },
+  );
   const agents = sites.flatMap((site) =>
     pairOf(site).map((agent) => ({
       name: agent,

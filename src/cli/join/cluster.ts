@@ -95,7 +95,7 @@ export function votersIn({ config, status }: View): Offer["witnesses"] {
 export async function inspectCluster(client: AdminClient, { dir }: InviteOptions): Promise<Cluster> {
   const { config, status } = await viewOf(client);
   const cannot = (what: string, remedy: string): Error => joinError("cannot_invite", what, remedy);
-  const byHand = "set the machine up by hand (docs/members.md, docs/agents.md)";
+  const byHand = "set the machine up by hand (docs/operate/members.md, docs/guides/agents.md)";
   if ((await client.members()).logVersion < 11)
     throw cannot(
       "not every witness has run this release yet",
@@ -103,7 +103,7 @@ export async function inspectCluster(client: AdminClient, { dir }: InviteOptions
     );
   const own = status.tls?.certificates.find(({ name }) => name === `witness/${status.witness}`);
   if (config.tls === undefined || own === undefined)
-    throw cannot("an invitation needs TLS", `switch it on (docs/tls.md), or ${byHand}`);
+    throw cannot("an invitation needs TLS", `switch it on (docs/operate/tls.md), or ${byHand}`);
   if ((await client.getConfig()).source === "files")
     throw cannot("the cluster takes its configuration from files", "run `pointsman config adopt` first");
   if (!isOwnAuthority(own.signedBy ?? "")) throw cannot("the certificates come from your own CA", byHand);

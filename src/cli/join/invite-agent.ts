@@ -268,7 +268,7 @@ function describe({ group, address, tcp }: Guarded, site: SiteId): string {
           `Port ${tcp.join(" and ")} will answer clients ${when}, and witnesses always. Other ports stay open (see --ports).`,
         ]),
   ];
-  return `${group}: ${parts.join(" ") || "First write the group into /etc/pointsman/agent.yaml on the host (docs/agents.md)."}`;
+  return `${group}: ${parts.join(" ") || "First write the group into /etc/pointsman/agent.yaml on the host (docs/guides/agents.md)."}`;
 }
 
 function nextSteps(

@@ -40,7 +40,7 @@ export async function invite(
       throw joinError(
         "cannot_invite",
         "the configuration is too large for an invitation",
-        "add the witness by hand (docs/members.md)",
+        "add the witness by hand (docs/operate/members.md)",
       );
     const inviter = new Inviter(client, newcomer, token, options, cli);
     const { interrupted } = cli;

@@ -62,7 +62,7 @@ export async function joinAgent(
   ).flat();
   for (const [{ address }] of held)
     cli.note(
-      `This host has ${address} already. Once the group is enabled, and not before, hand it over to the agent (docs/first-cluster.md).`,
+      `This host has ${address} already. Once the group is enabled, and not before, hand it over to the agent (docs/start/first-cluster.md).`,
     );
   for (const { what, problem } of check.host)
     if (problem !== null && !held.some(([, { message }]) => message === problem))
@@ -90,7 +90,8 @@ async function agentFile(
   const { cluster, name, site, tlsMode } = offer;
   const before = await textOf(file);
   const yaml = parseDocument(
-    before ?? "# docs/agents.md explains the keys. After a change: systemctl reload pointsman-agent\n",
+    before ??
+      "# docs/reference/agent-file.md explains the keys. After a change: systemctl reload pointsman-agent\n",
   );
   if (yaml.errors.length > 0 || !(yaml.contents === null || isMap(yaml.contents)))
     throw notReady(`${file} has errors: \`pointsman agent check\` shows them`);
@@ -150,7 +151,7 @@ async function resourcesOf(
 ): Promise<object> {
   if (address === null && tcp.length === 0)
     throw notReady(
-      `the configuration does not say what this host holds for ${group}: write groups.${group} into ${file} (docs/agents.md); the other keys are added for you`,
+      `the configuration does not say what this host holds for ${group}: write groups.${group} into ${file} (docs/guides/agents.md); the other keys are added for you`,
     );
   // A fence on the wrong host would protect nothing, and look fine.
   if (hosts.length > 0 && (await ownHosts(hosts)).length === 0 && !options.despiteChecks)

@@ -1,6 +1,6 @@
 /**
- * The closed list of codes of `backup`, `restore` and `unsafe-recover`. Stable; docs/errors.md holds the same, and a
- * test compares the two.
+ * The closed list of codes of `backup`, `restore` and `unsafe-recover`. Stable; docs/reference/errors.md holds the
+ * same, and a test compares the two.
  */
 import { CliError, EXIT, type ExitName } from "../exit-codes.js";
 
@@ -35,7 +35,7 @@ export const RECOVERY_CODES = {
   recover_not_accepted: [
     "usage",
     "`--i-accept-data-loss` is missing; nothing was changed",
-    "read what was printed, then [recovery.md](recovery.md#from-one-surviving-witness)",
+    "read what was printed, then [Restore the cluster](incidents/restore.md#from-one-surviving-witness)",
   ],
   recover_cluster: [
     "config",
@@ -55,7 +55,7 @@ export const RECOVERY_CODES = {
   recover_empty: [
     "storage",
     "the directory holds nothing that could be recovered",
-    "[start the cluster over](recovery.md#start-the-cluster-over)",
+    "[start the cluster over](incidents/restore.md)",
   ],
   recover_unreadable: [
     "storage",

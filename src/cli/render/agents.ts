@@ -22,7 +22,7 @@ export function renderAgents(report: StatusReport, paint: Paint): string {
   const groups = status.groups.filter(({ fence }) => fence === "agent");
   const others = status.agents.filter((one) => one.groups.length === 0);
   if (groups.length === 0 && others.length === 0)
-    return "no group has agents. To let them guard one, write `fence: agent` in the configuration (docs/agents.md)";
+    return "no group has agents. To let them guard one, write `fence: agent` in the configuration (docs/guides/agents.md)";
   const lines = [
     ...(isLed(status) ? unservedLines(status).map(paint.red) : [...renderSummary(status, paint), ""]),
     ...groups.flatMap((group) => groupLines(group, status, paint)),

@@ -50,7 +50,7 @@ export function afterTakeover({ witness, groups }: TakeoverReport, { paint }: Sc
     "",
     `Do not restart ${witness} now: it is the only voting witness.`,
     `Start the lost machines only once they can reach ${witness}. They then rejoin by themselves.`,
-    "Keep a former primary's service stopped until you have rebuilt it as a standby, unless its group has `data` (docs/recovery.md#after-a-takeover).",
+    "Keep a former primary's service stopped until you have rebuilt it as a standby, unless its group has `data` (docs/incidents/no-leader.md#after-a-takeover).",
   ];
 }
 

@@ -171,7 +171,7 @@ async function askKey(talk: Talk, zone: Zone, accept: (signed: Signed) => Promis
   const parse = async (typed: string): Promise<Signed> => {
     const secretFile = resolve(typed.replace(/^~(?=\/)/, homedir()));
     if (typed === "" || !existsSync(secretFile))
-      refuse("There is no such file. `tsig-keygen pointsman` makes a key; docs/deploy.md has the steps.");
+      refuse("There is no such file. `tsig-keygen pointsman` makes a key; docs/guides/dns.md has the steps.");
     const { bytes: secret, key: printed } = await resolveSecret({ kind: "file", path: secretFile }).catch(
       (error: unknown) =>
         error instanceof SecretError ? refuse(`The ${error.message}.`) : Promise.reject(error),

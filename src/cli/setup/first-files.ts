@@ -35,7 +35,7 @@ export function firstFiles(answers: Answers): FirstFiles {
     records: Object.fromEntries(glue.map(({ nameServer, host }) => [nameServer, { [typeOf(host)]: host }])),
   };
   const configuration = toYaml(
-    "The same file goes to every witness. Raise `version` with each change; docs/configuration.md explains the keys.",
+    "The same file goes to every witness. Raise `version` with each change; docs/reference/configuration.md explains the keys.",
     {
       cluster,
       version: 1,
@@ -62,7 +62,7 @@ export function firstFiles(answers: Answers): FirstFiles {
     name: sites[at],
     host: services[at].host,
     text: toYaml(
-      `The agent on the host that serves at site ${sites[at]}; docs/agents.md explains the keys.`,
+      `The agent on the host that serves at site ${sites[at]}; docs/reference/agent-file.md explains the keys.`,
       {
         cluster,
         site: sites[at],

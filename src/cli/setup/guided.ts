@@ -28,7 +28,7 @@ import { type GuidedOptions, QUESTIONS } from "./questions.js";
 import { createFolder, refuseToReplace } from "./tls-folder.js";
 
 const IN_USE =
-  "this machine is already set up. To add a service to its cluster, use `pointsman config apply` (docs/changing.md)";
+  "this machine is already set up. To add a service to its cluster, use `pointsman config apply` (docs/operate/changes.md)";
 
 const DATA_LOST =
   "this machine's witness has no data. If its cluster still runs, use `pointsman invite witness --replace` on another witness; to start over, move this file away";

@@ -73,7 +73,7 @@ export async function writeDeployment(answers: Answers, out: string, admin: stri
 function routeNotes(answers: Answers, delegation: readonly string[]): string[] {
   if (movesAddress(answers))
     return [
-      "Prepare the hosts that serve first, as docs/agents.md says: they need Pointsman and nftables.",
+      "Prepare the hosts that serve first, as docs/guides/agents.md says: they need Pointsman and nftables.",
       `Let these hosts reach each other on TCP port ${AGENT_PORT}, so that the primary keeps serving without any witness.`,
     ];
   return [
@@ -82,8 +82,8 @@ function routeNotes(answers: Answers, delegation: readonly string[]): string[] {
           "When `pointsman status` shows a primary, delegate the name to the witnesses in its parent zone:",
           ...delegation,
         ].join("\n  ")
-      : `Each witness needs the key "pointsman" of your name server in ${TSIG_FILE}; docs/deploy.md has the steps.`,
-    "A site that is cut off keeps serving clients that still reach it, unless you add agents (docs/agents.md).",
+      : `Each witness needs the key "pointsman" of your name server in ${TSIG_FILE}; docs/guides/dns.md has the steps.`,
+    "A site that is cut off keeps serving clients that still reach it, unless you add agents (docs/guides/agents.md).",
   ];
 }
 

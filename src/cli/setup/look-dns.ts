@@ -25,7 +25,9 @@ const WITHOUT_UPDATES = /\.awsdns-|\.(cloudflare|googledomains|azure-dns)\.com$/
 export async function findPrimary(name: string): Promise<Zone> {
   const { zone, primary } = await findSoa(name, getServers());
   if (WITHOUT_UPDATES.test(primary))
-    refuse(`${primary} serves ${zone}, and takes no signed updates; docs/routes.md covers DNS providers.`);
+    refuse(
+      `${primary} serves ${zone}, and takes no signed updates; docs/guides/dns.md covers DNS providers.`,
+    );
   for (const type of ["A", "AAAA"] as const) {
     const server = (await ask(getServers(), primary, type)).answers.find((one) => one.type === type)?.value;
     // By address, so that a failover needs no resolver.

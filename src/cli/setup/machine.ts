@@ -43,7 +43,7 @@ interface Owner {
   readonly gid: number;
 }
 
-const INSTALL = "install the package, or run examples/systemd/install (docs/deploy.md)";
+const INSTALL = "install the package, or run examples/systemd/install (docs/start/install.md)";
 
 export class Machine {
   readonly paths: Paths;

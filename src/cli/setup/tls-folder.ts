@@ -276,7 +276,7 @@ export async function readAuthority(folder: string): Promise<Authority> {
   const endMs = Date.parse(certificate.validTo);
   if (endMs < Date.now())
     throw new TlsFileError(
-      `${certPath} expired on ${formatDate(endMs)}: replace the authority with \`pointsman tls replace-ca\`, as docs/security.md says`,
+      `${certPath} expired on ${formatDate(endMs)}: replace the authority with \`pointsman tls replace-ca\`, as docs/operate/certificates.md says`,
     );
   return { domain, key, cert: String(certificate) };
 }

@@ -69,7 +69,7 @@ export async function replaceAuthority(
   const domain = domainOf(old);
   if (domain === undefined || !isOwnAuthority(authorityName(old)))
     throw new TlsFileError(
-      `${join(folder, "ca.crt")} is not a CA of Pointsman: see "Use your company's CA" in docs/security.md`,
+      `${join(folder, "ca.crt")} is not a CA of Pointsman: see "Use your company's CA" in docs/reference/security.md`,
     );
   const change = await changeIn(folder);
   const open = (await pathExists(join(folder, NEXT))) ? change : null;

@@ -98,7 +98,7 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
       );
       cli.note(
         name.startsWith("witness/")
-          ? "Agents and commands are not notified of the revocation: if the key was stolen, replace the CA too (docs/security.md)."
+          ? "Agents and commands are not notified of the revocation: if the key was stolen, replace the CA too (docs/operate/certificates.md)."
           : "Witnesses do not know which certificates exist, so check the kind and the spelling of the name.",
       );
       // Certificate times are in whole seconds, so one issued by the next command must fall in a later second.

@@ -12,7 +12,7 @@ export function registerCodes(program: Command, cli: Cli): void {
     .command("codes")
     .description("explain a code from an error, log or status, and what to do about it")
     .addArgument(new Argument("[code]", "such as dns_refused; omit it to list all codes"))
-    .option("--markdown", "print docs/errors.md")
+    .option("--markdown", "print docs/reference/errors.md")
     .action(async (code: string | undefined, { markdown }: { readonly markdown?: true }) => {
       // Loaded lazily, because it imports every part of the program.
       const { CODE_TABLES, codesPage, explainCode } = await import("../codes/page.js");
@@ -47,9 +47,7 @@ export function registerCodes(program: Command, cli: Cli): void {
     });
 }
 
-/** Links as a terminal shows them: `[Back up](recovery.md#back-up)` becomes `Back up (docs/recovery.md)`. */
+/** Links as a terminal shows them: `[Back up](operate/backup.md)` becomes `Back up (docs/operate/backup.md)`. */
 function withoutLinks(text: string): string {
-  return text.replace(/\[([^\]]+)\]\(([^)#]+)[^)]*\)/g, (_, label: string, page: string) =>
-    label === page ? `docs/${page}` : `${label} (docs/${page})`,
-  );
+  return text.replace(/\[([^\]]+)\]\(([^)#]+)[^)]*\)/g, "$1 (docs/$2)");
 }

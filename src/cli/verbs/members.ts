@@ -245,7 +245,7 @@ function defaultAdminAddress(peers: readonly string[]): string {
 
 /** Nothing is revoked automatically, because the new machine may use the same files. */
 function stolenHint(witness: string): string {
-  return `If the old machine may have been stolen with its TLS key: pointsman access revoke witness/${witness} --force, then replace the CA (docs/security.md)`;
+  return `If the old machine may have been stolen with its TLS key: pointsman access revoke witness/${witness} --force, then replace the CA (docs/operate/certificates.md)`;
 }
 
 function startHint(witness: string): string {

@@ -53,7 +53,7 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
       );
       if (config.tls === undefined)
         cli.note(
-          `Then add \`tls: {}\` to ${file}. If the cluster is running, begin with \`tls: { mode: prefer }\`, as docs/tls.md says.`,
+          `Then add \`tls: {}\` to ${file}. If the cluster is running, begin with \`tls: { mode: prefer }\`, as docs/operate/tls.md says.`,
         );
       cli.note(keepSafe(options.dir));
     });

@@ -41,7 +41,7 @@ export function registerUnsafeRecover(program: Command, cli: Cli): void {
           `${printable(data)}: ${options.witness} is a cluster of its own now. The old directory is ${printable(kept)}`,
         );
       cli.note(
-        "Next: move the data directories of all other witnesses aside, start this one, and add the others again (docs/recovery.md).",
+        "Next: move the data directories of all other witnesses aside, start this one, and add the others again (docs/incidents/restore.md).",
       );
     });
 }

@@ -4,7 +4,7 @@
  * It reports to every witness what it holds and wants, and follows the leader's replies: it requests leases (gate.ts),
  * also from the agents of other sites (panel-exchange.ts), runs the hooks that plans wait for (orders.ts), and
  * releases. Safety does not depend on its speed: its leases expire in the kernel, whatever happens to this process.
- * docs/protocol.md has the proof.
+ * docs/internals/protocol.md has the proof.
  *
  * Invariants: an epoch is on disk before anything is requested or done under it; nothing from a lower epoch is obeyed,
  * even after a restart; after a start, every gate is adopted, bypassed or closed before any lease is requested.

@@ -5,7 +5,7 @@
  * started), *asked* (the reports that request it are in flight), *granted*, *opening*, and finally holding the gate
  * open. The next lease uses the other slot, so that the gate stays open during a renewal.
  *
- * Invariants, which docs/protocol.md builds on:
+ * Invariants, which docs/internals/protocol.md builds on:
  * - a lease is requested only after its timer has started, and only under an epoch that is on disk;
  * - a reply, or the promises that replace it, open only the slot that was armed for exactly that request;
  * - `released` is claimed only for epochs under which no lease will ever be granted again, and only while nothing is

@@ -2,7 +2,7 @@
  * What an agent's process hands to its successor on a planned restart, so that the two act as one without a leader.
  *
  * A note may count only once, and only if no other process has run in between. The host ensures that by tying it to the
- * state of the kernel's gate (docs/protocol.md, F7).
+ * state of the kernel's gate (docs/internals/protocol.md, F7).
  */
 import type { LogIndex } from "../base/ids.js";
 import type { AgentGroupReply } from "../model/agent.js";

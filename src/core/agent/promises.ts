@@ -2,7 +2,7 @@
  * One agent's part in one group's failsafe (model/failsafe.ts): the promises that it gives as a member of a panel, and
  * those that it collects as a holder.
  *
- * Invariants, which docs/protocol.md builds on:
+ * Invariants, which docs/internals/protocol.md builds on:
  * - the floor only rises, and no promise below it is given or used; it is forgotten only together with the token;
  * - a holder uses a panel only after a leader has granted it a lease, so never one from a deposed leader alone;
  * - a lease needs the promise of every member, each for that very ask.

@@ -4,7 +4,7 @@
  * The host stops them at a deadline, whatever has happened to this process, and refuses to start them after it. This
  * class moves the deadline with the lease, and starts and stops them sooner where it can.
  *
- * Invariants, which docs/protocol.md builds on:
+ * Invariants, which docs/internals/protocol.md builds on:
  * - the deadline leaves the services enough time to stop within the ticket's `stop` after the lease's end;
  * - they count as stopped only when the host has confirmed it, and no deadline has been set since.
  */

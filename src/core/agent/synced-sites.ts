@@ -1,5 +1,6 @@
 /**
- * Keeps the log's `synced` sites, and those that the primary's commits wait for, in step (docs/protocol.md, C6).
+ * Keeps the log's `synced` sites, and those that the primary's commits wait for, in step (docs/internals/protocol.md,
+ * C6).
  *
  * Invariant: commits wait for every site that the log names, or that a request in flight could still add. So:
  * - a site is requested only when commits wait for it, and it has stored everything from before they did;

@@ -1,4 +1,7 @@
-/** Whether a site's data allows it to take over, from what one witness has heard (docs/protocol.md, C1 and C5). */
+/**
+ * Whether a site's data allows it to take over, from what one witness has heard (docs/internals/protocol.md, C1 and
+ * C5).
+ */
 import type { SiteId } from "../base/ids.js";
 import type { GroupConfig } from "../model/config.js";
 import {

@@ -1,4 +1,4 @@
-/** Which agent speaks for a site whose servers elect a leader among themselves (docs/protocol.md, C7). */
+/** Which agent speaks for a site whose servers elect a leader among themselves (docs/internals/protocol.md, C7). */
 import type { DataFacts } from "../model/data.js";
 
 export interface Member {

@@ -4,7 +4,7 @@
  * An agent sends its whole report to every witness: at each renewal, and at once when something has changed. A witness
  * that does not lead forwards it to the leader. The reply returns along every path that the report took, and the leader
  * sends an unsolicited one when something has changed for the agent. So any one path is enough, a lost message only
- * causes a delay, and duplicates are harmless. docs/protocol.md has the rules of both sides and their proof.
+ * causes a delay, and duplicates are harmless. docs/internals/protocol.md has the rules of both sides and their proof.
  * agent-pace.ts limits the messages of an agent with many groups.
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";

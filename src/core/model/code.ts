@@ -1,7 +1,7 @@
 /**
  * The closed list of codes with which a witness refuses a request. Stable: programs branch on them, people look them up
- * in docs/errors.md, and a test compares the two. Each has its meaning and remedy; gRPC status is mapped in one place
- * (protocol/admin/grpc-status.ts).
+ * in docs/reference/errors.md, and a test compares the two. Each has its meaning and remedy; gRPC status is mapped in
+ * one place (protocol/admin/grpc-status.ts).
  */
 export const REFUSAL_CODES = {
   no_leader: [
@@ -93,7 +93,7 @@ export const REFUSAL_CODES = {
   ],
   not_allowed: [
     "the caller's role does not allow it; nothing was done",
-    "the message names the [role](security.md#roles) that is needed",
+    "the message names the [role](operate/access.md#roles) that is needed",
   ],
   tls_required: [
     "the request came without TLS; nothing was done",
@@ -111,7 +111,7 @@ export const REFUSAL_CODES = {
   ],
   config_forbidden: [
     "the new configuration names a program or secret that a witness does not allow; nothing was done",
-    "list it in the [local file](changing.md#the-local-file) of that witness",
+    "list it in the [local file](operate/changes.md#the-local-file) of that witness",
   ],
   trial_failed: [
     "something that is new in the configuration failed when the witnesses tried it; nothing was done",
@@ -119,7 +119,7 @@ export const REFUSAL_CODES = {
   ],
   config_in_files: [
     "the cluster takes its configuration from the witnesses' files; nothing was done",
-    "change the files, or run [`pointsman config adopt`](changing.md#from-files-to-config-apply)",
+    "change the files, or run [`pointsman config adopt`](operate/changes.md#a-cluster-configured-from-files)",
   ],
 } as const satisfies Record<string, readonly [meaning: string, remedy: string]>;
 

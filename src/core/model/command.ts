@@ -200,7 +200,7 @@ export function isMemberCommand(command: Command): command is MemberCommand {
 
 /** The content of a log entry: the command, the leader's stamp, and who waits for it. */
 export interface Envelope {
-  /** Cluster time (docs/decisions.md, "Cluster time"). Unit: ms. */
+  /** Cluster time (docs/internals/decisions.md, "Cluster time"). Unit: ms. */
   readonly atMs: number;
   /** Wall clock of the leader, for people. Unit: ms since 1970. */
   readonly wallMs: number;

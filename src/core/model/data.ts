@@ -3,7 +3,7 @@
  *
  * The *source* is the site whose database has every acknowledged write. A newly promoted database acknowledges nothing
  * until the log names it as the source, so a switch that fails before then can go back without loss.
- * docs/protocol.md has the rules (C1 to C7).
+ * docs/internals/protocol.md has the rules (C1 to C7).
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { GroupConfig } from "./config.js";

@@ -3,7 +3,8 @@
  *
  * A *panel* is the set of agents at the other sites whose promises together replace the leader's answer. The *floor*
  * numbers the changes of a group's panel: no agent gives or uses a promise under a panel below the floor that it knows.
- * A fence must wait until every former panel has ended. docs/protocol.md has the rules (F1 to F9) and the proof.
+ * A fence must wait until every former panel has ended. docs/internals/protocol.md has the rules (F1 to F9) and the
+ * proof.
  */
 import { type Epoch, epoch, type LogIndex, logIndex } from "../base/ids.js";
 import type { SourceReading } from "./data.js";

@@ -2,8 +2,8 @@
  * The arithmetic of a lease, and which agents may hold one: the numbers that holder and grantor must agree on.
  *
  * Both count on their own clocks, whose rates may be wrong by `maxClockDrift`: the holder counts less than the lease,
- * the grantor more, so that in true time the holder's ends first. Every rounding is away from overlap. docs/protocol.md
- * has the proof.
+ * the grantor more, so that in true time the holder's ends first. Every rounding is away from overlap.
+ * docs/internals/protocol.md has the proof.
  */
 import type { SiteId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";

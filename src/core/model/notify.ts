@@ -3,7 +3,7 @@
  *
  * An event becomes a *notice* in the outbox of each receiver that wants it. Waiting notices leave together as one
  * *message*. Any witness may send a message, but only after its *claim* of it is in the log; its result goes there too.
- * So what is owed survives every leader, and only one witness sends at a time (docs/notify.md).
+ * So what is owed survives every leader, and only one witness sends at a time (docs/reference/events.md).
  *
  * The exception is the *alarm* that there is no leader, and hence no log: each witness sends its own
  * (witness/leader-alarm.ts).

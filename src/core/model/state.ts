@@ -1,9 +1,9 @@
 /**
  * The replicated state: what every witness that applied the same log holds, to the byte.
  *
- * Plain data, changed only by `apply` (state-machine/apply.ts). Times are cluster time in ms (docs/decisions.md,
- * "Cluster time"): the leader's stamps, which only grow. Wall times are kept alongside for people and decide nothing.
- * Lists and records are kept in a fixed order so that equal states have equal encodings.
+ * Plain data, changed only by `apply` (state-machine/apply.ts). Times are cluster time in ms
+ * (docs/internals/decisions.md, "Cluster time"): the leader's stamps, which only grow. Wall times are kept alongside
+ * for people and decide nothing. Lists and records are kept in a fixed order so that equal states have equal encodings.
  */
 
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";

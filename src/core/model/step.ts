@@ -6,7 +6,7 @@ export type StepName = "precheck" | "drain" | "fence" | "promote" | "route" | "v
 
 /**
  * Every step in the order in which a plan runs them; a plan is a subset of this list. Why drain goes before fence:
- * docs/decisions.md, "Drain before fence".
+ * docs/internals/decisions.md, "Drain before fence".
  */
 export const STEP_ORDER: readonly StepName[] = [
   "precheck",

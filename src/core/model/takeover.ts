@@ -3,7 +3,7 @@
  *
  * That witness becomes the only voter of a new generation of the cluster, and the others become its learners. Terms,
  * log indexes, node ids and epochs all jump, so whatever compares them prefers the new generation to the old one.
- * docs/protocol.md has the rules (T1 to T6).
+ * docs/internals/protocol.md has the rules (T1 to T6).
  */
 import type { LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { WitnessConfig } from "./config.js";

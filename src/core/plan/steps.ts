@@ -25,8 +25,8 @@ const AGENT_OPENS_MS = 10_000;
 /**
  * The steps of a plan, in order. `from`: the site that gives up the ticket; without one there is nothing to drain or
  * fence. A drain asks the old site to stop gracefully, so only planned moves have one. It precedes the fence, which may
- * power the site off (docs/decisions.md, "Drain before fence"). A rollback fences the site that it takes the ticket
- * from. A leased ticket is always fenced, whatever the configuration now says, because the lease keeps running.
+ * power the site off (docs/internals/decisions.md, "Drain before fence"). A rollback fences the site that it takes the
+ * ticket from. A leased ticket is always fenced, whatever the configuration now says, because the lease keeps running.
  */
 export function stepsOf(
   group: GroupConfig,

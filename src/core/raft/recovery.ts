@@ -1,5 +1,5 @@
 /**
- * A member that lost durable log (our own addition to Raft; docs/decisions.md, "The disk").
+ * A member that lost durable log (our own addition to Raft; docs/internals/decisions.md, "The disk").
  *
  * The store is known to drop the end of its log silently after one flipped bit. A small mirror beside it remembers
  * term, vote and the last acknowledged index, so the loss is seen at start. Entries that this member R acknowledged,

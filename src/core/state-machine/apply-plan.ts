@@ -5,7 +5,7 @@
  * depends on these rules, not on any leader behaving correctly:
  * - `decide` takes the next epoch and revokes the ticket in the same entry; a second decision finds the plan running;
  * - a ticket that agents hold as a lease is revoked by the `begin` of the fence instead: until then its site serves, is
- *   drained, and has its lease renewed; after that nobody renews it (docs/protocol.md);
+ *   drained, and has its lease renewed; after that nobody renews it (docs/internals/protocol.md);
  * - `grant` gives it to the running plan's target only, and only when no step is left that has to come before; a leased
  *   one to another site only when the fence was seen to be done;
  * - a step that acts for the new primary cannot begin before the grant.

@@ -298,7 +298,8 @@ function canVote(view: LeaderView, member: Member): boolean {
 function behind(view: LeaderView, member: Member): string {
   const progress = progressOf(view, member.node);
   const who = memberLabel(member);
-  if (progress?.refused != null) return `${who} is refused (${progress.refused}): see docs/members.md`;
+  if (progress?.refused != null)
+    return `${who} is refused (${progress.refused}): see docs/operate/members.md`;
   if (progress === null || !progress.active)
     return `${who} does not answer: start it with an empty data directory; is ${member.peers.join(" or ")} its peer address?`;
   const entries = view.lastIndex - progress.match;

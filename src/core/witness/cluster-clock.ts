@@ -1,5 +1,5 @@
 /**
- * Cluster time: the only time that the replicated state uses (docs/decisions.md, "Cluster time").
+ * Cluster time: the only time that the replicated state uses (docs/internals/decisions.md, "Cluster time").
  *
  * It is the timestamp of the last entry that this witness learnt plus the monotonic time since then. It survives leader
  * changes, is unaffected by changes to the wall clock, and never runs backwards: a leader issues

@@ -1,4 +1,4 @@
-/** The leader's part in putting a site that already serves under its new agents (docs/protocol.md, G6). */
+/** The leader's part in putting a site that already serves under its new agents (docs/internals/protocol.md, G6). */
 import { isUnheard, judgeTarget } from "../health/health.js";
 import type { Command } from "../model/command.js";
 import { type GroupConfig, targetKey } from "../model/config.js";

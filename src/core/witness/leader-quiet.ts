@@ -1,6 +1,6 @@
 /**
  * Since when no leader can have granted a lease with the help of this witness, or of those that vote for it
- * (docs/protocol.md, F10). A new leader counts its wait for earlier leases from then, not from its election.
+ * (docs/internals/protocol.md, F10). A new leader counts its wait for earlier leases from then, not from its election.
  *
  * Times are those of tickets.ts. A voter's time needs no correction for drift: the wait allows for a fast clock,
  * whichever witness counts which part of it.

@@ -1,5 +1,6 @@
 /**
- * When a former panel has ended: no gate is open on its promises, and none ever will be (docs/protocol.md, F6 and F9).
+ * When a former panel has ended: no gate is open on its promises, and none ever will be (docs/internals/protocol.md, F6
+ * and F9).
  *
  * A lease on promises needs the holder and every member. So it is enough that one member, or every holder, has been
  * quiet for a whole lease and the services' `stop`, and will stay so. What an agent has reported stays true, whoever

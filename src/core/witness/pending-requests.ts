@@ -3,10 +3,10 @@
  *
  * A write is answered after its command is applied, never before. A follower forwards the write to the leader and
  * relays the answer. A write that may have been decided is answered with `unknown_outcome`, never as a failure
- * (docs/decisions.md, "Done, failed or unknown"); a leader that loses leadership answers all pending writes that way. A
- * forwarded write is resent until it is answered, but only to the same leader in the same term, which recognises its id
- * and decides it once. A client that may retry a write gives it a name (state-machine/sessions.ts) and gets the outcome
- * of the first write with that name. A read waits until a quorum has confirmed its index.
+ * (docs/internals/decisions.md, "Done, failed or unknown"); a leader that loses leadership answers all pending writes
+ * that way. A forwarded write is resent until it is answered, but only to the same leader in the same term, which
+ * recognises its id and decides it once. A client that may retry a write gives it a name (state-machine/sessions.ts)
+ * and gets the outcome of the first write with that name. A read waits until a quorum has confirmed its index.
  */
 import { assert } from "../base/assert.js";
 import type { LogIndex, Term, WitnessId } from "../base/ids.js";

@@ -2,8 +2,8 @@
  * Runs a group's `powerOff` hook when a failover waits for silent hosts that may be serving on the failsafe.
  *
  * The panel is withdrawn before the hook starts, so a host that comes back needs a grant and a newer panel
- * (docs/protocol.md, F8). The ticket is left alone: if the hook fails because the link is cut, the primary loses
- * nothing.
+ * (docs/internals/protocol.md, F8). The ticket is left alone: if the hook fails because the link is cut, the primary
+ * loses nothing.
  */
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { type Floor, failsafeOf, PRIMARY_SILENT } from "../model/failsafe.js";

@@ -5,7 +5,7 @@
  * applied by then allows the agent to hold the ticket in that epoch. So a voter of any later leader heard this one
  * after the lease was requested. Since the lease's time started before the request, it is enough to wait one full
  * lease: from when its voters last heard a leader (leader-quiet.ts), and from the last renewal that it answered itself.
- * docs/protocol.md has the proof.
+ * docs/internals/protocol.md has the proof.
  *
  * Times come from this process's monotonic clock as of the last tick. An input happens less than one tick later, so a
  * tick is added to every stored time. The clock stops while the machine sleeps, because the length of a sleep cannot be

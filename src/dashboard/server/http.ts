@@ -1,5 +1,5 @@
 /**
- * The dashboard's port: the page's files, and its API (api.ts). docs/dashboard.md describes both for users.
+ * The dashboard's port: the page's files, and its API (api.ts). docs/operate/dashboard.md describes both for users.
  *
  * All addresses are relative, so that a proxy can serve the page under any path.
  */

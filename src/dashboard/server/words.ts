@@ -23,7 +23,7 @@ export function brief(text: string): string {
   return text.replace(/ \([^()]*\)/g, "");
 }
 
-/** What docs/errors.md advises for the code of a step; null: nothing that helps on this page. */
+/** What docs/reference/errors.md advises for the code of a step; null: nothing that helps on this page. */
 export function remedyOf(code: string): string | null {
   for (const { columns, rows } of STEPS) {
     const row = rows.find(([codes]) => (typeof codes === "string" ? codes === code : codes.includes(code)));

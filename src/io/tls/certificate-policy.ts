@@ -1,7 +1,7 @@
 /**
  * What one witness or agent knows about TLS, and whether a verified certificate is currently acceptable.
  *
- * Expired certificates of machines are accepted unless the configuration says otherwise (docs/decisions.md,
+ * Expired certificates of machines are accepted unless the configuration says otherwise (docs/internals/decisions.md,
  * "Certificates").
  */
 import type { Access, TlsConfig } from "../../core/model/access.js";

@@ -135,7 +135,7 @@ export function parseCredentials(texts: Parts, paths: Parts, name: string | null
     );
   if (typeof identity === "string")
     throw new TlsFileError(
-      `the certificate in ${paths.cert} ${identity}: use one from \`pointsman tls\`, or see "Use your company's CA" in docs/security.md`,
+      `the certificate in ${paths.cert} ${identity}: use one from \`pointsman tls\`, or see "Use your company's CA" in docs/reference/security.md`,
     );
   if (name !== null && identity.name !== name)
     throw new TlsFileError(

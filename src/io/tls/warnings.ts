@@ -45,7 +45,7 @@ export function modeWarning({ tls, witnesses }: ClusterConfig): TlsWarning | nul
   return {
     code: "no_tls",
     message: "there is no TLS: whoever reaches a port of a witness can vote and move production",
-    remedy: "Run `pointsman tls init`, and follow docs/tls.md.",
+    remedy: "Run `pointsman tls init`, and follow docs/operate/tls.md.",
   };
 }
 
@@ -97,7 +97,7 @@ export function authorityWarning(authorities: readonly Expiry[]): TlsWarning | n
     "the certificate authority",
     authorities,
     ({ name }) =>
-      `No certificate outlasts its CA: replace the CA${isOwnAuthority(name) ? ", beginning with `pointsman tls replace-ca trust`" : ""} (docs/security.md).`,
+      `No certificate outlasts its CA: replace the CA${isOwnAuthority(name) ? ", beginning with `pointsman tls replace-ca trust`" : ""} (docs/operate/certificates.md).`,
   );
 }
 

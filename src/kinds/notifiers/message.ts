@@ -1,4 +1,4 @@
-/** A notification as text and as JSON, the same for every channel. docs/notify.md shows it. */
+/** A notification as text and as JSON, the same for every channel. docs/reference/events.md shows it. */
 import {
   ALL_EVENTS,
   type Alarm,

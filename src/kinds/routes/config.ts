@@ -36,7 +36,7 @@ export const limitKeys = {
   timeout: duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
   concurrency: describe(
     integer(1, 10_000).optional(),
-    "How many groups may [change their route at this server](configuration.md#many-groups-on-one-server) at once.",
+    "How many groups may [change their route at this server](reference/routes.md#many-groups-on-one-server) at once.",
     { default: DEFAULT_CONCURRENCY },
   ),
 };
@@ -127,6 +127,6 @@ export function adviseClearText(
 export function adviseStaleRequest({ group, path }: RouteUse<unknown>, warn: Warn): void {
   if (group.fence.kind !== "none") return;
   const message =
-    "a request from a former leader that is still in flight can win over the newer one (docs/routes.md says for how long)";
+    "a request from a former leader that is still in flight can win over the newer one (docs/reference/routes.md says for how long)";
   warn("cannot_compare", path, message, "Fence the old site, or accept it for stateless services.");
 }

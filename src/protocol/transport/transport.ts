@@ -62,8 +62,8 @@ export interface TransportOptions {
   readonly onMessage: (from: WitnessId, message: PeerMessage, disk: string, logVersion: number) => void;
   /**
    * Called once for each MsgSnap that `send` started streaming and that no newer one replaced. True: the peer has all
-   * of it and passes it to its core. False: the transfer failed (docs/errors.md), and the log says why. Never called
-   * during `send` or `updatePeers`.
+   * of it and passes it to its core. False: the transfer failed (docs/reference/errors.md), and the log says why. Never
+   * called during `send` or `updatePeers`.
    */
   readonly onSnapshotSent?: (to: WitnessId, index: LogIndex, ok: boolean) => void;
   /**

@@ -79,12 +79,12 @@ export const STEPS: readonly CodeTable[] = [
       [
         "stale_epoch",
         "the records have a higher epoch than this switch",
-        "if the group is on hold, see [When a switch fails](incidents.md#when-a-switch-fails)",
+        "if the group is on hold, see [When a switch fails](incidents/failed-switch.md)",
       ],
       [
         "foreign_change",
         "the records match none that this group wrote: somebody else changed them",
-        "see [When a switch fails](incidents.md#when-a-switch-fails)",
+        "see [When a switch fails](incidents/failed-switch.md)",
       ],
       [
         "cancelled",

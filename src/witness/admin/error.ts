@@ -1,6 +1,6 @@
 /** Errors from starting the admin server, all of which come from its listening socket. */
 
-/** Stable codes; docs/errors.md explains each. */
+/** Stable codes; docs/reference/errors.md explains each. */
 export const ADMIN_SERVER_CODES = {
   admin_port_in_use: [
     "the admin address is taken by another process",

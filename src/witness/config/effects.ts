@@ -150,7 +150,7 @@ function lostLeases(
   if (lost.length === 0) return [];
   const where = lost.length < holders.length ? `on some hosts at ${site}` : `at ${site}`;
   const remedy =
-    next === null ? 'follow "Stop using agents" in docs/agents.md' : "switch over to another site";
+    next === null ? 'follow "Stop using agents" in docs/guides/agents.md' : "switch over to another site";
   const text = `stops serving ${where}: the lease of agent ${listed(lost)} is no longer renewed. To avoid that, first ${remedy}`;
   return [{ kind: "stops", from: site, to: null, interrupts: true, text }];
 }

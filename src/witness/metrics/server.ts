@@ -37,7 +37,7 @@ import type { DnsServerStats } from "../name-server/server.js";
 import { throttled } from "./throttle.js";
 import { type DiskFigures, type Figures, witnessFamilies } from "./witness.js";
 
-/** Stable codes; docs/errors.md explains each. */
+/** Stable codes; docs/reference/errors.md explains each. */
 export const METRICS_CODES = {
   metrics_listen: "the witness cannot listen on its metrics address",
 } as const satisfies Record<string, string>;

@@ -3,7 +3,7 @@
  *
  * Pure: figures in, families out. Durations are in seconds and ratios from 0 to 1, by Prometheus convention. What only
  * the leader knows is exported by the leader alone, so alerts take the maximum across witnesses.
- * docs/reference/metrics.md is generated from the help texts here, and docs/monitoring.md lists the recommended alerts.
+ * docs/reference/metrics.md is generated from the help texts here, and examples/prometheus has the alerts.
  */
 
 import type { Histogram } from "../../core/base/histogram.js";
@@ -343,7 +343,7 @@ function workFamilies({ tallies }: Figures): Family[] {
     ),
     counter(
       "warnings_total",
-      "Warnings in this witness's log, by code (docs/errors.md).",
+      "Warnings in this witness's log, by code (docs/reference/errors.md).",
       tallies.warnings.samples,
     ),
     ...dashboardFamilies("slice", "blocked the event loop", tallies.dashboardSlices),

@@ -1,5 +1,5 @@
 /**
- * The preflight checks of one witness: the harmless part of each step of a switch (docs/preflight.md).
+ * The preflight checks of one witness: the harmless part of each step of a switch (docs/reference/readiness.md).
  *
  * A check has parts that run side by side. A routine check relies on remembered results; a fresh one renews them.
  */

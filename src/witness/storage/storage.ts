@@ -2,11 +2,12 @@
  * The durable log of one witness: entries, hard state, snapshots, and the proof that none of it was lost.
  *
  * LevelDB holds the log, and is not trusted: one flipped bit makes it open without an error, shorter and with an older
- * vote (measured, docs/decisions.md, "The disk"). So every entry carries a checksum and the hash of its predecessor,
- * and a mark of all that was acknowledged is stored both in LevelDB and in a mirror next to it. `openStorage` compares
- * them and has one of three outcomes: everything is there; something acknowledged is missing (`recovering`: do not
- * vote, do not acknowledge); or it throws, for a directory that must not be used. The proof is in judge.ts. A snapshot
- * replaces the log before its base, in a file of its own (snapshot-files.ts); nothing is cut before it is durable.
+ * vote (measured, docs/internals/decisions.md, "The disk"). So every entry carries a checksum and the hash of its
+ * predecessor, and a mark of all that was acknowledged is stored both in LevelDB and in a mirror next to it.
+ * `openStorage` compares them and has one of three outcomes: everything is there; something acknowledged is missing
+ * (`recovering`: do not vote, do not acknowledge); or it throws, for a directory that must not be used. The proof is in
+ * judge.ts. A snapshot replaces the log before its base, in a file of its own (snapshot-files.ts); nothing is cut
+ * before it is durable.
  *
  *   identity.json   cluster, witness, disk, node id    mirror.a, mirror.b   the newest mark, alternating
  *   log/            LevelDB                            lock/                held while a process uses the directory

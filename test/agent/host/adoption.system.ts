@@ -1,5 +1,5 @@
 /**
- * What a new process makes of the gates that an earlier one left in the kernel (docs/protocol.md, F7).
+ * What a new process makes of the gates that an earlier one left in the kernel (docs/internals/protocol.md, F7).
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";

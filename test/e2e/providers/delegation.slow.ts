@@ -1,4 +1,4 @@
-/** The delegation in docs/providers.md, with BIND as the provider's server and as the clients' resolver. */
+/** The delegation in docs/guides/dns.md, with BIND as the provider's server and as the clients' resolver. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ test("the provider's long TTL does not keep a resolver at a lost site", {
   skip: skipSites("bind"),
 }, async (t) => {
   const lab = closedLab(t);
-  const page = readFileSync(join(THIS, "docs/providers.md"), "utf8")
+  const page = readFileSync(join(THIS, "docs/guides/dns.md"), "utf8")
     .replaceAll("example.com", ZONE)
     .replace(/203\.0\.113\.(\d)/g, (_, site) => lab.address(Number(site)));
   const block = (start: string): string =>

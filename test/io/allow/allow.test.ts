@@ -209,7 +209,7 @@ test("what was applied while a witness was down is not run there, until its list
 });
 
 test("the local files in the manual and the examples are accepted", () => {
-  const manual = /```yaml\n([^`]*)```/.exec(readFileSync(join(ROOT, "docs/changing.md"), "utf8"))?.[1];
+  const manual = /```yaml\n([^`]*)```/.exec(readFileSync(join(ROOT, "docs/operate/changes.md"), "utf8"))?.[1];
   const playbook = /content: \|\n([\s\S]*?)\n\n/.exec(
     readFileSync(join(ROOT, "examples/ansible/playbook.yml"), "utf8"),
   )?.[1];

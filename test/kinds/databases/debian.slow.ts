@@ -1,4 +1,4 @@
-/** MariaDB and Redis as Debian installs them, set up as in docs/databases.md. */
+/** MariaDB and Redis as Debian installs them, set up as in their guides. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";

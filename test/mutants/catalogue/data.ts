@@ -1,4 +1,4 @@
-/** Family Z: databases (docs/protocol.md, C1 to C7). Each names the scenario that catches it. */
+/** Family Z: databases (docs/internals/protocol.md, C1 to C7). Each names the scenario that catches it. */
 import { agent, type Edit, health, type Mutant, plan, policy, stateMachine } from "../mutant.js";
 
 const LOST = "S12 NothingLost";

@@ -1,6 +1,6 @@
 /**
- * Family S: the failsafe (docs/protocol.md, F1 to F10). Most need one agent to miss what another hears, which random
- * faults seldom arrange, so each names the scenario that is written to catch it.
+ * Family S: the failsafe (docs/internals/protocol.md, F1 to F10). Most need one agent to miss what another hears, which
+ * random faults seldom arrange, so each names the scenario that is written to catch it.
  */
 import { agent, type Edit, type Mutant, model, stateMachine, witness } from "../mutant.js";
 

@@ -1,4 +1,4 @@
-/** Family I: mode `observe`, and new agents on a live service (docs/protocol.md, H6 and G6). */
+/** Family I: mode `observe`, and new agents on a live service (docs/internals/protocol.md, H6 and G6). */
 import { agent, type Edit, type Mutant, plan, policy, stateMachine, witness } from "../mutant.js";
 
 const IN_EFFECT = "S1 GateInEffect";

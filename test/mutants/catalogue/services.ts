@@ -1,4 +1,6 @@
-/** Family X: services under the lease (docs/protocol.md, V1 to V5). Each names the scenario that catches it. */
+/**
+ * Family X: services under the lease (docs/internals/protocol.md, V1 to V5). Each names the scenario that catches it.
+ */
 import { agent, type Edit, type Mutant, model, witness } from "../mutant.js";
 
 const FENCED = "S1 FencedIsStopped";

@@ -1,4 +1,4 @@
-/** Family T: leases, agents, and what a leader may say of them (docs/protocol.md). */
+/** Family T: leases, agents, and what a leader may say of them (docs/internals/protocol.md). */
 import { agent, type Edit, health, type Mutant, model, stateMachine, witness } from "../mutant.js";
 
 const kernel = (find: string, replace: string): Edit => ({ file: "sim/hosts/kernel.js", find, replace });

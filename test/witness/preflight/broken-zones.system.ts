@@ -102,7 +102,7 @@ const FULL = {
   withinMs: HOUR_MS,
   mayPass: "the journal's last block has room",
 };
-/** The least that docs/deploy.md asks for. */
+/** The least that docs/guides/dns.md asks for. */
 const NARROW_POLICY = [WWW, `api.gtm.${ZONE}`]
   .map((name) => `grant pointsman. name ${name} A; grant pointsman. name _pointsman.${name} TXT;`)
   .join(" ");

@@ -1,7 +1,7 @@
 /**
  * A backup of one witness's directory, put back: whole, in parts, or copied over what is there. Every part
  * alone is found or harmless. A whole older copy is equal to the directory as it was then, so no look at it
- * can find it: docs/decisions.md, "The disk" says what protects the others, and the test says what happens.
+ * can find it: docs/internals/decisions.md, "The disk" says what protects the others, and the test says what happens.
  */
 import assert from "node:assert/strict";
 import { cpSync, rmSync } from "node:fs";

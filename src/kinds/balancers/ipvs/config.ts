@@ -45,7 +45,7 @@ const schema = describe(
         ]);
       }
     }),
-  "Switches [IPVS](balancers.md#ipvs) by changing weights.",
+  "Switches [IPVS](guides/balancers.md#ipvs) by changing weights.",
 );
 
 export const ipvs: BalancerKindConfig<IpvsConfig, typeof schema> = {

@@ -24,7 +24,7 @@ const schema = describe(
       "For each site, its servers: IP address and port, then any of `backup`, `weight=N`, `max_fails=N`, `max_conns=N` and `fail_timeout=TIME`.",
     ),
   }),
-  "Switches [nginx](balancers.md#nginx) by rewriting an included file.",
+  "Switches [nginx](guides/balancers.md#nginx) by rewriting an included file.",
 );
 
 export const nginx: BalancerKindConfig<NginxConfig, typeof schema> = {

@@ -28,7 +28,7 @@ const schema = describe(
       ),
     })
     .superRefine(checkLogin),
-  "Down while an [alert](configuration.md#an-alert-in-alertmanager) fires.",
+  "Down while an [alert](guides/checks.md#prometheus-and-alertmanager) fires.",
 );
 
 export const alertmanager: CheckConfig<AlertmanagerProbe, typeof schema> = {

@@ -42,7 +42,7 @@ const schema = describe(
           report(context, value, new Refused(`cannot be an answer of type ${type}`, remedy), ["expect", at]);
       }
     }),
-  "Up when the [name server](configuration.md#a-name-server) answers a query.",
+  "Up when the [name server](reference/checks.md#grpc-and-dns) answers a query.",
 );
 
 /** The remedy for a value that no answer of that type can hold, or null. */

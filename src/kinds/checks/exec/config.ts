@@ -20,7 +20,7 @@ const schema = describe(
       }),
     }),
   ),
-  "Up when the command's [exit code](configuration.md#exit-codes) is as expected.",
+  "Up when the command's [exit code](reference/checks.md#exit-codes) is as expected.",
 );
 
 export const exec: CheckConfig<ExecProbe, typeof schema> = {

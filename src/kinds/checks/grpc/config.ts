@@ -28,7 +28,7 @@ const schema = describe(
       ),
     }),
   ),
-  "Up when the [gRPC health service](configuration.md#grpc) says `SERVING`.",
+  "Up when the [gRPC health service](reference/checks.md#grpc-and-dns) says `SERVING`.",
 );
 
 export const grpc: CheckConfig<GrpcProbe, typeof schema> = {

@@ -118,7 +118,7 @@ const schema = describe(
       tls: describe(trustSchema.optional(), "How to check the server's certificate."),
     }),
   ),
-  "Up when the [response](configuration.md#what-counts-as-an-answer-over-http) is as expected.",
+  "Up when the [response](reference/checks.md#http) is as expected.",
 );
 
 export const http: CheckConfig<HttpProbe, typeof schema> = {

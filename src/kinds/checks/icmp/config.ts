@@ -17,7 +17,7 @@ const schema = describe(
     },
     TEXT,
   ),
-  "Up when the host answers a [ping](configuration.md#ping).",
+  "Up when the host answers a [ping](reference/checks.md#ping).",
 );
 
 export const icmp: CheckConfig<IcmpProbe, typeof schema> = {

@@ -49,7 +49,7 @@ const schema = describe(
         ]);
       }
     }),
-  "Down while a [query's value](configuration.md#a-value-from-prometheus) is beyond a limit. Any server with Prometheus's HTTP API works.",
+  "Down while a [query's value](guides/checks.md#prometheus-and-alertmanager) is beyond a limit. Any server with Prometheus's HTTP API works.",
 );
 
 export const prometheus: CheckConfig<PrometheusProbe, typeof schema> = {

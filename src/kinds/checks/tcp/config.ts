@@ -63,7 +63,7 @@ const schema = describe(
         report(context, send, new Refused("needs expect", remedy, { code: "contradiction" }), ["send"]);
       }),
   ),
-  "Up when a connection can be made, or when [the answer is as expected](configuration.md#a-question-and-an-answer-over-tcp).",
+  "Up when a connection can be made, or when [the answer is as expected](reference/checks.md#tcp).",
 );
 
 export const tcp: CheckConfig<TcpProbe, typeof schema> = {

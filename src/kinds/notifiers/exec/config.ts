@@ -9,7 +9,7 @@ export const exec: NotifierConfig<ExecChannel, readonly string[]> = {
   schemas: {
     exec: describe(
       command,
-      "Runs a [command](notify.md#webhook-and-exec) with each message as JSON on its standard input.",
+      "Runs a [command](reference/events.md#webhook-and-exec) with each message as JSON on its standard input.",
     ),
   },
   build: (written) => ({ kind: "exec", command: written }),

@@ -66,7 +66,7 @@ const schema = describe(
       const refused = new Refused("would send the password unencrypted", remedy, { code: "contradiction" });
       report(context, security, refused, ["security"]);
     }),
-  "Sends [mail](notify.md#mail). The secret is the password of `user`.",
+  "Sends [mail](reference/events.md#mail). The secret is the password of `user`.",
 );
 
 export const mail: NotifierConfig<MailChannel, z.output<typeof schema>> = {

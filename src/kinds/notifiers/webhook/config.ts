@@ -73,7 +73,7 @@ const plain = describe(
         exactlyOne(SECRET_PLACES)(section, context);
     }),
   ),
-  "Posts each message as [JSON](notify.md#webhook-and-exec). With `url`, the optional secret is sent as a bearer token.",
+  "Posts each message as [JSON](reference/events.md#webhook-and-exec). With `url`, the optional secret is sent as a bearer token.",
 );
 
 const services = {

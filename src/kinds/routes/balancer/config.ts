@@ -19,7 +19,7 @@ const schema = describe(
       durationDefault(DEFAULTS.routeTimeoutMs),
     ),
   }),
-  "Switches [nginx or IPVS](balancers.md) through agents.",
+  "Switches [nginx or IPVS](guides/balancers.md) through agents.",
 );
 
 export const balancer: RouteKindConfig<BalancerRoute, typeof schema> = {

@@ -35,11 +35,11 @@ const schema = describe(
       .strictObject({
         command: describe(
           command,
-          "Run by the leader as a [hook](configuration.md#hooks-fence-drain-promote), with `records` in its JSON.",
+          "Run by the leader as a [hook](guides/hooks.md), with `records` in its JSON.",
         ),
         rehearse: describe(
           command.optional(),
-          "A [dry run](preflight.md#rehearse-a-hook) of the command, as with a hook.",
+          "A [dry run](guides/hooks.md#rehearse-a-hook) of the command, as with a hook.",
         ),
         values: describe(
           named("site", siteValue, siteName).optional(),
@@ -47,7 +47,7 @@ const schema = describe(
         ),
         read: describe(
           command.optional(),
-          "Prints the current value, so that the route is [read back](routes.md#read-the-route-back). Needs `values`.",
+          "Prints the current value, so that the route is [read back](guides/own-route.md#read-the-route-back). Needs `values`.",
         ),
         readEvery: describe(
           duration({ minMs: 1000, maxMs: 3_600_000 }).optional(),

@@ -22,7 +22,7 @@ const schema = describe(
       .strictObject({
         url: describe(
           httpUrl,
-          "Receives a POST with the [hook JSON](configuration.md#hooks-fence-drain-promote) and the new site's `records`. Return 2xx when done, or 409 to refuse an outdated request.",
+          "Receives a POST with the [hook JSON](reference/switches.md#input-of-a-hook) and the new site's `records`. Return 2xx when done, or 409 to refuse an outdated request.",
         ),
         caFile: describe(filePath.optional(), "The CA certificates to trust (PEM), at every witness.", {
           defaultText: "the system's",

@@ -2,8 +2,8 @@
  * One outgoing connection to a witness or an agent: a TCP connection carrying one HTTP/2 session with one gRPC stream.
  *
  * It speaks gRPC over node:http2 because grpc-js's client cannot abandon a dial: it has no connect timeout, and closing
- * it leaves the socket of an unanswered dial open. Here `close` frees the socket at once (docs/decisions.md, "gRPC over
- * node:http2").
+ * it leaves the socket of an unanswered dial open. Here `close` frees the socket at once (docs/internals/decisions.md,
+ * "gRPC over node:http2").
  *
  * Nothing is buffered: when the socket is full or too much is unacknowledged, `canTake` returns false, and the caller's
  * bounded queue decides what to drop. States: connecting -> open (TCP is up, the certificate is verified, frames may be

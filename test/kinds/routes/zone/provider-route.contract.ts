@@ -143,7 +143,7 @@ export function providerContract({ name, skip = false, compares, start }: Provid
       if (compares) {
         assert.deepEqual([late.kind, late.code], ["failed", "stale_epoch"], "the provider refused it");
       } else {
-        // What docs/routes.md says: it wins, until the newer plan verifies.
+        // What docs/reference/routes.md says: it wins, until the newer plan verifies.
         await stands("b", 7);
         const verified = await run("verify", { to: "a", epoch: 8 });
         assert.equal(verified.code, "ok", verified.message);
