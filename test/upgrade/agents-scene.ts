@@ -65,13 +65,18 @@ export async function withAgents(
   }
 }
 
-/** Restarts the agent of the standby host on this build. */
-export async function upgradeAgent(scene: TicketsScene, rolling: Rolling, host: HostName): Promise<void> {
+/** Restarts the agent of the standby host on this build, or takes it back to the release. */
+export async function upgradeAgent(
+  scene: TicketsScene,
+  rolling: Rolling,
+  host: HostName,
+  to: Rolling["build"] = "this",
+): Promise<void> {
   const { cluster } = scene;
   const name = `agent-${host}`;
-  rolling.expectBuild(cluster, name, "released");
+  rolling.expectBuild(cluster, name, to === "this" ? "released" : "this");
   await cluster.stop(name);
-  rolling.build = "this";
+  rolling.build = to;
   scene.startAgent(host);
   const startedMs = performance.now();
   await until(`the leader hears ${name} again`, async () => {
@@ -80,7 +85,7 @@ export async function upgradeAgent(scene: TicketsScene, rolling: Rolling, host: 
     return agents.some(({ agent, ageMs }) => agent === host && ageMs < elapsedMs);
   });
   await scene.calm();
-  rolling.expectBuild(cluster, name, "this");
+  rolling.expectBuild(cluster, name, to);
 }
 
 /** Runs `change` while clients write: no write is lost, no group moves, and site a keeps its lease. */

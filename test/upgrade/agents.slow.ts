@@ -38,6 +38,10 @@ for (const release of Object.values(RELEASES))
         await act(t, "both go back while the third has not moved, and all goes on", () =>
           rolling.change(cluster, "released", ["follower", "leader"]),
         );
+        await act(t, "the agent goes back too, and is upgraded again", async () => {
+          await upgradeAgent(scene, rolling, "b", "released");
+          await upgradeAgent(scene, rolling, "b");
+        });
         await act(t, "all are upgraded", () =>
           rolling.change(cluster, "this", ["leader", "follower", "follower"]),
         );
