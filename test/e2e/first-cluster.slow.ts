@@ -20,16 +20,6 @@ const OPTIONS = { skip: skipLab(), timeout: 600_000 };
 const HOOK = "/etc/pointsman/hooks/note";
 const HOOK_LOG = "/var/lib/pointsman/hook.log";
 
-async function shows(machine: Machine, verb: string, pattern: RegExp): Promise<void> {
-  const look = async (): Promise<boolean> => {
-    assert.match(await machine.run(`pointsman ${verb}`), pattern);
-    return true;
-  };
-  await until(`${verb} shows it`, look, { everyMs: 1000 });
-  // For the reader of the logs.
-  await machine.type(`pointsman ${verb}`).ended;
-}
-
 function mailed(lab: Lab, subject: RegExp): Promise<boolean> {
   return until(`a mail says ${subject}`, () =>
     lab.mails().some(({ headers }) => subject.test(headers["subject"] ?? "")),
@@ -38,7 +28,7 @@ function mailed(lab: Lab, subject: RegExp): Promise<boolean> {
 
 /** Three witnesses vote, and nothing draws a warning. */
 async function isSound(machine: Machine): Promise<void> {
-  await shows(machine, "status --check", /^POINTSMAN OK/);
+  await machine.shows("status --check", /^POINTSMAN OK/);
   const status = await machine.type("pointsman status").succeeds();
   assert.ok(status.trimEnd().split("\n").length <= 8, status);
   const members = await machine.type("pointsman members").succeeds();
@@ -121,7 +111,7 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
       lab.machine("c").switchOff();
       await lab.add("d");
       await follow(REPLACE);
-      await shows(a, "status", /^ +ready: /m);
+      await a.shows("status", /^ +ready: /m);
       await isSound(a);
       await lab.undisturbed("a");
     });
@@ -132,7 +122,7 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
     });
     await act(t, "site a boots, and is a standby", async () => {
       for (const name of ["a", "web-a"]) await lab.machine(name).switchOn();
-      await shows(a, "status", /ready: would fail over to a/);
+      await a.shows("status", /ready: would fail over to a/);
       await lab.undisturbed("b");
     });
     await act(t, "removing the package keeps the fence, and says how to lift it", async () => {
@@ -177,17 +167,17 @@ test("an observed group is left alone", OPTIONS, (t) =>
       const before = lab.zone();
       for (const name of ["a", "web-a"]) lab.machine(name).switchOff();
       await mailed(lab, /would have failed over from a to b/);
-      await shows(b, "status", /would have failed over/);
+      await b.shows("status", /would have failed over/);
       for (const name of ["a", "web-a"]) await lab.machine(name).switchOn();
       await lab.servedBy("a");
-      await shows(a, "status --check", /^POINTSMAN OK/);
+      await a.shows("status --check", /^POINTSMAN OK/);
       assert.equal(lab.zone(), before);
     });
     await act(t, "a record that is changed by hand is followed", async () => {
       lab.point(MACHINES["web-b"][0]);
       const before = lab.zone();
       await lab.servedBy("b");
-      await shows(a, "status", /served by b/);
+      await a.shows("status", /served by b/);
       assert.equal(lab.zone(), before);
     });
     await act(t, "the first hook runs when it is enabled, for the site that serves", async () => {
@@ -242,7 +232,7 @@ test("agents take over a live address without disturbing a customer", OPTIONS, (
         () => a.run(`ip address show to ${VIP} | grep 'valid_lft [0-9]sec'`),
         { timeoutMs: 45_000, everyMs: 500 },
       );
-      await shows(a, "status", /^ +ready: /m);
+      await a.shows("status", /^ +ready: /m);
       await isSound(a);
     });
     await act(t, "the primary is cut off, and does not take the address back", async () => {
@@ -250,7 +240,7 @@ test("agents take over a live address without disturbing a customer", OPTIONS, (
       await lab.servedBy("b");
       await mailed(lab, /FAILED OVER from a to b/);
       a.plug(true);
-      await shows(a, "status", /ready: would fail over to a/);
+      await a.shows("status", /ready: would fail over to a/);
       assert.equal(await a.run(`ip address show to ${VIP}`), "");
       await lab.undisturbed("b");
     });

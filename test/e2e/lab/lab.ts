@@ -63,6 +63,11 @@ export function skipLab(): string | false {
 
 let deb: Buffer | undefined;
 
+export function packagedDeb(): Buffer {
+  deb ??= buildDeb();
+  return deb;
+}
+
 function buildDeb(): Buffer {
   const given = process.env["POINTSMAN_DEB"];
   if (given !== undefined) return readFileSync(given);
@@ -113,13 +118,12 @@ export class Lab {
 
   /** Boots a new machine, installs the package, and brings the DNS key. */
   async add(name: MachineName, addresses?: readonly string[]): Promise<Machine> {
-    deb ??= buildDeb();
     const number = ROUTER + 1 + NAMES.indexOf(name);
     const host = await Host.boot(this.net, number, join(this.directory, name));
     const machine = new Machine(name, this.net, number, host);
     this.machines.set(name, machine);
     await machine.switchOn(addresses);
-    machine.write("/tmp/pointsman.deb", deb);
+    machine.write("/tmp/pointsman.deb", packagedDeb());
     await machine.run("dpkg --install /tmp/pointsman.deb; rm /tmp/pointsman.deb; ! command -v node");
     machine.write(KEY_FILE, this.key, 0o600);
     machine.write(TRUSTED, readFileSync(join(this.directory, "mail-ca.crt")));

@@ -1,7 +1,9 @@
 /** A Debian machine of the lab, with systemd, a journal and D-Bus, and without Node.js or a checkout in its path. */
+import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NetLab } from "../../support/netns.js";
+import { until } from "../../support/until.js";
 import type { Host } from "../tickets/host.js";
 import { PATH, Systemd } from "../tickets/systemd.js";
 import { bridgeOf, MACHINES, type MachineName, NAME_SERVER, routerOf } from "./addresses.js";
@@ -83,6 +85,17 @@ export class Machine extends Systemd {
       );
     });
     return terminal;
+  }
+
+  /** Waits until `pointsman VERB` prints that. */
+  async shows(verb: string, pattern: RegExp): Promise<void> {
+    const look = async (): Promise<boolean> => {
+      assert.match(await this.run(`pointsman ${verb}`), pattern);
+      return true;
+    };
+    await until(`${verb} shows it`, look, { everyMs: 1000 });
+    // For the reader of the logs.
+    await this.type(`pointsman ${verb}`).ended;
   }
 
   private ip(number: number, lines: string): void {

@@ -14,6 +14,8 @@ export class Terminal {
   /** Resolves with the exit code. */
   readonly ended: Promise<number | null>;
   readonly line: string;
+  /** Presses Ctrl-C. */
+  readonly interrupt: () => void;
   private printed = "";
 
   /** `entering`: the options of `nsenter`. */
@@ -22,7 +24,8 @@ export class Terminal {
     const words = ["script", "-qec", `cd; stty cols 110 rows 50; ${line}`, "/dev/null"];
     const env = { PATH, HOME: "/root", TERM: "xterm", LANG: "C.UTF-8" };
     const child = spawn("nsenter", [...entering, ...words], { env });
-    const silence = setTimeout(() => child.stdin.write("\x03"), SILENCE_MS);
+    this.interrupt = () => void child.stdin.write("\x03");
+    const silence = setTimeout(this.interrupt, SILENCE_MS);
     let answered = 0;
     child.stdin.on("error", () => undefined);
     child.stdout.setEncoding("utf8").on("data", (text: string) => {

@@ -161,12 +161,17 @@ export class Systemd {
     );
   }
 
+  /** Where this process finds a path of the host. */
+  outside(path: string): string {
+    return `/proc/${this.init}/root${path}`;
+  }
+
   read(path: string): string {
-    return readFileSync(`/proc/${this.init}/root${path}`, "utf8");
+    return readFileSync(this.outside(path), "utf8");
   }
 
   write(path: string, content: string | Buffer, mode = 0o644): void {
-    const file = `/proc/${this.init}/root${path}`;
+    const file = this.outside(path);
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, content, { mode });
   }

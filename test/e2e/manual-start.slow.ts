@@ -1,0 +1,97 @@
+/** Types the commands of docs/start on the lab's machines; first-cluster.slow.ts has the remaining page. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { until } from "../support/until.js";
+import { installThis, THIS } from "../upgrade/packages.js";
+import { act } from "./act.js";
+import { MACHINES, NAME } from "./lab/addresses.js";
+import { KEY_FILE, Lab, packagedDeb, skipLab } from "./lab/lab.js";
+import type { Machine } from "./lab/machine.js";
+import { Pages } from "./lab/pages.js";
+
+const VERSION: string = JSON.parse(readFileSync(join(THIS, "package.json"), "utf8")).version;
+const WITNESSES = ["a", "b", "c"] as const;
+const here = (line: string, cwd = THIS): Buffer =>
+  execFileSync("sh", ["-ec", line], { cwd, maxBuffer: 1 << 30 });
+
+/** Makes root's home a checkout. The lab has no network, so npm works from this machine's cache. */
+async function bringCheckout(machine: Machine): Promise<void> {
+  const settings = `${here("npm config get registry cache")}offline=true\naudit=false\nprefix=/usr/local\n`;
+  machine.write("/root/.npmrc", settings);
+  machine.write("/usr/local/bin/node", readFileSync(process.execPath), 0o755);
+  machine.write("/tmp/checkout.tar", here("git ls-files -co --exclude-standard | tar -cT -"));
+  await machine.run(
+    `ln -sf ${dirname(process.execPath)}/np[mx] /usr/local/bin; tar -xf /tmp/checkout.tar -C /root`,
+  );
+}
+
+test("the commands of the first pages work", { skip: skipLab() }, (t) => {
+  // Fills npm's cache.
+  installThis();
+  return Lab.with({ service: NAME, machines: [...WITNESSES, "d"] }, async (lab) => {
+    const pages = new Pages("start", ["first-cluster"]);
+    const own = lab.machine("d");
+    const isGone = (): Promise<string> => own.run("! command -v pointsman");
+
+    await act(t, "the .deb is purged and installed", async () => {
+      await pages.type(own, "install", "apt purge");
+      await isGone();
+      own.write(`/root/pointsman_${VERSION}_amd64.deb`, packagedDeb());
+      await pages.type(own, "install", "apt install", { VERSION });
+      assert.equal(await own.run("pointsman --version"), VERSION);
+    });
+
+    await act(t, "a cluster is deployed from files, beside a live service", async () => {
+      const printed = await pages.type(own, "from-files", "pointsman init");
+      await pages.type(own, "from-files", "config check");
+      for (const name of WITNESSES)
+        await lab.machine(name).run(`install -o pointsman -m 600 ${KEY_FILE} /etc/pointsman`);
+      // The machines have no SSH server.
+      const hosts = WITNESSES.map(
+        (name) => `*@${MACHINES[name][0]}) ${lab.directory}/${name}/shell -c "$2";;`,
+      );
+      const lines = printed.match(/^.*\bssh root@.*/gm) ?? assert.fail(printed);
+      here(
+        `ssh() { case $1 in ${hosts.join(" ")} *) false;; esac; }\n${lines.join("\n")}`,
+        own.outside("/root"),
+      );
+      await lab.machine("a").shows("status", /ready: would fail over to b/);
+      assert.match(await pages.type(own, "from-files", "config adopt"), /primary a/);
+      await lab.undisturbed("a");
+      for (const name of WITNESSES) lab.machine(name).switchOff();
+      await own.run("cd /root; rm -r pointsman-tls .config/pointsman");
+      await pages.type(own, "from-files", "tls init");
+      await own.run(
+        "cd /root; ls pointsman-tls/witness-w-c/witness.crt; rm -rf .config/pointsman; dpkg --purge pointsman",
+      );
+    });
+
+    await act(t, "a checkout and the npm package are installed and removed", async () => {
+      await bringCheckout(own);
+      await pages.type(own, "install", "systemd/install");
+      assert.equal(await own.run("runuser -u pointsman -- pointsman --version"), VERSION);
+      await own.run("systemctl cat pointsman@w-a");
+      await pages.type(own, "install", "npm uninstall");
+      await isGone();
+      await own.type("npm pack --silent --ignore-scripts").succeeds();
+      await pages.type(own, "install", "npm install", { VERSION });
+      assert.equal(await own.run("pointsman --version"), VERSION);
+      await pages.type(own, "install", "npm uninstall");
+    });
+
+    await act(t, "the demo fails over, attended or not", async () => {
+      const demo = own.type(pages.take("demo", "npm ci"));
+      await until("the demo runs", () => demo.output.includes("The demo is running"), { timeoutMs: 300_000 });
+      const PID = await until("it lists its services", () => /site a .*: web (\d+)/.exec(demo.output)?.[1]);
+      await pages.type(own, "demo", "kill", { PID });
+      await until("b is primary", async () => /primary b/.test(await pages.type(own, "demo", "status")));
+      demo.interrupt();
+      await demo.ended;
+      assert.match(await pages.type(own, "demo", "--script"), /"failover"/);
+    });
+    pages.expectAllUsed();
+  });
+});
