@@ -1,5 +1,5 @@
 /**
- * `npm run docs:pictures`: takes the pictures of the dashboard in docs/images from real witnesses, with Chromium.
+ * `npm run docs:pictures`: takes the screenshots in docs/images with Chromium: real witnesses, and a rehearsal.
  *
  *   --all DIR  takes every view instead, at 1400 and 400 pixels, light and dark, and puts the pictures there
  */
@@ -7,6 +7,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { readOptions } from "../../../sim/command-line.js";
+import { rehearse } from "../../../src/rehearse/index.js";
 import { launchBrowser } from "./browser.js";
 import { startScene } from "./scene.js";
 
@@ -86,6 +87,13 @@ try {
     await cluster.kill("w-c");
     await take("old", "No data from w-c");
   }
+  const rehearsal = await rehearse({
+    config: "examples/agents/pointsman.yaml",
+    scenario: "examples/agents/isolated-and-back.txt",
+  });
+  const run = await browser.newPage({ viewport: { width: 1280, height: 590 } });
+  await run.setContent(rehearsal.page());
+  await run.screenshot({ path: join(folder, "rehearsal.png") });
 } finally {
   await browser.close();
   await destroy();
