@@ -13,7 +13,7 @@ import {
   targetKey,
 } from "../../core/model/config.js";
 import type { Opinion } from "../../core/model/observation.js";
-import { primaryChecks } from "../../core/model/primary-checks.js";
+import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
 import {
   type AuditRecord,
   HISTORY_MAX,
@@ -63,7 +63,7 @@ export function healthHistory(state: State, config: ClusterConfig, group: GroupC
   const changes = records.flatMap((record) => changeOf(record) ?? []);
   const witnesses = before(state, group, changes, since !== null);
   const verdicts = new Map<string, VerdictChange[]>(group.sites.map(({ site }) => [site, []]));
-  // A check with `required: primary` counts from when it passes until nobody probes it any more.
+  // A check with `required: primary` counts from when it passes until a witness stops probing it.
   const counting = new Set<string>();
   const hasFailed = (key: string): boolean => {
     const { verdict, up, down } = judgeTarget(config, key, { required: false }, witnesses);
@@ -83,7 +83,11 @@ export function healthHistory(state: State, config: ClusterConfig, group: GroupC
     const known = witnesses[change.witness];
     if (known === undefined) continue;
     if ("counts" in change) known.stale = !change.counts;
-    else known.observations[keyOf(group, change.sighting)] = opinionOnly(change.sighting.opinion);
+    else {
+      const key = keyOf(group, change.sighting);
+      known.observations[key] = opinionOnly(change.sighting.opinion);
+      if (change.sighting.evidence === IDLE_TEXT) counting.delete(key);
+    }
     evaluate(change.record);
   }
   return {
