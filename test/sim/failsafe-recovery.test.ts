@@ -257,11 +257,14 @@ scenario("a renamed group waits until the panel of its former name has ended", (
 
 scenario("a group that is removed and comes back still waits for its former panel", (seed) => {
   const scene = new Scene(seed).begin();
-  scene.apart("a-1");
+  scene.deaf("a-1");
   const hear = scene.deaf("b-1");
   scene.apply(onlyGroups(scene));
   assert.equal(scene.group(), undefined);
   scene.apply(onlyGroups(scene, "shop"));
+  // Its gate may have been removed meanwhile, so nothing moves until the agent has reported again.
+  scene.until("the agent is known to hold the gate", () => scene.group()?.ticket.ungated === undefined);
+  scene.apart("a-1");
   scene.untilFence();
   scene.serves("a");
   hear();
