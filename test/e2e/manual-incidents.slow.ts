@@ -88,12 +88,13 @@ class Scene {
   }
 }
 
-async function diagnose(t: TestContext, { b, c }: Scene): Promise<void> {
+async function diagnose(t: TestContext, { b, c, webA }: Scene): Promise<void> {
   await act(t, "the first commands show the primary", async () => {
     assert.match(await pages.type(b, "diagnose", "status"), /primary a/);
     assert.match(await pages.type(b, "diagnose", "codes", { CODE: "hold_blocks" }), /on hold/);
     assert.equal((await pages.type(b, "diagnose", "dig")).match(/10\.1\.0\.10/g)?.length, 2);
     assert.match(await pages.type(b, "diagnose", "agents"), /shop/);
+    assert.match(await pages.type(webA, "diagnose", "agent check"), /@lease-shop/);
   });
   await act(t, "a wiped witness is refused, and replaced", async () => {
     await c.run("systemctl stop pointsman@w-c; rm -r /var/lib/pointsman; systemctl start pointsman@w-c");
