@@ -38,10 +38,6 @@ for (const release of Object.values(RELEASES))
         await act(t, "both go back while the third has not moved, and all goes on", () =>
           rolling.change(cluster, "released", ["follower", "leader"]),
         );
-        await act(t, "the agent goes back too, and is upgraded again", async () => {
-          await upgradeAgent(scene, rolling, "b", "released");
-          await upgradeAgent(scene, rolling, "b");
-        });
         await act(t, "all are upgraded", () =>
           rolling.change(cluster, "this", ["leader", "follower", "follower"]),
         );
@@ -61,6 +57,14 @@ for (const release of Object.values(RELEASES))
         const report = await serviceKilled(scene);
         assert.deepEqual([report.overlapMs, report.fence], [0, "released"]);
         assert.equal(await scene.calm(), "a");
+      });
+      await act(t, "the standby's agent goes back, serves, and is upgraded again", async () => {
+        await upgradeAgent(scene, rolling, "b", "released");
+        for (const site of ["b", "a"]) {
+          assert.equal((await switchedOver(scene)).overlapMs, 0);
+          assert.equal(await scene.calm(), site);
+        }
+        await upgradeAgent(scene, rolling, "b");
       });
       await act(t, "from plain to required TLS and back: no write and no lease is lost", () =>
         changeOverAndBack(scene, rolling, WRITTEN),
