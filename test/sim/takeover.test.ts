@@ -234,7 +234,8 @@ scenario("a learner takes over in turn, and all three vote in the end", (seed) =
   start(scene, "w-c");
   scene.world.run(2 * LEASE_MS);
   crash(scene, "w-b");
-  scene.world.run(2 * LEASE_MS);
+  // Long enough to forget a heartbeat that arrives two seconds late.
+  scene.world.run(3 * LEASE_MS);
   assert.equal(command(scene, "w-c", "b"), "done: site b is primary");
   start(scene, "w-a", "w-b");
   scene.serves("b", REJOIN_MS);
