@@ -227,6 +227,7 @@ async function restore(t: TestContext, scene: Scene): Promise<void> {
     await pages.type(webB, "restore", "pointsman-agent");
     await scene.atEachWitness("restore", "enable");
     await a.shows("status", /primary a.*leader w-/s);
+    assert.match(await pages.type(a, "restore", "plan"), /would start now/);
     await pages.type(a, "restore", "switchover");
     await pages.type(a, "restore", "resume");
     await lab.servedBy("b");
@@ -238,12 +239,8 @@ async function restore(t: TestContext, scene: Scene): Promise<void> {
     install(text, (config) => {
       for (const id of ["w-b", "w-c"]) config.deleteIn(["witnesses", id]);
     });
-    const [dryRun = "", real = ""] = pages
-      .take("restore", "unsafe-recover")
-      .replaceAll("shop", "shop2")
-      .split("\n");
-    assert.equal(await a.type(dryRun).ended, 2);
-    await a.type(real).succeeds();
+    await assert.rejects(pages.type(a, "restore", "unsafe-recover", { shop: "shop2" }), /ended with 2/);
+    await pages.type(a, "restore", "--i-accept-data-loss", { shop: "shop2" });
     await pages.type(a, "restore", "enable");
     await a.shows("status", /primary b.*leader w-a/s);
     await pages.type(a, "restore", "resume");

@@ -15,7 +15,7 @@ import { Pages } from "./lab/pages.js";
 const VERSION: string = JSON.parse(readFileSync(join(THIS, "package.json"), "utf8")).version;
 const WITNESSES = ["a", "b", "c"] as const;
 const here = (line: string, cwd = THIS): Buffer =>
-  execFileSync("sh", ["-ec", line], { cwd, maxBuffer: 1 << 30 });
+  execFileSync("sh", ["-ec", line], { cwd, stdio: "pipe", maxBuffer: 1 << 30 });
 
 /** Makes root's home a checkout. The lab has no network, so npm works from this machine's cache. */
 async function bringCheckout(machine: Machine): Promise<void> {
@@ -58,6 +58,7 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
         `ssh() { case $1 in ${hosts.join(" ")} *) false;; esac; }\n${lines.join("\n")}`,
         own.outside("/root"),
       );
+      await own.type(/^install .*identity.pem$/m.exec(printed)?.[0] ?? assert.fail(printed)).succeeds();
       await lab.machine("a").shows("status", /ready: would fail over to b/);
       assert.match(await pages.type(own, "from-files", "config adopt"), /primary a/);
       await lab.undisturbed("a");
