@@ -42,7 +42,8 @@ try {
       for (const colorScheme of ["light", "dark"] as const) {
         const name = `${view}-${width}-${colorScheme}`;
         if (all === undefined && !IN_DOCS.includes(name)) continue;
-        await page.setViewportSize({ width, height: 860 });
+        // The README's picture leaves room for its commands on the first screen.
+        await page.setViewportSize({ width, height: view === "failover" ? 508 : 860 });
         await page.emulateMedia({ colorScheme });
         const file = all === undefined ? `dashboard-${view}.png` : `${name}.png`;
         await page.screenshot({
