@@ -132,10 +132,14 @@ async function refuseIfWrong(
       "unknown_witness",
       `there is no witness ${name}: give one of ${ids(config.witnesses)}`,
     );
-  // One that has just stopped looks alive until its view is overdue.
-  const endMs = performance.now() + 2 * config.timings.viewTimeoutMs;
-  while (votersIn(await viewOf(client)).some(({ id, isUp }) => id === name && isUp)) {
-    if (name === status.witness || performance.now() > endMs)
+  // One that has just stopped looks alive until its view is overdue, and each new leader starts that wait again.
+  let since = { term: status.raft.term, atMs: performance.now() };
+  for (;;) {
+    const view = await viewOf(client);
+    if (!votersIn(view).some(({ id, isUp }) => id === name && isUp)) return;
+    const { term } = view.status.raft;
+    if (term !== since.term) since = { term, atMs: performance.now() };
+    if (name === status.witness || performance.now() - since.atMs > 2 * config.timings.viewTimeoutMs)
       throw new CliError(
         EXIT.refused,
         "member_active",

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../support/until.js";
 import { call, type Running, run, start } from "../command.js";
 import { firstWitness, printed, refused, succeeded } from "./fixture.js";
@@ -84,6 +85,24 @@ for (const [what, machine, host] of [
     assert.equal(await members(), `w-a voter 127.0.0.1, w-b voter 127.0.0.2, w-c voter ${host}`);
     await assertStored(host);
   });
+
+test("a dead witness is not called running because the leader keeps changing", async () => {
+  await until("w-a leads", async () => {
+    await lab.ask("transfer", "w-a");
+    return (await client.status()).raft.role === "leader";
+  });
+  await kill(third);
+  rmSync(at("e/data"), { recursive: true });
+  const changeLeaders = async (): Promise<void> => {
+    for (const to of ["w-b", "w-a", "w-b", "w-a"]) {
+      await sleep(3000);
+      await lab.ask("transfer", to);
+    }
+  };
+  const [{ token, done }] = await Promise.all([invite("witness", "--replace", "w-c"), changeLeaders()]);
+  third = (await joinWitness("e", "w-c", token, "127.0.0.4")).witness;
+  succeeded(await done);
+});
 
 test("the CA's folder can check, replace and renew the certificates of joined machines", async () => {
   const dir = ["--dir", at("ca")];
