@@ -66,7 +66,7 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
       await own.run("cd /root; rm -r pointsman-tls .config/pointsman");
       await pages.type(own, "from-files", "tls init");
       await own.run(
-        "cd /root; ls pointsman-tls/witness-w-c/witness.crt; rm -rf .config/pointsman; dpkg --purge pointsman",
+        "cd /root; ls pointsman-tls/w-c/witness.crt; rm -rf .config/pointsman; dpkg --purge pointsman",
       );
     });
 
