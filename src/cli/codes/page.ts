@@ -1,7 +1,6 @@
 /**
  * Every stable code of this program, with its meaning and any remedy. The source of docs/reference/errors.md
- * (`pointsman codes
- * --markdown`) and of `pointsman codes CODE`.
+ * (`pointsman codes --markdown`) and of `pointsman codes CODE`.
  */
 
 import { STEPS } from "../../text/codes/steps.js";
