@@ -1,5 +1,6 @@
 /** A cluster with agents is upgraded from each release, rolled back halfway, upgraded again, and then given TLS. */
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { act } from "../e2e/act.js";
 import { serviceKilled, switchedOver } from "../e2e/tickets/acts.js";
@@ -24,6 +25,7 @@ for (const release of Object.values(RELEASES))
     const rolling = new Rolling(release, installThis().root, (line) => t.diagnostic(line));
     await withAgents(rolling, {}, async (scene) => {
       const { cluster } = scene;
+      const earlierFile = readFileSync(scene.agentFile("b"));
       const shown = await answersTo(rolling.roots.released, cluster, OF_AGENTS);
       await expectUndisturbed(scene, async () => {
         await act(t, "two are upgraded, the leader first, and the agent of the standby", async () => {
@@ -59,11 +61,13 @@ for (const release of Object.values(RELEASES))
         assert.equal(await scene.calm(), "a");
       });
       await act(t, "the standby's agent goes back, serves, and is upgraded again", async () => {
+        writeFileSync(scene.agentFile("b"), earlierFile);
         await upgradeAgent(scene, rolling, "b", "released");
         for (const site of ["b", "a"]) {
           assert.equal((await switchedOver(scene)).overlapMs, 0);
           assert.equal(await scene.calm(), site);
         }
+        scene.showAgentItsFolder("b");
         await upgradeAgent(scene, rolling, "b");
       });
       await act(t, "from plain to required TLS and back: no write and no lease is lost", () =>

@@ -241,7 +241,7 @@ export class TicketsScene extends Watched {
     }).join("\n");
   }
 
-  private agentFile(host: HostName): string {
+  agentFile(host: HostName): string {
     return join(this.cluster.directory, `agent-${host}.yaml`);
   }
 
