@@ -73,19 +73,28 @@ function withoutLogins(text: string): string {
   );
 }
 
-/** By the secret in base64. Former values stay, since they may still be valid. */
-const secrets = new Map<string, readonly SecretPattern[]>();
+/** By source, and by the secret in base64, least recently read first. Former values may still be valid. */
+const secrets = new Map<string, Map<string, readonly SecretPattern[]>>();
+/** A token that is rotated every few minutes must not fill the memory. One value can take several places. */
+const SECRETS_PER_SOURCE = 100;
 /** Short texts without a secret. Probes and agents repeat theirs many times a second. */
 const knownClean = new Set<string>();
 const KNOWN_CLEAN = { count: 4096, chars: 120 };
 
-/** From now on this secret is redacted. One shorter than 6 bytes is not, since it would match ordinary text. */
-export function protectSecret(secret: string | Uint8Array): void {
+/**
+ * From now on this secret is redacted, until many newer ones have come from the same `source`; without one, for ever.
+ * One shorter than 6 bytes is not, since it would match ordinary text.
+ */
+export function protectSecret(secret: string | Uint8Array, source?: string): void {
   const bytes = Buffer.from(secret);
   const key = bytes.toString("base64");
-  if (bytes.length < 6 || secrets.has(key)) return;
-  secrets.set(key, patternsOf(bytes));
-  knownClean.clear();
+  if (bytes.length < 6) return;
+  const known = secrets.get(source ?? key) ?? new Map<string, readonly SecretPattern[]>();
+  const patterns = known.get(key) ?? patternsOf(bytes);
+  if (!known.delete(key)) knownClean.clear();
+  secrets.set(source ?? key, known.set(key, patterns));
+  const [oldest = key] = known.keys();
+  if (known.size > SECRETS_PER_SOURCE) known.delete(oldest);
 }
 
 /** The text without credentials. Call it before the text is shortened, because half a secret is not recognised. */
@@ -110,9 +119,11 @@ export function redact(text: string): string {
 function placesOfSecrets(text: string): (readonly [start: number, end: number])[] {
   const lower = text.toLowerCase();
   const places: [number, number][] = [];
-  for (const patterns of secrets.values())
-    for (const { anchor, pattern } of patterns)
-      if (lower.includes(anchor))
-        for (const { index, 0: match } of text.matchAll(pattern)) places.push([index, index + match.length]);
+  for (const known of secrets.values())
+    for (const patterns of known.values())
+      for (const { anchor, pattern } of patterns)
+        if (lower.includes(anchor))
+          for (const { index, 0: match } of text.matchAll(pattern))
+            places.push([index, index + match.length]);
   return places.sort(([one], [other]) => one - other);
 }

@@ -68,7 +68,7 @@ export async function resolveSecret(
   requireAllowed(ref);
   const decode = { base64: decodeBase64, text: decodeText, url: decodeUrl, password: decodePassword }[form];
   const read = (text: string, where: string): Pick<ResolvedSecret, "bytes" | "doubt"> => {
-    protectText(text);
+    protectText(text, ref);
     const bytes = decode(text, where);
     const mistake = form === "text" ? tokenMistake(text) : null;
     if (mistake !== null && use === "check") throw new SecretError("secret_malformed", `${where} ${mistake}`);
@@ -98,23 +98,24 @@ export async function resolveSecret(
 /** Reads a secret only to have it redacted. Never rejects: whoever needs the secret reports what is wrong. */
 export async function protectStored(ref: SecretRef): Promise<void> {
   if (secretRefusal(ref) !== null) return;
-  if (ref.kind === "env") protectText(process.env[ref.name] ?? "");
-  else protectText((await readSecretFile(ref.path).catch(() => null))?.text ?? "");
+  if (ref.kind === "env") protectText(process.env[ref.name] ?? "", ref);
+  else protectText((await readSecretFile(ref.path).catch(() => null))?.text ?? "", ref);
 }
 
 /** Protects what is secret in the text of a file or variable, whichever form it has. */
-function protectText(text: string): void {
+function protectText(text: string, ref: SecretRef): void {
+  const source = JSON.stringify(ref);
   const secret = text.trim();
   if (/^https?:/i.test(secret) && URL.canParse(secret)) {
     const { pathname, search, searchParams, password } = new URL(secret);
     const tokens = [...pathname.split("/"), ...searchParams.values()].filter(
       ({ length }) => length >= URL_TOKEN_MIN,
     );
-    for (const part of [pathname + search, password, ...tokens]) protectSecret(part);
+    for (const part of [pathname + search, password, ...tokens]) protectSecret(part, source);
     return;
   }
   const key = printedKey(text)?.secret ?? "";
-  for (const part of [secret, key, Buffer.from(key, "base64")]) protectSecret(part);
+  for (const part of [secret, key, Buffer.from(key, "base64")]) protectSecret(part, source);
 }
 
 async function readSecretFile(

@@ -61,7 +61,7 @@ async function headersOf(spec: Monitor): Promise<Monitor["headers"] | ProbeResul
     const user = spec.login?.user ?? null;
     if (user === null) return [...spec.headers, ["authorization", `Bearer ${bytes}`]];
     const encoded = Buffer.from(`${user}:${bytes}`).toString("base64");
-    for (const form of [`${user}:${bytes}`, encoded]) protectSecret(form);
+    for (const form of [`${user}:${bytes}`, encoded]) protectSecret(form, JSON.stringify([user, needed.ref]));
     return [...spec.headers, ["authorization", `Basic ${encoded}`]];
   } catch (error) {
     if (!(error instanceof SecretError)) throw error;

@@ -10,7 +10,8 @@ import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { createLog, type Log, type LogOptions, stepBindings } from "../../../src/io/log/log.js";
-import { protectSecret, sanitize } from "../../../src/io/log/redact.js";
+import { protectSecret, redact, sanitize } from "../../../src/io/log/redact.js";
+import { resolveSecret } from "../../../src/io/secrets/secret.js";
 import { scaled } from "../../support/scale.js";
 
 function capture(options: Partial<LogOptions> = {}): {
@@ -162,6 +163,17 @@ describe("a secret", () => {
       }
     });
   }
+
+  test("that is rotated all day displaces only its own oldest values", async () => {
+    const read = (name: string, value: string) =>
+      resolveSecret({ kind: "env", name }, { [name]: value }, "text");
+    await read("STEADY", "steady-value");
+    for (let turn = 100; turn <= 400; turn++) await read("ROTATED", `rotated-${turn}`);
+    assert.equal(
+      redact("steady-value rotated-400 rotated-380 rotated-100"),
+      "[redacted] [redacted] [redacted] rotated-100",
+    );
+  });
 
   test("that the process fetched does not appear wherever it is put, in no spelling", () => {
     const known = Buffer.from('kq7#"\\x!known-secret-0123');
