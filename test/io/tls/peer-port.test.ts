@@ -216,7 +216,7 @@ test("removing a CA closes the connections that it let in, but another cluster's
   };
   writeFileSync(`${tls.directory}/ca.crt`, ca.authority.cert);
   await reload();
-  assert.equal(names(), "witness/w1,witness/w1");
+  await until("the agent's connections have closed", () => names() === "witness/w1,witness/w1");
   await foreign.write(tls.directory, "witness/w2");
   await reload();
   assert.equal(names(), "witness/w1,witness/w1");
