@@ -1,5 +1,6 @@
 /**
- * The text of an invitation: `pm1_`, then these bytes in base64url.
+ * The text of an invitation: `pm1_`, then these bytes in base64url, with `+` for `-`, so that no piece of a wrapped
+ * line looks like an option.
  *
  *   16  hash of the CA's public key     2  hash of the cluster's name     16  secret     4  expiry     4  checksum
  *
@@ -48,7 +49,9 @@ export function clusterHash(cluster: string): string {
 }
 
 function withChecksum(bytes: Buffer): string {
-  return `pm1_${Buffer.concat([bytes, sha256(bytes).subarray(0, 4)]).toString("base64url")}`;
+  return `pm1_${Buffer.concat([bytes, sha256(bytes).subarray(0, 4)])
+    .toString("base64url")
+    .replaceAll("-", "+")}`;
 }
 
 function sha256(data: Buffer | string): Buffer {

@@ -61,7 +61,7 @@ function copyFields(value: object, depth: number, above: Set<object>): Record<st
 const SHAPES: readonly RegExp[] = [
   /(:\/\/)[^/@\s"\\]+(?=@)/g,
   /((?:\bBearer|authorization\W{1,12}Basic) +)(?!(?:auth[a-z]*|credentials|error|realm|tokens?)\b)[A-Za-z0-9+/=._~-]{6,}/gi,
-  /()\bpm(?:_[\w-]{43}|1_[\w-]{56})(?![\w-])/g,
+  /()\bpm(?:_[\w-]{43}|1_[\w+]{56})(?![\w-])/g,
   /(x-amz-security-token[:=] ?)[\w+/=%]+/gi,
   /(-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----)(?:[\w\s+/=]|\\[rn])+/g,
 ];
