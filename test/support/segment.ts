@@ -91,7 +91,8 @@ export class Segment {
   #build(): void {
     const middle = this.namespace(0);
     ip(["netns", "add", middle]);
-    ip(["-n", middle, "link", "add", "br0", "type", "bridge"]);
+    // A bridge would otherwise borrow the MAC address of a port, and change it when that port is cut.
+    ip(["-n", middle, "link", "add", "br0", "address", "02:00:00:00:00:fe", "type", "bridge"]);
     ip(["-n", middle, "link", "set", "br0", "up"]);
     for (let host = 1; host <= this.#hosts; host++) {
       const inside = this.namespace(host);

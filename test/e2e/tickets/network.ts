@@ -130,7 +130,8 @@ export class TicketsNetwork {
     }
     sysctl(middle, "net/ipv4/ip_forward", "1");
     sysctl(client, "net/ipv4/ip_forward", "0");
-    ip(["-n", middle, "link", "add", "br0", "type", "bridge"]);
+    // A bridge would otherwise borrow the MAC address of a port, and change it when that port is cut.
+    ip(["-n", middle, "link", "add", "br0", "address", "02:00:00:00:00:fe", "type", "bridge"]);
     ip(["-n", middle, "link", "set", "br0", "up"]);
     ip(["-n", middle, "addr", "add", "10.60.0.254/24", "dev", "br0"]);
     ip(["-n", middle, "link", "add", "out", "type", "veth", "peer", "name", "eth0", "netns", client]);
