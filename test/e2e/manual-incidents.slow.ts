@@ -220,7 +220,7 @@ async function restore(t: TestContext, scene: Scene): Promise<void> {
     await assert.rejects(pages.type(a, "restore", "status"), /ended with 3/);
     await scene.atEachWitness("restore", "sudo mv");
     await pages.type(a, "restore", "config show");
-    install(a.read("/root/pointsman.yaml"), (config) => config.set("cluster", "shop2"));
+    install(a.read("/root/restored.yaml"), (config) => config.set("cluster", "shop2"));
     for (const one of witnesses) await one.run("sed -i s/shop/shop2/ /etc/pointsman/pointsman-local.yaml");
     await scene.atEachWitness("restore", "pointsman restore");
     await pages.type(webA, "restore", "pointsman-agent", { "shop-b": "shop-a" });
@@ -245,6 +245,26 @@ async function restore(t: TestContext, scene: Scene): Promise<void> {
     await a.shows("status", /primary b.*leader w-a/s);
     await pages.type(a, "restore", "resume");
     await lab.servedBy("b");
+  });
+  await act(t, "the cluster is rebuilt from its configuration alone", async () => {
+    await pages.type(a, "restore", "disable");
+    install(a.read("/root/restored.yaml"), (config) => {
+      config.set("cluster", "shop3");
+      config.setIn(["groups", "shop", "mode"], "hold");
+    });
+    for (const one of witnesses)
+      await one.run("rm -r /var/lib/pointsman; sed -i s/shop2/shop3/ /etc/pointsman/pointsman-local.yaml");
+    await a.run(
+      `printf 'server 10.0.0.53\\nupdate delete _pointsman.${NAME} TXT\\nsend\\n' | nsupdate -k ${KEY_FILE}`,
+    );
+    await pages.type(webA, "restore", "pointsman-agent", { shop2: "shop3", "shop-b": "shop2-a" });
+    await pages.type(webB, "restore", "pointsman-agent", { shop2: "shop3", "shop-b": "shop2-b" });
+    await scene.atEachWitness("restore", "enable");
+    await a.shows("plan shop --to b", /would start now/);
+    await pages.type(a, "restore", "switchover");
+    await pages.type(a, "restore", "resume");
+    await lab.servedBy("b");
+    await a.shows("status", /ready: would fail over to a/);
   });
 }
 
