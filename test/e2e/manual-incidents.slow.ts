@@ -12,6 +12,7 @@ import { KEY_FILE, Lab, skipLab } from "./lab/lab.js";
 import type { Machine } from "./lab/machine.js";
 import { Pages } from "./lab/pages.js";
 import { commandsOf, play } from "./lab/transcript.js";
+import { Worker } from "./lab/worker.js";
 
 const CONFIG = "/etc/pointsman/pointsman.yaml";
 const HOOK = "/etc/pointsman/hooks/promote";
@@ -25,8 +26,10 @@ class Scene {
   readonly webA: Machine;
   readonly webB: Machine;
   readonly witnesses: readonly Machine[];
+  readonly worker: Worker | undefined;
 
-  constructor(lab: Lab) {
+  constructor(lab: Lab, worker?: Worker) {
+    this.worker = worker;
     this.lab = lab;
     this.a = lab.machine("a");
     this.b = lab.machine("b");
@@ -77,13 +80,18 @@ class Scene {
     await until("the page's command shows the cause", look, { everyMs: 1000 });
   }
 
+  async servedBy(site: string): Promise<void> {
+    await this.lab.servedBy(site);
+    await this.worker?.runsOnlyAt(this.lab.machine(`web-${site}`));
+  }
+
   /** The customer must have reached site b; then site a is repaired, and serves again. */
   async expectFailoverAndReturn(): Promise<void> {
-    await this.lab.servedBy("b");
+    await this.servedBy("b");
     await this.webA.run("systemctl start nginx");
     await this.b.shows("status", /fail over to a/);
     await pages.type(this.b, "no-failover", "--to a");
-    await this.lab.servedBy("a");
+    await this.servedBy("a");
     await this.b.shows("status", /fail over to b/);
   }
 }
@@ -169,12 +177,12 @@ async function failedSwitch(t: TestContext, scene: Scene): Promise<void> {
 }
 
 async function lostWitnesses(t: TestContext, scene: Scene): Promise<void> {
-  const { a, b, c, webA, webB, lab, witnesses } = scene;
+  const { a, b, c, webA, webB, witnesses, worker } = scene;
   await act(t, "the last witness takes over, and the others return", async () => {
     for (const one of [a, c, webA]) one.switchOff();
     await until("it has no leader", async () => /NO LEADER/.test(await pages.type(b, "no-leader", "status")));
     await pages.type(b, "no-leader", "takeover");
-    await lab.servedBy("b");
+    await scene.servedBy("b");
     for (const one of [a, c, webA]) await one.switchOn();
     const voters = async () =>
       (await pages.type(b, "no-leader", "members")).match(/^\W*w-[abc] .*\bvoter\b/gm);
@@ -190,12 +198,14 @@ async function lostWitnesses(t: TestContext, scene: Scene): Promise<void> {
     await pages.type(webB, "by-hand", "nft");
     scene.promoteWith('echo "$(id -un) promotes $POINTSMAN_TO"');
     assert.match(await pages.type(b, "by-hand", HOOK), /pointsman promotes b/);
+    await worker?.startByHand(webB);
     await pages.type(webB, "by-hand", "arping");
     assert.equal(await c.run(`curl -sSm 5 ${VIP}`), "b");
     await pages.type(b, "by-hand", "nsupdate");
-    await lab.servedBy("b");
+    await scene.servedBy("b");
     for (const one of witnesses) await one.run(`systemctl start pointsman@w-${one.name}`);
     await b.shows("status", /leader w-/);
+    await worker?.putBack(webB);
     await pages.type(webB, "by-hand", "addr del");
     await b.shows("explain shop", /site a is primary and down/);
     await pages.type(b, "by-hand", "switchover");
@@ -206,7 +216,7 @@ async function lostWitnesses(t: TestContext, scene: Scene): Promise<void> {
 }
 
 async function restore(t: TestContext, scene: Scene): Promise<void> {
-  const { a, b, c, webA, webB, lab, witnesses } = scene;
+  const { a, b, c, webA, webB, witnesses, worker } = scene;
   const install = (text: string, edit: (config: Document) => void): void => {
     const config = parseDocument(text);
     config.set("version", Number(config.get("version")) + 1);
@@ -225,12 +235,13 @@ async function restore(t: TestContext, scene: Scene): Promise<void> {
     await scene.atEachWitness("restore", "pointsman restore");
     await pages.type(webA, "restore", "pointsman-agent", { "shop-b": "shop-a" });
     await pages.type(webB, "restore", "pointsman-agent");
+    await worker?.rebind("shop");
     await scene.atEachWitness("restore", "enable");
     await a.shows("status", /primary a.*leader w-/s);
     assert.match(await pages.type(a, "restore", "plan"), /would start now/);
     await pages.type(a, "restore", "switchover");
     await pages.type(a, "restore", "resume");
-    await lab.servedBy("b");
+    await scene.servedBy("b");
     await a.shows("status", /ready: would fail over to a/);
   });
   await act(t, "one data directory is recovered", async () => {
@@ -244,7 +255,7 @@ async function restore(t: TestContext, scene: Scene): Promise<void> {
     await pages.type(a, "restore", "enable");
     await a.shows("status", /primary b.*leader w-a/s);
     await pages.type(a, "restore", "resume");
-    await lab.servedBy("b");
+    await scene.servedBy("b");
   });
   await act(t, "the cluster is rebuilt from its configuration alone", async () => {
     await pages.type(a, "restore", "disable");
@@ -259,15 +270,32 @@ async function restore(t: TestContext, scene: Scene): Promise<void> {
     );
     await pages.type(webA, "restore", "pointsman-agent", { shop2: "shop3", "shop-b": "shop2-a" });
     await pages.type(webB, "restore", "pointsman-agent", { shop2: "shop3", "shop-b": "shop2-b" });
+    await worker?.rebind("shop2");
     await scene.atEachWitness("restore", "enable");
     await a.shows("plan shop --to b", /would start now/);
     await pages.type(a, "restore", "switchover");
     await pages.type(a, "restore", "resume");
-    await lab.servedBy("b");
+    await scene.servedBy("b");
     await a.shows("status", /ready: would fail over to a/);
   });
 }
 
+test("a service follows a takeover, a manual move and a restore", { skip: skipLab() }, (t) =>
+  Lab.with({ service: NAME, machines: ["a", "b", "c"], ttl: 1 }, async (lab) => {
+    const worker = new Worker([lab.machine("web-a"), lab.machine("web-b")], pages);
+    const sampler = setInterval(() => worker.sample(), 20);
+    t.after(() => clearInterval(sampler));
+    const scene = new Scene(lab, worker);
+    await scene.setUp();
+    await scene.configure({ fence: { agent: { stop: "6s" } } });
+    await worker.install();
+    await scene.servedBy("a");
+    await scene.b.shows("status", /ready: would fail over to b/);
+    for (const incidents of [lostWitnesses, restore]) await incidents(t, scene);
+  }),
+);
+
+// Last, because it also checks that every command of the pages has been typed.
 test("the commands of the incident pages end each incident", { skip: skipLab() }, (t) =>
   Lab.with({ service: NAME, machines: ["a", "b", "c"], ttl: 1 }, async (lab) => {
     const scene = new Scene(lab);
