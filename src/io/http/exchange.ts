@@ -76,6 +76,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     let raw: Socket | null = null;
     let isConnected = false;
     let isAnswered = false;
+    let statusDecides = false;
     let isOver = false;
     const end = (): boolean => {
       if (isOver) return false;
@@ -134,6 +135,9 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     sent.on("response", (response) => {
       isAnswered = true;
       const status = response.statusCode ?? 0;
+      const isSuccess = status >= 200 && status < 300;
+      // A successful read needs its whole body, which a reset may cut short without any other sign.
+      statusDecides = method !== "GET" || !isSuccess;
       if (forwarder !== null && status === 407) {
         isConnected = false;
         fail(...describeFailure(new ProxyRefusal(forwarder, status), false));
@@ -150,7 +154,6 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
         });
         return;
       }
-      const isSuccess = status >= 200 && status < 300;
       const pick = isSuccess ? request.pick : undefined;
       readUpTo(pick === undefined ? TEXT_RESPONSE_BYTES_MAX : LIST_BYTES_MAX, response).then(
         ({ bytes, isAll }) => {
@@ -179,7 +182,8 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
       if (++interim > INTERIM_ANSWERS_MAX) fail("api_broken", "sent too many interim answers (HTTP 1xx)");
     });
     sent.on("error", (error: NodeJS.ErrnoException) => {
-      fail(...describeFailure(error, isConnected));
+      // A server that answers without reading the whole request resets the connection. The body then ends by itself.
+      if (!statusDecides) fail(...describeFailure(error, isConnected));
     });
     // It changed the protocol, or just closed: then there is neither an answer nor an error.
     sent.on("close", () => {
