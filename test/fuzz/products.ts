@@ -55,7 +55,7 @@ const STAT = [
   "web,a1,3,UP,1,L7OK,3,",
   "web,b1,0,MAINT,1,,,",
   "web,b2,0,DRAIN,1,INI,3,",
-  "",
+  "\n",
 ].join("\n");
 const haproxyAnswer = anyText(
   fc.constantFrom(

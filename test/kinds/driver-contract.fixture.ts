@@ -163,7 +163,7 @@ function readReply(request: string): string | null {
     return httpResponse(200, "<Response><ResourceRecordSets/><IsTruncated>false</IsTruncated></Response>");
   if (request.startsWith("GET ")) return httpResponse(200, JSON.stringify({ result: [], rrsets: [] }));
   const backend = /^get var .*show stat (\S+)/.exec(request)?.[1];
-  return backend === undefined ? null : `# pxname,svname\n${backend},a1\n${backend},b1\n`;
+  return backend === undefined ? null : `# pxname,svname\n${backend},a1\n${backend},b1\n\n`;
 }
 
 /** The query itself as an authoritative NXDOMAIN or, as an echo, as REFUSED. Null for a change that is lost. */

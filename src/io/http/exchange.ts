@@ -20,9 +20,10 @@ import { BoundedBytes } from "../net/bounded-bytes.js";
 import { httpConnection } from "../net/http-connection.js";
 import { ProxyError, proxyFor, viaText } from "../net/proxy-settings.js";
 import { ProxyRefusal } from "../net/proxy-tunnel.js";
-import { CaFileError, isTlsCode } from "../net/trust.js";
+import { CaFileError, isTlsSetupCode } from "../net/trust.js";
 import { TaskError, TaskThread } from "../worker/thread.js";
 import { type Budget, ProviderError } from "./error.js";
+import { hasLength } from "./framing.js";
 import { dropSocket } from "./socket.js";
 
 export interface HttpRequest {
@@ -45,6 +46,8 @@ export interface HttpAnswer {
   readonly status: number;
   /** The body or its beginning; for a long list, only the picked items. */
   readonly text: string;
+  /** The body ended with its connection, so a broken link may have cut it short. */
+  readonly mayBeCut?: boolean;
   /** How long it asks us to wait before retrying. Unit: ms. */
   readonly retryAfterMs?: number;
   /** Follows the server's name in messages, and names the proxy, whose own answer this may be. */
@@ -154,6 +157,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
         });
         return;
       }
+      const mayBeCut = !hasLength(response);
       const pick = isSuccess ? request.pick : undefined;
       readUpTo(pick === undefined ? TEXT_RESPONSE_BYTES_MAX : LIST_BYTES_MAX, response).then(
         ({ bytes, isAll }) => {
@@ -168,11 +172,11 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
           if (!end()) return;
           sent.destroy();
           if (pick === undefined || bytes.length <= LIST_INLINE_MAX) {
-            resolve({ status, text: bytes.toString("utf8"), retryAfterMs, via });
+            resolve({ status, text: bytes.toString("utf8"), mayBeCut, retryAfterMs, via });
             return;
           }
           const timeMs = startedAt + budget.timeoutMs - performance.now();
-          resolve(filterList(product, bytes, pick, timeMs).then((text) => ({ status, text })));
+          resolve(filterList(product, bytes, pick, timeMs).then((text) => ({ status, text, mayBeCut })));
         },
         (error: Error) => fail("api_broken", `broke the connection during its answer (${error.message})`),
       );
@@ -200,7 +204,7 @@ function describeFailure(error: NodeJS.ErrnoException, isConnected: boolean): [s
   const code = error.code ?? "unknown error";
   if (error instanceof CaFileError) return ["api_tls", `was not asked: this witness ${error.message}`, false];
   if (error instanceof ProxyError) return ["api_unreachable", `could not be reached: ${error.message}`, true];
-  if (isTlsCode(code))
+  if (isTlsSetupCode(code))
     return ["api_tls", `has no valid certificate (${code}): renew it, or correct the host in the URL`, false];
   if (isConnected) return ["api_broken", `closed the connection without a valid answer (${code})`, true];
   return ["api_unreachable", `could not be reached (${code})`, true];

@@ -122,3 +122,8 @@ export function isTlsCode(code: string): boolean {
     code,
   );
 }
+
+/** The same, except for a record that was damaged in transit: a new connection cures that. */
+export function isTlsSetupCode(code: string): boolean {
+  return isTlsCode(code) && !code.endsWith("BAD_RECORD_MAC");
+}

@@ -16,14 +16,16 @@ const HEADERS_READ = "http.client.response.finish";
 const budget = { timeoutMs: 60_000, signal: new AbortController().signal };
 const identity = await selfSigned(["127.0.0.1"]);
 
-/** Sends `reply`, and resets the connection once the client has read the status. */
-async function resetting(t: TestContext, scheme: string, reply: string) {
+const reset = (socket: Socket): unknown => socket.resetAndDestroy();
+
+/** Sends `reply`, and breaks the connection once the client has read the status. */
+async function breaking(t: TestContext, scheme: string, reply: string, fault = reset) {
   const answer = (socket: Socket) => socket.on("error", () => {}).once("data", () => socket.write(reply));
   const server = scheme === "https" ? createTlsServer(identity, answer) : createServer(answer);
   server.on("connection", (socket: Socket) => {
-    const reset = () => setImmediate(() => socket.resetAndDestroy());
-    subscribe(HEADERS_READ, reset);
-    t.after(() => unsubscribe(HEADERS_READ, reset));
+    const onRead = () => setImmediate(fault, socket);
+    subscribe(HEADERS_READ, onRead);
+    t.after(() => unsubscribe(HEADERS_READ, onRead));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
@@ -45,14 +47,14 @@ for (const scheme of ["http", "https"]) {
     for (const [name, rest] of Object.entries(CUT_BODIES)) {
       for (const [status, kind] of Object.entries({ 200: "done", 401: "failed" })) {
         test(`a webhook's ${status} whose body ${name} is ${kind}, and is not sent again`, async (t) => {
-          const to = await resetting(t, scheme, `HTTP/1.1 ${status} -\r\n${rest}`);
+          const to = await breaking(t, scheme, `HTTP/1.1 ${status} -\r\n${rest}`);
           const outcome = await postWebhook({ ...to, ...budget, body: {}, idempotencyKey: "k" });
           assert.deepEqual([outcome.kind, outcome.retriable, outcome.detail], [kind, false, "[1,"]);
         });
       }
 
       test(`a read whose body ${name} is broken, and may be repeated`, async (t) => {
-        const to = await resetting(t, scheme, `HTTP/1.1 200 OK\r\n${rest}`);
+        const to = await breaking(t, scheme, `HTTP/1.1 200 OK\r\n${rest}`);
         const read = exchangeHttp({ ...to, method: "GET" }, budget);
         await assert.rejects(read, { code: "api_broken", retriable: true, maybeDone: false });
       });
@@ -64,16 +66,25 @@ for (const scheme of ["http", "https"]) {
       ["POST", 200],
     ] as const) {
       test(`an API's ${status} to a ${method} counts`, async (t) => {
-        const to = await resetting(t, scheme, `HTTP/1.1 ${status} -\r\n${UNTIL_CLOSE}`);
+        const to = await breaking(t, scheme, `HTTP/1.1 ${status} -\r\n${UNTIL_CLOSE}`);
         const answer = await exchangeHttp({ ...to, method }, budget);
         assert.deepEqual([answer.status, answer.text], [status, "[1,"]);
       });
     }
 
     test("a change whose answer is shorter than its length may have been made", async (t) => {
-      const to = await resetting(t, scheme, `HTTP/1.1 200 OK\r\n${CUT_BODIES["is shorter than its length"]}`);
+      const to = await breaking(t, scheme, `HTTP/1.1 200 OK\r\n${CUT_BODIES["is shorter than its length"]}`);
       const change = exchangeHttp({ ...to, method: "PATCH" }, budget);
       await assert.rejects(change, { code: "api_broken", retriable: true, maybeDone: true });
     });
   });
 }
+
+test("a damaged TLS record is not blamed on the certificate, and the read may be repeated", async (t) => {
+  const record = Buffer.concat([Buffer.from([23, 3, 3, 0, 32]), Buffer.alloc(32)]);
+  const to = await breaking(t, "https", `HTTP/1.1 200 OK\r\n${UNTIL_CLOSE}`, (socket) =>
+    socket.write(record),
+  );
+  const read = exchangeHttp({ ...to, method: "GET" }, budget);
+  await assert.rejects(read, { code: "api_broken", retriable: true, message: /BAD_RECORD_MAC/ });
+});

@@ -98,22 +98,48 @@ test("a stranger's odd name is passed over, and an odd value of ours is named", 
   });
 });
 
-async function haproxy(context: TestContext, answer: string): Promise<HaproxyView> {
+/** The address of a server that sends `answer` and closes. */
+async function answering(context: TestContext, answer: string): Promise<string> {
   const server = createServer((socket) => {
     socket.on("error", () => {});
     socket.once("data", () => socket.end(answer));
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   context.after(() => server.close());
-  return askHaproxy(`127.0.0.1:${(server.address() as AddressInfo).port}`, "shop", {}, budget);
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
+
+test("a zone that may have been cut short can be read again, but a wrong page cannot", async (context) => {
+  const read = async (rest: string) => {
+    const url = `http://${await answering(context, `HTTP/1.1 200 OK\r\n${rest}`)}`;
+    return powerdnsZone({ url, zone: "example.com", key: "k" }).read(["www.example.com"], budget);
+  };
+  for (const cut of ["", '{"rrsets":[', `{"rrsets":[${"{},".repeat(500_000)}`])
+    await assert.rejects(read(`\r\n${cut}`), { code: "api_broken", retriable: true });
+  for (const whole of ["content-length: 6\r\n\r\n<html>", "\r\n[]"])
+    await assert.rejects(read(whole), { code: "api_rejected", retriable: false });
+});
+
+async function haproxy(context: TestContext, answer: string): Promise<HaproxyView> {
+  return askHaproxy(await answering(context, answer), "shop", {}, budget);
+}
+
+test("wherever HAProxy's answer is cut short, it is neither a state nor a refusal", async (context) => {
+  const whole =
+    "Variable not found.\n\n1\n# be_name srv_name\nshop web\n\n# pxname,svname,status\nshop,web,UP 1/3\n\n";
+  assert.equal((await haproxy(context, whole)).servers.get("web")?.status, "UP 1/3");
+  for (let length = 0; length < whole.length; length++) {
+    const cut = whole.slice(0, length);
+    await assert.rejects(haproxy(context, cut), { code: "haproxy_no_answer", retriable: true }, cut);
+  }
+});
 
 test("HAProxy 2.4 understands the mark of a switch", async (context) => {
   let line = "";
   const server = createServer((socket) => {
     socket.once("data", (data) => {
       line = data.toString();
-      socket.end("# pxname,svname\n");
+      socket.end("# pxname,svname\n\n");
     });
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -127,7 +153,7 @@ test("HAProxy 2.4 understands the mark of a switch", async (context) => {
 test("what HAProxy says is read in one pass, and its words are cut", async (context) => {
   const table =
     "1\n# be_name srv_name srv_admin_state\nshop web 36\nshop old 5\n\n" +
-    "# pxname,svname,scur,status,lastchg,check_status,check_fall\nshop,web,3,UP,7,L7OK,2\nshop,old,0,MAINT,7,,\n";
+    "# pxname,svname,scur,status,lastchg,check_status,check_fall\nshop,web,3,UP,7,L7OK,2\nshop,old,0,MAINT,7,,\n\n";
   const view = await haproxy(context, `proc.x: type=str value=<epoch=1 site=a>\n${table}`);
   assert.deepEqual(
     [view.mark, view.servers.get("web")],
@@ -152,10 +178,10 @@ test("what HAProxy says is read in one pass, and its words are cut", async (cont
   assert.equal(view.servers.get("old")?.ordered, "maint");
   const before = process.cpuUsage();
   assert.equal((await haproxy(context, `proc.${"value=<".repeat(140_000)}\n${table}`)).mark, "");
-  const wide = `# pxname,svname,${"x,".repeat(200_000)}status\n${"shop,w\n".repeat(4000)}`;
+  const wide = `# pxname,svname,${"x,".repeat(200_000)}status\n${"shop,w\n".repeat(4000)}\n`;
   assert.equal((await haproxy(context, wide)).servers.get("w")?.status, "");
   assert.ok(process.cpuUsage(before).user / 1000 < LINEAR_MS);
-  const long = await haproxy(context, `# pxname,svname,status\nshop,web,${"U".repeat(500_000)}\n`);
+  const long = await haproxy(context, `# pxname,svname,status\nshop,web,${"U".repeat(500_000)}\n\n`);
   assert.equal(long.servers.get("web")?.status.length, 300);
   for (const endless of ["x".repeat(2_000_000), "\n".repeat(900_000)])
     await assert.rejects(haproxy(context, endless), { code: "haproxy_no_answer" });

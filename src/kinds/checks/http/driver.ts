@@ -14,6 +14,7 @@ import { isIP, type LookupFunction, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import type { ProbeResult } from "../../../core/model/observation.js";
+import { hasLength } from "../../../io/http/framing.js";
 import { INTERIM_ANSWERS_MAX } from "../../../io/limits/http.js";
 import { BODY_MAX, BODY_PIECES_MAX } from "../../../io/limits/probes.js";
 import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
@@ -216,11 +217,6 @@ function onResponse(
     }
   });
   self.on(response, "end", () => evaluate(false));
-}
-
-/** Whether the answer itself says where its body ends. */
-function hasLength({ headers }: plain.IncomingMessage): boolean {
-  return headers["content-length"] !== undefined || /chunked/i.test(headers["transfer-encoding"] ?? "");
 }
 
 export const http: CheckDriver<HttpProbe> = {

@@ -163,7 +163,8 @@ function readAnswer(socket: string, backend: string, answer: string, isChange: b
     const message = `HAProxy at ${socket} sent more than ${HAPROXY_LINES_MAX} lines: check that this is HAProxy's stats socket`;
     throw new ProviderError("haproxy_no_answer", message, { maybeDone: isChange, retriable: true });
   }
-  for (const line of lines) {
+  // What follows the last line break was cut short.
+  for (const line of lines.slice(0, -1)) {
     if (line.startsWith("# ")) {
       table = readTable(line.slice(2));
     } else if (line.trim() === "") {
@@ -180,9 +181,11 @@ function readAnswer(socket: string, backend: string, answer: string, isChange: b
     }
   }
   const [first] = errors;
-  if (first === undefined && answer.includes("# pxname,")) return { mark, servers };
+  // An empty line ends the last table. Without it, servers may be missing.
+  const isWhole = answer.includes("# pxname,") && answer.endsWith("\n\n");
+  if (first === undefined && isWhole) return { mark, servers };
   if (first === undefined) {
-    const message = `HAProxy at ${socket} closed the connection without an answer`;
+    const message = `HAProxy at ${socket} closed the connection without a complete answer`;
     throw new ProviderError("haproxy_no_answer", message, { maybeDone: isChange, retriable: true });
   }
   const remedy = /permission denied/i.test(first)

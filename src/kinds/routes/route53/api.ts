@@ -16,7 +16,7 @@ import { ROUTE53_BYTES_MAX } from "../../../io/limits/providers.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { pause } from "../../../io/net/pause.js";
 import { ProxyError } from "../../../io/net/proxy-settings.js";
-import { isTlsCode } from "../../../io/net/trust.js";
+import { isTlsSetupCode } from "../../../io/net/trust.js";
 import { TokenBucket } from "../../../io/token-bucket.js";
 import {
   isMovedType,
@@ -476,7 +476,7 @@ function errorOf(product: string, error: unknown, wasSent: boolean, isLate: bool
     isConnectTimeout
   )
     return make("api_unreachable", `could not be reached (${code ?? "no connection in time"})`, true);
-  if (code !== undefined && isTlsCode(code))
+  if (code !== undefined && isTlsSetupCode(code))
     return make(
       "api_tls",
       `has no valid certificate (${code}): check the URL and any proxy in between`,

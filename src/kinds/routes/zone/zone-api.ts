@@ -204,7 +204,11 @@ export function refusalOf(
 export function readJson<T>(product: string, answer: HttpAnswer, shape: z.ZodType<T, unknown>): T {
   try {
     return readShape(shape, JSON.parse(answer.text)) as T;
-  } catch {
+  } catch (error) {
+    if (answer.mayBeCut === true && error instanceof SyntaxError) {
+      const message = `${product} answered ${answer.status} with incomplete or invalid JSON: if this persists, check the URL`;
+      throw new ProviderError("api_broken", message, { maybeDone: false, retriable: true });
+    }
     const message = `${product} answered ${answer.status} in an unexpected format: check the URL`;
     throw new ProviderError("api_rejected", message, { maybeDone: false, retriable: false });
   }

@@ -31,7 +31,7 @@ async function scene(t: TestContext, ...others: readonly string[]) {
       ...Object.entries(states).map(([name, state]) => `shop ${name} ${ADMIN_STATE[state]}`),
       "\n# pxname,svname,scur,status",
       ...Object.keys(states).map((name) => `shop,${name},${backend.sessions},${backend.status}`),
-      "",
+      "\n",
     ].join("\n");
   };
   const server = createServer((socket) =>
