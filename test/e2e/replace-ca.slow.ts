@@ -50,6 +50,8 @@ test(
       await on.ready();
       await run(["tls", "issue", "viewer", "ben", "--dir", on.tlsFolder]);
       writeFileSync(aside("token"), (await run(["access", "grant", "ci", ...login])).stdout);
+      // A leader at the primary site hands over by itself, which would look like an election caused by the new CA.
+      await on.leader(["b", "c"]);
       const before = await standing();
       const fromMs = clockMs();
 
