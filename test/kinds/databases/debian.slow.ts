@@ -45,6 +45,12 @@ while pgrep -x debian-start; do sleep 0.5; done; test -s *_upgrade_info`,
   },
 } as const;
 
+/** Redis can count a replica's writes only once a marker has followed its full sync. */
+async function mark(primary: Site): Promise<void> {
+  await primary.does(VERIFY);
+  await sleep(1000);
+}
+
 for (const kind of ["redis", "mariadb"] as const) {
   const { program, keys, configure, create, write, count, upgrade } = PRODUCTS[kind];
   const skip = skipWithoutSystemd() || skipWithout(program, "curl");
@@ -77,9 +83,7 @@ for (const kind of ["redis", "mariadb"] as const) {
       await b.reads(({ diverged }) => diverged === undefined);
     });
     await act(t, "the stop command ends writes, and systemd restarts the server read-only", async () => {
-      // Redis's count is exact only once a marker has followed the full sync.
-      await a.does(VERIFY);
-      await sleep(1000);
+      await mark(a);
       await b.does(PROMOTE, SYNC, VERIFY);
       await a.run(write);
       await a.lapse();
@@ -92,6 +96,7 @@ for (const kind of ["redis", "mariadb"] as const) {
       await a.reads(({ diverged }) => diverged?.transactions === 1);
     });
     await act(t, "the agent stops a frozen primary, and resumes it", async () => {
+      await mark(b);
       await b.run(`systemctl kill -s STOP ${keys.unit}`);
       await b.does(STOP, RESUME, SYNC, VERIFY);
       await rejoin(a, b);
