@@ -234,7 +234,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
       [
         "haproxy_no_answer",
         "if it was sent",
-        "the connection was lost before the answer, or the server is not HAProxy",
+        "the connection was lost before the answer ended, or the server is not HAProxy",
       ],
       [
         "haproxy_refused",
@@ -275,7 +275,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
       [
         "api_broken",
         "if it was connected",
-        "the connection was lost before the answer, or the answer is not HTTP",
+        "the connection was lost before the answer ended, or the answer is not HTTP",
       ],
       ["api_tls", "no", "the API's certificate is not valid"],
       ["api_denied", "no", "the key is wrong or may not change this zone"],
