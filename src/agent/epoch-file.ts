@@ -6,12 +6,15 @@
  * rejects a stale order. A host with a blank disk starts from nothing; it is protected by the witnesses, whose replies
  * need a majority. An unreadable file is therefore reported and ignored, and does not keep a site from serving.
  */
+
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { mayStartBypassed } from "../core/agent/bypass.js";
 import type { GroupMemory, Memory } from "../core/agent/contract.js";
 import { epoch, isCount } from "../core/base/ids.js";
+import type { PeerAgent } from "../core/model/agent.js";
 import { lookup as ownValue } from "../core/model/group.js";
+import { isObject } from "../core/model/shape.js";
 import { StorageError, storageError } from "../format/storage-error.js";
 import { ensureDirectory, exists, readBytes, replaceFile } from "../io/files.js";
 import { EPOCHS_BYTES_MAX } from "../io/limits/host.js";
@@ -99,11 +102,13 @@ export class EpochFile {
     const marks = Object.entries(all).flatMap(([group, { ungated }]) =>
       ungated === undefined ? [] : [[group, ungated]],
     );
+    const peers = Object.entries(all).flatMap(([group, one]) => (one.peers ? [[group, one.peers]] : []));
     const content: Content = {
       ...this.#owner,
       epochs: each("seen"),
       own: each("own"),
       ...(marks.length > 0 && { ungated: Object.fromEntries(marks) }),
+      ...(peers.length > 0 && { peers: Object.fromEntries(peers) }),
     };
     try {
       await replaceFile(this.#path, `${JSON.stringify(content)}\n`);
@@ -141,7 +146,9 @@ async function readEpochs(path: string, owner: Owner): Promise<Omit<OpenedEpochs
   const memory = Object.entries(found.epochs).map(([group, seen]): [string, GroupMemory] => {
     const ungated = ownValue(found.ungated ?? {}, group);
     const own = epoch(ownValue(found.own, group) ?? 0);
-    return [group, { seen: epoch(seen), own, ...(typeof ungated === "boolean" && { ungated }) }];
+    const peers = ownValue(found.peers ?? {}, group);
+    const bypass = { ...(typeof ungated === "boolean" && { ungated }), ...(arePeers(peers) && { peers }) };
+    return [group, { seen: epoch(seen), own, ...bypass }];
   });
   return { memory: Object.fromEntries(memory), notice: null };
 }
@@ -154,6 +161,7 @@ interface Content {
   /** This host's own epoch, as long as there is something to undo. */
   readonly own: Readonly<Record<string, number>>;
   readonly ungated?: Readonly<Record<string, unknown>> | undefined;
+  readonly peers?: Readonly<Record<string, unknown>> | undefined;
 }
 
 /** Parses the file; null if it is not in this program's format. */
@@ -164,10 +172,25 @@ function contentOf(text: string): Content | null {
   } catch {
     return null;
   }
-  const { cluster, agent, epochs, own = {}, ungated } = value ?? {};
+  const { cluster, agent, epochs, own = {}, ungated, peers } = value ?? {};
   if (typeof cluster !== "string" || typeof agent !== "string") return null;
   if (!areEpochs(epochs) || !areEpochs(own)) return null;
-  return { cluster, agent, epochs, own, ungated };
+  return { cluster, agent, epochs, own, ungated, peers };
+}
+
+/** What cannot be sent is left out, rather than stop the agent later. */
+function arePeers(value: unknown): value is readonly PeerAgent[] {
+  const isPlain = (text: unknown): boolean => typeof text === "string" && /^[!-~]{1,300}$/.test(text);
+  return (
+    Array.isArray(value) &&
+    value.every(
+      (one) =>
+        isObject(one) &&
+        isPlain(one["agent"]) &&
+        isPlain(one["address"] ?? "none") &&
+        one["address"] !== null,
+    )
+  );
 }
 
 function areEpochs(value: unknown): value is Readonly<Record<string, number>> {

@@ -6,6 +6,7 @@
  * leaves the host as it is, and ends with the note. An agent also runs inside a witness (`pointsman run --agent FILE`);
  * it talks to that witness as to any other.
  */
+
 import { randomInt } from "node:crypto";
 import type { AgentConfig } from "../config/agent-file.js";
 import { withWitnesses } from "../config/agent-witnesses.js";
@@ -34,6 +35,7 @@ import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
 import { watchProcess } from "./host/watch-process.js";
+import { hostId } from "./host-id.js";
 import { Links } from "./links.js";
 import { loadMembers, saveMembers } from "./members-file.js";
 import { loadNote, saveNote, tryDisk } from "./note-file.js";
@@ -200,10 +202,12 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
   const unleased = Object.keys(deadlines).filter((group) => deadlines[group] === Number.POSITIVE_INFINITY);
   const running = Object.fromEntries(unleased.map((group) => [group, "runs the group's services"]));
+  const id = hostId();
   const holder = new Holder({
     agent,
     site,
     incarnation,
+    ...(id !== null && { host: id }),
     groups: groups.map(({ group }) => group),
     ...(config.listen === undefined ? {} : { address: config.listen }),
     found: { ...running, ...found },

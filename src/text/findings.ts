@@ -4,6 +4,7 @@
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { isCriticalFault } from "../core/model/agent-faults.js";
 import { REJOIN_WAITS } from "../core/model/data.js";
 import { PRIMARY_SILENT } from "../core/model/failsafe.js";
 import type { SiteVerdict } from "../core/model/observation.js";
@@ -60,13 +61,15 @@ export function isEmpty({ selection, groups }: StatusReport): boolean {
 /** What is wrong with one group. */
 export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   const observed = observedOf(report);
-  if (observed !== null) return observedFindings(report, observed, nowMs);
+  const found = (report.readiness?.obstacles ?? [])
+    .filter(isCriticalFault)
+    .map((one) => critical(formatObstacle(one)));
+  if (observed !== null) return [...found, ...observedFindings(report, observed, nowMs)];
   const { group, sites, standing, failsafe } = report;
   const { failedSites, plan, proposal, routed } = group;
   const primary = primaryOf(report);
   const verdict = sites.find(({ site }) => site === primary)?.verdict;
   const isMoving = plan?.status === "running" || standing.action === "switch";
-  const found: Finding[] = [];
 
   if (sites.length > 0 && sites.every((site) => site.verdict === "down"))
     found.push(critical("all sites are down"));
@@ -101,7 +104,7 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   if (waiting !== undefined)
     found.push(warning(`a database waits for your decision before it rejoins [${REJOIN_WAITS}]`));
   const [stopper, fault] = [stoppers, faults].map((all) =>
-    all.find((one) => one !== misdirected && one !== waiting),
+    all.find((one) => one !== misdirected && one !== waiting && !isCriticalFault(one)),
   );
   if (primary !== null && verdict !== "down" && verdict !== "up") {
     const level = state === "not_ready" && stopper?.code === PRIMARY_UNKNOWN ? critical : warning;
@@ -112,11 +115,20 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
     found.push(warning(`no site could take over: ${obstacles.join(", ")}`));
   else if (failedSites.length > 0) found.push(warning(`${listed(failedSites)} failed to take over`));
   if (standing.noteworthy && found.length === 0) found.push(warning(standing.message));
-  if (state === "not_ready" && stopper !== undefined && (found.length === 0 || stopper.witnesses.length > 0))
+  if (
+    state === "not_ready" &&
+    stopper !== undefined &&
+    (found.length === 0 || stopper.witnesses.length > 0 || isAboutAgent(stopper))
+  )
     found.push(warning(`not ready for a failover: ${formatObstacle(stopper)}`));
   else if (fault !== undefined) found.push(warning(formatObstacle(fault)));
   if (hasUnrecognized(report)) found.push(warning(UNRECOGNIZED_WARNING));
   return found;
+}
+
+/** No other finding names the remedy for these. */
+function isAboutAgent({ code }: Obstacle): boolean {
+  return code === "agent_ahead" || code === "agent_refused" || code === "agent_removed";
 }
 
 /** Only observing is no problem in itself. */

@@ -345,6 +345,7 @@ async function run(
       stopsOf: (name) => stopsOfAgent((isRestored ? witness.state.config : null) ?? config, name),
       members: () => (isRestored && tls ? witness.state : null),
       onReport: (report) => runtime.postSoon({ kind: "agent_report", report }),
+      onRefused: (name, why) => runtime.postSoon({ kind: "agent_refused", agent: name, why }),
     },
     tls,
     log,

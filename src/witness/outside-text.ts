@@ -43,6 +43,7 @@ export function withCleanText(input: Input): Input {
     case "beat":
     case "alarmed":
     case "credentials":
+    case "agent_refused":
     case "abandoned":
     case "stop":
       return input;

@@ -182,7 +182,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "power_off_failed",
         "the [`powerOff` hook](guides/two-locations.md#power-fencing) failed, and is run again; in readiness: it could not start, or its rehearsal fails",
       ],
-      ["agent_twice", "two agents have the same name: give each host its own"],
+      ["agent_twice", "two machines run one agent: shut the copy down, or give each agent its own name"],
       [
         "superseded",
         "another witness has taken over; this one [rejoins by itself](incidents/no-leader.md#after-a-takeover)",
@@ -266,8 +266,8 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "stale_epoch",
-        "the witnesses use a lower epoch than this host has seen: their state was restored from a backup",
-        "`pointsman switchover` gives the group a new epoch",
+        "the witnesses use a lower epoch than this host has seen: their state was restored from a backup, or another takeover was undone",
+        "`pointsman resume` gives the group a higher one",
       ],
       ...rowsOf(HOST_CODES),
     ],

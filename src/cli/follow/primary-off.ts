@@ -49,6 +49,11 @@ async function vouch(status: StatusReport, group: string, { json }: PlanOptions,
     (one) => one.group.id === group || one.together?.includes(group) === true,
   );
   const silent = [...new Set(moving.flatMap((one) => silentAgents(one, status)))];
+  const strays = moving
+    .flatMap(({ readiness }) => readiness?.obstacles ?? [])
+    .filter(({ code }) => code === "agent_stray");
+  for (const message of new Set(strays.map((one) => one.message)))
+    cli.note(`This covers a silent stray too: ${printable(message)}`);
   const now = silent.length === 0 ? "none seems silent now" : `now: ${printable(listed(silent))}`;
   cli.note(
     `You vouch that the hosts of the silent agents (${now}) are powered off, and stay off until this command ends.`,

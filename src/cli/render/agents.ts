@@ -2,6 +2,7 @@
  * The output of `pointsman agents`. What an agent holds comes from its report to the answering witness; who hears it
  * comes from the replicated observations of all witnesses. Pure.
  */
+
 import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
 import { AGENT_OLD_MS, failsafeLines } from "../../text/failsafe.js";
@@ -9,6 +10,7 @@ import { listed, span } from "../../text/format.js";
 import { lastLed } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
 import { observedOf } from "../../text/observing.js";
+import { formatObstacle } from "../../text/readiness.js";
 import { isLed, unservedLines } from "../../text/service.js";
 import { formatPrimary } from "../../text/status.js";
 import { renderSummary } from "../../text/summary.js";
@@ -70,6 +72,8 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
       if (hasLeader) for (const line of complaints(target, status)) below.push(`${agent}: ${line}`);
     }
   }
+  const obstacles = report.readiness?.obstacles.filter(({ code }) => code.startsWith("agent_")) ?? [];
+  below.push(...obstacles.map(formatObstacle));
   return [
     head.join("   "),
     ...indent([...columns(rows), ...failsafeLines(report, status, paint)], 2),
@@ -90,11 +94,13 @@ export function machinesOf({ members, groups, agents: heard }: StatusReport): st
   return [...new Set([...members.map(({ member }) => `witness/${member.witness}`), ...agents, ...balancers])];
 }
 
-/** The group's agents that no majority sees up, and from which the answering witness has no recent report. */
-export function silentAgents({ sites }: GroupReport, { agents }: StatusReport): string[] {
-  return sites
-    .flatMap(({ targets }) => targets.filter(({ target, verdict }) => isAgent(target) && verdict !== "up"))
-    .map(({ target }) => shortTarget(target).slice(PREFIX.length))
+/** The group's agents, also removed ones, that no majority sees up and the answering witness has not lately heard. */
+export function silentAgents({ group, sites }: GroupReport, { agents }: StatusReport): string[] {
+  const targets = sites.flatMap((site) => site.targets).filter(({ target }) => isAgent(target));
+  const nameOf = ({ target }: TargetVerdict): string => shortTarget(target).slice(PREFIX.length);
+  const up = targets.filter(({ verdict }) => verdict === "up").map(nameOf);
+  return [...new Set([...targets.map(nameOf), ...(group.ticket.lease?.agents ?? [])])]
+    .filter((name) => !up.includes(name))
     .filter((name) => !agents.some(({ agent, ageMs }) => agent === name && ageMs < AGENT_OLD_MS));
 }
 

@@ -26,7 +26,9 @@ export function beforeTakeover(report: TakeoverReport, nowMs: number, { paint }:
     "Writes that had not reached the new primary are lost.",
     ...(hasTakenOver || known === ""
       ? []
-      : [`Decisions that had not reached ${witness} are discarded. Its last record is from ${known}.`]),
+      : [
+          `Decisions that had not reached ${witness} are discarded. Its last record is from ${known}. Hosts that got an agent since then must be off too, unless they are named above.`,
+        ]),
   ];
   return [
     ...situation,

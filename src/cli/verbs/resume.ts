@@ -11,7 +11,9 @@ import { askWrite } from "../request/write.js";
 export function registerResume(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("resume")
-    .description("allow automatic switches of a group again")
+    .description(
+      "allow automatic switches of a group again, and skip the epochs of a cluster that was replaced",
+    )
     .addArgument(groupArgument());
   withWriteOptions(withBy(command, user)).action(
     async (group: string, options: WriteOptions & { by: string }) => {

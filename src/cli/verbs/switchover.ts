@@ -35,7 +35,7 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
     )
     .option(
       "--primary-off",
-      "go on although silent hosts may be serving on the failsafe. You vouch that they are powered off (not cut off, paused or hibernating) and stay off until the command ends. Skips the drain of a site that is down; implies --wait",
+      "go on although silent hosts may be serving on the failsafe. You vouch that they are powered off (not cut off, paused or hibernating) and stay off until the command ends. Skips the drain of a site that is down; implies --wait. With --to the present primary, it only declares removed or unknown agents off",
     )
     .option(
       "--despite-checks",

@@ -21,7 +21,7 @@ import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js
 import { Database } from "./database.js";
 import { Gate } from "./gate.js";
 import { HolderContext } from "./holder-context.js";
-import { type HandoverNote, type NotedReply, type PromisesNote, withoutReading } from "./note.js";
+import { forNote, type HandoverNote, type NotedReply, type PromisesNote } from "./note.js";
 import { Orders } from "./orders.js";
 import { PanelExchange, type PanelGroup } from "./panel-exchange.js";
 import { Promises } from "./promises.js";
@@ -35,6 +35,8 @@ export interface HolderOptions {
   readonly site: SiteId;
   /** A random number that identifies this run of the process. */
   readonly incarnation: number;
+  /** Names the running kernel that holds its gates; absent: unknown. */
+  readonly host?: string;
   /** The groups for which it can hold a lease. */
   readonly groups: readonly string[];
   /** Where it listens for other agents, as host:port; absent: nowhere. */
@@ -107,6 +109,7 @@ export class Holder {
   private readonly writing = new Map<number, Memory>();
   /** The highest log index seen in a reply. */
   private heardIndex: LogIndex = logIndex(0);
+  private repliedAtMonoMs = Number.NEGATIVE_INFINITY;
   private reportedAtMonoMs = Number.NEGATIVE_INFINITY;
   private stoppingUntilMonoMs: number | null = null;
   /** The time at which a handover stops waiting for its last renewal; null: none was asked for. */
@@ -270,6 +273,7 @@ export class Holder {
     const { agent, incarnation } = this.options;
     if (reply.agent !== agent || reply.incarnation !== incarnation || reply.index < this.heardIndex) return;
     this.heardIndex = reply.index;
+    this.repliedAtMonoMs = this.monoMs;
     this.terms = reply.terms;
     if (this.stoppingUntilMonoMs !== null) return;
     const replies = new Map(reply.groups.map((each) => [each.group, each]));
@@ -402,7 +406,7 @@ export class Holder {
     group.isRefusing = past !== null;
     this.context.isReportDue = true;
     if (past === null) return;
-    const message = `the witnesses say that epoch ${past} of ${group.id} is held here, and this host has seen ${group.memory.seen}: their state is out of date; switch the group over to continue`;
+    const message = `the witnesses say that epoch ${past} of ${group.id} is held here, and this host has seen ${group.memory.seen}: their state is out of date; \`pointsman status\` says how to continue`;
     this.context.warn("stale_epoch", message);
   }
 
@@ -439,7 +443,7 @@ export class Holder {
       (isDue && this.pace.take(this.groups.length, terms, monoMs))
     ) {
       this.report();
-      this.exchange.ask(monoMs);
+      this.exchange.ask(monoMs, monoMs - this.repliedAtMonoMs > terms.leaseMs);
     }
     this.exchange.open(monoMs);
     // A lease on promises moves the deadlines too.
@@ -460,8 +464,10 @@ export class Holder {
   private persist(): void {
     const last = [...this.writing.values()].at(-1);
     const isWritten = ({ id, memory, durable }: HeldGroup): boolean => {
-      const { seen, own, ungated } = last?.[id] ?? durable;
-      return seen === memory.seen && own === memory.own && ungated === memory.ungated;
+      const { seen, own, ungated, peers } = last?.[id] ?? durable;
+      return (
+        seen === memory.seen && own === memory.own && ungated === memory.ungated && peers === memory.peers
+      );
     };
     if (this.groups.every(isWritten)) return;
     const write = ++this.writes;
@@ -474,7 +480,7 @@ export class Holder {
     this.context.isReportDue = false;
     this.context.hasRenewal = false;
     this.reportedAtMonoMs = this.monoMs;
-    const { agent, incarnation, address } = this.options;
+    const { agent, incarnation, address, host } = this.options;
     const failsafe = this.exchange.reports(this.terms, this.monoMs);
     const report: AgentReport = {
       agent,
@@ -483,6 +489,8 @@ export class Holder {
       groups: this.groups.map((group) => this.claim(group)),
       ...(failsafe.length === 0 ? {} : { failsafe }),
       ...(address === undefined ? {} : { address }),
+      ...(host === undefined ? {} : { host }),
+      heardIndex: this.heardIndex,
     };
     this.context.emit({ kind: "report", report });
   }
@@ -544,7 +552,7 @@ export class Holder {
     this.isHalted = true;
     const groups = this.groups.map(({ id, reply, promises }) => ({
       group: id,
-      reply: reply === null ? null : withoutReading(reply),
+      reply: reply === null ? null : forNote(reply),
       promises: promises.note(monoMs),
     }));
     const note: HandoverNote = { heardIndex, terms, groups };

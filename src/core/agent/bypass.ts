@@ -36,14 +36,38 @@ export function isBypassedAfter(
 export function withBypass(
   memory: GroupMemory,
   isBypassed: boolean,
-  reply: Pick<AgentGroupReply, "over" | "primary"> | null,
+  reply: Pick<AgentGroupReply, "over" | "primary" | "peers"> | null,
 ): GroupMemory {
   // The usual case, for each group after every input.
   if (!isBypassed && memory.ungated === (memory.seen === 0 ? false : undefined)) return memory;
-  const { ungated, ...epochs } = memory;
-  if (isBypassed) return reply === null || ungated === true ? memory : { ...epochs, ungated: true };
+  const { ungated, peers: _, ...epochs } = memory;
+  if (isBypassed && reply === null) return memory;
+  if (isBypassed) {
+    const peers = peersAfter(memory.peers, reply?.peers);
+    return ungated === true && peers === memory.peers
+      ? memory
+      : { ...epochs, ungated: true, ...(peers && { peers }) };
+  }
   const knowsTicket = ungated === false || (reply !== null && !isBeforeTicket(reply));
   return knowsTicket && epochs.seen === 0 ? { ...epochs, ungated: false } : epochs;
+}
+
+/** `known` itself unless something has changed. A new leader may not have heard every address yet. */
+function peersAfter(known: GroupMemory["peers"], told: GroupMemory["peers"]): GroupMemory["peers"] {
+  const peers = told?.map(
+    (one) => (one.address === undefined && known?.find(({ agent }) => agent === one.agent)) || one,
+  );
+  return peers === undefined || JSON.stringify(peers) === JSON.stringify(known) ? known : peers;
+}
+
+/** Whether this host knows that an agent of another site must not bypass its gate. `reply`: the leader's last. */
+export function endsOthersBypass(
+  site: SiteId,
+  memory: GroupMemory,
+  reply: Pick<AgentGroupReply, "gated" | "primary"> | null,
+): boolean {
+  // The first primary's own agents stay bypassed until their first lease.
+  return reply === null ? !mayStartBypassed(memory) : reply.gated === true || reply.primary === site;
 }
 
 /** As far as this reply tells, the group has never had a primary. */

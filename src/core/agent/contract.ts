@@ -13,8 +13,9 @@
  * Ordering: the `arm`, `open`, `close` and `bypass` effects of one group are performed one at a time, in order, and
  * each is answered by `performed`. Each is self-contained and may be repeated.
  */
+
 import type { Epoch } from "../base/ids.js";
-import type { AgentReply, AgentReport } from "../model/agent.js";
+import type { AgentReply, AgentReport, PeerAgent } from "../model/agent.js";
 import type { DataFacts } from "../model/data.js";
 import type { PanelMessage } from "../model/failsafe.js";
 import type { HostFault } from "../model/readiness.js";
@@ -45,6 +46,8 @@ export interface GroupMemory {
   readonly own: Epoch;
   /** True: the leader has let the gate be bypassed. False: never again, which a `seen` above 0 otherwise implies. */
   readonly ungated?: boolean;
+  /** While `ungated`: whom to ask for news of a ticket, since this memory may have been restored from an older copy. */
+  readonly peers?: readonly PeerAgent[];
 }
 
 export type AgentInput =

@@ -37,8 +37,8 @@ export interface PromisesNote {
   readonly sinceGrantMs: number;
 }
 
-/** A reading's age would not grow in a note. */
-export function withoutReading(reply: NotedReply): NotedReply {
+/** A reading's age would not grow in a note, and the peers are on disk. */
+export function forNote({ peers: _peers, ...reply }: NotedReply): NotedReply {
   if (reply.data === undefined) return reply;
   const { reading: _, ...data } = reply.data;
   return { ...reply, data };
@@ -59,7 +59,7 @@ const note = shape<HandoverNote>({
     shape<GroupNote>({
       group: text,
       reply: orNull(
-        shape<NotedReply>({
+        shape<Omit<NotedReply, "peers">>({
           group: text,
           held: orNull(count),
           over: count,
@@ -71,6 +71,7 @@ const note = shape<HandoverNote>({
           stopMs: optional(amount),
           data: optional(data),
           ungated: optional(flag),
+          gated: optional(flag),
         }),
       ),
       promises: shape<PromisesNote>({ token: orNull(count), floor, isConfirmed: flag, sinceGrantMs: amount }),

@@ -1,11 +1,15 @@
 /** An agent's failsafe for all of its groups: the messages to and from other agents, and its part of each report. */
-import type { LogIndex } from "../base/ids.js";
-import type { AgentGroupReply } from "../model/agent.js";
+
+import type { LogIndex, SiteId } from "../base/ids.js";
+import type { AgentGroupReply, PeerAgent } from "../model/agent.js";
 import { compareFloors, type FailsafeReport, type PanelAsk, type PanelMessage } from "../model/failsafe.js";
 import type { LeaseTerms } from "../model/lease.js";
+import { endsOthersBypass } from "./bypass.js";
+import type { GroupMemory } from "./contract.js";
 import type { Database } from "./database.js";
 import type { Gate } from "./gate.js";
 import type { HolderContext } from "./holder-context.js";
+import type { NotedReply } from "./note.js";
 import { Promises } from "./promises.js";
 
 /** A group of the agent's file. */
@@ -14,11 +18,21 @@ export interface PanelGroup {
   readonly gate: Gate;
   readonly promises: Promises;
   readonly database: Pick<Database, "reading" | "hear"> | undefined;
+  readonly memory: GroupMemory;
+  readonly reply: NotedReply | null;
 }
 
 interface Identity {
   readonly agent: string;
+  readonly site: SiteId;
   readonly incarnation: number;
+}
+
+/** What one message to another agent holds. */
+interface Batch {
+  address: string | null;
+  readonly asks: PanelAsk[];
+  readonly bypassed: string[];
 }
 
 export class PanelExchange {
@@ -58,20 +72,37 @@ export class PanelExchange {
     if (message.to !== this.self.agent) return;
     if (message.kind === "ask") return this.answer(message, heardIndex, monoMs);
     if (message.incarnation !== this.self.incarnation) return;
+    this.endBypasses(message.from, message.bypassed ?? []);
     for (const promise of message.asks) {
       const group = this.groups.get(promise.group);
       group?.promises.onPromise(message.from, promise, group.gate.ask?.ask ?? null, isDirect, monoMs);
     }
   }
 
+  private endBypasses(from: string, groups: readonly string[]): void {
+    for (const group of groups) {
+      const gate = this.groups.get(group)?.gate;
+      if (gate?.isBypassed === true) gate.close(`agent ${from} knows that the cluster manages the group`);
+    }
+  }
+
   private answer(
-    { from, to, incarnation, seq, asks: asked }: PanelMessage,
+    { from, to, incarnation, seq, asks: asked, bypassed = [] }: PanelMessage,
     heardIndex: LogIndex,
     monoMs: number,
   ): void {
     const last = this.answered.get(from);
     if (last?.incarnation === incarnation && seq <= last.seq) return;
     for (const { group, reading } of asked) this.groups.get(group)?.database?.hear(reading, monoMs);
+    // Only the holder of another site's ticket asks for a promise.
+    this.endBypasses(
+      from,
+      asked.map(({ group }) => group),
+    );
+    const managed = bypassed.filter((id) => {
+      const group = this.groups.get(id);
+      return group !== undefined && endsOthersBypass(this.self.site, group.memory, group.reply);
+    });
     const asks = asked.filter((ask) => {
       const promises = this.groups.get(ask.group)?.promises;
       if (promises === undefined) return false;
@@ -82,27 +113,51 @@ export class PanelExchange {
       if (isGiven && rises) this.context.isReportDue = true;
       return isGiven;
     });
-    if (asks.length === 0) return;
+    if (asks.length + managed.length === 0) return;
     this.answered.set(from, { incarnation, seq });
-    const message: PanelMessage = { kind: "promise", from: to, to: from, incarnation, seq, asks };
+    const message: PanelMessage = {
+      kind: "promise",
+      from: to,
+      to: from,
+      incarnation,
+      seq,
+      asks,
+      ...(managed.length > 0 && { bypassed: managed }),
+    };
     this.context.emit({ kind: "send", message, address: null });
   }
 
-  /** After each report: sends every pending lease request to its panel, in one message for each member. */
-  ask(monoMs: number): void {
+  /**
+   * After each report: sends every pending lease request to its panel, in one message for each member. While no leader
+   * answers (`isAlone`), it also asks the other sites whether its bypassed gates may stay so.
+   */
+  ask(monoMs: number, isAlone: boolean): void {
     this.reported = new Set([...this.groups.values()].map(({ gate }) => gate.ask?.ask));
-    const byMember = new Map<string, { address: string | null; readonly asks: PanelAsk[] }>();
-    for (const { gate, promises, database } of this.groups.values())
+    const byMember = new Map<string, Batch>();
+    const batchFor = ({ agent, address }: PeerAgent): Batch => {
+      const batch = byMember.get(agent) ?? { address: null, asks: [], bypassed: [] };
+      batch.address ??= address ?? null;
+      byMember.set(agent, batch);
+      return batch;
+    };
+    for (const { id, gate, promises, database, memory } of this.groups.values()) {
       for (const { member, ask } of gate.ask === null ? [] : promises.asksFor(gate.ask.ask, monoMs)) {
-        const batch = byMember.get(member.agent) ?? { address: null, asks: [] };
-        batch.address ??= member.address ?? null;
         const reading = database?.reading(monoMs);
-        batch.asks.push({ ...ask, ...(reading && { reading }) });
-        byMember.set(member.agent, batch);
+        batchFor(member).asks.push({ ...ask, ...(reading && { reading }) });
       }
+      if (isAlone && gate.isBypassed) for (const peer of memory.peers ?? []) batchFor(peer).bypassed.push(id);
+    }
     const { agent: from, incarnation } = this.self;
-    for (const [to, { address, asks }] of byMember) {
-      const message: PanelMessage = { kind: "ask", from, to, incarnation, seq: ++this.seq, asks };
+    for (const [to, { address, asks, bypassed }] of byMember) {
+      const message: PanelMessage = {
+        kind: "ask",
+        from,
+        to,
+        incarnation,
+        seq: ++this.seq,
+        asks,
+        ...(bypassed.length > 0 && { bypassed }),
+      };
       this.context.emit({ kind: "send", message, address });
     }
   }

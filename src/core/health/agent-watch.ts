@@ -71,6 +71,8 @@ export class AgentWatch {
   private readonly served = new Map<string, Served>();
   /** Since when an agent has let nothing in although a leader says that it may, by agent and group. */
   private readonly shut = new Map<string, number>();
+  /** By configured agent: why this witness refused it, unless it has reported since. */
+  readonly refusals = new Map<string, string>();
   /** Since when this witness has been listening without interruption. */
   private sinceMonoMs: number | null = null;
   private watched: {
@@ -99,6 +101,7 @@ export class AgentWatch {
 
   /** An agent has reported directly to this witness. */
   onReport(report: AgentReport, monoMs: number): void {
+    this.refusals.delete(report.agent);
     const last = this.heard.get(report.agent)?.report;
     // An agent reports over several connections, so reports may arrive out of order.
     if (last?.incarnation === report.incarnation && report.seq < last.seq) return;

@@ -304,10 +304,20 @@ export class Detector {
   /** The faults from the agent's preflight check; none while it is silent, since its last report may be outdated. */
   faultsOfAgent(agent: string, group: string, site: SiteId): readonly HostFault[] {
     const faults = this.#agents.claimOf(agent, group)?.faults;
-    if (faults === undefined) return [];
+    const refusal = this.#agents.refusals.get(agent);
+    if (faults === undefined && refusal === undefined) return [];
     const seen = this.#agents.observationOf(targetKey(group, site, agentTarget(agent)));
     // An agent that reports itself down is not silent, and its faults give the reason.
-    return seen?.opinion === "up" || seen?.evidence.kind === "definite" ? faults : [];
+    if (seen?.opinion === "up" || seen?.evidence.kind === "definite") return faults ?? [];
+    // Anybody can be refused under an agent's name, so that matters only while the agent is silent.
+    return refusal === undefined || seen?.opinion !== "down"
+      ? []
+      : [{ code: "agent_refused", message: refusal, blocks: false }];
+  }
+
+  /** This witness has refused a connection in the name of a configured agent. `why` includes the remedy. */
+  onAgentRefused(agent: string, why: string): void {
+    this.#agents.refusals.set(agent, why);
   }
 
   /** Whether the agent's file lists services for the group; null: it has not reported that group. */

@@ -33,6 +33,12 @@ export interface AgentReport {
   readonly address?: string;
   /** True: it runs in the process of a witness, and stops with it. */
   readonly inWitness?: boolean;
+  /** Names the running kernel that holds its gates: a reboot or a clone changes it. Absent: an older release. */
+  readonly host?: string;
+  /** The IP address that it connected from, added by the witness that received the report. Only for people. */
+  readonly remote?: string;
+  /** It drops replies from before this entry of the log. Absent: an older release. */
+  readonly heardIndex?: LogIndex;
 }
 
 /** What an agent says of one group. */
@@ -123,7 +129,13 @@ export interface AgentGroupReply {
   readonly data?: DataReply;
   /** True: nothing relies on this agent's gate yet, so a new agent leaves the traffic alone. */
   readonly ungated?: boolean;
+  /** With `ungated`: the agents of the other sites, which it asks for news of a ticket while no leader answers. */
+  readonly peers?: readonly PeerAgent[];
+  /** True: the group has a ticket that relies on every gate, so none may be bypassed. */
+  readonly gated?: boolean;
 }
+
+export type PeerAgent = Omit<PanelMember, "token">;
 
 /** One of the agent's own hooks that a plan waits for: `key.step` is `drain` or `promote`. */
 export interface Order {

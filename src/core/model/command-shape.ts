@@ -5,6 +5,7 @@
  */
 
 import { INVITATION_STAGES, TOKEN_ROLES } from "./access.js";
+import { AGENT_FAULT_CODES, type AgentFault } from "./agent-faults.js";
 import { REFUSAL_CODE_LIST } from "./code.js";
 import type { Command, DecideCommand, Envelope } from "./command.js";
 import type { ConfigChange } from "./config-change.js";
@@ -149,6 +150,19 @@ const command = union<Command>(
     panel: { group: text, epoch: count, after: floor, members: orNull(panelMembers) },
     panel_end: { group: text, numbers: list(floor), isPoweredOff: optional(flag) },
     hosts_off: { agents: list(text), by: text },
+    agent_faults: {
+      group: text,
+      faults: list(
+        shape<AgentFault>({
+          agent: text,
+          code: oneOf(AGENT_FAULT_CODES),
+          message: text,
+          seen: optional(count),
+        }),
+      ),
+    },
+    agent_host: { agent: name, host: text, copies: list(text) },
+    retire: { group: text, epoch: count, configVersion: count, agents: list(text) },
     synced: { group: text, epoch: count, after: count, token: count, synced: list(text) },
     rejoin: { group: text, site: text, by: text, discard: optional(text), detail: optional(text) },
     grant: {
@@ -233,6 +247,9 @@ const command = union<Command>(
     clients: 11,
     synced: 11,
     rejoin: 11,
+    agent_faults: 12,
+    agent_host: 12,
+    retire: 12,
   },
 );
 

@@ -4,8 +4,10 @@
  * A command records the leader's intent. Whether it still makes sense is decided again when it is applied
  * (compare-and-set on epoch, step and attempt), because a deposed leader's commands may be committed by its successor.
  */
+
 import type { Epoch, LogIndex, NodeId, SiteId, WitnessId } from "../base/ids.js";
 import type { AccessCommand } from "./access.js";
+import type { AgentCommand } from "./agent-faults.js";
 import type { ClientsCommand } from "./clients.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
@@ -50,6 +52,7 @@ export type Command =
   | NotifyCommand
   | FailsafeCommand
   | DataCommand
+  | AgentCommand
   | ConfigAdopt
   /** The leader's configuration, or one that a person applied, replaces an older version. */
   | {
@@ -223,6 +226,8 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "rejoin",
   "panel",
   "panel_end",
+  "agent_faults",
+  "retire",
   "grant",
   "close",
   "hold",

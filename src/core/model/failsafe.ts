@@ -78,6 +78,15 @@ export function unaidedHolders(group: GroupState): readonly string[] {
   );
 }
 
+/** The silent holders that keep a fence waiting: they may be using a panel that no member can end. */
+export function awaitedHolders(group: GroupState, isSilent: (agent: string) => boolean): readonly string[] {
+  const { panel, former } = failsafeOf(group);
+  const current = panel === undefined ? [] : [{ members: panel.map(({ agent }) => agent), off: undefined }];
+  const unended = [...current, ...former].filter(({ members }) => members?.every(isSilent) === true);
+  const holders = unended.length === 0 ? [] : (group.ticket.lease?.agents ?? []);
+  return holders.filter((agent) => isSilent(agent) && unended.some(({ off }) => !off?.includes(agent)));
+}
+
 /** Whether the agent may be giving or using promises under a known former panel of the group. */
 export function involves(group: GroupState, agent: string): boolean {
   const isHolder = group.ticket.lease?.agents.includes(agent) === true;
@@ -137,6 +146,8 @@ export interface PanelMessage {
   /** Numbers the holder's messages, so that a member answers only the first copy. */
   readonly seq: number;
   readonly asks: readonly PanelAsk[];
+  /** In an ask: the groups whose gates the sender bypasses. In a promise: those of them that it must shut (H6). */
+  readonly bypassed?: readonly string[];
 }
 
 export interface PanelAsk {

@@ -32,8 +32,9 @@ import type { State } from "./state.js";
  *      (state-machine/notices.ts); a witness that is replaced in place keeps its servers' addresses
  *      (state-machine/apply-members.ts); takeovers (state-machine/takeover.ts); observations keep `wasDown`;
  *      a ticket may get its lease while agents are still ungated (state-machine/apply-lease.ts)
+ *  12  hosts that are declared off leave the tickets that no longer list them (state-machine/apply-agents.ts)
  */
-const BEHAVIOUR_VERSION = 11;
+const BEHAVIOUR_VERSION = 12;
 
 const ADDED = entryPaths().filter(({ since }) => since > 0);
 

@@ -12,6 +12,7 @@
 import { type Notifiers, notifierSpecOf } from "../../kinds/notifiers/specs.js";
 import type { NeededSecret } from "../../kinds/spec.js";
 import type { Epoch, LogIndex, SiteId, WitnessId } from "../base/ids.js";
+import type { AgentFault } from "./agent-faults.js";
 import type { PlanKind } from "./state.js";
 import { matchesGlob } from "./status-filter.js";
 
@@ -97,6 +98,8 @@ export interface Notice {
     readonly epoch: Epoch | null;
     readonly drill?: true;
   } | null;
+  /** Absent: the event is not about an agent's fault. */
+  readonly cause?: AgentFault["code"];
   readonly count: number;
   /** Of the first and of the latest event. Unit: ms since 1970. */
   readonly firstWallMs: number;

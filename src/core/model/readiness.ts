@@ -222,6 +222,15 @@ export const READINESS_CODES = {
     "a caution: the service runs only at the primary, so no check can show that it would start at the standby",
   promise_unheard:
     "the primary may serve on the promise of agents that are all silent, so a failover could not rule that out",
+  agent_removed:
+    "an agent was removed from the primary's site, and may still be serving; the message says whether that ends by itself",
+  agent_stray:
+    "critical: an agent was heard serving without a lease from this cluster, as after a takeover by a witness that did not know it",
+  agent_twice: "critical: two machines run one agent, as when a host was cloned",
+  agent_ahead:
+    "an agent has followed a cluster that was replaced by a takeover or a restore, and would refuse this one's ticket",
+  agent_refused:
+    "an agent runs, but the configuration does not list it, or a witness refuses its file or certificate",
   failsafe_unavailable:
     "a warning: without a leader the primary would stop serving; the message says what is missing",
   failsafe_always:

@@ -138,7 +138,7 @@ function isHead(value: unknown): value is State {
     isCount(head.nextNode) &&
     isCount(head.logVersion ?? 0) &&
     (head.config === null || isObject(head.config)) &&
-    [head.groups, head.retired ?? {}, head.witnesses].every(isRecordOfObjects) &&
+    [head.groups, head.retired ?? {}, head.agentHosts ?? {}, head.witnesses].every(isRecordOfObjects) &&
     (head.access === undefined ||
       (isObject(head.access) &&
         [head.access.tokens, head.access.revocations, head.access.invitations ?? []].every(

@@ -8,6 +8,7 @@
 
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { Access } from "./access.js";
+import type { AgentFault, AgentHosts } from "./agent-faults.js";
 import type { NotServed } from "./clients.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
@@ -67,6 +68,8 @@ export interface State {
   readonly maintenance?: readonly Maintenance[];
   /** Absent: there has been none since the cluster began or was restored. */
   readonly takeover?: Takeover;
+  /** By agent. Absent: none has named its host. */
+  readonly agentHosts?: Readonly<Record<string, AgentHosts>>;
 }
 
 /** How many audit records the state keeps. */
@@ -205,6 +208,8 @@ export interface GroupState {
   readonly source?: DataSource;
   /** At most one for each site. Absent: none. */
   readonly rejoins?: readonly RejoinRequest[];
+  /** The worst first. Absent: none. */
+  readonly agentFaults?: readonly AgentFault[];
 }
 
 /** A switch that policy wants and a person has to approve. It has no epoch yet: that is the plan's. */

@@ -5,8 +5,10 @@
  * seconds. Later, a step that needs the new site ends when a majority sees that site down, provided that the group has
  * somewhere else to go. Otherwise waiting for the site is the best that the plan can do.
  */
+
 import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
+import { PRIMARY_SILENT } from "../model/failsafe.js";
 import { currentStep, isGranted } from "../model/group.js";
 import { agentsAt, agentTarget } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
@@ -25,9 +27,11 @@ export const AWAIT_NEW_SITE: PlanAction = {
   why: "the new site has to answer once more first",
 };
 
-/** Whether the new site of a planned move has just answered; an outcome if it has not in time. */
+/** Whether the new site of a planned move has just answered; an outcome if it has not, or the fence could not end. */
 export function freshReport(input: Input, plan: Plan): "fresh" | "awaited" | StepOutcome {
   if (input.newSite === undefined || !canGoBack(input, plan)) return "fresh";
+  const waits = input.newSite.whyFenceWaits();
+  if (waits !== null) return failure(PRIMARY_SILENT, waits);
   const { missing, isOverdue } = input.newSite.ask();
   if (missing.length === 0) return "fresh";
   if (!isOverdue) return "awaited";

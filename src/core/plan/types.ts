@@ -67,6 +67,8 @@ export interface NewSiteJudge {
   hasOtherCandidate(): boolean;
   /** The old site passes the checks for promotion of every group that has left it. */
   isOldSiteFit(): boolean;
+  /** Why a fence of the move is known to be unable to finish; null: none is. */
+  whyFenceWaits(): string | null;
 }
 
 /**

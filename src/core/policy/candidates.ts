@@ -5,9 +5,11 @@
  * promotion, and was not excluded after a failed switch. A site without a majority verdict is not a candidate: moving
  * to a site in an unknown state is worse than waiting.
  */
+
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { type ClusterConfig, type GroupConfig, majority } from "../model/config.js";
 import { DATA_TARGET } from "../model/data.js";
+import { agentsAt } from "../model/lease.js";
 import { isUnderMaintenance, type Maintenance } from "../model/maintenance.js";
 import type { Look, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
 import { isServiceDown } from "../model/primary-checks.js";
@@ -89,7 +91,15 @@ export function whyExcluded(input: PolicyInput, site: SiteId): string | null {
     return "is excluded since a switch to it failed (`pointsman resume` admits it again)";
   return isUnderMaintenance(input, site) && input.state.ticket.site !== site
     ? `is under maintenance (\`pointsman drain-site ${site} --end\` admits it again)`
-    : null;
+    : whyAhead(input, site);
+}
+
+/** Why an agent of `site` would refuse the ticket, as a phrase to follow the site's name; null if none would. */
+export function whyAhead(input: PolicyInput, site: SiteId): string | null {
+  const [fault] = (input.merged ?? [input]).flatMap(({ group, state: { agentFaults = [] } }) =>
+    agentFaults.filter(({ agent, code }) => code === "agent_ahead" && agentsAt(group, site).includes(agent)),
+  );
+  return fault === undefined ? null : `cannot take the ticket (${fault.message})`;
 }
 
 /** Why the service may not start at `site`, as a phrase to follow its name; null if there is no reason. */

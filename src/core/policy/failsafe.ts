@@ -1,6 +1,14 @@
 /** What the failsafe (model/failsafe.ts) keeps from happening, and what an operator can do about it. */
+
 import type { SiteId } from "../base/ids.js";
-import { failsafeOf, hasUnknownPanels, PRIMARY_SILENT, unaidedHolders } from "../model/failsafe.js";
+import { removedHolders, straysOf } from "../model/agent-faults.js";
+import {
+  awaitedHolders,
+  failsafeOf,
+  hasUnknownPanels,
+  PRIMARY_SILENT,
+  unaidedHolders,
+} from "../model/failsafe.js";
 import type { PolicyInput } from "./candidates.js";
 import { names } from "./evidence-text.js";
 
@@ -8,12 +16,36 @@ function primaryOffCommand({ group }: PolicyInput, to: SiteId): string {
   return `\`pointsman switchover ${group.id} --to ${to} --primary-off\``;
 }
 
-/** Why the ticket cannot leave for `to`: only its silent holders could end `failsafe: always`. Null if it can. */
+/**
+ * Why the ticket cannot leave for `to`: a stray may be serving, or only silent holders could end `failsafe: always`.
+ * Null if it can.
+ */
 export function whyPrimaryMayServe(input: PolicyInput, to: SiteId): string | null {
   const { state, isSilent = () => state.notedCode === PRIMARY_SILENT } = input;
-  const silent = state.ticket.site === to ? [] : unaidedHolders(state).filter(isSilent);
-  if (silent.length === 0) return null;
+  if (state.ticket.site === to) return null;
+  const silent = unaidedHolders(state).filter(isSilent);
+  if (silent.length === 0) return straysOf(state)[0]?.message ?? null;
   return `site ${state.ticket.site} may still be serving (\`failsafe: always\`), and nothing is heard from ${names(silent)}: if its hosts are really lost, make sure that they are powered off, then run ${primaryOffCommand(input, to)}`;
+}
+
+/**
+ * Why a fence would not finish although the primary stopped, with the remedy; null: nothing is known to prevent it. A
+ * planned move does not begin then, and leaves the primary serving.
+ */
+export function whyFenceWaits(input: PolicyInput): string | null {
+  const why = (input.merged ?? [input]).flatMap((one) => whyOwnFenceWaits(one) ?? []);
+  return why[0] ?? null;
+}
+
+function whyOwnFenceWaits(input: PolicyInput): string | null {
+  const { group, state, isSilent = () => false } = input;
+  const awaited = awaitedHolders(state, isSilent);
+  const { site } = state.ticket;
+  if (awaited.length === 0 || site === null) return straysOf(state)[0]?.message ?? null;
+  const removed = removedHolders(group, state).filter((agent) => awaited.includes(agent));
+  return removed.length > 0
+    ? `${names(removed)} may still be serving ${group.id} after its removal from site ${site}, and a switch would wait for that: make sure that its host is powered off, then run ${primaryOffCommand(input, site)}`
+    : `nothing is heard from ${names(awaited)}, which may still be serving ${group.id} on the failsafe, and a switch would wait for that: start it, or remove it from the configuration`;
 }
 
 /** The former panels that a fence or a first ticket is waiting for, with the remedy; null: none. */

@@ -1,10 +1,12 @@
 /** Automatic moves while the primary is up: away from a degraded site, and failback. */
+
 import type { SiteId } from "../base/ids.js";
 import type { Wanted } from "./approval.js";
 import { type PolicyInput, verdictOn, whyNotCandidate, whyUnrepaired } from "./candidates.js";
 import { stay, switchTo } from "./decisions.js";
 import { whyDegraded, whyNotHealthy } from "./degraded.js";
 import { duration } from "./evidence-text.js";
+import { whyFenceWaits } from "./failsafe.js";
 import { budgetLeftMs, holdDownLeftMs, limitsOf } from "./limits.js";
 import { betterSites, otherSites } from "./site-order.js";
 
@@ -61,13 +63,13 @@ function whyNoFailback(input: PolicyInput, site: SiteId, primary: SiteId, upForM
  */
 function whyNoPlannedMove(input: PolicyInput, site: SiteId, upForMs: number): string | null {
   const { group, state, nowMs } = input;
-  const { plannedFault } = verdictOn(input, site);
+  const obstacle = verdictOn(input, site).plannedFault ?? whyFenceWaits(input);
   const pauseMs =
     state.plan?.kind === "rollback" ? (state.plan.endedAtMs ?? 0) + group.holdDownMs - nowMs : 0;
   return (
     whyNotCandidate(input, site, upForMs) ??
     whyUnrepaired(input, site) ??
-    (plannedFault === undefined ? null : `cannot be switched to (${plannedFault})`) ??
+    (obstacle === null ? null : `cannot be switched to (${obstacle})`) ??
     (pauseMs > 0 ? `has to wait ${duration(pauseMs)} more, since the last switch was rolled back` : null)
   );
 }

@@ -29,7 +29,7 @@ import { POLICY_CODES } from "./codes.js";
 import { decide, isAtRest, standing } from "./decide.js";
 import { siteBecause } from "./evidence-text.js";
 import { explainMissing, whenHoldEnds } from "./explain.js";
-import { whyPanelsRun } from "./failsafe.js";
+import { whyFenceWaits, whyPanelsRun } from "./failsafe.js";
 import { asIfEnabled, newServingSite, whyServingUnclear } from "./observing.js";
 import { judgeApproval, judgeOwnSwitchover, judgeSwitchover } from "./requests.js";
 import { describeTakeover, isUpForAll, judgeTakeover } from "./takeover.js";
@@ -56,6 +56,7 @@ export {
   siteBecause,
   standing,
   whenHoldEnds,
+  whyFenceWaits,
   whyPanelsRun,
   whyServingUnclear,
   whyUnfit,

@@ -6,11 +6,11 @@ import { targetKey } from "../model/config.js";
 import { isLastPlanFailed, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
 import { agentsAt, agentTarget } from "../model/lease.js";
 import { validateApproval } from "./approval.js";
-import { type PolicyInput, verdictOn, whyNotUp, whyUnable, whyUnfit } from "./candidates.js";
+import { type PolicyInput, verdictOn, whyAhead, whyNotUp, whyUnable, whyUnfit } from "./candidates.js";
 import { wantedOf } from "./decide.js";
 import { allEvidence } from "./decisions.js";
 import { names } from "./evidence-text.js";
-import { whyPrimaryMayServe } from "./failsafe.js";
+import { whyFenceWaits, whyPrimaryMayServe } from "./failsafe.js";
 import { whyUngated } from "./limits.js";
 import { describePlan } from "./plan-status.js";
 
@@ -90,8 +90,12 @@ export function judgeOwnSwitchover(
   }
   const ungated = ticket.site === to ? null : whyUngated(input);
   if (ungated !== null) return refuse("not_eligible", "repair", ungated);
-  const mayServe = whyPrimaryMayServe(input, to);
+  const from = takenFrom(ticket, to);
+  const isServing = from !== null && verdictOn(input, from).verdict !== "down";
+  const mayServe = (isServing ? whyFenceWaits(input) : null) ?? whyPrimaryMayServe(input, to);
   if (mayServe !== null) return refuse("not_eligible", "repair", mayServe);
+  const ahead = whyAhead(input, to);
+  if (ahead !== null) return refuse("not_eligible", "repair", `site ${to} ${ahead}`);
   const why = whyNotUp(input, to, group.stabilityMs);
   if (why !== null) {
     return verdictOn(input, to).verdict === "up" || lacksOnlyAgents(input, to)
@@ -119,7 +123,7 @@ export function judgeOwnSwitchover(
       "despite_checks",
       `site ${to} ${unable}; repair that, or add --despite-checks to try anyway`,
     );
-  return { kind: "ok", from: takenFrom(ticket, to), evidence: allEvidence(input), despite: unfit ?? unable };
+  return { kind: "ok", from, evidence: allEvidence(input), despite: unfit ?? unable };
 }
 
 /** An agent that is starting cannot be told from one that is gone, so `--wait` gives it time. */

@@ -65,7 +65,7 @@ function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, notic
     return { to: wanted.to, hindrance: null, ...(isSame ? {} : { next }) };
   }
   const { code, message } = wanted.standing;
-  if (code === "partner_moves" || code === "partner_blocks")
+  if (code === "partner_moves" || code === "partner_blocks" || code === "primary_silent")
     return { to: null, hindrance: { code, message, passes: code === "partner_moves" } };
   const { site: to, passed } = choiceAt(Number.POSITIVE_INFINITY);
   const hindered = (code: PolicyCode, message: string, passes: boolean) => ({

@@ -6,6 +6,7 @@
  * group is removed. While panels are unknown the floor does not change, so an agent that reports exactly that floor has
  * taken part in no panel after it, even if the same backup was restored before.
  */
+
 import { logIndex } from "../base/ids.js";
 import { findGroup } from "../model/config.js";
 import {
@@ -21,6 +22,7 @@ import {
 import { lookup } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
+import { withAgentsOff } from "./apply-agents.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 
 type Of<K extends FailsafeCommand["kind"]> = Extract<FailsafeCommand, { kind: K }>;
@@ -82,7 +84,8 @@ export function withHostsOff(state: State, stamp: Position, agents: readonly str
     return { ...before, failsafe: { ...failsafe, former } };
   };
   const retired = state.retired === undefined ? {} : { retired: mapGroups(state.retired, struck) };
-  return { ...state, groups: mapGroups(state.groups, struck), ...retired };
+  const groups = mapGroups(state.groups, (group) => withAgentsOff(state, struck(group), agents));
+  return { ...state, groups, ...retired };
 }
 
 /** Withdraws the current panel, if there is one: the ticket is revoked, or the group removed. */

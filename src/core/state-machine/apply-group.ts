@@ -1,4 +1,5 @@
 /** An operator's all-clear for a group, and what the leader notes without acting. */
+
 import { epoch } from "../base/ids.js";
 import { failureText } from "../model/clients.js";
 import type { Command } from "../model/command.js";
@@ -6,6 +7,7 @@ import { findGroup, type GroupConfig } from "../model/config.js";
 import { REJOIN_WAITS } from "../model/data.js";
 import { grantEpoch, isLeased, lookup, runningPlan, workingMode } from "../model/group.js";
 import type { GroupState, State } from "../model/state.js";
+import { epochAhead, withFaults } from "./apply-agents.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withServiceAwaited } from "./new-checks.js";
 
@@ -15,20 +17,23 @@ type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "budget">): boolean {
   const isSpent = budget !== undefined && (group.automaticAtMs ?? []).length >= budget.switches;
   const isRejected = group.proposal !== null && group.proposal.rejected !== null;
-  if (group.failedServices !== undefined) return true;
+  if (group.failedServices !== undefined || epochAhead(group) !== null) return true;
   return group.mode === "hold" || group.failedSites.length > 0 || isRejected || isSpent;
 }
 
 /**
  * Allows decisions again, in the configured mode. Also readmits the sites excluded by a failed failover, clears a
- * rejected proposal, and restores the group's full budget of automatic switches.
+ * rejected proposal, restores the group's full budget of automatic switches, and skips the epochs that its agents have
+ * seen in another cluster.
  */
 export function resume(state: State, command: Of<"resume">): Change {
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
   if (!isResumable(group, config)) return refused(`${command.group} is not on hold and has no failed site`);
-  const { ticket, lastEpoch } = confirmed(group, config);
+  const skipped = withEpochsSkipped(group);
+  const { ticket, lastEpoch } = confirmed(skipped, config);
+  const past = skipped === group ? "" : `; epochs up to ${skipped.lastEpoch} are left out`;
   const failed = [...new Set([...group.failedSites, ...(group.failedServices ?? [])])];
   const forgiven = failed.length === 0 ? "" : `; forgiven: ${failed.join(", ")}`;
   const mode = workingMode(config);
@@ -41,12 +46,22 @@ export function resume(state: State, command: Of<"resume">): Change {
     takeover: _takeover,
     failedServices: _failed,
     ...rest
-  } = withServiceAwaited(state, config, group);
+  } = withServiceAwaited(state, config, skipped);
   return withGroup(
     state,
     { ...rest, ticket, lastEpoch, mode, holdReason: null, proposal: null, failedSites: [] },
-    groupEvent(group, "resume", `${group.id} ${does} again (${command.by})${forgiven}`),
+    groupEvent(group, "resume", `${group.id} ${does} again (${command.by})${forgiven}${past}`),
   );
+}
+
+/** The ticket's own agents may be among those that are ahead, so it needs a new epoch like a restored one. */
+function withEpochsSkipped(group: GroupState): GroupState {
+  const lastEpoch = epochAhead(group);
+  if (lastEpoch === null || runningPlan(group) !== null) return group;
+  const { ticket, agentFaults = [] } = group;
+  const others = agentFaults.filter(({ seen }) => seen === undefined);
+  const unconfirmed = ticket.status === "held" ? { ...ticket, unconfirmed: true } : ticket;
+  return { ...withFaults(group, others), lastEpoch, ticket: unconfirmed };
 }
 
 /**

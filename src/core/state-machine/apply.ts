@@ -9,12 +9,14 @@
  * Invariants: cluster time, indices and epochs only grow; at most one plan of a group runs; at most one site holds a
  * group's ticket, under the epoch of the plan that granted it; a write with a session key is applied at most once.
  */
+
 import type { LogIndex, Term } from "../base/ids.js";
 import type { Command, Envelope } from "../model/command.js";
 import { envelopeFlaw } from "../model/command-shape.js";
 import { type AuditRecord, HISTORY_MAX, type State, type WriteOutcome } from "../model/state.js";
 import { abort } from "./abort.js";
 import { changeAccess } from "./apply-access.js";
+import { agentFaults, agentHost, retire } from "./apply-agents.js";
 import { configure } from "./apply-config.js";
 import { changeData } from "./apply-data.js";
 import { hostsOff, panel, panelEnd } from "./apply-failsafe.js";
@@ -156,6 +158,12 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return panelEnd(state, stamp, command);
     case "hosts_off":
       return hostsOff(state, stamp, command);
+    case "agent_faults":
+      return agentFaults(state, command);
+    case "agent_host":
+      return agentHost(state, command);
+    case "retire":
+      return retire(state, command);
     case "grant":
       return grant(state, stamp, command);
     case "close":

@@ -5,6 +5,7 @@
  * Invariant: one message never both opens and resolves an incident, so its requests may arrive in any order.
  */
 
+import { isCriticalFault } from "../model/agent-faults.js";
 import { PRIMARY_SILENT } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
 import {
@@ -43,8 +44,11 @@ export const BLOCKED: ReadonlySet<string | null> = new Set([
 const CONDITIONS: Readonly<Partial<Record<NotifyEvent, (group: GroupState) => boolean>>> = {
   not_served: ({ notServed }) => notServed !== undefined,
   switch_failed: ({ plan }) => plan?.status !== "done" || plan.kind === "rollback",
-  switch_blocked: ({ notedCode, notReady }) =>
-    BLOCKED.has(notedCode) || notedCode === PRIMARY_UNKNOWN || notReady === PRIMARY_UNKNOWN,
+  switch_blocked: ({ notedCode, notReady, agentFaults = [] }) =>
+    BLOCKED.has(notedCode) ||
+    notedCode === PRIMARY_UNKNOWN ||
+    notReady === PRIMARY_UNKNOWN ||
+    agentFaults.some(isCriticalFault),
   proposal: ({ proposal }) => proposal !== null && proposal.rejected === null,
   on_hold: ({ mode }) => mode === "hold",
   not_ready: ({ notReady }) => notReady !== undefined,

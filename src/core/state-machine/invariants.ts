@@ -5,8 +5,11 @@
  * Each assertion is something that `apply` guarantees for any prior state and any command: `apply` refuses what does
  * not fit in old logs or malformed input, so these never halt a witness here.
  */
+
 import { assert } from "../base/assert.js";
+import { removedHolders } from "../model/agent-faults.js";
 import type { Command } from "../model/command.js";
+import { findGroup } from "../model/config.js";
 import { compareFloors, failsafeOf } from "../model/failsafe.js";
 import { lookup, runningPlan } from "../model/group.js";
 import { votersOf } from "../model/members.js";
@@ -18,11 +21,11 @@ export function assertInvariants(before: State, after: State, command: Command):
   if (before.groups === after.groups) return;
   for (const [id, to] of Object.entries(after.groups)) {
     const from = lookup(before.groups, id);
-    if (from !== undefined && from !== to) assertGroup(from, to, command);
+    if (from !== undefined && from !== to) assertGroup(from, to, command, after.config);
   }
 }
 
-function assertGroup(from: GroupState, to: GroupState, command: Command): void {
+function assertGroup(from: GroupState, to: GroupState, command: Command, config: State["config"]): void {
   const explain = (what: string) => (): string =>
     `${command.kind} of ${to.id}: ${what}; before: ${JSON.stringify([from.ticket, from.plan])}, after: ${JSON.stringify([to.ticket, to.plan])}`;
   assert(from.lastEpoch <= to.lastEpoch, explain("the last epoch went back"));
@@ -41,7 +44,10 @@ function assertGroup(from: GroupState, to: GroupState, command: Command): void {
   );
   assert(isNextStep(from, to), explain("a step was left out, or repeated after its end"));
   assert(isBegunInOrder(from, to), explain("a step began before the one before it had ended"));
-  assert(isLeaseKept(from, to), explain("a lease that may still run was forgotten, or made shorter"));
+  assert(
+    isLeaseKept(from, to, retiredBy(command, from, config)),
+    explain("a lease that may still run was forgotten, or made shorter"),
+  );
   assert(compareFloors(failsafeOf(from).floor, failsafeOf(to).floor) <= 0, explain("the floor went back"));
 }
 
@@ -89,14 +95,32 @@ function hasEnded({ steps }: Plan, at: number): boolean {
   return status === "done" || status === "skipped";
 }
 
+/** The removed agents of which the command says that they have stopped. */
+function retiredBy(command: Command, group: GroupState, config: State["config"]): readonly string[] {
+  const decisions = command.kind === "decide_together" ? command.decisions : [command];
+  const named = decisions.flatMap((one) =>
+    one.kind === "retire" || one.kind === "hosts_off"
+      ? one.agents
+      : (one.kind === "decide" && one.hostsOff) || [],
+  );
+  const configured = config === null || named.length === 0 ? undefined : findGroup(config, group.id);
+  return configured === undefined
+    ? []
+    : removedHolders(configured, group).filter((one) => named.includes(one));
+}
+
 /** While the ticket stays at its site, the state keeps every possible lease holder and the longest wait for expiry. */
-function isLeaseKept({ ticket: from }: GroupState, { ticket: to }: GroupState): boolean {
+function isLeaseKept(
+  { ticket: from }: GroupState,
+  { ticket: to }: GroupState,
+  retired: readonly string[],
+): boolean {
   if (from.lease === undefined || from.site !== to.site) return true;
   const { agents, waitMs } = from.lease;
   return (
     to.lease !== undefined &&
     to.lease.waitMs >= waitMs &&
-    agents.every((one) => to.lease?.agents.includes(one))
+    agents.every((one) => to.lease?.agents.includes(one) || retired.includes(one))
   );
 }
 

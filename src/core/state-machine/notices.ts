@@ -5,6 +5,7 @@
  * Invariant: an outbox is bounded, and counts every event that it was given, in a notice or as omitted.
  */
 
+import { isCriticalFault } from "../model/agent-faults.js";
 import type { Command } from "../model/command.js";
 import { lookup } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
@@ -32,6 +33,7 @@ import {
 import { PRIMARY_UNKNOWN, PRIMARY_UNKNOWN_VERSION } from "../model/readiness.js";
 import type { State } from "../model/state.js";
 import { formerVoters } from "../model/takeover.js";
+import { faultText, newFaults } from "./apply-agents.js";
 import type { AuditEvent, Stamp } from "./change.js";
 import { countChange } from "./flapping.js";
 import { BLOCKED, endedIncidents } from "./incidents.js";
@@ -51,7 +53,7 @@ const EVENT_OF_RECORD: Readonly<Record<string, NotifyEvent>> = {
   resume: "resumed",
 };
 
-export type Occurrence = Pick<Notice, "event" | "subject" | "group" | "text" | "switch">;
+export type Occurrence = Pick<Notice, "event" | "subject" | "group" | "text" | "switch" | "cause">;
 
 /** `after`, plus the notices for the command that produced it from `before` and wrote these audit `events`. */
 export function withNotices(
@@ -63,11 +65,14 @@ export function withNotices(
 ): State {
   const state = before.config === after.config ? after : withoutRemovedReceivers(after);
   if (state.config?.notify === undefined) return state;
-  const occurrences = events.flatMap((event) =>
-    event.kind === "witness" || event.kind === "member"
-      ? ofWitness(before, command, event)
-      : ofGroup(state, command, event),
-  );
+  const occurrences =
+    command.kind === "agent_faults"
+      ? ofAgents(before, command)
+      : events.flatMap((event) =>
+          event.kind === "witness" || event.kind === "member"
+            ? ofWitness(before, command, event)
+            : ofGroup(state, command, event),
+        );
   return withResolvesDue(withOccurrences(state, stamp, occurrences), stamp);
 }
 
@@ -126,6 +131,23 @@ function ofWitness(before: State, command: Command, { message: text }: AuditEven
   // A new witness is also stale, until its first view arrives.
   const wasLost = record?.stale === true && Object.keys(record.observations).length > 0;
   return wasLost ? [{ event: "witness_back", ...told }] : [];
+}
+
+/** The lesser faults are reported as a change of readiness. */
+function ofAgents(
+  before: State,
+  { group, faults }: Extract<Command, { kind: "agent_faults" }>,
+): Occurrence[] {
+  return newFaults(lookup(before.groups, group)?.agentFaults ?? [], faults)
+    .filter(isCriticalFault)
+    .map((fault) => ({
+      event: "switch_blocked",
+      subject: group,
+      group,
+      text: faultText(group, fault),
+      switch: null,
+      cause: fault.code,
+    }));
 }
 
 function ofGroup(state: State, command: Command, { kind, group: id, message }: AuditEvent): Occurrence[] {

@@ -38,6 +38,7 @@ import {
   type Ticket,
   type WitnessRecord,
 } from "../model/state.js";
+import { restoredHosts } from "./apply-agents.js";
 import { withRestoredPanels } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import type { AuditEvent } from "./change.js";
@@ -142,6 +143,7 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
   );
   return {
     ...inFiles,
+    ...restoredHosts(state),
     // A backup may be older than the failsafe although the old cluster was not, and an older release would not wait.
     ...(hasAgents && logVersionOf(state) < FAILSAFE_VERSION ? { logVersion: FAILSAFE_VERSION } : {}),
     appliedIndex: index,

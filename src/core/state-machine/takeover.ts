@@ -1,11 +1,14 @@
 /** The first state after a takeover (model/takeover.ts), and how groups and witnesses return to normal from it. */
+
 import { logIndex, type NodeId, nodeId, type SiteId, type Term, term, type WitnessId } from "../base/ids.js";
+import type { AgentFault } from "../model/agent-faults.js";
 import { type ClusterConfig, findGroup, type WitnessConfig } from "../model/config.js";
 import { lookup, workingMode } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
 import { type Member, memberOf, witnessConfigOf } from "../model/members.js";
 import type { GroupState, State } from "../model/state.js";
 import { formerVoters, TAKEOVER_VERSION } from "../model/takeover.js";
+import { withStrays } from "./apply-agents.js";
 import { withHostsOff } from "./apply-failsafe.js";
 import { restoredState, SKIPPED_EPOCHS, SKIPPED_INDICES, SKIPPED_NODE_IDS } from "./restore.js";
 
@@ -29,6 +32,8 @@ export interface TakeoverOptions {
   readonly staysAt: ReadonlyMap<string, SiteId>;
   /** The agents whose hosts the operator has powered off. */
   readonly hostsOff: readonly string[];
+  /** By group: the agents that serve it, and that the state does not know. */
+  readonly strays?: ReadonlyMap<string, readonly AgentFault[]>;
   readonly by: string;
   readonly wallMs: number;
 }
@@ -98,7 +103,7 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
       configVersion: config.version,
     },
   };
-  return withHostsOff(taken, { index }, options.hostsOff);
+  return withStrays(withHostsOff(taken, { index }, options.hostsOff), options.strays ?? new Map());
 }
 
 /**

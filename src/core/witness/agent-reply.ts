@@ -42,9 +42,44 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
     ...stopField(isHolder ? (ticket.lease?.stopMs ?? stopMsOf(config)) : stopMsOf(config)),
     ...floor,
     ...(isUngated && { ungated: true }),
+    ...(ticket.lease !== undefined && ticket.ungated === undefined && { gated: true }),
     ...(isHolder && failsafe?.panel !== undefined ? { panel: failsafe.panel } : {}),
     ...(config.data && { data: dataReply(current, config, agent) }),
   };
+}
+
+/** The reply to a copy of the agent: it holds nothing, runs nothing, and does not follow the source's database. */
+export function replyToCopy(state: State, agent: string, group: string): AgentGroupReply {
+  const { panel: _, data, ...reply } = replyTo(state, agent, group);
+  const unled = data && {
+    data: { isSynchronous: data.isSynchronous, isLeaving: false, isOnHold: data.isOnHold },
+  };
+  return { ...reply, held: null, coming: null, orders: [], ...unled };
+}
+
+/**
+ * What a witness without a leader tells an agent that bypasses a gate which the log says must be in effect (H6). Its
+ * state may be old, but no later one allows the bypass again.
+ */
+export function repliesWithoutLeader(
+  state: State,
+  { agent, groups }: AgentReport,
+): readonly AgentGroupReply[] {
+  return groups.flatMap(({ group, ungated, serving, renew }) => {
+    const config = ungated && state.config !== null ? findGroup(state.config, group) : undefined;
+    if (config === undefined || serving !== null || renew !== null) return [];
+    const isListed = config.sites.some(({ site }) => agentsAt(config, site).includes(agent));
+    const { panel: _, ...reply } = replyTo(state, agent, group);
+    const hasTicket = reply.primary !== null || reply.over > NONE;
+    return isListed && hasTicket && reply.ungated !== true ? [{ ...reply, coming: null, orders: [] }] : [];
+  });
+}
+
+/** The agents that the group lists at sites other than this agent's. */
+export function peersOf({ config }: State, agent: string, id: string): readonly string[] {
+  const group = config === null ? undefined : findGroup(config, id);
+  const bySite = group?.sites.map(({ site }) => agentsAt(group, site)) ?? [];
+  return bySite.filter((agents) => !agents.includes(agent)).flat();
 }
 
 function dataReply(state: GroupState, config: GroupConfig, agent: string): DataReply {

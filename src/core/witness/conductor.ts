@@ -13,6 +13,7 @@ import { assert } from "../base/assert.js";
 import type { Term, WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import { type DataWatch, judgeGroup } from "../health/health.js";
+import { straysOf } from "../model/agent-faults.js";
 import { type Command, groupOfCommand, isMemberCommand } from "../model/command.js";
 import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
@@ -60,7 +61,7 @@ type Context = Pick<
 interface Parts {
   readonly views: Views;
   readonly tickets: Pick<Tickets, "judge" | "asking" | "reportOf">;
-  readonly panels: Pick<Panels, "running" | "isSilent" | "mayLeave">;
+  readonly panels: Pick<Panels, "running" | "hasStray" | "isSilent" | "mayLeave">;
   readonly newSite: Pick<NewSiteWatch, "judge">;
   readonly data: Pick<DataWatch, "judgeGrant" | "awaited">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
@@ -415,13 +416,15 @@ export class Conductor {
     const { monoMs } = this.context.moment;
     const leadingMs = monoMs - (this.leadingSince?.monoMs ?? monoMs);
     const propose = (command: Command): void => this.advance(input, command);
-    const agents = this.parts.tickets.judge(
+    const { tickets, panels, data } = this.parts;
+    const holders = tickets.judge(
       group,
       input.state,
       plan,
-      () => this.parts.panels.running(input.state).length > 0,
-      this.parts.data,
+      () => panels.running(input.state).length > 0,
+      data,
     );
+    const agents = { ...holders, fenced: () => (panels.hasStray(input.state) ? null : holders.fenced()) };
     const seen = { ...input, agents, newSite: this.parts.newSite.judge(input, plan) };
     const turns = turnsOf(this.context.state, config, plan);
     const ended = this.outcomeOf(plan);
@@ -507,7 +510,8 @@ export class Conductor {
     const isBlocked =
       state.ticket.lease?.agents.some(this.parts.panels.isSilent) === true || hasUnknownPanels(state);
     const why =
-      isBlocked && this.parts.panels.running(state).length > 0 ? whyPanelsRun(input, plan.to) : null;
+      straysOf(state)[0]?.message ??
+      (isBlocked && this.parts.panels.running(state).length > 0 ? whyPanelsRun(input, plan.to) : null);
     if (why === null) return;
     const message = `the ${plan.kind} to ${plan.to} is waiting: ${why}`;
     this.context.propose(`group ${group.id}`, {

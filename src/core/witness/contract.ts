@@ -168,6 +168,8 @@ export type Input =
   | { readonly kind: "request"; readonly id: string; readonly request: AdminRequest | ExerciseRequest }
   /** From an agent that is connected here. Its name is not authenticated. */
   | { readonly kind: "agent_report"; readonly report: AgentReport }
+  /** A connection in the name of a configured agent was refused. `why` includes the remedy. */
+  | { readonly kind: "agent_refused"; readonly agent: string; readonly why: string }
   /** The client disconnected and no longer needs a response. */
   | { readonly kind: "abandoned"; readonly id: string }
   /** The process was asked to stop: a leader hands over first. Answered by `halt`. */

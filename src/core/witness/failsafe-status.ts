@@ -175,8 +175,23 @@ function whoIsAwaited(known: Known): string | null {
   return `no site may serve while agents may still be serving for an earlier cluster: ${remedies.join("; ")}`;
 }
 
-/** By the replicated state. An agent that reports itself down is not silent. */
-function isSilent({ cluster, group, verdicts }: Known, agent: string): boolean {
+/** The input with the agents' silence as the log has it, for a witness that does not lead. */
+export function withLoggedSilence(cluster: State, input: PolicyInput): PolicyInput {
+  const partners = input.partners?.map((one) => withLoggedSilence(cluster, one));
+  return {
+    ...input,
+    ...(partners && { partners }),
+    isSilent: (agent) => isSilent({ ...input, cluster }, agent),
+  };
+}
+
+/** By the replicated state. An agent that reports itself down is not silent, and nobody watches a removed one. */
+function isSilent(
+  { cluster, group, verdicts }: Pick<Known, "cluster" | "group" | "verdicts">,
+  agent: string,
+): boolean {
+  if (!group.sites.some(({ site }) => agentsAt(group, site).includes(agent)))
+    return group.fence.kind === "agent";
   return verdicts.some(({ site, targets }) => {
     const key = targetKey(group.id, site, agentTarget(agent));
     const isDefinite = (witness: string): boolean =>

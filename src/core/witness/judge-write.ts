@@ -4,6 +4,7 @@
  * The leader validates the write against what it currently knows; `apply` validates the command again at its position
  * in the log.
  */
+
 import { assertNever } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
 import {
@@ -17,6 +18,7 @@ import {
   unknownGroupText,
   type WriteRequest,
 } from "../model/admin.js";
+import { AGENT_FAULTS_VERSION, removedHolders, straysOf } from "../model/agent-faults.js";
 import type { Command } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
 import { FAILSAFE_VERSION, hasUnknownPanels } from "../model/failsafe.js";
@@ -35,8 +37,10 @@ import {
 } from "../policy/policy.js";
 import { abortRefusal } from "../state-machine/abort.js";
 import { newConfigRefusal } from "../state-machine/apply-config.js";
+import { withHostsOff } from "../state-machine/apply-failsafe.js";
 import { isResumable } from "../state-machine/apply-group.js";
 import { adoptRefusal, changeRefusal } from "../state-machine/config-versions.js";
+import { withLoggedSilence } from "./failsafe-status.js";
 import { judgeRejoin } from "./judge-rejoin.js";
 import type { Panels } from "./panels.js";
 import { decideCommand, leavesDownSite, type Present, policyInputOf } from "./policy-input.js";
@@ -83,8 +87,9 @@ export function previewPlan(
   asked: { readonly group: string; readonly to: SiteId },
   hearing?: Hearing,
 ): PlanPreview | null {
-  const input = policyInputOf(state, asked.group, { witnesses, nowMs });
-  if (input === null) return null;
+  const logged = policyInputOf(state, asked.group, { witnesses, nowMs });
+  if (logged === null) return null;
+  const input = withLoggedSilence(state, logged);
   const { to } = asked;
   const refusalOf = (judged: ReturnType<typeof judgeSwitchover>): PlanPreview["refusal"] =>
     judged.kind === "ok" ? null : { code: judged.code, message: judged.message, remedy: judged.remedy };
@@ -111,7 +116,7 @@ export function previewPlan(
     group: asked.group,
     to,
     refusal: refusalOf(judgeSwitchover(input, to)),
-    readiness: readinessOf({ ...state, witnesses }, input, hearing),
+    readiness: readinessOf({ ...state, witnesses }, logged, hearing),
     ...own,
     ...(drainsDownSite ? { drainsDownSite } : {}),
     ...(together.length === 0 ? {} : { together }),
@@ -146,6 +151,11 @@ function isWaitingFor(state: GroupState, to: SiteId): boolean {
   return state.ticket.status === "held" && state.ticket.site === to && hasUnknownPanels(state);
 }
 
+/** A removed agent or a stray: declaring it off needs no switch. */
+function isUnlisted({ group, state }: PolicyInput, agent: string): boolean {
+  return removedHolders(group, state).includes(agent) || straysOf(state).some((one) => one.agent === agent);
+}
+
 /** `known.witnesses`: their records, minus anything this leader cannot confirm is current. `nowMs`: cluster time. */
 export function validateGroupWrite(
   state: State,
@@ -156,8 +166,7 @@ export function validateGroupWrite(
   nowMs: number,
   write: GroupWrite,
 ): Command | Refusal {
-  const isOff = write.kind === "switchover" && write.primaryOff === true;
-  const isSilent = (agent: string): boolean => !isOff && panels?.isSilent(agent) === true;
+  const isSilent = (agent: string): boolean => panels?.isSilent(agent) === true;
   const input = policyInputOf(state, write.group, { ...known, nowMs, isSilent });
   if (input === null) return unknownGroup(state.config, write.group);
   const { group, state: current } = input;
@@ -178,6 +187,7 @@ export function validateGroupWrite(
     case "rejoin":
       return judgeRejoin(current, lookup(known.hearing?.data ?? {}, group.id), write);
     case "switchover": {
+      const isOff = write.primaryOff === true;
       const members = [input, ...(input.partners ?? [])];
       const hostsOff = isOff
         ? [...new Set(members.flatMap((one) => panels?.silentHosts(one) ?? []))]
@@ -186,7 +196,13 @@ export function validateGroupWrite(
         return refusePrimaryOff(state, group.id);
       if (hostsOff !== undefined && isWaitingFor(current, write.to))
         return { kind: "hosts_off", agents: hostsOff, by };
-      const judged = judgeSwitchover(input, write.to, write.despiteChecks);
+      const unlisted = hostsOff?.filter((agent) => members.some((one) => isUnlisted(one, agent))) ?? [];
+      const isAtPrimary = current.ticket.site === write.to && logVersionOf(state) >= AGENT_FAULTS_VERSION;
+      if (isAtPrimary && unlisted.length > 0) return { kind: "hosts_off", agents: unlisted, by };
+      const afterOff = hostsOff && withHostsOff(state, { index: state.appliedIndex }, hostsOff);
+      const vouched =
+        afterOff && policyInputOf(afterOff, group.id, { ...known, nowMs, isSilent: () => false });
+      const judged = judgeSwitchover(vouched ?? input, write.to, write.despiteChecks);
       if (judged.kind === "refused") return refuse(judged.code, judged.message);
       const asked = write.reason === "" ? `asked for by ${by}` : `${write.reason} (asked for by ${by})`;
       const moveOf = ({ from, evidence, despite }: Omit<typeof judged, "kind">, why: string): Move => {

@@ -5,7 +5,7 @@ import { majority, type TargetKey, targetKey } from "../model/config.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../model/lease.js";
 import type { Plan } from "../model/state.js";
 import type { NewSiteJudge } from "../plan/plan.js";
-import { hasOtherCandidate, type PolicyInput, whyUnfit } from "../policy/policy.js";
+import { hasOtherCandidate, type PolicyInput, whyFenceWaits, whyUnfit } from "../policy/policy.js";
 import type { Tickets } from "./tickets.js";
 import type { WitnessContext } from "./witness-context.js";
 
@@ -53,6 +53,12 @@ export class NewSiteWatch {
         [input, ...(input.partners ?? [])].every(
           (one) => plan.from !== null && whyUnfit(one, plan.from) === null,
         ),
+      whyFenceWaits: () => {
+        const movers = [input, ...(input.partners ?? [])].filter(
+          ({ state }) => state.ticket.site !== plan.to,
+        );
+        return whyFenceWaits({ ...input, merged: movers });
+      },
     };
   }
 

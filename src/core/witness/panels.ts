@@ -5,6 +5,7 @@
  * Safety does not depend on who is in a panel. The choice serves availability: a silent member would make the panel
  * useless to the holder, and could not end it for a failover.
  */
+import { straysOf } from "../model/agent-faults.js";
 import { findGroup, type GroupConfig, majority, riseMsOf } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
 import {
@@ -36,6 +37,12 @@ export interface Contacts {
   readonly leadingSinceMonoMs: number | null;
 }
 
+/** What the leader knows of processes that are outside every ticket. */
+export interface Strays {
+  hasStray(state: GroupState): boolean;
+  isCopyReporting(name: string): boolean;
+}
+
 /** No new panel is committed while this many former ones have not ended, which bounds the state. */
 const FORMER_MAX = 16;
 /** The panel stays as it is, because the leader does not know enough yet. */
@@ -44,6 +51,7 @@ const UNCHANGED = "unchanged";
 export class Panels {
   private readonly context: Context;
   private readonly contacts: Contacts;
+  private readonly strays: Strays;
   private updatedAtMonoMs = Number.NEGATIVE_INFINITY;
   /** By group: when this leader first wanted to act on the verdict with that cluster time. */
   private readonly verdictsSeen = new Map<
@@ -51,8 +59,9 @@ export class Panels {
     { readonly sinceMs: number | null; readonly atMonoMs: number }
   >();
 
-  constructor(context: Context, contacts: Contacts) {
+  constructor(context: Context, contacts: Contacts, strays: Strays) {
     this.context = context;
+    this.strays = strays;
     this.contacts = contacts;
   }
 
@@ -65,7 +74,9 @@ export class Panels {
       contacts.contactOf(agent)?.arrivedAtMonoMs ?? 0,
       contacts.leadingSinceMonoMs ?? awakeMs,
     );
-    return awakeMs - heardMs > grantorWaitMs(terms) + terms.renewEveryMs;
+    return (
+      awakeMs - heardMs > grantorWaitMs(terms) + terms.renewEveryMs && !this.strays.isCopyReporting(agent)
+    );
   };
 
   /** The former panels of the group that may still be in use. */
@@ -87,8 +98,13 @@ export class Panels {
       (one) =>
         !hasEnded(one, state, group, evidence) ||
         (coming !== undefined && !hasEnded(one, state, coming, { ...evidence, waitMs })) ||
-        this.mayBeRenamed(state, group),
+        this.mayBeRenamed(state, group) ||
+        (one.members === null && this.hasStray(state)),
     );
+  }
+
+  hasStray(state: GroupState): boolean {
+    return this.strays.hasStray(state);
   }
 
   /**
@@ -144,6 +160,12 @@ export class Panels {
     if (panel === null && isLeaving && holdersOf(group, state.ticket).some(this.isSilent)) return;
     // The floor rises before the first panel, so that a member never looks like an agent that has heard of none.
     this.propose(state, compareFloors(floor, NO_FLOOR) === 0 ? null : wanted);
+  }
+
+  /** Gives the panel a new number, which only the present holders learn. */
+  renumber(group: GroupConfig, state: GroupState): void {
+    const wanted = this.wanted(group, state);
+    if (wanted !== UNCHANGED && failsafeOf(state).former.length < FORMER_MAX) this.propose(state, wanted);
   }
 
   /** Proposes that panel in place of the current one; null: none. */
@@ -204,7 +226,8 @@ export class Panels {
   silentHosts({ group, state }: PolicyInput): readonly string[] {
     const groups = hasUnknownPanels(state) ? [group, this.comingGroup(state) ?? group] : [];
     const all = groups.flatMap((one) => one.sites.flatMap(({ site }) => agentsAt(one, site)));
-    return [...new Set([...(state.ticket.lease?.agents ?? []), ...all])].filter(this.isSilent);
+    const strays = straysOf(state).map(({ agent }) => agent);
+    return [...new Set([...(state.ticket.lease?.agents ?? []), ...all, ...strays])].filter(this.isSilent);
   }
 
   /**

@@ -5,6 +5,7 @@
  * Four questions: would the primary's failure be noticed, would the policy move the group, would it still if the
  * primary's whole site went dark, and could a surviving witness then carry out the steps?
  */
+
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { type GroupConfig, majority } from "../model/config.js";
 import type { Hearing } from "../model/failsafe-status.js";
@@ -38,6 +39,7 @@ import {
   whenHoldEnds,
   whyServingUnclear,
 } from "../policy/policy.js";
+import { agentFaultsOf, awaitedAgents } from "./agent-readiness.js";
 import { failsafeReadiness } from "./failsafe-status.js";
 import { monitorReadiness } from "./monitors.js";
 import { whyUnnoticed } from "./noticing.js";
@@ -79,14 +81,17 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
   const [rejoin] =
     to !== null ? [] : [input, ...partners].flatMap((one) => expectedRejoin(one, preflight.warnings) ?? []);
   const asRejoin = rejoin === undefined ? {} : { message: rejoin, passes: true };
+  const faults = agentFaultsOf(input);
+  const isTold = hindrance === null || faults.some(({ message }) => hindrance.message.includes(message));
   const found: Found[] = [
+    ...faults.map((one) => ({ ...one, passes: false })),
     ...(unnoticed === null ? [] : [{ ...unnoticed, witnesses: [], passes: isBrief }]),
     // Only the first obstacle is sent to people, and a wrong route is likeliest while a lost site is still down.
-    ...preflight.obstacles.filter(isRouteFinding),
+    ...preflight.obstacles.filter(isFinding),
     ...(current.mode === "hold" ? [onHold(input)] : []),
-    ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [], ...asRejoin }]),
+    ...(isTold ? [] : [{ ...hindrance, witnesses: [], ...asRejoin }]),
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
-    ...preflight.obstacles.filter((one) => !isRouteFinding(one)),
+    ...preflight.obstacles.filter((one) => !isFinding(one)),
     ...partners.flatMap((partner) =>
       evaluatePreflights(state, partner, to, able).obstacles.map((one) => ({
         ...one,
@@ -96,6 +101,7 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
     ...withoutSite(state, input, primary, unseen, left),
     ...withoutDisks(state, input, primary, left),
     ...monitors.obstacles.map((one) => ({ ...one, passes: false })),
+    ...awaitedAgents(state, input),
     // Without a site to take over, silent standbys are reported already.
     ...(to === null ? [] : failsafe.obstacles.map((one) => ({ ...one, passes: false }))),
   ];
@@ -144,12 +150,13 @@ function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Rea
           code: "plan_running",
           message: plan === null ? "a switch is about to begin" : `a switch to ${plan.to} is under way`,
         };
+  const faults = agentFaultsOf(input);
   return {
-    state: action === "stay" && (noteworthy || why === "hold") ? "not_ready" : "pending",
+    state: action === "stay" && (noteworthy || why === "hold" || faults.length > 0) ? "not_ready" : "pending",
     to: null,
     needsApproval: false,
     outage: null,
-    obstacles: [{ ...obstacle, witnesses: [] }],
+    obstacles: [...faults, { ...obstacle, witnesses: [] }],
     warnings: [],
   };
 }
@@ -159,6 +166,11 @@ function coldStandby({ group, state }: PolicyInput, to: SiteId | null): Obstacle
   const past = state.failedServices?.includes(to) ? ", where it failed last time" : "";
   const message = `no check can show that the service would start at ${to}${past}: try it with \`pointsman drill ${group.id}\``;
   return [{ code: "cold_standby", message, witnesses: [] }];
+}
+
+/** It stops no step, and still makes the group not ready, so that people hear of it. */
+function isFinding(fault: Pick<Fault, "code">): boolean {
+  return isRouteFinding(fault) || fault.code === "agent_refused";
 }
 
 function lasting(code: string, message: string): Found {
@@ -267,7 +279,7 @@ function evaluatePreflights(
       const { code, message } = fault;
       const isForAll = fault.stops === "any_witness" || unhindered.length === 0;
       const isObstacle = stops(fault) && (isForAll || usesUpAttempts(group, fault, stopping));
-      const into = isObstacle || isRouteFinding(fault) ? obstacles : warnings;
+      const into = isObstacle || isFinding(fault) ? obstacles : warnings;
       into.set(message, { code, message, witnesses: [...(into.get(message)?.witnesses ?? []), id] });
     }
   const found = [...obstacles.values()].map((one) => ({ ...one, passes: false }));

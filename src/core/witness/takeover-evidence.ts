@@ -1,12 +1,17 @@
 /** What a witness without a leader can find out by itself before a takeover. */
+
 import type { SiteId } from "../base/ids.js";
 import type { Detector } from "../health/health.js";
 import type { AgentReport } from "../model/agent.js";
+import type { AgentFault } from "../model/agent-faults.js";
 import { lookup } from "../model/group.js";
+import { knownAgents } from "../model/known-agents.js";
 import { agentsAt } from "../model/lease.js";
 import type { State, WitnessRecord } from "../model/state.js";
 import { isUpForAll, type PolicyInput } from "../policy/policy.js";
 import type { TakeoverOptions } from "../state-machine/takeover.js";
+import { strayFault } from "./agent-faults.js";
+import { addressOf } from "./agent-processes.js";
 import type { PreflightSchedule } from "./preflights.js";
 import type { WitnessContext } from "./witness-context.js";
 
@@ -42,6 +47,22 @@ export function servingSites(inputs: readonly PolicyInput[], reports: Reports): 
       if (isUpForAll(input, site) && [input, ...(input.partners ?? [])].some((one) => isServing(one, site)))
         sites.set(input.group.id, site);
   return sites;
+}
+
+/** By group: the agents that serve it, and that were added after `known` ends. */
+export function unknownServers(known: State, reports: Reports): ReadonlyMap<string, readonly AgentFault[]> {
+  const agents = knownAgents(known);
+  const strangers = [...reports.values()].filter(({ agent }) => !agents.has(agent));
+  return new Map(
+    Object.values(known.groups).map((state) => [
+      state.id,
+      strangers
+        .filter(({ groups }) => groups.some(({ group, serving }) => group === state.id && serving !== null))
+        .map((report) =>
+          strayFault({ agent: report.agent, address: addressOf(report) }, report.agent, state),
+        ),
+    ]),
+  );
 }
 
 /** Preflight faults of a name that does not say what the log says. */

@@ -9,10 +9,12 @@ import type { SiteId } from "../base/ids.js";
 import { shortened } from "../base/shortened.js";
 import type { Detector } from "../health/health.js";
 import { type AdminResponse, type Refusal, refuse } from "../model/admin.js";
+import { straysOf } from "../model/agent-faults.js";
 import type { ClusterConfig } from "../model/config.js";
 import { lossClause } from "../model/data-text.js";
 import { hasUnknownPanels } from "../model/failsafe.js";
 import { currentStep, lookup, runningPlan } from "../model/group.js";
+import { knownAgents } from "../model/known-agents.js";
 import { agentsAt, grantorWaitMs } from "../model/lease.js";
 import { memberOf, votersOf } from "../model/members.js";
 import type { State } from "../model/state.js";
@@ -29,7 +31,7 @@ import type { Panels } from "./panels.js";
 import { decideCommand, policyInputOf } from "./policy-input.js";
 import type { PreflightSchedule } from "./preflights.js";
 import type { RollCall } from "./roll-call.js";
-import { ownRecord, servingSites, signsOfLaterSwitches } from "./takeover-evidence.js";
+import { ownRecord, servingSites, signsOfLaterSwitches, unknownServers } from "./takeover-evidence.js";
 import type { Tickets } from "./tickets.js";
 import type { WitnessContext } from "./witness-context.js";
 
@@ -91,13 +93,23 @@ export class TakeoverHandler {
     const { rollCall, detector, preflights } = this.parts;
     const { reports } = rollCall;
     const { epochsAhead, outdated } = signsOfLaterSwitches(known, reports, preflights);
-    const own = { self, highestNode: rollCall.highestNode, disk: raft.disk, term: raft.status().term };
+    const strays = unknownServers(known, reports);
+    const own = {
+      self,
+      highestNode: rollCall.highestNode,
+      disk: raft.disk,
+      term: raft.status().term,
+      strays,
+    };
     const firstState = (staysAt: ReadonlyMap<string, SiteId>, hostsOff: readonly string[]): State =>
       takenOver(known, config, { ...own, epochsAhead, outdated, staysAt, hostsOff, by: request.by, wallMs });
     const witnesses = { [self]: ownRecord(this.context, detector) };
     const staysAt = servingSites(this.inputsOf({ ...firstState(new Map(), []), witnesses }), reports);
     const inputs = this.inputsOf({ ...firstState(staysAt, []), witnesses });
-    const groups = inputs.map((input) => ({ group: input.group.id, ...preview(input, request) }));
+    const groups = inputs.map((input) => ({
+      group: input.group.id,
+      ...withStrangers(preview(input, request), input.group.id, known, reports),
+    }));
     // The lost majority may be alive, and would be superseded for nothing.
     if (groups.length > 0 && groups.every(({ stage }) => stage === "blocked"))
       return refusal(
@@ -163,7 +175,10 @@ export class TakeoverHandler {
     const waiting = members.find((one) => hasUnknownPanels(one.state));
     if (waiting !== undefined) {
       const { former = [] } = waiting.state.failsafe ?? {};
-      const agents = needed.agents.filter((agent) => former.some(({ off }) => !off?.includes(agent)));
+      const isStray = (agent: string): boolean => straysOf(waiting.state).some((one) => one.agent === agent);
+      const agents = needed.agents.filter(
+        (agent) => isStray(agent) || former.some(({ off }) => !off?.includes(agent)),
+      );
       if (agents.length > 0 && !this.context.isProposed("hosts_off"))
         this.context.propose("hosts_off", { kind: "hosts_off", agents, by });
       const message =
@@ -192,7 +207,8 @@ export class TakeoverHandler {
       const { group, state } = input;
       if (state.takeover === undefined) continue;
       const listed = group.sites.flatMap(({ site }) => agentsAt(group, site));
-      for (const agent of [...listed, ...(state.ticket.lease?.agents ?? [])])
+      const strays = straysOf(state).map(({ agent }) => agent);
+      for (const agent of [...listed, ...(state.ticket.lease?.agents ?? []), ...strays])
         if (isSilent(agent)) agents.add(agent);
       if (group.fence.kind === "agent") continue;
       for (const { site } of group.sites) if (site !== to && !isUpForAll(input, site)) sites.add(site);
@@ -241,6 +257,26 @@ function notVouchedFor(needed: TakeoverConfirmation, confirmed: TakeoverConfirma
   return missing.length === 0
     ? null
     : `${missing.join(", ")} fell silent after you confirmed: repeat the command`;
+}
+
+/** Names the agents that were added after this witness's log ends. They cannot serve until they are added again. */
+function withStrangers(
+  { stage, message }: Outcome,
+  group: string,
+  known: State,
+  reports: RollCall["reports"],
+): Outcome {
+  const agents = knownAgents(known);
+  const strangers = [...reports.values()]
+    .filter(({ agent, groups }) => !agents.has(agent) && groups.some((one) => one.group === group))
+    .map(({ agent }) => agent);
+  if (strangers.length === 0) return { stage, message };
+  const remedy =
+    stage === "blocked"
+      ? "if the site cannot serve without it, recover with today's configuration instead (docs/incidents/restore.md)"
+      : "its gate is shut first, so add it again afterwards";
+  const unknown = `agent ${shortened(strangers, GROUPS_MAX)} runs, but is not in this witness's configuration`;
+  return { stage, message: `${message}; ${unknown}: ${remedy}` };
 }
 
 function preview(input: PolicyInput, request: TakeoverRequest): Outcome {

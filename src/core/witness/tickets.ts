@@ -11,6 +11,7 @@
  * tick is added to every stored time. The clock stops while the machine sleeps, because the length of a sleep cannot be
  * known: sleeping makes a wait longer, never shorter.
  */
+
 import { assert } from "../base/assert.js";
 import type { LogIndex, WitnessId } from "../base/ids.js";
 import type { DataWatch } from "../health/health.js";
@@ -21,6 +22,7 @@ import type {
   AgentReport,
   LeaseRequest,
 } from "../model/agent.js";
+import { standingOf } from "../model/agent-faults.js";
 import { AgentPace } from "../model/agent-pace.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { mayBeWritable, type SourceReading } from "../model/data.js";
@@ -36,12 +38,12 @@ import {
 } from "../model/lease.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../model/state.js";
 import type { AgentsJudge } from "../plan/plan.js";
-import { groupsOf, hardwareOfHolders, mayHold, replyTo } from "./agent-reply.js";
+import { groupsOf, hardwareOfHolders, mayHold, peersOf, replyTo } from "./agent-reply.js";
 import { agentsOutcome, done } from "./agent-steps.js";
 import type { AgentContact } from "./panel-ends.js";
 import type { WitnessContext } from "./witness-context.js";
 
-type Context = Pick<WitnessContext, "state" | "awakeMs" | "timings" | "emit" | "send" | "readIndex" | "warn">;
+type Context = Pick<WitnessContext, "state" | "awakeMs" | "timings" | "emit" | "send" | "readIndex">;
 
 /** The witness through which an agent is reached; null: this one, over the agent's own stream. */
 type Relay = WitnessId | null;
@@ -64,8 +66,6 @@ interface AgentRecord extends AgentContact {
   /** The state has changed since in a way that concerns the agent. */
   isReplyDue: boolean;
   readonly pace: AgentPace;
-  /** The times of recent incarnation changes. */
-  restarts: readonly number[];
 }
 
 /** A lease that this leader granted. The ticket determines its duration, which a new configuration can only extend. */
@@ -93,9 +93,6 @@ const ROUNDS_PER_TICK = 3;
 const ROUND_TICKS = 10;
 /** Number of incarnations remembered per agent. No report is delayed across more restarts than that. */
 const INCARNATIONS_MAX = 8;
-/** This many incarnation changes within the window below mean that two processes share the agent's name. */
-const DUPLICATE_AGENT_RESTARTS = 6;
-const DUPLICATE_AGENT_WINDOW_MS = 10_000;
 /** A relay that has delivered nothing for this long is no longer used. */
 const RELAY_MS = 10_000;
 /** A gap of more than this many intervals between two reports interrupts steady contact. */
@@ -156,6 +153,20 @@ export class Tickets {
     return this.agents.get(agent);
   }
 
+  forget(agent: string): void {
+    this.agents.delete(agent);
+  }
+
+  /** Answers a report that does not count, and so leaves no record. */
+  answerAside(
+    { agent, incarnation, seq }: AgentReport,
+    groups: readonly AgentGroupReply[],
+    relay: Relay,
+  ): void {
+    const { terms } = this;
+    this.send({ agent, incarnation, seq, index: this.context.state.appliedIndex, terms, groups }, [relay]);
+  }
+
   /** No input since the last tick is later than this. */
   private get afterTickMonoMs(): number {
     return this.context.awakeMs + this.context.timings.tickMs;
@@ -203,31 +214,16 @@ export class Tickets {
       lastReply: "",
       isReplyDue: false,
       pace: new AgentPace(),
-      restarts: [],
     };
     this.agents.set(report.agent, record);
     return record;
   }
 
-  /**
-   * The incarnation changed. One late report from a former one is harmless, but alternating ones mean two processes.
-   */
-  private onRestarted(record: AgentRecord, { agent, incarnation }: AgentReport): void {
-    const { awakeMs } = this.context;
+  private onRestarted(record: AgentRecord, { incarnation }: AgentReport): void {
     record.firstAtMonoMs = this.afterTickMonoMs;
     record.granted.clear();
     record.pending.clear();
     if (record.seqs.size > INCARNATIONS_MAX) record.seqs.delete([...record.seqs.keys()][0] ?? incarnation);
-    record.restarts = [
-      ...record.restarts.filter((atMonoMs) => awakeMs - atMonoMs < DUPLICATE_AGENT_WINDOW_MS),
-      awakeMs,
-    ];
-    if (record.restarts.length < DUPLICATE_AGENT_RESTARTS) return;
-    record.restarts = [];
-    this.context.warn(
-      "agent_twice",
-      `two processes report as agent ${agent}, so what one of them holds is not fenced: give the agent of each host its own name`,
-    );
   }
 
   /**
@@ -285,6 +281,8 @@ export class Tickets {
   private answerRound({ asks }: Round): void {
     for (const { record, report, arrivedAtMonoMs } of asks) {
       if (record.report.incarnation !== report.incarnation) continue;
+      // Another host may have taken the name over during the round.
+      if (standingOf(this.context.state, report) !== "counts") continue;
       for (const claim of report.groups) {
         this.grant(record, claim, arrivedAtMonoMs);
         // A refused request may be granted later: its next copy starts a new round.
@@ -351,7 +349,10 @@ export class Tickets {
       const reading = one.data && this.readingOf(one.group);
       return one.data && reading ? { ...one, data: { ...one.data, reading } } : one;
     });
-    const reply = { agent, incarnation, seq, index: this.context.state.appliedIndex, ...body, groups };
+    this.send({ agent, incarnation, seq, index: this.context.state.appliedIndex, ...body, groups }, relays);
+  }
+
+  private send(reply: AgentReply, relays: readonly Relay[]): void {
     for (const relay of relays) {
       if (relay === null) this.context.emit({ kind: "agent_reply", reply });
       else this.context.send(relay, { kind: "agent_reply", reply });
@@ -381,7 +382,12 @@ export class Tickets {
     return names.map((group) => {
       const reply = replyTo(state, agent, group);
       const renewed = reply.held === null ? null : (record.granted.get(group) ?? null);
-      return { ...reply, renewed };
+      if (reply.ungated !== true) return { ...reply, renewed };
+      const peers = peersOf(state, agent, group).map((peer) => {
+        const address = this.agents.get(peer)?.report.address;
+        return { agent: peer, ...(address !== undefined && { address }) };
+      });
+      return { ...reply, renewed, peers };
     });
   }
 
@@ -471,10 +477,7 @@ export class Tickets {
   }
 
   /** The holders that lately said that their services or database may run. Their word outweighs the clock. */
-  private unstopped(
-    group: string,
-    lease: TicketLease,
-  ): readonly { agent: string; failure: string | undefined }[] {
+  unstopped(group: string, lease: TicketLease): readonly { agent: string; failure: string | undefined }[] {
     const sinceMonoMs = this.context.awakeMs - this.waitMs(lease);
     return lease.agents.flatMap((agent) => {
       const claim = this.reportOf(agent, group);

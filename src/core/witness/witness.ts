@@ -24,6 +24,9 @@ import { lookup, runningPlan } from "../model/group.js";
 import type { State } from "../model/state.js";
 import { NO_GROUPS } from "../model/status-filter.js";
 import type { Message, ReadState } from "../raft/types.js";
+import { AgentFaults } from "./agent-faults.js";
+import { AgentProcesses } from "./agent-processes.js";
+import { AgentReports } from "./agent-reports.js";
 import { BeatRelay } from "./beat-relay.js";
 import { BootstrapDriver } from "./bootstrap-driver.js";
 import { ClientAlarm } from "./client-alarm.js";
@@ -52,6 +55,7 @@ import { RecordUpdates } from "./record-updates.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica.js";
 import { ROLES, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
+import { Retirement } from "./retirement.js";
 import { RollCall } from "./roll-call.js";
 import { StorageWatch } from "./storage-watch.js";
 import { proposeSynced } from "./sync-requests.js";
@@ -81,6 +85,10 @@ export class Witness {
   private readonly preflights: PreflightSchedule;
   private readonly readinessNotes: ReadinessNotes;
   private readonly tickets: Tickets;
+  private readonly agentProcesses: AgentProcesses;
+  private readonly agentFaults: AgentFaults;
+  private readonly agentReports: AgentReports;
+  private readonly retirement: Retirement;
   private readonly leaderQuiet: LeaderQuiet;
   private readonly holdTimers: HoldTimers;
   private readonly panels: Panels;
@@ -132,7 +140,13 @@ export class Witness {
     this.data = new DataWatch(context, (target) => this.detector.failingSinceMs(target));
     this.tickets = new Tickets(context, (group) => this.data.readingOf(group));
     this.leaderQuiet = new LeaderQuiet(context);
-    this.panels = new Panels(context, this.tickets);
+    this.agentProcesses = new AgentProcesses(context, this.tickets);
+    this.agentFaults = new AgentFaults(context, this.agentProcesses, this.tickets);
+    this.panels = new Panels(context, this.tickets, {
+      hasStray: (group) => this.agentFaults.hasStray(group),
+      isCopyReporting: (name) => this.agentProcesses.isCopyReporting(name),
+    });
+    this.retirement = new Retirement(context, this.tickets, this.panels);
     this.holdTimers = new HoldTimers(context);
     this.powerOff = new PowerOff(context, this.panels);
     const extraTicks = new ExtraTicks(context);
@@ -180,6 +194,15 @@ export class Witness {
     this.rollCall = new RollCall(context);
     this.generations = new Generations(context, this.bootstrap, () => this.settle(context.raft));
     const { rollCall, generations, detector, preflights, tickets, panels } = this;
+    this.agentReports = new AgentReports(context, {
+      processes: this.agentProcesses,
+      faults: this.agentFaults,
+      tickets,
+      detector,
+      data: this.data,
+      leaderAlarm: this.leaderAlarm,
+      rollCall,
+    });
     const takeover = new TakeoverHandler(context, {
       rollCall,
       generations,
@@ -323,6 +346,8 @@ export class Witness {
         return this.requestHandler.onRequest(input.id, input.request);
       case "agent_report":
         return this.onAgentReport(null, input.report);
+      case "agent_refused":
+        return this.detector.onAgentRefused(input.agent, input.why);
       case "abandoned":
         return this.requestHandler.abandon(input.id);
       case "stop":
@@ -450,6 +475,7 @@ export class Witness {
     const message = `this witness was paused for ${Math.round(gapMs)} ms: it abstains until it has fresh results`;
     context.warn("stalled", message);
     context.raft.node.voidLease();
+    this.agentProcesses.onStalled();
     this.leadershipTransfer.onStalled();
     if (!context.isLeader) return;
     this.confirming = `#confirm ${++this.stallCount}`;
@@ -581,7 +607,10 @@ export class Witness {
       if (this.conductDue && context.isReady && this.confirming === null && !context.isStopping) {
         this.conductDue = false;
         const judged = this.conductor.conduct();
+        this.agentProcesses.update();
+        this.agentFaults.update();
         this.panels.update();
+        this.retirement.update();
         proposeSynced(context, this.data);
         this.powerOff.update(judged);
         this.holdTimers.update();
@@ -625,6 +654,7 @@ export class Witness {
       context.clock.onLeadLost();
       this.conductor.end();
       this.tickets.end();
+      this.retirement.end();
       this.recordUpdates.end();
       context.proposals.clear();
       this.confirming = null;
@@ -686,19 +716,8 @@ export class Witness {
 
   /** An agent's report, received directly (`from` is null) or relayed by another witness. */
   private onAgentReport(from: WitnessId | null, report: AgentReport): void {
-    const { role, isLeader, monoMs } = this.context;
-    this.data.onReport(report);
-    if (from === null) this.detector.onAgentReport(report, monoMs);
-    this.leaderAlarm.onAgentReport(report);
-    this.rollCall.onAgentReport(report);
-    if (isLeader) {
-      const known = this.tickets.contactOf(report.agent)?.report;
-      this.tickets.onReport(report, from);
-      // Every witness relays a copy, which is no reason to evaluate the waiting groups again.
-      if (this.tickets.contactOf(report.agent)?.report === known) return;
-      this.conductDue = true;
-      this.conductor.onAgentReport();
-    } else if (from === null && role.leader !== null)
-      this.context.send(role.leader, { kind: "agent_report", report });
+    if (!this.agentReports.onReport(from, report)) return;
+    this.conductDue = true;
+    this.conductor.onAgentReport();
   }
 }

@@ -61,6 +61,9 @@ export const AGENT_MESSAGE_RATE = {
 /** Size of a frame between two agents. It holds a request for each of 1,024 groups. Unit: bytes. */
 export const DIRECT_FRAME_BYTES_MAX = 128 * 1024;
 
+/** Agents that the configuration does not list, and that one witness listens to at a time. Further ones are refused. */
+export const UNLISTED_AGENTS_MAX = 16;
+
 /** Groups of one agent. */
 export const AGENT_GROUPS_MAX = 1024;
 

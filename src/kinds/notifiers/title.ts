@@ -23,7 +23,7 @@ const DONE: Readonly<Record<PlanKind, string>> = {
   rollback: "rolled back",
 };
 
-type What = Pick<Notice, "event" | "switch">;
+type What = Pick<Notice, "event" | "switch" | "cause">;
 
 export function titleOf(cluster: string, { notices, omitted }: Digest): string {
   const current = notices.filter((one, at) => !notices.slice(at + 1).some((later) => supersedes(later, one)));
@@ -57,7 +57,8 @@ function supersedes(later: Notice, earlier: Notice): boolean {
   return RECOVERIES[later.event] === earlier.event || RECOVERIES[earlier.event] === later.event;
 }
 
-function clauseOf({ event, switch: move }: What, who: string, is: string): string {
+function clauseOf({ event, switch: move, cause }: What, who: string, is: string): string {
+  if (cause === "agent_twice") return `an agent of ${who} RUNS TWICE`;
   const way =
     move === null
       ? ""

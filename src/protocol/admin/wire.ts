@@ -210,6 +210,7 @@ const groupState = message<
     GroupState,
     | "source"
     | "rejoins"
+    | "agentFaults"
     | "automaticAtMs"
     | "newChecks"
     | "failedServices"

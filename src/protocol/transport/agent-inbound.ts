@@ -6,15 +6,16 @@
  * is used, and older reports are dropped, because each is complete. Every frame is acknowledged at once, by count. A
  * reply goes to its incarnation over all of that incarnation's streams; on a full stream, only the newest reply waits.
  *
- * The failsafe's messages are relayed from agent to agent in the same way, without the core: they need no leader. The
- * configuration is consulted only at the hello, so an agent that it no longer lists can still end its promises.
- * Invariant: memory is bounded by the number of configured or still connected agents.
+ * The failsafe's messages are relayed from agent to agent in the same way, without the core: they need no leader.
+ *
+ * An agent that the configuration does not list is heard too: it may be serving, and only a reply can stop it. Its
+ * messages to other agents are dropped. Invariant: memory is bounded by the number of configured or connected agents.
  */
 import { randomInt } from "node:crypto";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
 import type { PanelMessage } from "../../core/model/failsafe.js";
 import type { State } from "../../core/model/state.js";
-import { AGENT_MESSAGE_RATE } from "../../io/limits/peers.js";
+import { AGENT_MESSAGE_RATE, UNLISTED_AGENTS_MAX } from "../../io/limits/peers.js";
 import type { TlsRefusal } from "../../io/tls/certificate-policy.js";
 import { TokenBucket } from "../../io/token-bucket.js";
 import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../../kinds/balancers/contract.js";
@@ -49,6 +50,8 @@ export interface AgentInboundOptions {
   /** Null: not known yet. */
   readonly members?: (() => Pick<State, "members" | "appliedIndex"> | null) | undefined;
   readonly onReport: (report: AgentReport) => void;
+  /** A hello in the name of a configured agent was refused. `why` has none of the caller's own text. */
+  readonly onRefused?: ((agent: string, why: string) => void) | undefined;
   /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
   readonly authorize: (remote: string, name: string, trusts?: string) => TlsRefusal | null;
   /** The TCP connection from that address belongs to an agent, and has just delivered a frame. */
@@ -61,6 +64,9 @@ export const ANY_SITE = "*";
 const RESEND_MS = 500;
 /** An agent sends several frames a second. Unit: ms. */
 const SILENT_MS = 2000;
+
+/** The name of an unlisted agent ends up in the log and in notifications. */
+const PLAIN_NAME = /^\w[\w.-]{0,62}$/;
 
 /** What is known of one agent. */
 interface KnownAgent {
@@ -156,11 +162,21 @@ export class AgentInbound {
       return { reason: "wrong_witness", what };
     }
     const site = siteOf(hello.agent);
+    if (site === null && this.hasRoomFor(hello)) return null;
     if (site === null)
       return { reason: "unknown_agent", what: `the configuration names no agent ${quoted(hello.agent)}` };
     if (site === hello.site || site === ANY_SITE) return null;
     const what = `agent ${quoted(hello.agent)} belongs to site ${quoted(site)}, not to ${quoted(hello.site)}`;
     return { reason: "unknown_agent", what };
+  }
+
+  /** Incarnation 0 is `agent check`, which asks whether the agent is configured. */
+  private hasRoomFor({ agent, incarnation }: AgentHello): boolean {
+    if (incarnation === 0 || !PLAIN_NAME.test(agent)) return false;
+    const others = [...this.known].filter(
+      ([name, { streams }]) => name !== agent && streams.some((one) => one.isUnlisted),
+    );
+    return others.length < UNLISTED_AGENTS_MAX;
   }
 
   /** Registers a stream whose agent has identified itself. */
@@ -219,6 +235,8 @@ class InboundAgentStream {
   private readonly remote: string;
   private readonly gauge = new LatenessGauge();
   private hello: AgentHello | null = null;
+  /** The configuration has not listed the agent since its hello. */
+  isUnlisted = false;
   private frames = 0;
   private heardAtMs = 0;
   /** The newest reply that is waiting for room in the stream. */
@@ -239,6 +257,11 @@ class InboundAgentStream {
   /** The agent's incarnation; 0 before the hello. */
   get incarnation(): number {
     return this.hello?.incarnation ?? 0;
+  }
+
+  /** The caller's IP address. */
+  private get address(): string {
+    return this.remote.replace(/^::ffff:|:\w+$/g, "");
   }
 
   get isAlive(): boolean {
@@ -302,6 +325,8 @@ class InboundAgentStream {
       return;
     }
     const latenessMs = this.gauge.latenessMs(frame.value.sentMs, nowMs);
+    if (this.isUnlisted) this.checkListing();
+    if (this.ended) return;
     if (this.hello === null) this.onHello(frame.value);
     else if (frame.value.body.kind === "report") this.onReport(frame.value.body.report, latenessMs, nowMs);
     else if (frame.value.body.kind === "answer")
@@ -322,9 +347,19 @@ class InboundAgentStream {
     return { members: { index: state.appliedIndex, witnesses } };
   }
 
-  private greeting(): Pick<WitnessFrame, "tlsRequired" | "stops"> {
+  private greeting(): Pick<WitnessFrame, "tlsRequired" | "stops" | "unlisted"> {
     const { tlsRequired, stopsOf } = this.inbound.options;
-    return { tlsRequired, stops: (this.hello?.incarnation === 0 && stopsOf?.(this.hello.agent)) || [] };
+    const stops = (this.hello?.incarnation === 0 && stopsOf?.(this.hello.agent)) || [];
+    return { tlsRequired, stops, ...(this.isUnlisted && { unlisted: true }) };
+  }
+
+  /** An agent that has been added meanwhile must be at the site that lists it. */
+  private checkListing(): void {
+    const { hello, inbound } = this;
+    if (hello === null || inbound.options.siteOf(hello.agent) === null) return;
+    this.isUnlisted = false;
+    const refusal = inbound.validateHello(hello);
+    if (refusal !== null) this.refuse(refusal.reason, refusal.what);
   }
 
   private onHello({ body }: AgentFrame): void {
@@ -335,12 +370,25 @@ class InboundAgentStream {
     const refusal =
       this.inbound.options.authorize(this.remote, `agent/${body.hello.agent}`, body.hello.trusts) ??
       this.inbound.validateHello(body.hello);
+    const { agent } = body.hello;
+    const { siteOf, onRefused, quiet } = this.inbound.options;
+    const isListed = siteOf(agent) !== null;
     if (refusal !== null) {
-      this.refuse(refusal.reason, refusal.what);
+      const { reason, what } = refusal;
+      if (isListed)
+        onRefused?.(
+          agent,
+          `its connection from ${this.address} is refused (${reason}): ${REFUSAL_REASONS[reason]}`,
+        );
+      this.refuse(reason, what);
       return;
     }
     this.hello = body.hello;
-    this.inbound.join(body.hello.agent, this);
+    this.isUnlisted = !isListed;
+    this.inbound.join(agent, this);
+    if (isListed) return;
+    const fields = { agent, remote: this.remote, reason: "unknown_agent" };
+    quiet.warn("unlisted agent", fields, `agent ${agent} gets no lease: ${REFUSAL_REASONS.unknown_agent}`);
   }
 
   private onReport(report: AgentReport, latenessMs: number, nowMs: number): void {
@@ -354,13 +402,13 @@ class InboundAgentStream {
       return;
     }
     this.staleSinceMs = null;
-    this.inbound.onReport(report);
+    this.inbound.onReport({ ...report, remote: this.address });
   }
 
   private onMessage(message: PanelMessage, latenessMs: number): void {
     if (message.from !== this.hello?.agent)
       this.refuse("malformed", "a message names a different sender than the hello");
-    else if (latenessMs <= this.inbound.options.staleMs) this.inbound.relay(message);
+    else if (!this.isUnlisted && latenessMs <= this.inbound.options.staleMs) this.inbound.relay(message);
   }
 
   /** After its machine was paused, an agent stays late relative to the stream's clock offset, so it must reconnect. */

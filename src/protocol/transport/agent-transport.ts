@@ -6,6 +6,7 @@
  * of this agent, and `onMessage` only validated messages to this agent. Reports flow again within about 200 ms after a
  * short cut, and within about a second after a long one.
  */
+
 import { performance } from "node:perf_hooks";
 import type { WitnessId } from "../../core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
@@ -20,6 +21,7 @@ import type { BalancerAnswer, BalancerOrder } from "../../kinds/balancers/contra
 import { parseAddress } from "./address.js";
 import { AgentLink, type LinkContact, type LinkContext, REPORT } from "./agent-link.js";
 import { DirectPath } from "./direct-path.js";
+import { REFUSAL_REASONS } from "./errors.js";
 import { RateLimitedLog, type TransportLog } from "./log.js";
 import { AGENT_TIMING } from "./timing.js";
 import {
@@ -201,7 +203,13 @@ function linkToWitness(
     addresses: addresses.map((text) => parseAddress(text, `address of witness ${witness}`)),
     method: { path: AGENT_STREAM_PATH, answerBytes: FRAME_BYTES_MAX },
     secure: tls === undefined ? null : new TlsDialer(tls, witness, () => pins?.has(witness) ?? false),
-    onFrame: ({ reply, tlsRequired, stops, members, order, panelMessage, reportNow }, isTls) => {
+    onFrame: ({ reply, tlsRequired, stops, members, order, panelMessage, reportNow, unlisted }, isTls) => {
+      if (unlisted === true)
+        context.quiet.warn(
+          `unlisted ${witness}`,
+          { peer: witness, reason: "unknown_agent" },
+          `witness ${witness} gives this agent no lease: unknown_agent: ${REFUSAL_REASONS.unknown_agent}`,
+        );
       if (isTls && tlsRequired !== undefined) pins?.set(witness, tlsRequired);
       if (reply?.agent === agent && reply.incarnation === incarnation) defer(() => onReply(reply, witness));
       if (panelMessage?.to === agent) defer(() => onMessage?.(panelMessage, false));

@@ -80,6 +80,7 @@ export interface TransportOptions {
     readonly members?: AgentInboundOptions["members"];
     /** Called for each report that is newer than those before it. Never while `openTransport` runs. */
     readonly onReport: (report: AgentReport) => void;
+    readonly onRefused?: AgentInboundOptions["onRefused"];
   };
   readonly log: TransportLog;
   readonly limits?: Partial<TransportLimits>;
@@ -261,6 +262,9 @@ class GrpcTransport implements Transport {
       siteOf: (agent) => agents?.siteOf(agent) ?? null,
       stopsOf: agents?.stopsOf,
       members: agents?.members,
+      onRefused: (agent, why) => {
+        if (this.phase === "open") agents?.onRefused?.(agent, why);
+      },
       onReport: (report) => {
         if (this.phase === "open") agents?.onReport(report);
       },

@@ -65,12 +65,13 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
     data: { judgeGrant: () => null, awaited: () => [] },
     views: new Views(400),
     tickets: { judge: () => NO_AGENTS, asking: () => [], reportOf: () => null },
-    panels: { running: () => [], isSilent: () => false, mayLeave: () => true },
+    panels: { running: () => [], hasStray: () => false, isSilent: () => false, mayLeave: () => true },
     newSite: {
       judge: () => ({
         ask: () => ({ missing: [], isOverdue: false }),
         hasOtherCandidate: () => false,
         isOldSiteFit: () => true,
+        whyFenceWaits: () => null,
         isSilent: () => false,
       }),
     },

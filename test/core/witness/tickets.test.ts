@@ -25,7 +25,6 @@ function key(at: number, step: StepKey["step"]): StepKey {
 class Bench {
   readonly log: Log = started(DOCUMENT);
   readonly sent: { readonly relay: WitnessId | null; readonly reply: AgentReply }[] = [];
-  readonly warnings: string[] = [];
   rounds: string[] = [];
   nowMs = 0;
   seq = 0;
@@ -49,7 +48,6 @@ class Bench {
         if (message.kind === "agent_reply") this.sent.push({ relay, reply: message.reply });
       },
       readIndex: (name) => void this.rounds.push(name),
-      warn: (code) => void this.warnings.push(code),
     });
     log.must(decideCommand({ steps: ["precheck", "route"] }));
     log.must({ kind: "begin", key: key(1, "precheck"), leader: LEADER });
@@ -212,16 +210,6 @@ test("a release of an epoch from the past ends nothing", () => {
   assert.equal(bench.fenced(), null);
   bench.report({ released: epoch(2) }, { agent: "b" });
   assert.equal(bench.fenced(), "released");
-});
-
-test("two processes under one name are told, and one late message of a former incarnation is not", () => {
-  const bench = new Bench();
-  bench.report({}, { incarnation: 1 });
-  bench.report({}, { incarnation: 2 });
-  bench.report({}, { incarnation: 1 });
-  assert.deepEqual(bench.warnings, []);
-  for (let i = 0; i < 4; i++) bench.report({}, { incarnation: 2 + (i % 2) });
-  assert.deepEqual(bench.warnings, ["agent_twice"]);
 });
 
 test("an agent is answered over every way by which it was heard, and told unasked that its ticket is lost", () => {

@@ -92,6 +92,8 @@ export interface WitnessFrame extends Ack {
   readonly order?: Numbered<BalancerOrder>;
   readonly panelMessage?: PanelMessage;
   readonly reportNow?: boolean;
+  /** In the response to the hello: the configuration does not list the agent. */
+  readonly unlisted?: boolean;
 }
 
 const FLOOD = { kind: "refused", unreadable: true, reason: "too many fields in one message" } as const;
@@ -166,6 +168,7 @@ const witnessFrame = message<WitnessFrame>({
   reply: nullable(agentReply),
   tlsRequired: optional(flag),
   reportNow: optional(flag),
+  unlisted: optional(flag),
   stops: missingIfEmpty(list(message<GroupStop>({ group: name, stopMs: real(0) }), AGENT_GROUPS_MAX)),
   members: optional(usableMembers),
   panelMessage: optional(panelMessage),

@@ -11,6 +11,7 @@ import type {
   LeaseRequest,
   Order,
   OrderOutcome,
+  PeerAgent,
 } from "../../../core/model/agent.js";
 import type {
   FailsafeReport,
@@ -68,6 +69,8 @@ const outcome = message<OrderOutcome>({ key, outcome: inline(stepOutcome) });
 /** Restricted, because it appears in the replicated log and in metric labels. */
 const faultCode = checked(text, (code) => (/^\w{1,64}$/.test(code) ? null : "is not a code"));
 
+const hostId = checked(text, (id) => (/^\w{1,64}$/.test(id) ? null : "is not the id of a host"));
+
 const claim = message<AgentGroupReport>({
   group: name,
   seen: epochCount,
@@ -119,6 +122,9 @@ export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
   failsafe: missingIfEmpty(list(failsafeReport, 2 * AGENT_GROUPS_MAX)),
   address: optional(name),
   inWitness: optional(flag),
+  host: optional(hostId),
+  remote: optional(checked(name, (one) => (/^[\w.:%-]{1,80}$/.test(one) ? null : "is not an IP address"))),
+  heardIndex: optional(indexCount),
 });
 
 const order = message<Order>({
@@ -156,6 +162,10 @@ const groupReply = message<AgentGroupReply>({
   stopMs: optional(millis),
   data: optional(dataReply),
   ungated: optional(flag),
+  peers: missingIfEmpty(
+    list(message<PeerAgent>({ agent: name, address: optional(name) }), PANEL_MEMBERS_MAX),
+  ),
+  gated: optional(flag),
 });
 
 /** AgentReply. */
@@ -195,4 +205,5 @@ export const panelMessage: MessageCodec<PanelMessage> = message<PanelMessage>({
     }),
     AGENT_GROUPS_MAX,
   ),
+  bypassed: missingIfEmpty(list(name, AGENT_GROUPS_MAX)),
 });

@@ -1,0 +1,88 @@
+/**
+ * Agents on machines that were replaced, restored or cloned: which host speaks for an agent's name, and what the leader
+ * has found wrong in agents' reports. docs/internals/protocol.md has the rules (M1 to M5).
+ */
+import type { Epoch } from "../base/ids.js";
+import type { AgentReport } from "./agent.js";
+import type { GroupConfig } from "./config.js";
+import { lookup } from "./group.js";
+import { holdersOf } from "./lease.js";
+import type { GroupState, State } from "./state.js";
+
+/** The log version that brought everything in this file. */
+export const AGENT_FAULTS_VERSION = 12;
+
+/** The worst first. They are also codes of readiness, which says what each means. */
+export const AGENT_FAULT_CODES = ["agent_stray", "agent_twice", "agent_ahead", "agent_refused"] as const;
+
+export interface AgentFault {
+  /** For a stray on a host that does not speak for the agent, this is `copyName`. */
+  readonly agent: string;
+  readonly code: (typeof AGENT_FAULT_CODES)[number];
+  /** One sentence without a full stop, with the remedy. */
+  readonly message: string;
+  /** The epoch that `resume` moves the group past. Absent: that would not help. */
+  readonly seen?: Epoch;
+}
+
+/** The hosts that have reported under one agent's name. */
+export interface AgentHosts {
+  /** The only one whose reports count. Absent after a restore or a takeover, until the leader has chosen one. */
+  readonly host?: string;
+  /** Those that reported at the same time as it, oldest first. They never count. */
+  readonly copies: readonly string[];
+}
+
+export type AgentCommand =
+  /** Replaces the group's faults. */
+  | { readonly kind: "agent_faults"; readonly group: string; readonly faults: readonly AgentFault[] }
+  | {
+      readonly kind: "agent_host";
+      readonly agent: string;
+      readonly host: string;
+      readonly copies: readonly string[];
+    }
+  /** These removed agents can no longer serve under the ticket, unless it or the configuration has changed. */
+  | {
+      readonly kind: "retire";
+      readonly group: string;
+      readonly epoch: Epoch;
+      readonly configVersion: number;
+      readonly agents: readonly string[];
+    };
+
+/** Two hosts may be serving, so the fault pages. */
+export function isCriticalFault({ code }: { readonly code: string }): boolean {
+  return code === "agent_stray" || code === "agent_twice";
+}
+
+export function isSameFault(one: AgentFault, other: AgentFault): boolean {
+  return one.agent === other.agent && one.code === other.code;
+}
+
+/** The agents that were heard serving without this cluster's lease, and are not known to have stopped. */
+export function straysOf({ agentFaults = [] }: GroupState): readonly AgentFault[] {
+  return agentFaults.filter(({ code }) => code === "agent_stray");
+}
+
+/** The agents that the ticket still waits for, although the configuration no longer lists them at its site. */
+export function removedHolders(group: GroupConfig, { ticket }: GroupState): readonly string[] {
+  const listed = holdersOf(group, ticket);
+  return ticket.lease?.agents.filter((agent) => !listed.includes(agent)) ?? [];
+}
+
+/** `other`: a rebooted or replaced host, or a copy; only time can tell. An older release names no host, and counts. */
+export function standingOf(
+  { agentHosts = {} }: Pick<State, "agentHosts">,
+  { agent, host }: Pick<AgentReport, "agent" | "host">,
+): "counts" | "other" | "copy" {
+  const known = lookup(agentHosts, agent);
+  if (host === undefined || known === undefined) return "counts";
+  if (known.copies.includes(host)) return "copy";
+  return (known.host ?? host) === host ? "counts" : "other";
+}
+
+/** Differs from the agent's name, so that a statement about the copy says nothing about the original. */
+export function copyName({ agent, host }: Pick<AgentReport, "agent" | "host">): string {
+  return `${agent}@${host}`;
+}
