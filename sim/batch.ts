@@ -8,6 +8,7 @@ import { variantOf } from "./plan-variants.js";
 import { drawPlanOf } from "./random-plan.js";
 import { type Found, runSimulation, type SimResult } from "./run.js";
 import { shrink } from "./shrink.js";
+import { DID } from "./year/year.js";
 
 export interface Batch {
   readonly first: number;
@@ -19,6 +20,8 @@ export interface Batch {
   readonly hostile: boolean;
   /** Every plan has a database. */
   readonly data?: boolean;
+  /** Every plan is an operator's year, and none is a variant. */
+  readonly year?: boolean;
 }
 
 export interface Failure extends Found {
@@ -35,6 +38,8 @@ export interface BatchReport {
   readonly simulatedMs: number;
   readonly marks: readonly string[];
   readonly shapes: readonly string[];
+  /** By kind of act: the number of years that drew it, and of those that could carry it out. */
+  readonly acts: Readonly<Record<string, readonly [drawn: number, done: number]>>;
   readonly failures: readonly Failure[];
 }
 
@@ -50,6 +55,7 @@ export function runBatch({ first, count, twice, shrink: shouldShrink, ...only }:
   const shapes = new Set<string>();
   const failures: Failure[] = [];
   const parents: { readonly seed: number; readonly plan: Plan }[] = [];
+  const acts: Record<string, readonly [number, number]> = {};
   let events = 0;
   let simulatedMs = 0;
 
@@ -61,6 +67,10 @@ export function runBatch({ first, count, twice, shrink: shouldShrink, ...only }:
     for (const mark of result.marks) marks.add(mark);
     for (const shape of result.shapes) shapes.add(shape);
     const { plan, hash, violation } = result;
+    for (const kind of new Set(plan.ending.kind === "year" ? plan.ending.acts.map((act) => act.kind) : [])) {
+      const [drawn, done] = acts[kind] ?? [0, 0];
+      acts[kind] = [drawn + 1, done + Number(result.marks.includes(DID + kind))];
+    }
     if (violation !== null)
       failures.push(failureOf(run, plan, violation, shouldShrink && failures.length < SHRUNK_MAX));
     else if (twice && runSimulation({ plan }).hash !== hash)
@@ -68,7 +78,7 @@ export function runBatch({ first, count, twice, shrink: shouldShrink, ...only }:
     return violation === null && marks.size + shapes.size > known;
   };
 
-  const variants = Math.floor(count / VARIANTS_ONE_IN);
+  const variants = only.year === true ? 0 : Math.floor(count / VARIANTS_ONE_IN);
   for (let seed = first; seed < first + count - variants; seed++) {
     const result = runOf(seed);
     if (take(String(seed), result)) parents.push({ seed, plan: result.plan });
@@ -84,7 +94,7 @@ export function runBatch({ first, count, twice, shrink: shouldShrink, ...only }:
       take(`variant ${seed} of ${parent.seed}`, runSimulation({ plan }));
     }
   }
-  return { runs: count, events, simulatedMs, marks: [...marks], shapes: [...shapes], failures };
+  return { runs: count, events, simulatedMs, marks: [...marks], shapes: [...shapes], acts, failures };
 }
 
 const notDeterministic = {

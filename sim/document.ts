@@ -62,6 +62,8 @@ export interface ClusterShape {
   readonly weights?: boolean;
   /** The target `web` has `required: primary`, and is like this where its service does not run. */
   readonly cold?: "refused" | "silent";
+  /** Each site has only the target `web`, since probes are most of a simulation's work. */
+  readonly oneCheck?: boolean;
   /** The groups have a client check. */
   readonly client?: boolean;
 }
@@ -153,7 +155,7 @@ export function documentOf(shape: ClusterShape): ClusterConfig {
 export const BEATING = { target: "api", everyMs: 500 } as const;
 
 function targetsOf(group: string, site: SiteId, shape: ClusterShape, ticks: number): TargetConfig[] {
-  return TARGETS.map((id) => {
+  return TARGETS.slice(0, shape.oneCheck === true ? 1 : undefined).map((id) => {
     const target = targetOf(id, shape, ticks);
     if (shape.cold !== undefined && id === "web")
       return { ...target, required: false, atPrimary: true, passesAt: "primary" };

@@ -2,7 +2,9 @@
  * Validates a fault plan read from a file. Otherwise a mistake in the file would look like a bug in the code under
  * test.
  */
+
 import { FAULT_KINDS } from "./faults/all.js";
+import { ACT_KINDS } from "./year/acts.js";
 
 /** A day of virtual time takes minutes to play. Unit: ms. */
 const TIME_MS_MAX = 86_400_000;
@@ -72,6 +74,7 @@ const CLUSTER: Shape = {
   heartbeats: optional(isFlag),
   weights: optional(isFlag),
   client: optional(isFlag),
+  oneCheck: optional(isFlag),
   concurrency: optional(whole(1, 1000)),
 };
 
@@ -91,6 +94,11 @@ const ENDINGS: Readonly<Record<string, Shape>> = {
   restore: {},
   enable: { from: oneOf("observe", "unfenced") },
   data: {},
+  year: {
+    acts: (value) =>
+      Array.isArray(value) && value.every((act) => ACT_KINDS.includes(act?.kind) && isNumber(act.choice)),
+    isObserved: optional(isFlag),
+  },
   none: {},
 };
 

@@ -2,10 +2,12 @@
  * A fault plan: everything that makes one run differ from another. Faults and requests form a timed list, so that a
  * failing run can be shrunk by removing entries, written to a file, read by a person, and replayed.
  */
+
 import type { ClusterShape } from "./document.js";
 import { planError } from "./fault-plan-check.js";
 import type { Fault } from "./faults/faults.js";
 import type { Means } from "./world/outside.js";
+import type { Act } from "./year/acts.js";
 
 export interface Plan {
   readonly format: 1;
@@ -65,6 +67,8 @@ export type Ending =
   | { readonly kind: "enable"; readonly from: "observe" | "unfenced" }
   /** Everything is healed, and the databases must recover (data-rounds.ts). */
   | { readonly kind: "data" }
+  /** An operator changes the machines during the storm, and readiness is put to the test (year/year.ts). */
+  | { readonly kind: "year"; readonly acts: readonly Act[]; readonly isObserved?: boolean }
   /** It ends with the storm. */
   | { readonly kind: "none" };
 

@@ -31,6 +31,7 @@ export class FaultPlayer {
    */
   #activeDisruptions = 0;
   #changedAtMs = 0;
+  #isPaused = false;
 
   constructor(plan: Plan, context: Omit<FaultContext, "overlap">) {
     this.#plan = plan;
@@ -39,10 +40,23 @@ export class FaultPlayer {
 
   /** The first part of the run: everything goes wrong. */
   storm(): void {
-    const { world } = this.#context;
+    this.begin();
+    this.#context.world.run(this.#plan.stormMs);
+  }
+
+  /** Schedules the faults from now on, for a caller that runs the world itself. */
+  begin(): void {
+    const { agenda } = this.#context.world;
     for (const fault of this.#plan.faults)
-      if (fault.atMs <= this.#plan.stormMs) world.agenda.in(fault.atMs, () => this.#begin(fault));
-    world.run(this.#plan.stormMs);
+      if (fault.atMs <= this.#plan.stormMs) agenda.in(fault.atMs, () => this.#begin(fault));
+  }
+
+  /** Faults that are due are left out, until the returned function is called. */
+  pause(): () => void {
+    this.#isPaused = true;
+    return () => {
+      this.#isPaused = false;
+    };
   }
 
   /** Ends the faults of the witnesses in `core`, of the links between them, and of the outside world. */
@@ -94,6 +108,7 @@ export class FaultPlayer {
   /** Copies the fault, so that an entry listed twice counts as two faults. */
   #begin({ ...fault }: Fault): void {
     const { world } = this.#context;
+    if (this.#isPaused) return;
     world.note(fault.kind);
     const end = this.#counted(fault);
     if (end === undefined) return;

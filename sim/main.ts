@@ -6,6 +6,7 @@
  *   --seconds S               start no new batch after S seconds
  *   --hostile                 only faults caused by services, name servers, unauthenticated connections and clients
  *   --data                    every plan has a database
+ *   --year                    every plan is an operator's year; prints how many drew each act, and carried it out
  *   --released DIR            a built checkout of the first release, for the witnesses that run it; otherwise this
  *                             code emulates it
  *   --twice                   each plan twice: the traces must be equal
@@ -16,6 +17,7 @@
  * A failing run is shrunk and written to a file, whose name is printed. The last line is JSON; the exit code is 1 if
  * anything failed.
  */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,6 +29,7 @@ import { parsePlan, planText } from "./fault-plan.js";
 import { drawPlanOf } from "./random-plan.js";
 import { useReleased } from "./releases.js";
 import { runSimulation } from "./run.js";
+import { ACT_KINDS } from "./year/acts.js";
 
 /** Seeds of one batch. */
 const BATCH = 20;
@@ -39,6 +42,7 @@ const values = readOptions(import.meta.url, {
   seconds: { type: "string", default: "0" },
   hostile: { type: "boolean", default: false },
   data: { type: "boolean", default: false },
+  year: { type: "boolean", default: false },
   released: { type: "string" },
   twice: { type: "boolean", default: false },
   seed: { type: "string" },
@@ -69,6 +73,7 @@ function batches(): Batch[] {
       shrink: true,
       hostile: values.hostile,
       data: values.data,
+      year: values.year,
     });
   return orders.filter((_, i) => i % parts === part - 1);
 }
@@ -137,6 +142,14 @@ async function many(): Promise<number> {
     shapes: new Set(reports.flatMap(({ shapes }) => shapes)).size,
     marks: COVERAGE_MARKS.filter((mark) => reached.has(mark)).length,
     missed: COVERAGE_MARKS.filter((mark) => !reached.has(mark)),
+    ...(values.year && {
+      acts: Object.fromEntries(
+        ACT_KINDS.map((kind) => [
+          kind,
+          { drawn: sum(({ acts }) => acts[kind]?.[0] ?? 0), done: sum(({ acts }) => acts[kind]?.[1] ?? 0) },
+        ]),
+      ),
+    }),
     failures: files,
   };
   console.log(`${process.stderr.isTTY ? "\n" : ""}${JSON.stringify(line)}`);

@@ -2,23 +2,29 @@
  * Draws a fault plan from a seed. The seed first chooses which kinds of fault occur at all (swarm testing: a run in
  * which everything happens hides bugs that need a few specific faults), then how many faults, then each one.
  */
-import { targetKey } from "../src/core/model/config.js";
-import { allAgents } from "../src/core/model/lease.js";
+
 import { hasOnlyOutsiderFaults } from "./checks/hostile-outsiders.js";
 import { LOSSES, STOPS_MS } from "./config-edits.js";
 import { Dice } from "./dice.js";
 import { BEATING, type ClusterShape, documentOf, OPTIONAL } from "./document.js";
 import type { Ending, Plan, ReadinessRound } from "./fault-plan.js";
-import { DATA_KINDS, FAILSAFE_KINDS, FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
+import { DATA_KINDS, FAILSAFE_KINDS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
+import { drawFault, faultTargetsOf, LASTING_KINDS } from "./faults/draw.js";
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
+import { drawYearPlan } from "./year/plan.js";
 
 export function drawPlan(seed: number): Plan {
+  if (new Dice(seed, "year").chance(1 / 10)) return drawYearPlan(seed);
   if (new Dice(seed, "live service").chance(1 / 25)) return drawLivePlan(seed);
   return withData(withColdStandbys(drawWarmPlan(seed)));
 }
 
 /** A plan of the wanted kind. With `data`, a seed that has no database borrows the faults of one that does. */
-export function drawPlanOf(seed: number, only: { readonly hostile: boolean; readonly data?: boolean }): Plan {
+export function drawPlanOf(
+  seed: number,
+  only: { readonly hostile: boolean; readonly data?: boolean; readonly year?: boolean },
+): Plan {
+  if (only.year === true) return drawYearPlan(seed);
   if (only.hostile) return drawHostilePlan(seed);
   const dice = new Dice(seed, "borrowed plan");
   let plan = drawPlan(seed);
@@ -279,16 +285,6 @@ function withChanges(plan: Plan): Plan {
   ];
   return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
-
-/** After these faults, healing cannot restore the original cluster. */
-const LASTING_KINDS: readonly FaultKind[] = [
-  "disk_lost",
-  "disk_old",
-  "disk_rot",
-  "replace",
-  "join",
-  "document",
-];
 
 /** A live service gets agents during a storm that leaves the members as they are. */
 function drawLivePlan(seed: number): Plan {
@@ -599,30 +595,6 @@ function drawChecks(dice: Dice): Pick<ClusterShape, "promotionChecks"> {
 
 function drawBudget(dice: Dice): Pick<ClusterShape, "budget"> {
   return dice.chance(0.3) ? { budget: dice.between(1, 2) } : {};
-}
-
-/** What there is to break in a cluster of that shape. */
-function faultTargetsOf(shape: ClusterShape, dice: Dice): FaultTargets {
-  const { witnesses, sites, groups } = documentOf(shape);
-  const ids = witnesses.map(({ id }) => id);
-  return {
-    witnesses: ids,
-    sites: sites.map(({ id }) => id),
-    groups: groups.map(({ id }) => id),
-    targets: groups.flatMap(({ id, sites: at }) =>
-      at.flatMap(({ site, targets }) => targets.map((target) => targetKey(id, site, target.id))),
-    ),
-    agents: allAgents(documentOf(shape)),
-    expendable: dice.shuffled(ids).slice(0, Math.floor((ids.length - 1) / 2)),
-  };
-}
-
-function drawFault(dice: Dice, targets: FaultTargets, kinds: readonly FaultKind[], stormMs: number): Fault {
-  const kind = dice.pick(kinds.flatMap((each) => Array.from({ length: FAULTS[each].weight }, () => each)));
-  const { lastsMs } = FAULTS[kind];
-  const params = FAULTS[kind].draw(dice, targets);
-  const length = lastsMs === null ? {} : { forMs: dice.spread(...lastsMs) };
-  return { atMs: dice.between(0, stormMs), ...length, kind, ...params } as Fault;
 }
 
 function drawEnding(dice: Dice, { witnesses, agents }: FaultTargets): Ending {

@@ -10,9 +10,11 @@ import { checkAnswers } from "./checks/answers.js";
 import { Audit } from "./checks/audit.js";
 import { watchBounds } from "./checks/bounds.js";
 import { checkBudget } from "./checks/budget.js";
+import { watchBypass } from "./checks/bypass.js";
 import { ClientChecks } from "./checks/client-check.js";
 import { watchClusterTime } from "./checks/cluster-time.js";
 import { watchColdServices } from "./checks/cold-services.js";
+import { Conditions } from "./checks/conditions.js";
 import { watchConfig } from "./checks/config.js";
 import { watchConfirmation } from "./checks/confirmation.js";
 import { watchCost } from "./checks/cost.js";
@@ -70,6 +72,7 @@ import { TakeoverRounds } from "./takeover-rounds.js";
 import { Violation } from "./violation.js";
 import { probeDatabases } from "./world/database-checks.js";
 import { World } from "./world.js";
+import { DID, playYear, type YearEnding } from "./year/year.js";
 
 /** Longer than any simulated lease. Unit: ms. */
 const ALONE_MS = 3000;
@@ -127,13 +130,14 @@ function run(plan: Plan, options: RunOptions): SimResult {
     if (served !== undefined) {
       for (const { id } of world.options.config.groups) world.outside.serve(id, siteId(served));
       for (const { id } of world.options.config.groups) world.coldServices.serve(id, served);
-      watchFirstPrimary(world, served);
+      if (plan.ending.kind !== "year") watchFirstPrimary(world, served);
     }
     const hosts = new Hosts(world, documentOf(plan.cluster));
     hosts.hasDirectPath = plan.cluster.relayedOnly !== true;
     probeDatabases(world, hosts);
     options.attach?.(world, hosts);
     if (plan.ending.kind === "takeover") playTakeover(plan, world, hosts);
+    else if (plan.ending.kind === "year") playWholeYear(plan, plan.ending, world, hosts, seen.marks);
     else if (plan.ending.kind === "restore") playRestored(plan, world, hosts);
     else if (plan.ending.kind === "enable") playEnabled(plan, world, hosts);
     else if (play(plan, world, hosts).longestAloneMs > ALONE_MS) seen.marks.add(OUTLIVED);
@@ -169,7 +173,9 @@ function worldOf({
   const release = firstRelease ? FIRST_RELEASE : THIS_RELEASE;
   const parts = cluster.smallParts === true ? { smallView: 1 } : {};
   const whole = documentOf(cluster);
-  const config = ending.kind === "enable" ? beforeEnabling(whole, ending.from) : whole;
+  const from =
+    ending.kind === "enable" ? ending.from : ending.kind === "year" && ending.isObserved && "observe";
+  const config = from ? beforeEnabling(whole, from) : whole;
   return new World({ seed, config, loss, delayMs, diskMs, turnMs, release, ...limits, ...parts });
 }
 
@@ -180,6 +186,7 @@ function playTakeover(plan: Plan, world: World, hosts: Hosts): void {
   watchEpochs(world);
   watchNameServer(world);
   const checkServices = watchServices(world, hosts);
+  if (hosts.all.length > 0) watchOnePrimary(world, hosts, new Conditions(world, hosts));
   const check = new TakeoverCheck(world, hosts);
   const clients = new Clients(world);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
@@ -202,6 +209,23 @@ function playRestored(plan: Plan, world: World, hosts: Hosts): void {
   if (hasData) operate(scene);
   playRestore(scene);
   if (hasData) playData(scene);
+  checkServices();
+}
+
+/** A year may have both. */
+function playWholeYear(plan: Plan, ending: YearEnding, world: World, hosts: Hosts, marks: Set<string>): void {
+  const onRestore = watchStates(world);
+  watchEpochs(world);
+  watchNameServer(world);
+  const checkServices = watchServices(world, hosts);
+  const conditions = new Conditions(world, hosts);
+  watchOnePrimary(world, hosts, conditions);
+  watchData(world, hosts, conditions);
+  watchBypass(world, hosts);
+  const clients = new Clients(world);
+  const storm = new FaultPlayer(plan, { world, clients, hosts });
+  const onDone = (kind: string): void => void marks.add(DID + kind);
+  playYear({ world, clients, hosts, play: storm }, plan, ending, { conditions, onRestore, onDone });
   checkServices();
 }
 

@@ -23,6 +23,7 @@ export function shrink(plan: Plan, checker: string, runsMax = 400): Shrunk {
   // What was needed for a large cluster may not be for a small one.
   for (let before = -1; before !== shrinker.size; ) {
     before = shrinker.size;
+    shrinker.fewerActs();
     shrinker.simplerWorld();
     shrinker.fewerFaults();
     shrinker.rounderTimes();
@@ -53,6 +54,13 @@ class Shrinker {
     const { stormMs, faults } = this.plan;
     this.#take({ faults: faults.filter((fault) => fault.atMs <= stormMs) });
     this.#take({ ending: { kind: "none" } });
+  }
+
+  fewerActs(): void {
+    for (let at = 0; this.plan.ending.kind === "year" && at < this.plan.ending.acts.length; ) {
+      const { ending } = this.plan;
+      if (!this.#take({ ending: { ...ending, acts: ending.acts.toSpliced(at, 1) } })) at++;
+    }
   }
 
   fewerFaults(): void {

@@ -60,12 +60,12 @@ export class TakeoverRounds {
     this.#askForSwitch(dice.pick(world.processes));
     const cuts = this.#cutOff();
     if (dice.chance(0.5)) this.#askForSwitch(dice.pick(this.#lost));
-    if (dice.chance(0.7)) this.#powerOff();
-    else this.#check.isWordKept = false;
+    const isOff = dice.chance(0.7);
+    if (isOff) this.#powerOff();
     const founder = this.#takeOver();
     world.network.loss = 0;
     this.#demandServed(founder, this.#to);
-    if (this.#check.isWordKept && dice.chance(0.2)) this.#returnAsRival(cuts);
+    if (isOff && dice.chance(0.2)) this.#returnAsRival(cuts);
     else this.#return(founder, cuts);
     this.#demandWhole();
     this.#failOver(founder);
@@ -182,7 +182,6 @@ export class TakeoverRounds {
     const { world, hosts } = this.#scene;
     const [dice, check] = [this.#dice, this.#check];
     const { config } = world.options;
-    check.isWordKept = false;
     for (const { id } of config.groups)
       if (hosts.guards(id) && hasSlack(this.#scene)) check.serving.set(id, this.#to);
     for (const process of this.#lost) {
@@ -230,7 +229,6 @@ export class TakeoverRounds {
     const { world, hosts } = this.#scene;
     const rival = this.#dice.pick(this.#lost);
     world.start(rival);
-    this.#check.isWordKept = false;
     for (const host of hosts.all) host.start();
     // Only one site is up on that side, so the command leaves no group to a person.
     const site = this.#dice.pick(this.#lostSites);
@@ -263,7 +261,6 @@ export class TakeoverRounds {
     );
     world.run(CONTACT_MS);
     this.#check.serving.clear();
-    this.#check.isWordKept = true;
     this.#check.checkGates();
   }
 

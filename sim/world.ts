@@ -56,6 +56,8 @@ export interface Process {
   incarnation: number;
   paused: boolean;
   pausedAtMs: number;
+  /** An operator keeps its machine off, so it does not start. */
+  isKeptOff: boolean;
   /** How many disks it lost. */
   disksLost: number;
   /** The disk writer of this incarnation; null while it is down. */
@@ -191,6 +193,7 @@ export class World {
       dice,
       clock: new MachineClock(0, 0, rate),
       disk: new Disk(this.options.config.cluster, id, 0),
+      isKeptOff: false,
       disksLost: 0,
       writer: null,
       witness: null,
@@ -261,7 +264,7 @@ export class World {
    * or on one that the storage refuses.
    */
   start(process: Process, config: ClusterConfig = process.config): void {
-    if (process.witness !== null || process.stuck !== null) return;
+    if (process.witness !== null || process.stuck !== null || process.isKeptOff) return;
     const found = process.disk.open();
     if (found === null) {
       for (const watcher of this.#watchers.onRefused) watcher.onRefused(process);

@@ -2,6 +2,7 @@
  * No data is lost without a word (S12). The log's claims, the source, the synced sites and each plan's loss, are
  * compared with what the simulated databases have really acknowledged and stored.
  */
+
 import type { AgentEffect, AgentInput } from "../../src/core/agent/contract.js";
 import { findGroup } from "../../src/core/model/config.js";
 import { DISCARD_MAX } from "../../src/core/model/data.js";
@@ -12,13 +13,14 @@ import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
+import { type Excuses, NO_EXCUSES } from "./conditions.js";
 
 /** A primary may write unseen for a lease and this long: its stop, and the slack of a reading. Unit: ms. */
 const UNSEEN_MS = 2000;
 
-export function watchData(world: World, hosts: Hosts): void {
+export function watchData(world: World, hosts: Hosts, excuses: Excuses = NO_EXCUSES): void {
   for (const group of new Set(hosts.all.flatMap(({ databases }) => [...databases.keys()]))) {
-    const check = new DataCheck(group, hosts);
+    const check = new DataCheck(group, hosts, excuses);
     world.watch({ onState: ({ witness }) => void (witness && check.onState(witness.state)) });
     const { onStep } = hosts;
     hosts.onStep = (host, input, effects) => {
@@ -31,6 +33,7 @@ export function watchData(world: World, hosts: Hosts): void {
 class DataCheck {
   readonly #id: string;
   readonly #hosts: Hosts;
+  readonly #excuses: Excuses;
   /** Without those whose loss was allowed. */
   #acknowledged: Write[] = [];
   #index = 0;
@@ -50,10 +53,13 @@ class DataCheck {
   /** The hosts whose agents last found that clients could not write. */
   readonly #readOnly = new Set<Host>();
 
-  constructor(id: string, hosts: Hosts) {
+  constructor(id: string, hosts: Hosts, excuses: Excuses) {
     this.#id = id;
     this.#hosts = hosts;
-    for (const jobs of hosts.all.flatMap(({ databases }) => databases.get(id) ?? [])) {
+    this.#excuses = excuses;
+    hosts.forEach(({ databases }) => {
+      const jobs = databases.get(id);
+      if (jobs === undefined) return;
       const { database } = jobs;
       database.onAcknowledged = (write) => this.#onAcknowledged(database, write);
       database.onDiscarded = (writes) => this.#onDiscarded(database, writes);
@@ -61,7 +67,16 @@ class DataCheck {
         if (jobs.isRebuilding)
           this.#fail("RebuildIsSpared", `a deadline ends the rebuild at ${database.site}`);
       };
-    }
+    });
+  }
+
+  #isExcused(one: Database, other: Database): boolean {
+    const [host, second] = [one, other].map((database) =>
+      this.#hosts.all.find(({ databases }) => databases.get(this.#id)?.database === database),
+    );
+    const isExcused = host !== undefined && second !== undefined && this.#excuses.excuses(host, second);
+    this.#isLogBroken ||= isExcused;
+    return isExcused;
   }
 
   get #databases(): readonly Database[] {
@@ -76,7 +91,11 @@ class DataCheck {
     const { site } = database;
     const other = this.#databases.find((one) => one !== database && one.mayAcknowledge);
     // Nothing fences a database that no agent has managed yet.
-    if (other !== undefined && Math.max(other.leftMs, database.leftMs) < Number.POSITIVE_INFINITY)
+    if (
+      other !== undefined &&
+      Math.max(other.leftMs, database.leftMs) < Number.POSITIVE_INFINITY &&
+      !this.#isExcused(database, other)
+    )
       this.#fail("OneWriter", `${site} and ${other.site} both acknowledge writes`);
     const source = this.#group?.source?.site ?? site;
     if (this.#isLogBroken || (source !== site && database.leftMs === Number.POSITIVE_INFINITY)) return;

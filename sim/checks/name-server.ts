@@ -6,7 +6,7 @@ import type { World } from "../world.js";
 const NAME = "S3 NoStaleEffect";
 
 export function watchNameServer(world: World): void {
-  const { changes } = world.outside;
+  const { changes, deletions } = world.outside;
   const last = new Map<string, NameRecord>();
   let seen = 0;
   world.watch({
@@ -15,6 +15,7 @@ export function watchNameServer(world: World): void {
         const change = changes[seen];
         if (change === undefined) return;
         const { group, record } = change;
+        if (deletions.includes(seen)) last.clear();
         const before = last.get(group) ?? record;
         last.set(group, record);
         if (record.epoch < before.epoch)

@@ -4,6 +4,7 @@
  *
  * The same holds for services, except on a host that slept, or whose stop failed while the leader could not hear it.
  */
+
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
 import { hasUnknownPanels } from "../../src/core/model/failsafe.js";
@@ -13,42 +14,86 @@ import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
 import { leads, type Process, type World } from "../world.js";
+import { type Excuses, NO_EXCUSES } from "./conditions.js";
 
 const NAME = "S1 OnePrimary";
 const KEEPS = "S1 AgentKeepsItsWord";
 /** A report of this age reached the leader before it judged the fence, and is not yet outdated. Unit: ms. */
 const HEARD_MS = [400, 900] as const;
 
-export function watchOnePrimary(world: World, hosts: Hosts): void {
-  const granted = new Map<string, number>();
+/** `excuses`: the conditions of S1 that are broken, in a run that may break any. */
+export function watchOnePrimary(world: World, hosts: Hosts, excuses: Excuses = NO_EXCUSES): void {
   hosts.onChange = (host, effect) => {
     for (const group of host.gates.keys()) {
-      const open = hosts.open(group);
-      if (open.length > 1) throw new Violation(NAME, `${group} is served at ${open.join(" and ")}`);
+      const serving = overlapOf(
+        hosts.all.filter((one) => one.passes(group)),
+        excuses,
+      );
+      if (serving !== null)
+        throw new Violation(serving.name ?? NAME, `${group} is served at ${serving.places}`);
+      if (!host.services.has(group)) continue;
+      const running = overlapOf(
+        hosts.all.filter(({ services }) => services.get(group)?.runsUnderLease),
+        excuses,
+      );
+      if (running !== null && running.name === undefined)
+        throw new Violation("S1 OneSiteRuns", `the services of ${group} run at ${running.places}`);
     }
-    checkOneSiteRuns(hosts, host);
     checkAgentReport(host, effect);
   };
-  const told = new Set<string>();
+  const eras = new Map<string, Era>();
+  const eraOf = (process: Process): Era => {
+    const name = excuses.eraOf(process);
+    const era = eras.get(name) ?? { told: new Set(), granted: new Map() };
+    eras.set(name, era);
+    return era;
+  };
+  const boundFor = (process: Process): Host[] => hosts.all.filter((host) => !excuses.excuses(host, process));
   const hears = watchReports(world);
   world.watch({
     onEffect: (process, effect) => {
       if (effect.kind !== "persist") return;
       for (const entry of effect.entries)
-        checkFence(entry, told, granted, hosts, (host, group) => hears(process, host, group));
+        checkFence(
+          entry,
+          eraOf(process),
+          () => boundFor(process),
+          (host, group) => hears(process, host, group),
+        );
     },
-    onState: ({ witness }) => {
-      if (witness !== null) checkGrants(witness.state, granted, hosts);
+    onState: (process) => {
+      if (process.witness !== null)
+        checkGrants(process.witness.state, eraOf(process), () => boundFor(process));
     },
   });
 }
 
-export function checkOneSiteRuns(hosts: Hosts, { services }: Host): void {
-  for (const group of services.keys()) {
-    const sites = hosts.running(group);
-    if (sites.length > 1)
-      throw new Violation("S1 OneSiteRuns", `the services of ${group} run at ${sites.join(" and ")}`);
-  }
+/** What was seen of one cluster's log. */
+interface Era {
+  /** The entries that were checked. */
+  readonly told: Set<string>;
+  /** By group: the last epoch that was granted. */
+  readonly granted: Map<string, number>;
+}
+
+/** Two of the hosts that are at different sites, or run the same agent, with no excuse. */
+function overlapOf(active: readonly Host[], excuses: Excuses): { places: string; name?: string } | null {
+  for (const [at, one] of active.entries())
+    for (const other of active.slice(at + 1)) {
+      if ((one.site === other.site && one.agent !== other.agent) || excuses.excuses(one, other)) continue;
+      return one.site === other.site
+        ? { places: `${one.machine} and ${other.machine}`, name: "S1 CopyGetsNothing" }
+        : { places: `${one.site} and ${other.site}` };
+    }
+  return null;
+}
+
+/** The sites at which traffic of the group passes, under an epoch below `belowEpoch`. */
+function openAt(hosts: readonly Host[], group: string, belowEpoch = Infinity): readonly string[] {
+  const serving = hosts.filter(
+    (host) => host.passes(group) && (host.gates.get(group)?.epoch ?? 0) < belowEpoch,
+  );
+  return [...new Set(serving.map(({ site }) => site))];
 }
 
 /** Returns whether a leader has lately had a report from a holder of the group's ticket. */
@@ -68,14 +113,14 @@ function watchReports(world: World): (leader: Process, host: Host, group: string
     recent(`${id} ${agent}`).some((atMs) => world.agenda.nowMs - atMs > HEARD_MS[0]);
 }
 
-function checkGrants({ groups }: State, granted: Map<string, number>, hosts: Hosts): void {
+function checkGrants({ groups }: State, { granted }: Era, hosts: () => readonly Host[]): void {
   for (const group of Object.values(groups)) {
     const { id, ticket } = group;
     // A restored ticket may name the wrong site, and gives no lease yet.
     if (ticket.unconfirmed === true || (ticket.grantEpoch !== undefined && hasUnknownPanels(group))) continue;
     if (ticket.status !== "held" || ticket.epoch <= (granted.get(id) ?? 0)) continue;
     granted.set(id, ticket.epoch);
-    const others = hosts.open(id).filter((site) => site !== ticket.site);
+    const others = openAt(hosts(), id).filter((site) => site !== ticket.site);
     if (others.length > 0)
       throw new Violation(
         NAME,
@@ -91,9 +136,8 @@ function checkGrants({ groups }: State, granted: Map<string, number>, hosts: Hos
  */
 function checkFence(
   { index, term, data, type }: Entry,
-  told: Set<string>,
-  granted: ReadonlyMap<string, number>,
-  hosts: Hosts,
+  { told, granted }: Era,
+  hosts: () => readonly Host[],
   isHeard: (host: Host, group: string) => boolean,
 ): void {
   const name = `${term} ${index}`;
@@ -107,13 +151,13 @@ function checkFence(
     const { key, outcome } = command;
     if (key.step !== "fence" || outcome.kind !== "done") continue;
     const isLate = (granted.get(key.group) ?? 0) >= key.epoch;
-    const open = hosts.open(key.group, isLate ? key.epoch : Infinity);
+    const open = openAt(hosts(), key.group, isLate ? key.epoch : Infinity);
     if (open.length > 0)
       throw new Violation(
         "S1 FencedIsShut",
         `${key.group}: ${outcome.message} [${outcome.code}], and ${open.join(" and ")} serves`,
       );
-    const running = hosts.all.find((host) => {
+    const running = hosts().find((host) => {
       const manager = host.services.get(key.group);
       return manager?.state === "stuck" ? isHeard(host, key.group) : manager?.runsUnderLease;
     });

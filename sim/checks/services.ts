@@ -17,9 +17,10 @@ const POLL_MS = 50;
 
 /** Returns a function that runs on until every serving host has started its services. */
 export function watchServices(world: World, hosts: Hosts): () => void {
-  const watches = hosts.all.flatMap((host) =>
-    [...host.services].map(([group, manager]) => new ServicesWatch(host, group, manager)),
-  );
+  const watches: ServicesWatch[] = [];
+  hosts.forEach((host) => {
+    for (const [group, manager] of host.services) watches.push(new ServicesWatch(host, group, manager));
+  });
   if (watches.length === 0) return () => undefined;
   const { onStep } = hosts;
   hosts.onStep = (host, input, effects) => {

@@ -11,7 +11,8 @@ import type { Process, World } from "../world.js";
 
 const NAME = "I7 StateMachineSafety";
 
-export function watchStates(world: World): void {
+/** Returns a function to call when the cluster is restored, since log indexes may then repeat. */
+export function watchStates(world: World): () => void {
   const votersAt = new Map<number, string>();
   const stateAt = new Map<number, readonly number[]>();
   const texts = new Texts();
@@ -52,6 +53,10 @@ export function watchStates(world: World): void {
         );
     },
   });
+  return () => {
+    votersAt.clear();
+    stateAt.clear();
+  };
 }
 
 /** Gives equal texts the same number. */

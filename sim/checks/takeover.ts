@@ -1,5 +1,5 @@
 /**
- * What holds around a takeover (docs/internals/protocol.md). While the operator's word is true, there is one primary. A
+ * What holds around a takeover (docs/internals/protocol.md), besides one primary. A
  * machine that has been in contact with a survivor never again acts for a superseded generation, even after a restart.
  * And the return of the lost machines costs the new primary nothing.
  */
@@ -8,14 +8,11 @@ import { SKIPPED_EPOCHS, SKIPPED_NODE_IDS } from "../../src/core/state-machine/r
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
-import { checkOneSiteRuns } from "./one-primary.js";
 import { watchRaftMessages } from "./raft-messages.js";
 
 const SUPERSEDED = "S1 SupersededStops";
 
 export class TakeoverCheck {
-  /** False once a machine that should be off runs without reaching a survivor. */
-  isWordKept = true;
   /** The witnesses and agents that have had time to learn of the takeover. */
   readonly told = new Set<string>();
   /** By group: the site that must let traffic in at every instant. */
@@ -24,12 +21,10 @@ export class TakeoverCheck {
 
   constructor(world: World, hosts: Hosts) {
     this.#hosts = hosts;
-    // Services that ran while the word was broken need their time to stop.
-    let wasWordKept = true;
-    hosts.onChange = (host) => {
+    const { onChange } = hosts;
+    hosts.onChange = (host, effect) => {
+      onChange(host, effect);
       this.checkGates();
-      wasWordKept &&= this.isWordKept;
-      if (wasWordKept) checkOneSiteRuns(hosts, host);
     };
     watchRaftMessages(world, ({ id }, { type, from }) => {
       if (this.told.has(id) && from < SKIPPED_NODE_IDS)
@@ -47,8 +42,6 @@ export class TakeoverCheck {
             SUPERSEDED,
             `${host.agent} serves ${group} under epoch ${epoch} of the old cluster`,
           );
-        if (this.isWordKept && hosts.open(group).length > 1)
-          throw new Violation("S1 OnePrimary", `${group} is served at ${hosts.open(group).join(" and ")}`);
       }
     for (const [group, site] of this.serving)
       if (!hosts.open(group).includes(site))

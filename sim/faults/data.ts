@@ -8,7 +8,9 @@ const [GROUP = ""] = FIRST_GROUPS;
 const LASTS = [200, 12_000] as const;
 
 function jobsAt({ hosts }: FaultContext, site: string): DatabaseJobs {
-  const jobs = hosts.dataJobs(GROUP).find(({ database }) => database.site === site);
+  const all = hosts.dataJobs(GROUP);
+  // The site may have been removed.
+  const jobs = all.find(({ database }) => database.site === site) ?? all.at(-1);
   if (jobs === undefined) throw new Error(`site ${site} has no database`);
   return jobs;
 }

@@ -180,6 +180,12 @@ export class Database {
   /** Its directory is lost. */
   wipe(): void {
     this.kill();
+    this.empty();
+  }
+
+  /** As on a new machine. */
+  empty(): void {
+    this.state = "stopped";
     this.wipes++;
     this.log = [];
     this.isHalfBuilt = false;

@@ -52,8 +52,17 @@ export interface Surroundings {
   stepped(host: Host, input: AgentInput, effects: readonly AgentEffect[]): void;
 }
 
+/** How a machine differs from one that the cluster began with. */
+export interface Birth {
+  /** Unique among all machines; it also stands for its address. */
+  readonly machine: string;
+  /** What its disk holds. */
+  readonly memory?: Memory;
+}
+
 export class Host {
   readonly agent: string;
+  readonly machine: string;
   readonly site: SiteId;
   readonly clock: MachineClock;
   readonly gates: ReadonlyMap<string, KernelGate>;
@@ -62,7 +71,7 @@ export class Host {
   /** The groups in the agent's file, which each process reads when it starts. */
   groups: readonly string[];
   /** What is on disk: the highest epochs. */
-  memory: Memory = {};
+  memory: Memory;
   /**
    * How kernel orders end: normally, with an error, late, or successfully but so late that the lease has expired when
    * the gate opens.
@@ -82,6 +91,16 @@ export class Host {
   isOlder = false;
   /** The last process handed over to the current one, and the host was not reset in between. */
   isSuccessor = false;
+  /** The process that runs or ran last, as its reports name it. */
+  incarnation = 0;
+  isPowered = true;
+  /** Nothing starts its agent. */
+  isKeptOff = false;
+  /** It is off for good. */
+  isScrapped = false;
+  /** What this machine alone cannot reach, unlike the rest of its site. */
+  cutFrom: "witnesses" | "all" | null = null;
+  #boots = 0;
   #isUnable = false;
   readonly #around: Surroundings;
   readonly #dice: Dice;
@@ -111,32 +130,41 @@ export class Host {
   /** What is on its way to the disk, oldest first. */
   #writes: Extract<AgentEffect, { kind: "persist" }>[] = [];
 
-  constructor(agent: string, site: SiteId, groups: readonly string[], around: Surroundings) {
+  constructor(
+    agent: string,
+    site: SiteId,
+    groups: readonly string[],
+    around: Surroundings,
+    { machine, memory = {} }: Birth = { machine: agent },
+  ) {
     this.agent = agent;
+    this.machine = machine;
+    this.memory = memory;
     this.site = site;
     this.groups = groups;
     this.#around = around;
-    this.#dice = new Dice(around.seed, `host ${agent}`);
+    this.#dice = new Dice(around.seed, `host ${machine}`);
     // Most clocks drift by the maximum allowed.
     const drift = this.#dice.pick([-1, -1, 1, 1, 0, this.#dice.between(-100, 100) / 100]);
     this.clock = new MachineClock(0, this.#dice.between(0, 1e6), 1 + drift * around.maxClockDrift);
     this.gates = new Map(
       groups.map((group) => [
         group,
-        new KernelGate(this.clock, new Dice(around.seed, `gate ${agent} ${group}`)),
+        new KernelGate(this.clock, new Dice(around.seed, `gate ${machine} ${group}`)),
       ]),
     );
     for (const group of groups.filter((one) => around.stopMsOf(one) > 0)) {
       const manager = new ServiceManager(Math.min(SERVICES_STOP_MS, around.stopMsOf(group)), {
         agenda: around.agenda,
         clock: this.clock,
-        dice: new Dice(around.seed, `services ${agent} ${group}`),
+        dice: new Dice(around.seed, `services ${machine} ${group}`),
         isAsleep: () => this.#isAsleep,
         changed: () => around.changed(this, null),
       });
       this.services.set(group, manager);
     }
     for (const group of groups) this.#addDatabase(group);
+    for (const [group, gate] of this.gates) gate.isBypassed = memory[group]?.ungated === true;
     this.start();
   }
 
@@ -148,11 +176,12 @@ export class Host {
       agenda: around.agenda,
       network: around.network,
       clock: this.clock,
-      dice: new Dice(around.seed, `database ${this.agent} ${group}`),
+      dice: new Dice(around.seed, `database ${this.machine} ${group}`),
       isAsleep: () => this.#isAsleep,
       peers: () => around.databasesOf(group),
     });
     database.setUp(primary);
+    if (this.machine !== this.agent) database.empty();
     this.databases.set(group, around.jobsFor(this, group, database));
   }
 
@@ -165,6 +194,11 @@ export class Host {
         this.#readDatabase(incarnation, group, jobs);
       });
     });
+  }
+
+  /** Names its running kernel. */
+  get id(): string {
+    return `${this.machine} boot ${this.#boots}`;
   }
 
   get isRunning(): boolean {
@@ -227,6 +261,8 @@ export class Host {
 
   /** Starts the agent on what its disk holds. */
   start(): void {
+    if (this.isKeptOff || this.isScrapped) return;
+    this.isPowered = true;
     if (this.#holder !== null) {
       if (this.#ending !== null) this.#ending.again = true;
       return;
@@ -234,10 +270,12 @@ export class Host {
     this.#incarnation++;
     const incarnation = this.#incarnation;
     const unleased = [...this.services].filter(([, one]) => one.untilMonoMs === Number.POSITIVE_INFINITY);
+    this.incarnation = this.#dice.between(1, 1e9);
     this.#holder = new Holder({
       agent: this.agent,
       site: this.site,
-      incarnation: this.#dice.between(1, 1e9),
+      incarnation: this.incarnation,
+      host: this.id,
       groups: this.groups,
       found: Object.fromEntries(unleased.map(([group]) => [group, "the worker runs"])),
       services: Object.fromEntries([...this.services].map(([group, { needMs }]) => [group, needMs])),
@@ -295,6 +333,8 @@ export class Host {
   /** The host loses power, and with it the kernel's gates and the services. `start` boots it. */
   powerOff(): void {
     this.kill();
+    this.isPowered = false;
+    this.#boots++;
     for (const manager of this.services.values()) manager.powerOff();
     for (const { database } of this.databases.values()) {
       database.kill();
@@ -305,6 +345,13 @@ export class Host {
       gate.isBypassed = this.memory[group]?.ungated === true;
     }
     this.#note = null;
+  }
+
+  scrap(): void {
+    this.powerOff();
+    this.isScrapped = true;
+    this.databases.clear();
+    for (const gate of this.gates.values()) gate.close();
   }
 
   /** Makes it a host that serves without an agent, and never had one. `start` adds the agent. */

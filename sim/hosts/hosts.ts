@@ -1,7 +1,9 @@
 /** The hosts of groups that agents fence, connected to every witness over the links of their site. */
-import type { AgentEffect } from "../../src/core/agent/contract.js";
+
+import type { AgentEffect, Memory } from "../../src/core/agent/contract.js";
 import type { SiteId } from "../../src/core/base/ids.js";
-import { findGroup } from "../../src/core/model/config.js";
+import type { AgentReport } from "../../src/core/model/agent.js";
+import { findGroup, type GroupConfig } from "../../src/core/model/config.js";
 import type { PanelMessage } from "../../src/core/model/failsafe.js";
 import { FAILSAFE_VERSION } from "../../src/core/model/failsafe.js";
 import { agentsAt, leaseTerms, needsOneAgent } from "../../src/core/model/lease.js";
@@ -20,7 +22,11 @@ export interface Packet {
 }
 
 export class Hosts {
-  readonly all: readonly Host[];
+  readonly #all: Host[] = [];
+  /** Grows as machines are added. One that is off for good stays in it. */
+  readonly all: readonly Host[] = this.#all;
+  /** The first group has a database. */
+  readonly hasData: boolean;
   /** Called when a gate may have opened, with the agent's effect that caused it. */
   onChange: (host: Host, effect: AgentEffect | null) => void = () => undefined;
   onStep: Surroundings["stepped"] = () => undefined;
@@ -29,6 +35,9 @@ export class Hosts {
 
   /** Agents reach each other directly, and not only through witnesses. */
   hasDirectPath = true;
+  readonly #groups: readonly string[];
+  readonly #around: (keepsData: (group: GroupConfig) => boolean) => Surroundings;
+  readonly #onEach: ((host: Host) => void)[] = [];
   /** By pair of agents: when a message between them last failed to arrive directly and on time. */
   readonly #lostAtMs = new Map<string, number>();
 
@@ -56,42 +65,35 @@ export class Hosts {
       members.set(key, member);
       return member;
     };
-    this.all = [...homes].map(
-      ([agent, { site, groups }]) =>
-        new Host(agent, site, groups, {
-          agenda: world.agenda,
-          seed,
-          tickMs: config.timings.tickMs,
-          maxClockDrift,
-          network: world.network,
-          stopMsOf: (group) => {
-            const fence = findGroup(config, group)?.fence;
-            return fence?.kind === "agent" ? (fence.stopMs ?? 0) : 0;
-          },
-          dataSiteOf: (id) => {
-            const group = findGroup(config, id);
-            if (group?.data === undefined || (agentsAt(group, site)[0] !== agent && !elects(id, site)))
-              return null;
-            return world.outside.name(id)?.site ?? group.sites[0]?.site ?? null;
-          },
-          jobsFor,
-          databasesOf: (group) => this.databases(group),
-          changed: (host, effect) => this.onChange(host, effect),
-          stepped: (host, input, effects) => this.onStep(host, input, effects),
-          send: (host, message) => this.#send(world, host, message),
-          report: (host, report) => {
-            for (const witness of world.processes)
-              world.network.send(`site ${host.site}`, witness.id, () =>
-                this.#arrive("report", host, () =>
-                  world.input(witness, witness.incarnation, {
-                    kind: "agent_report",
-                    report: isOlder(witness) ? olderReport(report) : report,
-                  }),
-                ),
-              );
-          },
-        }),
-    );
+    this.#groups = config.groups.map(({ id }) => id);
+    this.hasData = config.groups.some(({ data }) => data !== undefined);
+    this.#around = (keepsData) => ({
+      agenda: world.agenda,
+      seed,
+      tickMs: config.timings.tickMs,
+      maxClockDrift,
+      network: world.network,
+      stopMsOf: (group) => {
+        const fence = findGroup(config, group)?.fence;
+        return fence?.kind === "agent" ? (fence.stopMs ?? 0) : 0;
+      },
+      dataSiteOf: (id) => {
+        const group = findGroup(config, id);
+        if (group?.data === undefined || !keepsData(group)) return null;
+        return world.outside.name(id)?.site ?? group.sites[0]?.site ?? null;
+      },
+      jobsFor,
+      databasesOf: (group) => this.databases(group),
+      changed: (host, effect) => this.onChange(host, effect),
+      stepped: (host, input, effects) => this.onStep(host, input, effects),
+      send: (host, message) => this.#send(world, host, message),
+      report: (host, report) => this.#report(world, host, report),
+    });
+    for (const [agent, { site, groups }] of homes) {
+      const keepsData = (group: GroupConfig): boolean =>
+        agentsAt(group, site)[0] === agent || elects(group.id, site);
+      this.#all.push(new Host(agent, site, groups, this.#around(keepsData)));
+    }
     if (this.all.length > 0) runPowerOffHooks(world, this.all);
     world.clientPath.openSites = (group) => (this.guards(group) ? this.open(group) : null);
     world.watch({
@@ -99,8 +101,9 @@ export class Hosts {
         if (effect.kind === "prompt_agent" && !isOlder(process)) this.#prompt(world, process, effect.agent);
         if (effect.kind !== "agent_reply") return;
         const reply = isOlder(process) ? olderReply(effect.reply) : effect.reply;
-        const host = this.all.find(({ agent }) => agent === reply.agent);
-        if (host === undefined) return;
+        const named = this.#named(reply.agent);
+        const host = named.find(({ incarnation }) => incarnation === reply.incarnation) ?? named[0];
+        if (host === undefined || host.cutFrom !== null) return;
         world.network.send(process.id, `site ${host.site}`, () =>
           this.#arrive("reply", host, () => host.hear({ kind: "reply", reply })),
         );
@@ -108,9 +111,53 @@ export class Hosts {
     });
   }
 
+  /** A new machine with an agent for every group. `memory`: the disk that it is a copy of. */
+  add(
+    agent: string,
+    site: SiteId,
+    { memory = {}, hasData = false }: { memory?: Memory; hasData?: boolean },
+  ): Host {
+    const birth = { machine: `${agent}.${this.all.length}`, memory };
+    const host = new Host(
+      agent,
+      site,
+      this.#groups,
+      this.#around(() => hasData),
+      birth,
+    );
+    this.#all.push(host);
+    for (const listener of this.#onEach) listener(host);
+    return host;
+  }
+
+  /** Calls `listener` with every machine, now or when it is added. */
+  forEach(listener: (host: Host) => void): void {
+    this.#onEach.push(listener);
+    for (const host of this.all) listener(host);
+  }
+
+  /** The machines that run an agent of that name, the original first. */
+  #named(agent: string): readonly Host[] {
+    return this.all.filter((host) => host.agent === agent && !host.isScrapped);
+  }
+
+  #report(world: World, host: Host, report: AgentReport): void {
+    if (host.cutFrom !== null) return;
+    const received = { ...report, remote: host.machine };
+    for (const witness of world.processes)
+      world.network.send(`site ${host.site}`, witness.id, () =>
+        this.#arrive("report", host, () =>
+          world.input(witness, witness.incarnation, {
+            kind: "agent_report",
+            report: isOlder(witness) ? olderReport(report) : received,
+          }),
+        ),
+      );
+  }
+
   #prompt({ network }: World, { id }: Process, agent: string): void {
-    const host = this.all.find((one) => one.agent === agent);
-    if (host !== undefined) network.send(id, `site ${host.site}`, () => host.hear({ kind: "prompted" }));
+    const [host] = this.#named(agent);
+    if (host?.cutFrom === null) network.send(id, `site ${host.site}`, () => host.hear({ kind: "prompted" }));
   }
 
   #arrive(kind: Packet["kind"], { agent }: Host, deliver: () => void): void {
@@ -119,8 +166,11 @@ export class Hosts {
 
   /** Directly, and through every witness that runs, whether or not there is a leader. */
   #send(world: World, from: Host, message: PanelMessage): void {
-    const to = this.all.find(({ agent }) => agent === message.to);
-    if (to === undefined) return;
+    for (const to of this.#named(message.to))
+      if (from.cutFrom !== "all" && to.cutFrom !== "all") this.#sendTo(world, from, to, message);
+  }
+
+  #sendTo(world: World, from: Host, to: Host, message: PanelMessage): void {
     const { network, agenda } = world;
     const [here, there] = [`site ${from.site}`, `site ${to.site}`];
     const arrive = (isDirect: boolean): void =>
@@ -134,7 +184,7 @@ export class Hosts {
     agenda.in(network.delayMs[1] + 1, () => {
       if (!hasArrived) this.#lostAtMs.set(pairOf(from, to), agenda.nowMs);
     });
-    for (const process of world.processes)
+    for (const process of (from.cutFrom ?? to.cutFrom) === null ? world.processes : [])
       network.send(here, process.id, () => {
         if (process.witness !== null && !process.paused && !isOlder(process))
           network.send(process.id, there, () => arrive(false));
@@ -146,8 +196,10 @@ export class Hosts {
     return this.#lostAtMs.get(pairOf(one, other)) ?? 0;
   }
 
+  /** A fault for a machine that is off for good hits the newest one of its site. */
   host(agent: string): Host {
-    const found = this.all.find((host) => host.agent === agent);
+    const first = this.all.find((host) => host.agent === agent);
+    const found = first?.isScrapped ? (this.all.findLast(({ site }) => site === first.site) ?? first) : first;
     if (found === undefined) throw new Error(`no agent ${agent}`);
     return found;
   }
@@ -172,11 +224,9 @@ export class Hosts {
     return [...new Set(hosts.map(({ site }) => site))];
   }
 
-  /** The sites at which traffic of the group passes now, under an epoch below `belowEpoch`. */
-  open(group: string, belowEpoch = Infinity): readonly SiteId[] {
-    const serving = this.all.filter(
-      (host) => host.passes(group) && (host.gates.get(group)?.epoch ?? 0) < belowEpoch,
-    );
+  /** The sites at which traffic of the group passes now. */
+  open(group: string): readonly SiteId[] {
+    const serving = this.all.filter((host) => host.passes(group));
     return [...new Set(serving.map(({ site }) => site))];
   }
 }

@@ -2,7 +2,13 @@
 import type { AgentReply, AgentReport } from "../../src/core/model/agent.js";
 import type { PeerMessage } from "../../src/core/witness/contract.js";
 
-export function olderReport({ failsafe: _, address: __, ...report }: AgentReport): AgentReport {
+export function olderReport({
+  failsafe: _,
+  address: __,
+  host: _host,
+  heardIndex: _index,
+  ...report
+}: AgentReport): AgentReport {
   return report;
 }
 

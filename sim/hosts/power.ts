@@ -1,5 +1,6 @@
 /** The two ways in which hosts are powered off for a failover: by the `powerOff` hook, and by an operator. */
-import type { StepOutcome } from "../../src/core/model/state.js";
+import { copyName } from "../../src/core/model/agent-faults.js";
+import type { AuditRecord, StepOutcome } from "../../src/core/model/state.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import type { Process, World } from "../world.js";
 import type { Host } from "./host.js";
@@ -39,16 +40,25 @@ export function runPowerOffHooks(world: World, hosts: readonly Host[]): void {
  * S1 requires that an operator's `--primary-off` is true. Random plans may start a host too early, or ask while another
  * one is merely cut off, so every host that a committed statement names is reset at that moment.
  */
-export function keepOperatorsHonest(world: World, hosts: readonly Host[]): void {
-  let seen = 0;
+export function keepOperatorsHonest(
+  world: World,
+  hosts: readonly Host[],
+  isMeant: (host: Host) => boolean = () => true,
+): void {
+  // Two takeovers or restores may use the same log index.
+  const seen = new Set<string>();
+  const keyOf = ({ index, seq, wallMs }: AuditRecord): string => `${index} ${seq} ${wallMs}`;
+  let newest: AuditRecord | undefined;
   const look = ({ witness }: Process): void => {
     const history = witness?.state.history ?? [];
-    const newest = history.at(-1)?.index ?? 0;
-    if (newest <= seen) return;
-    const fresh = history.slice(history.findLastIndex(({ index }) => index <= seen) + 1);
-    seen = newest;
+    if (history.at(-1) === newest) return;
+    newest = history.at(-1);
+    const fresh = history.slice(history.findLastIndex((record) => seen.has(keyOf(record))) + 1);
+    for (const record of fresh) seen.add(keyOf(record));
     const named = fresh.flatMap(({ message }) => VOUCHED.exec(message)?.[1]?.split(", ") ?? []);
-    for (const host of hosts) if (named.includes(host.agent)) reset(world, host);
+    const isNamed = ({ agent, id }: Host): boolean =>
+      named.includes(agent) || named.includes(copyName({ agent, host: id }));
+    for (const host of hosts) if (isNamed(host) && isMeant(host)) reset(world, host);
   };
   world.watch({ onEffect: look, onState: look });
 }

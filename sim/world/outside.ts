@@ -120,6 +120,8 @@ export class Outside {
   refusesUpdates = false;
   /** Every change of a name, in order. */
   readonly changes: { readonly group: string; readonly record: NameRecord }[] = [];
+  /** The number of changes before each deletion by hand. */
+  readonly deletions: number[] = [];
 
   /** Sets the state of a service; with `witness`, only as seen by that witness, until it is "up" again. */
   set(target: TargetKey, state: ServiceState, witness: string | null = null): void {
@@ -217,6 +219,13 @@ export class Outside {
   /** Points the group's names at the site, as if set by hand before the cluster started. */
   serve(group: string, site: SiteId): void {
     this.#names.set(group, { site, epoch: 0 });
+  }
+
+  /** A person deletes the group's records, as the remedy for a foreign or outdated one says. */
+  deleteName(group: string): void {
+    this.#names.delete(group);
+    this.#contents.delete(group);
+    this.deletions.push(this.changes.length);
   }
 
   name(group: string): NameRecord | undefined {

@@ -10,7 +10,12 @@ import { DiskWriter } from "./disk-writer.js";
 const WRITE_MS = 50;
 
 /** The witnesses must be down, and their disks wiped. */
-export function restoreOnto(world: World, backup: State, config: ClusterConfig): void {
+export function restoreOnto(
+  world: World,
+  backup: State,
+  config: ClusterConfig,
+  skippedEpochs: number = SKIPPED_EPOCHS,
+): void {
   const nodes = config.witnesses.map((_, at) => nodeId(at + 1));
   const place = { index: indexAfterRestore(backup), term: term(backup.appliedTerm + 1) };
   const data = restoredState(backup, {
@@ -20,7 +25,7 @@ export function restoreOnto(world: World, backup: State, config: ClusterConfig):
     nextNode: nodeId(nodes.length + 1),
     by: witnessId("w-a"),
     wallMs: 0,
-    skippedEpochs: SKIPPED_EPOCHS,
+    skippedEpochs,
     what: "restored from a backup",
   });
   const confState = { voters: nodes, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };

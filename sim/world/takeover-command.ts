@@ -10,6 +10,8 @@ const PATIENCE_MS = 60_000;
 export interface TakeoverCommand {
   readonly to: string;
   readonly despiteChecks?: boolean;
+  /** The operator interrupts the command after this long. */
+  readonly patienceMs?: number;
   /** Called between the question and its answer. */
   readonly onAsked?: (report: TakeoverReport) => void;
 }
@@ -20,9 +22,9 @@ export function takeOver(
   at: Process,
   command: TakeoverCommand,
 ): TakeoverReport | Refusal | null {
-  const { to, despiteChecks = false, onAsked } = command;
+  const { to, despiteChecks = false, patienceMs = PATIENCE_MS, onAsked } = command;
   let request: TakeoverRequest = { kind: "takeover", to: siteId(to), despiteChecks, by: "ann" };
-  for (let waitedMs = 0; waitedMs < PATIENCE_MS; waitedMs += POLL_MS) {
+  for (let waitedMs = 0; waitedMs < patienceMs; waitedMs += POLL_MS) {
     const answers: AdminResponse[] = [];
     world.request(at, request, (answer) => answers.push(answer));
     world.run(POLL_MS);

@@ -1,0 +1,124 @@
+/**
+ * An operator who does only what the status says. Remedies are found in the messages that people read, so a message
+ * that names none, or one that does not help, leaves the group not ready and fails the run.
+ */
+
+import { siteId } from "../../src/core/base/ids.js";
+import type { GroupReport, StatusReport } from "../../src/core/model/admin.js";
+import type { Host } from "../hosts/host.js";
+import type { Operator } from "./operator.js";
+
+type Remedy = (operator: Operator, found: RegExpExecArray, group: string) => void;
+
+const BY = { by: "ben", reason: "" };
+
+/** Every remedy whose pattern is in a message is used. */
+const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
+  [
+    /agent (\S+) also runs on a copy of its machine, at (\S+),/g,
+    (operator, [, agent, copy]) => dropCopy(operator, agent, copy),
+  ],
+  [
+    /agent ([^\s,]+)[^:]*a cluster that was replaced[^:]*: stop the agent and start it again/g,
+    (operator, [, agent]) => stopAndStart(operator, agent),
+  ],
+  [
+    /stop and start agents? ([^(]+) \(/g,
+    (operator, [, agents = ""]) => stopAndStart(operator, ...agents.split(", ")),
+  ],
+  [
+    /agent (\S+), at \S+, is not in the configuration.*: add it .* or stop it/g,
+    (operator, [, agent]) => reconcile(operator, agent),
+  ],
+  [
+    /agent (\S+) has (?:never reported|not reported for)/g,
+    (operator, [, agent]) => reconcile(operator, agent),
+  ],
+  [
+    /(?:start|nothing is heard from) agents? ([\w-]+(?:, [\w-]+)*)/g,
+    (operator, [, agents = ""]) => reconcile(operator, ...agents.split(", ")),
+  ],
+  [
+    /nothing is heard from (.+?), which .*: start it, or remove it/g,
+    (operator, [, agents = ""]) => reconcile(operator, ...agents.split(/, | and /)),
+  ],
+  [
+    /start its agents \((.*?)\), or take them out/g,
+    (operator, [, agents = ""]) => reconcile(operator, ...agents.split(/, | and /)),
+  ],
+  [
+    /`pointsman switchover (\S+) --to (\w) --primary-off`/g,
+    (operator, [, group = "", to = ""]) => void operator.switchover(group, to, { primaryOff: true }),
+  ],
+  [
+    /somebody else has changed|no configuration that is known|the record carries epoch/gi,
+    (operator, _, group) => operator.scene.world.outside.deleteName(group),
+  ],
+  [
+    /`pointsman resume ?(\S*)`|[Tt]hen resume|and resume/g,
+    (operator, [, named], group) => void operator.ask({ kind: "resume", group: named || group, by: BY.by }),
+  ],
+  [
+    /`pointsman approve (\S+?)[ `]/g,
+    (operator, [, group = ""]) => void operator.ask({ kind: "approve", group, to: null, ...BY }),
+  ],
+  [
+    /`pointsman rejoin (\S+) .*?--site (\w).*?--discard/g,
+    (operator, [, group = "", site = ""]) =>
+      void operator.ask({ kind: "rejoin", group, site: siteId(site), discard: true, by: BY.by }),
+  ],
+];
+
+/** All that the status says about a group. */
+export function wordsOf({ readiness, standing, failsafe, group }: GroupReport): string[] {
+  const { obstacles = [], warnings = [] } = readiness ?? {};
+  const lines = [...obstacles, ...warnings, standing].map(({ message }) => message);
+  return [...lines, failsafe?.message ?? "", group.holdReason ?? ""];
+}
+
+export function statusOf(operator: Operator): StatusReport | null {
+  const answer = operator.ask({ kind: "status", linearizable: false });
+  return answer?.kind === "status" ? answer.status : null;
+}
+
+/** Uses each remedy once; with `only`, those whose text matches it. */
+export function followRemedies(operator: Operator, report: GroupReport, only: RegExp = /./): void {
+  // The command line adds this to a proposal.
+  const approval = report.group.proposal === null ? [] : [`\`pointsman approve ${report.group.id}\``];
+  const text = [...wordsOf(report), ...approval].join("\n");
+  for (const [pattern, remedy] of REMEDIES) {
+    const found = new Map([...text.matchAll(pattern)].map((one) => [one.slice(1).join(), one]));
+    for (const one of found.values()) if (only.test(one[0])) remedy(operator, one, report.group.id);
+  }
+}
+
+function hostsNamed({ scene }: Operator, agent: string | undefined): readonly Host[] {
+  return scene.hosts.all.filter((host) => host.agent === agent && !host.isScrapped);
+}
+
+/** Where the cluster has mistaken the original for the copy, the operator knows better, and reboots the original. */
+function dropCopy(operator: Operator, agent: string | undefined, address: string | undefined): void {
+  const [original, ...copies] = hostsNamed(operator, agent);
+  for (const copy of copies) copy.scrap();
+  if (original === undefined || original.machine !== address) return;
+  original.powerOff();
+  original.start();
+}
+
+function stopAndStart(operator: Operator, ...agents: (string | undefined)[]): void {
+  for (const host of agents.flatMap((agent) => hostsNamed(operator, agent))) {
+    host.stop();
+    host.start();
+  }
+}
+
+/** An agent that should be in service is started and listed; any other is switched off and taken out. */
+function reconcile(operator: Operator, ...agents: (string | undefined)[]): void {
+  const inService = [...operator.layout.values()].flat();
+  for (const agent of agents) {
+    const hosts = hostsNamed(operator, agent);
+    if (inService.includes(agent ?? "")) hosts[0]?.start();
+    else for (const host of hosts) host.scrap();
+  }
+  if (!operator.isApplied) operator.applyOnce();
+}
