@@ -2,6 +2,7 @@
 import type { GroupResources } from "../../config/host-config.js";
 import { type GateFeatures, GateRules, removeTables } from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
+import { isTimeout, retryLost } from "./kept-process.js";
 import { type NftShell, oneLine } from "./nft-shell.js";
 
 const TRIAL = "pointsman-trial";
@@ -23,17 +24,22 @@ function trial(family: string, hook: string, rule: string): string {
   ].join("; ");
 }
 
+/**
+ * For commands that may run twice. Asks again if `nft` is slow, or is killed by whoever stops the agent. Rejects with
+ * `hands_no_nft`.
+ */
+export function askNft(shell: NftShell, line: string, tries?: number): Promise<string> {
+  return retryLost(() => shell.ask(line), tries).catch((error: Error) => {
+    if (!isTimeout(error)) throw refusedHost(error.message);
+    const message = `${error.message}: is this host overloaded? To see whether nft hangs, run \`nft list tables\``;
+    throw new HostError("hands_no_nft", message, error);
+  });
+}
+
 /** Rejects with `hands_no_nft` when nftables cannot be used at all. */
 export async function gateFeatures(shell: NftShell): Promise<GateFeatures> {
-  const ask = async (line: string): Promise<string> => {
-    try {
-      return await shell.ask(line);
-    } catch (error) {
-      throw refusedHost(error instanceof Error ? error.message : String(error));
-    }
-  };
-  const works = async (line: string): Promise<boolean> => (await ask(line)).trim() === "";
-  const plain = await ask(`add table inet ${TRIAL}; delete table inet ${TRIAL}`);
+  const works = async (line: string): Promise<boolean> => (await askNft(shell, line)).trim() === "";
+  const plain = await askNft(shell, `add table inet ${TRIAL}; delete table inet ${TRIAL}`);
   if (plain.trim() !== "") throw refusedHost(plain);
   return { egress: await works(EGRESS), time: await works(TIME) };
 }
@@ -47,7 +53,7 @@ export async function tryRules(
   features: GateFeatures,
 ): Promise<string> {
   const rules = new GateRules(TRIAL, groups, features);
-  return (await shell.ask(oneLine([rules.build(1), ...removeTables(TRIAL)].join("\n")))).trim();
+  return (await askNft(shell, oneLine([rules.build(1), ...removeTables(TRIAL)].join("\n")))).trim();
 }
 
 /** Why this host cannot hold a gate, and what to do about it. `answer`: what nft wrote. */

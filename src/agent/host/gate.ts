@@ -23,10 +23,11 @@ import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
 import { type AdoptedDoor, adoptionOf, fingerprints, isBuiltFrom } from "./adoption.js";
 import { batches, type Enqueue, oneAtATime, type Waiting } from "./batches.js";
-import { gateFeatures, refusedHost, tryRules } from "./gate-features.js";
+import { askNft, gateFeatures, refusedHost, tryRules } from "./gate-features.js";
 import { type GateListing, type GuardedAddress, readListing } from "./gate-listing.js";
 import { endTimers, FAMILIES, type GateFeatures, GateRules, removeTables, tableName } from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
+import { isTimeout, retryLost } from "./kept-process.js";
 import { kernelWallMs } from "./kernel-clock.js";
 import { NftShell, oneLine } from "./nft-shell.js";
 import { hostMs } from "./route.js";
@@ -35,6 +36,8 @@ import { hostMs } from "./route.js";
 const CHECK_MS = 1000;
 /** Maximum attempts at a change when the `nft` process is lost. */
 const TRIES = 3;
+/** The same for a check, whose failure the witnesses should hear of soon. */
+const CHECK_TRIES = 2;
 /** The most groups in one transaction, so that a renewal never waits long for the one before. */
 const GROUPS_MAX = 50;
 const ALL_FEATURES: GateFeatures = { egress: true, time: true };
@@ -81,12 +84,10 @@ export async function installShutGate(
   try {
     const turn = randomTurn();
     const text = [rules.buildFirst(turn), ...rules.bypass(new Set(bypassed))].join("\n");
-    const answer = await shell.ask(`${oneLine(text)}\nlist set inet ${rules.table} turn`);
+    const answer = await askNft(shell, `${oneLine(text)}\nlist set inet ${rules.table} turn`);
     const found = turnIn(answer);
     if (found === null) throw refusedHost(answer);
     return found === turn;
-  } catch (error) {
-    throw error instanceof HostError ? error : refusedHost(String(error));
   } finally {
     shell.close();
   }
@@ -143,15 +144,18 @@ export class Gate {
     this.#bypassed = new Set(fresh);
     const found = await this.#enqueue(() => this.#takeOver());
     if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
-    this.#checkTimer = setInterval(() => {
-      this.#enqueue(() => this.#check()).then(
-        () => {
-          this.failure = null;
-        },
-        (error: Error) => {
-          this.failure ??= error instanceof HostError ? error : refusedHost(error.message);
-        },
-      );
+    let isChecking = false;
+    this.#checkTimer = setInterval(async () => {
+      // Checks that queue up behind a slow `nft` would keep the renewals waiting.
+      if (isChecking) return;
+      isChecking = true;
+      try {
+        await this.#enqueue(() => this.#check());
+        this.failure = null;
+      } catch (error) {
+        this.failure ??= error instanceof HostError ? error : refusedHost((error as Error).message);
+      }
+      isChecking = false;
     }, CHECK_MS);
     return found;
   }
@@ -160,7 +164,8 @@ export class Gate {
   dismantle(): Promise<number | null> {
     return this.#enqueue(async () => {
       try {
-        const turn = await this.#takeTurn();
+        // Such an agent can do its work without nftables.
+        const turn = await this.#takeTurn().catch(() => null);
         if (turn === null) return null;
         await this.#survey();
         await this.#ask(removeTables(this.#table).join("; "));
@@ -293,13 +298,17 @@ export class Gate {
       door === null || doors.has(name) ? [] : [name],
     );
     if (others.length > 0) await this.#change(endTimers(this.#table, listing.tables, others));
-    await this.#options.clear?.([...outdated.values()].flat());
+    await retryLost(async () => this.#options.clear?.([...outdated.values()].flat()));
     return { listing, doors };
   }
 
-  /** Returns the turn that it replaced; null if there is none, or it cannot be had. */
+  /**
+   * Returns the turn that it replaced; null if there is none, or it cannot be had. Rejects if `nft` does not answer:
+   * there may be open doors to adopt.
+   */
   async #takeTurn(): Promise<number | null> {
-    const ask = (line: string): Promise<number | null> => this.#ask(line).then(turnIn, () => null);
+    const ask = (line: string): Promise<number | null> =>
+      this.#ask(line).then(turnIn, (error: unknown) => (isTimeout(error) ? Promise.reject(error) : null));
     let found = await ask(this.#turnQuery());
     // A tool of the earlier process may get one more change in between.
     for (let attempt = 0; attempt < TRIES && found !== null; attempt++) {
@@ -352,7 +361,7 @@ export class Gate {
       return await this.#install(features);
     } catch (error) {
       // An interface that is not there cannot have a hook; the rest of the gate does without it.
-      if (!features.egress) throw error;
+      if (!features.egress || isTimeout(error)) throw error;
       return await this.#install({ ...features, egress: false });
     }
   }
@@ -422,20 +431,13 @@ export class Gate {
     throw new HostError("hands_gate_refused", `the gate could not be changed: ${reason}`, lost);
   }
 
-  /** For idempotent commands: whoever stops the agent may kill its `nft` at the same moment. */
-  async #ask(line: string): Promise<string> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await this.#shell.ask(line);
-      } catch (error) {
-        if (attempt === TRIES) throw error;
-      }
-    }
+  #ask(line: string, tries?: number): Promise<string> {
+    return askNft(this.#shell, line, tries);
   }
 
   async #check(): Promise<void> {
     if (this.#rules === null) return;
-    const found = turnIn(await this.#ask(this.#turnQuery()));
+    const found = turnIn(await this.#ask(this.#turnQuery(), CHECK_TRIES));
     if (found !== this.#turn) await this.#reinstall();
   }
 

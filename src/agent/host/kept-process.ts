@@ -4,10 +4,14 @@
  * Starting a program blocks the agent for milliseconds, and costs ten times as much as most requests. Each request is
  * followed by a command whose output marks the end of the answer. Errors and output share one pipe, so that they keep
  * their order. An idle program does not keep this process alive, and ends with it.
+ *
+ * A frozen program should be replaced soon, but on a busy host its successor would miss the same limit for ever. So the
+ * limit doubles after each miss, until an answer comes in the usual time again.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { baseEnvironment } from "../../io/exec/run-command.js";
+import { SLOW_TOOL_MS_MAX } from "../../io/limits/host.js";
 
 /** Programs keep a history or leak memory, so each is replaced after this much input. Unit: characters. */
 const INPUT_MAX = 2_000_000;
@@ -17,6 +21,8 @@ const REQUEST_MIN = 1000;
 const GONE_MS = 500;
 /** No marker is longer. Unit: characters. */
 const MARKER_MAX = 256;
+/** Enough for the limit to reach `SLOW_TOOL_MS_MAX`, and about a minute together. */
+const TRIES = 5;
 
 export interface KeptProgram {
   /** Read by a shell. */
@@ -26,6 +32,7 @@ export interface KeptProgram {
   readonly marker: RegExp;
   /** What the program may print between two requests. */
   readonly prompt?: string;
+  /** The usual limit for an answer. Unit: ms. */
   readonly timeoutMs: number;
   /** Unit: characters. */
   readonly answerMax: number;
@@ -34,10 +41,12 @@ export interface KeptProgram {
 /** The program exited or was killed: the request may or may not have run. */
 export class ProcessLost extends Error {
   override readonly name = "ProcessLost";
+  /** A failure of the host, and never a bug, wherever it ends up. */
+  readonly code = "hands_tool_failed";
   /** What it had printed of its answer. */
   readonly output: string;
-  /** Its exit status, or who killed it. */
-  readonly end: number | "killed_here" | "killed_elsewhere";
+  /** Its exit status, or why it was killed. */
+  readonly end: number | "timed_out" | "killed_here" | "killed_elsewhere";
 
   constructor(message: string, output: string, end: ProcessLost["end"]) {
     super(message);
@@ -46,9 +55,30 @@ export class ProcessLost extends Error {
   }
 }
 
+/** Whether this error, or its cause, is a program that did not answer in time. */
+export function isTimeout(error: unknown): boolean {
+  return lossOf(error)?.end === "timed_out";
+}
+
+/** Repeats idempotent work while it fails because a program was lost. Rejects with the last error. */
+export async function retryLost<T>(work: () => Promise<T>, tries: number = TRIES): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await work();
+    } catch (error) {
+      if (attempt === tries || lossOf(error) === null) throw error;
+    }
+  }
+}
+
+function lossOf(error: unknown): ProcessLost | null {
+  if (error instanceof ProcessLost) return error;
+  return error instanceof Error ? lossOf(error.cause) : null;
+}
+
 interface Request {
   readonly text: string;
-  readonly timeoutMs: number;
+  readonly fixedMs: number | undefined;
   readonly resolve: (answer: string) => void;
   readonly reject: (error: ProcessLost) => void;
 }
@@ -63,6 +93,8 @@ export class KeptProcess {
   #input = 0;
   #current: Request | null = null;
   #timer: NodeJS.Timeout | undefined;
+  #limitMs: number;
+  #askedAtMs = 0;
   #output = "";
   /** Its end, which may hold the beginning of the marker. Searching the output itself would copy it for each chunk. */
   #tail = "";
@@ -71,16 +103,20 @@ export class KeptProcess {
     this.#program = program;
     this.#name = program.command.split(" ")[0] ?? "";
     this.#inputMax = inputMax;
+    this.#limitMs = program.timeoutMs;
   }
 
   get isRunning(): boolean {
     return this.#child !== null;
   }
 
-  /** Returns everything that the program wrote, errors included. Rejects only with ProcessLost. */
-  ask(text: string, timeoutMs: number = this.#program.timeoutMs): Promise<string> {
+  /**
+   * Returns everything that the program wrote, errors included. Rejects only with ProcessLost. `fixedMs`: a limit that
+   * does not grow.
+   */
+  ask(text: string, fixedMs?: number): Promise<string> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ text, timeoutMs, resolve, reject });
+      this.#waiting.push({ text, fixedMs, resolve, reject });
       this.#next();
     });
   }
@@ -103,12 +139,15 @@ export class KeptProcess {
     this.#output = this.#output.endsWith(prompt) ? prompt : "";
     this.#tail = this.#output;
     if (this.#input >= this.#inputMax) this.#retire();
+    const limitMs = request.fixedMs ?? this.#limitMs;
     const onTimeout = (): void => {
-      if (this.#current === request)
-        this.#lose(`${this.#name} gave no answer within ${request.timeoutMs} ms`);
+      if (this.#current !== request) return;
+      if (request.fixedMs === undefined) this.#limitMs = Math.min(2 * limitMs, SLOW_TOOL_MS_MAX);
+      this.#lose(`${this.#name} gave no answer within ${limitMs} ms`, "timed_out");
     };
+    this.#askedAtMs = performance.now();
     // After a stall of this process, timers run before the pipe is read.
-    this.#timer = setTimeout(() => setImmediate(onTimeout), request.timeoutMs);
+    this.#timer = setTimeout(() => setImmediate(onTimeout), limitMs);
     try {
       this.#child ??= this.#start();
     } catch (error) {
@@ -161,6 +200,8 @@ export class KeptProcess {
     if (marker === null) return;
     clearTimeout(this.#timer);
     this.#current = null;
+    const { timeoutMs } = this.#program;
+    if (performance.now() - this.#askedAtMs < timeoutMs) this.#limitMs = timeoutMs;
     request.resolve(this.#output.slice(0, marker.index - this.#tail.length));
     this.#next();
   }

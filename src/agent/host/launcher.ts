@@ -46,7 +46,7 @@ async function runAll(batch: readonly Waiting<ToolCommand, Launched>[]): Promise
     ({ request }, at) =>
       `{ said=$(exec ${request.map(quoted).join(" ")} 2>&1); printf '\\0%s %s %.900s' ${at} $? "$said"; } </dev/null &`,
   );
-  const answer = await shell.ask(jobs.join("\n")).catch(({ output }: ProcessLost) => output);
+  const answer = await shell.ask(jobs.join("\n"), TOOL_MS_MAX).catch(({ output }: ProcessLost) => output);
   if (idle.length < IDLE_MAX) idle.push(shell);
   else shell.close();
   for (const [at, { request, resolve, reject }] of batch.entries()) {

@@ -3,7 +3,7 @@
  * name, in a transaction that removes them again, so a running agent is not disturbed.
  */
 
-import { gateFeatures, tryRules } from "../../agent/host/gate-features.js";
+import { askNft, gateFeatures, tryRules } from "../../agent/host/gate-features.js";
 import { firstLine } from "../../agent/host/host-error.js";
 import { NftShell } from "../../agent/host/nft-shell.js";
 import type { GroupResources } from "../../config/host-config.js";
@@ -41,7 +41,7 @@ export async function checkGate(groups: readonly GroupResources[]): Promise<Host
     ];
     return [
       warning(WHAT, lacks.length === 0 ? null : `it works, but ${lacks.join("; ")}`),
-      ...flowtables(await shell.ask("list flowtables")),
+      ...flowtables(await askNft(shell, "list flowtables")),
     ];
   } catch (thrown) {
     return [{ what: WHAT, problem: errorText(thrown), isNeeded: true }];

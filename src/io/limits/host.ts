@@ -37,6 +37,11 @@ export const NFT_ANSWER_MAX = 8 * 1024 * 1024;
 /** Time for a response from `nft`. An idle machine takes 2 ms. Unit: ms. */
 export const NFT_MS_MAX = 2000;
 
+/**
+ * Time for a response from an `nft` or `ip` that keeps missing its limit, which doubles with each miss. Unit: ms.
+ */
+export const SLOW_TOOL_MS_MAX = 30_000;
+
 /** Length of BIRD's response to `enable` or `disable`, normally two lines. Unit: characters. */
 export const BIRD_ANSWER_MAX = 65_536;
 

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Addresses } from "../../../src/agent/host/addresses.js";
 import { BirdRoute } from "../../../src/agent/host/bird.js";
+import { Gate, installShutGate } from "../../../src/agent/host/gate.js";
 import { HostError } from "../../../src/agent/host/host-error.js";
 import { launch } from "../../../src/agent/host/launcher.js";
 import { NftShell } from "../../../src/agent/host/nft-shell.js";
@@ -138,6 +139,30 @@ test("an nft that never stops talking is ended, and the next one is asked", asyn
   await assert.rejects(shell.ask("list ruleset"), /the output of nft is too long/);
   assert.equal(await shell.ask("again"), "heard again\n");
 });
+
+const HOST = { cluster: "acme", agent: "a", groups: [], onLost: () => {} };
+/** It passes the probes, and hangs at the first word about a gate. */
+const HANGING_NFT = `while read -r line; do
+  case "$line" in
+    *"set turn"*) exec sleep 600;;
+    describe*) echo 'meta expression, datatype mark (packet mark)';;
+  esac
+done`;
+
+for (const [name, work] of Object.entries<() => Promise<unknown>>({
+  fence: () => installShutGate(HOST),
+  start: () => new Gate(HOST).start(),
+  reload: () => new Gate(HOST).rehearse(),
+}))
+  test(`an nft that hangs ends a ${name} as a slow tool, and not as a bug`, async (t) => {
+    stand(t, "nft", HANGING_NFT);
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const timer = setInterval(() => t.mock.timers.tick(1000), 20);
+    t.after(() => clearInterval(timer));
+    const { code, message } = await failure(work());
+    assert.equal(code, "hands_no_nft");
+    assert.match(message, /^nft gave no answer within 30000 ms: is this host overloaded/);
+  });
 
 test("a BIRD that never stops talking is told of, with its socket, in a message of bounded length", async (t) => {
   slowClock(t);
