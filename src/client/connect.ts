@@ -24,6 +24,7 @@ export class Reach {
   readonly #deadline: Deadline;
   readonly #login: LoginSettings;
   readonly #pending = new Map<object, Promise<Reached & { readonly attempt: object }>>();
+  readonly #unclaimed = new Set<AdminConnection>();
   readonly #closed = new AbortController();
 
   /** Every connection has to be ready before `deadline`. */
@@ -50,6 +51,7 @@ export class Reach {
       timer.abort();
       if (first !== null) {
         this.#pending.delete(first.attempt);
+        if (!(first.connection instanceof Error)) this.#unclaimed.delete(first.connection);
         return first;
       }
       if (isLimited && patience.leftMs === 0) return null;
@@ -63,9 +65,10 @@ export class Reach {
     return this.#untried.length + this.#pending.size > 0;
   }
 
-  /** Aborts pending connection attempts. */
+  /** Aborts pending connection attempts, and closes the connections that `next` has not returned. */
   close(): void {
     this.#closed.abort();
+    for (const connection of this.#unclaimed) connection.close();
   }
 
   /** False when all addresses have been tried. */
@@ -85,6 +88,7 @@ export class Reach {
       const connection = await connectWith(this.#login, address, this.#deadline, signal);
       // It became ready just after the attempt was aborted.
       if (signal.aborted) connection.close();
+      else this.#unclaimed.add(connection);
       return { address, attempt, connection };
     } catch (error) {
       if (!(error instanceof AdminClientError)) throw error;
@@ -94,7 +98,7 @@ export class Reach {
 }
 
 /**
- * A connection to whichever witness is ready first; throws the last `AdminClientError` when none is in time, or when
+ * A connection to whichever witness is ready first; throws an `AdminClientError` when none is in time, or when
  * `stop` ends the wait.
  */
 export async function connectAny(
@@ -107,11 +111,11 @@ export async function connectAny(
   const close = (): void => reach.close();
   stop.addEventListener("abort", close);
   try {
-    for (let failure: unknown = null; ; ) {
+    for (let failure: AdminClientError | null = null; ; ) {
       const next = await reach.next();
       if (next === null) throw failure;
       if (!(next.connection instanceof Error)) return next.connection;
-      failure = next.connection;
+      if (failure === null || !failure.isUnanswered) failure = next.connection;
     }
   } finally {
     stop.removeEventListener("abort", close);

@@ -7,7 +7,7 @@
  * read proxy variables from the environment; both are handled here.
  */
 
-import { Client, connectivityState, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
+import { Client, connectivityState, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { type AdminRequest, type AdminResponse, isWrite, type Refusal, refuse } from "../core/model/admin.js";
 import { isSafeToRetry } from "../core/model/code.js";
 import type { NotifyTestReport } from "../core/model/notify.js";
@@ -65,7 +65,7 @@ import { type Login, WitnessCredentials } from "./connection-tls.js";
 
 /** Stable codes for a call that got no response from the witness; docs/reference/errors.md explains each. */
 export const ADMIN_CLIENT_CODES = {
-  admin_unreachable: "no connection to that address in time; nothing was sent",
+  admin_unreachable: "no connection to that address in time, or the witness has too many; nothing was sent",
   admin_no_answer: "the connection broke or the time ran out before a read was answered",
   admin_failed: "the server at that address is not a witness of this release, or it failed",
   admin_no_tls: "a login was given, and the witness does not answer with TLS; nothing was sent",
@@ -81,11 +81,14 @@ export class AdminClientError extends Error {
   readonly code: AdminClientCode;
   /** Another witness, or the same one later, may answer. */
   readonly retriable: boolean;
+  /** The port accepted the connection and said nothing, which tells more than a port that is closed. */
+  readonly isUnanswered: boolean;
 
-  constructor(code: AdminClientCode, message: string, cause: unknown) {
+  constructor(code: AdminClientCode, message: string, cause: unknown, isUnanswered: boolean = false) {
     super(message, { cause });
     this.code = code;
     this.retriable = code !== "admin_failed";
+    this.isUnanswered = isUnanswered;
   }
 }
 
@@ -122,6 +125,7 @@ export interface AdminConnection {
   adoptConfig(adoption: ConfigAdoption, timeoutMs: number): Promise<AdminResponse>;
   join(request: JoinRequest, timeoutMs: number): Promise<JoinDelivery | Refusal>;
   relayJoin(request: RelayJoinRequest, timeoutMs: number): Promise<JoinDelivery | Refusal>;
+  /** Ends the connection at once, with any call that is still running. */
   close(): void;
 }
 
@@ -152,27 +156,33 @@ export async function connectAdmin(
   login?: Login,
 ): Promise<AdminConnection> {
   const deadline = Deadline.in(timeoutMs);
-  const tls = login === undefined || address.startsWith("unix:") ? null : new WitnessCredentials(login.trust);
+  const trust = login === undefined || address.startsWith("unix:") ? null : login.trust;
+  const credentials = new WitnessCredentials(trust);
   const metadata = new Metadata();
   metadata.set(VOCABULARY_KEY, String(ADDED.length));
-  if (tls !== null && login?.token !== undefined) metadata.set("authorization", `Bearer ${login.token}`);
-  const failed = new AbortController();
-  const { target, options } = abortableTarget(address, failed.signal);
+  if (trust !== null && login?.token !== undefined) metadata.set("authorization", `Bearer ${login.token}`);
+  const closed = new AbortController();
+  const { target, options } = abortableTarget(address, closed.signal);
   let client: Client;
   try {
-    client = new Client(target, tls ?? credentials.createInsecure(), { ...CHANNEL_OPTIONS, ...options });
+    client = new Client(target, credentials, { ...CHANNEL_OPTIONS, ...options });
   } catch (thrown) {
     throw new AdminClientError("admin_unreachable", `${address} is not an address: give host:port`, thrown);
   }
+  const close = (): void => {
+    client.close();
+    closed.abort();
+  };
   const problem = await ready(client, deadline, signal);
-  const handshake = tls?.handshake;
+  const { handshake, isUnanswered } = credentials;
   if (problem === null)
     return {
       ...connection(client, address, metadata),
       witness: handshake?.kind === "verified" ? handshake.identity : undefined,
+      close,
     };
-  client.close();
-  if (problem !== "refused") failed.abort();
+  close();
+  if (isUnanswered) throw unansweredError(address, problem);
   if (handshake?.kind === "invalid")
     throw new AdminClientError(
       "admin_untrusted",
@@ -185,12 +195,24 @@ export async function connectAdmin(
       `${address}: ${handshake.what}. If this cluster has no TLS, give --identity none`,
       null,
     );
-  const failure = problem === "refused" ? await diagnoseAddress(address, deadline) : problem;
+  const failure = problem === "refused" ? await diagnoseAddress(address, deadline, signal) : problem;
   throw new AdminClientError(
     "admin_unreachable",
     `no witness answers at ${address} (${failure}): is it running, and is this its admin address?`,
     null,
   );
+}
+
+/**
+ * A witness with too many connections lets a new one wait, and then closes it. It cannot say why, because it has not
+ * read whether the client speaks TLS.
+ */
+function unansweredError(address: string, problem: string): AdminClientError {
+  const message =
+    problem === "refused"
+      ? `${address} closed the connection without an answer, as a witness does when it has too many connections: its log says where they come from. Stop that program, or run this on the witness's machine without --address. If the log says nothing: is this its admin address?`
+      : `no witness answers at ${address} (${problem}), although the port is open: is it frozen, or does it have too many connections?`;
+  return new AdminClientError("admin_unreachable", message, null, true);
 }
 
 /**
@@ -235,13 +257,17 @@ const NETWORK_ERRORS: Readonly<Record<string, string>> = {
 };
 
 /** gRPC does not report why a channel failed, so this opens a plain connection to get the system's error. */
-function diagnoseAddress(address: string, deadline: Deadline): Promise<string> {
+function diagnoseAddress(address: string, deadline: Deadline, signal?: AbortSignal): Promise<string> {
+  if (signal?.aborted) return Promise.resolve("given up");
   const to = address.startsWith("unix:") ? { path: address.slice("unix:".length) } : splitHostPort(address);
   if (typeof to === "string") return Promise.resolve(`the address ${to}`);
   return new Promise((resolve) => {
     const { leftMs } = deadline;
     const timer = setTimeout(() => end("silence"), leftMs);
+    const giveUp = (): void => end("given up");
+    signal?.addEventListener("abort", giveUp);
     const end = (reason: string): void => {
+      signal?.removeEventListener("abort", giveUp);
       clearTimeout(timer);
       stop();
       resolve(reason);
@@ -258,7 +284,7 @@ function diagnoseAddress(address: string, deadline: Deadline): Promise<string> {
   });
 }
 
-function connection(client: Client, address: string, metadata: Metadata): AdminConnection {
+function connection(client: Client, address: string, metadata: Metadata): Omit<AdminConnection, "close"> {
   function unary(
     name: AdminMethodName,
     wire: WireObject,
@@ -315,7 +341,6 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
 
   return {
     address,
-    close: () => client.close(),
 
     history: async (query, ms) =>
       read(await unary("History", historyQuery.encode(query), ms), historyPage, null),

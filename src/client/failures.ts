@@ -2,7 +2,8 @@
  * Collects the failure of each address, and picks the one to report to the caller.
  *
  * A witness's refusal is more informative than another's silence: "no leader is known" explains why nothing happened,
- * so it comes first, followed by the addresses that were silent.
+ * so it comes first, followed by the addresses that were silent. Among those, one whose port is open comes first: in
+ * an outage, it is the survivor.
  */
 
 import { listed } from "../text/words.js";
@@ -13,6 +14,7 @@ export class Failures {
   readonly #addresses: readonly string[];
   /** The latest failure of each address, newest last. */
   readonly #latest = new Map<string, AdminError>();
+  readonly #unanswered = new Set<AdminError>();
 
   /** `addresses`: all addresses being tried. */
   constructor(addresses: readonly string[]) {
@@ -27,8 +29,10 @@ export class Failures {
   }
 
   /** Records that an address did not respond. */
-  addSilence(address: string, { code, message }: AdminClientError): AdminError {
-    return this.add(address, new AdminError("unreachable", code, message));
+  addSilence(address: string, { code, message, isUnanswered }: AdminClientError): AdminError {
+    const failure = new AdminError("unreachable", code, message);
+    if (isUnanswered) this.#unanswered.add(failure);
+    return this.add(address, failure);
   }
 
   /** The latest failure of that address. */
@@ -42,7 +46,10 @@ export class Failures {
     const responses = latest.filter(({ code }) => code !== "admin_unreachable");
     const response = responses.findLast(({ code }) => code === "no_leader") ?? responses.at(-1);
     const primary =
-      response ?? latest[0] ?? new AdminError("unreachable", "admin_unreachable", "no witness answered");
+      response ??
+      latest.find((one) => this.#unanswered.has(one)) ??
+      latest[0] ??
+      new AdminError("unreachable", "admin_unreachable", "no witness answered");
     const silent = [...new Set(this.#addresses)].filter((address) => {
       const failure = this.#latest.get(address);
       return failure !== primary && (failure === undefined || failure.code === "admin_unreachable");

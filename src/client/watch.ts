@@ -55,10 +55,14 @@ export async function* watchEvents(
       failed = 1;
       first = (addresses.indexOf(address) + 1) % addresses.length;
       const stream = connection.watch({ group, since: place }, stop);
+      // The consumer may never ask for another event.
+      stop.addEventListener("abort", connection.close);
       try {
+        if (stop.aborted) return;
         if (everStarted) note(`watching ${address} now, after ${formatPlace(place)}`);
         else if (group !== null) await checkGroup(connection, group, timeout);
         for (;;) {
+          if (stop.aborted) return;
           const next = await stream.next();
           if (next.done === true) {
             if (stop.aborted) return;
@@ -73,7 +77,7 @@ export async function* watchEvents(
           place = placeAfter(next.value) ?? place;
         }
       } finally {
-        // Leaving the loop leaves the call open, and closing the connection does not end it.
+        stop.removeEventListener("abort", connection.close);
         await stream.return(null);
         connection.close();
       }

@@ -131,6 +131,6 @@ function machineOf(name: string): { readonly kind: "witness" | "agent"; readonly
   return { kind: name.startsWith("agent/") ? "agent" : "witness", id: name.slice(name.indexOf("/") + 1) };
 }
 
-function filesOf(directory: string, name: string): TlsFiles {
+export function filesOf(directory: string, name: string): TlsFiles {
   return new TlsFiles({ directory, ...machineOf(name), isOptional: false, log: SILENT });
 }
