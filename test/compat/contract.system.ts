@@ -1,6 +1,6 @@
-/** This checkout offers everything that the latest release offered. */
+/** This checkout offers everything that the recent releases offered. */
 import { testContract } from "../upgrade/contract-tests.js";
 import { THIS } from "../upgrade/packages.js";
-import { LATEST } from "../upgrade/released.js";
+import { RECENT } from "../upgrade/released.js";
 
-testContract(LATEST, () => THIS, 7);
+for (const release of RECENT) testContract(release, () => THIS, 7);

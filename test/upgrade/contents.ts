@@ -1,9 +1,12 @@
 /** What a build reads out of files that an earlier one wrote, as plain data that can be compared and stored. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as epochFiles from "../../src/agent/epoch-file.js";
+import type * as memberFiles from "../../src/agent/members-file.js";
+import type * as noteFiles from "../../src/agent/note-file.js";
 import type { readBackup } from "../../src/client/backup-file.js";
+import { witnessId } from "../../src/core/base/ids.js";
 import { THIS_RELEASE } from "../../src/core/model/log-version.js";
 import type * as replicas from "../../src/core/witness/replica.js";
 import type * as pinFiles from "../../src/io/tls/pins.js";
@@ -78,6 +81,30 @@ async function pinnedWitnesses(root: string, directory: string): Promise<unknown
   return ["w-a", "w-b", "w-c"].filter((witness) => pins.has(witness));
 }
 
+/** The note that an agent left for its successor. It counts only until a reboot, so it is dated to this boot first. */
+async function handoverNote(root: string, dataDir: string): Promise<unknown> {
+  const { loadNote } = await moduleOf<typeof noteFiles>(root, "agent/note-file.js");
+  const path = join(dataDir, "handover.json");
+  const saved = JSON.parse(readFileSync(path, "utf8"));
+  const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  writeFileSync(path, JSON.stringify({ ...saved, boot }));
+  const { cluster, agent, site, host } = saved;
+  return plain(loadNote({ cluster, agent, site, dataDir }, host.turn) ?? assert.fail(`${path} is ignored`));
+}
+
+/** The members that an agent has learned of. They count only for the cluster and addresses that its file named. */
+async function learnedMembers(root: string, dataDir: string): Promise<unknown> {
+  const { loadMembers } = await moduleOf<typeof memberFiles>(root, "agent/members-file.js");
+  const path = join(dataDir, "members.json");
+  const [cluster, ...addresses] = JSON.parse(readFileSync(path, "utf8")).basis.split(" ");
+  const members = await loadMembers({
+    cluster,
+    dataDir,
+    witnesses: [{ witness: witnessId("w-a"), addresses }],
+  });
+  return plain(members ?? assert.fail(`${path} is ignored`));
+}
+
 /** For each key of a sample's `contents.json`: its path in the archive, and how it is read. */
 export const SAMPLE_PARTS = {
   witness: { path: "witness", read: directoryContents },
@@ -86,4 +113,8 @@ export const SAMPLE_PARTS = {
   backup: { path: "state.pmbackup", read: backupContents },
   agent: { path: "agent", read: agentContents },
   pins: { path: "agent", read: pinnedWitnesses },
+  members: { path: "agent", read: learnedMembers },
+  note: { path: "agent", read: handoverNote },
+  primary: { path: "primary", read: agentContents },
+  primaryNote: { path: "primary", read: handoverNote },
 } as const;

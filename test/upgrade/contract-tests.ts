@@ -29,7 +29,7 @@ export function testContract(release: Released, root: () => string, changeEvery 
   const isFirst = release === RELEASES["0.1.0"];
 
   test(
-    `every verb, flag, exit code, error code, call, message, field and module of ${version} is still there`,
+    `every verb, flag, exit code, error code, call, message and field of ${version} is still there`,
     options,
     async () => {
       const released = installReleased(release);
@@ -47,12 +47,15 @@ export function testContract(release: Released, root: () => string, changeEvery 
       const known = codes(released.root);
       assert.ok(known.length > 100, "the codes were read");
       assert.deepEqual(lacking(known, codes(root())), []);
-      assert.deepEqual(
-        lacking(modules(released.root), [...modules(root()), ...(isFirst ? DELETED : [])]),
-        [],
-      );
     },
   );
+
+  // Later releases promise only their entry points (docs/reference/client.md).
+  if (isFirst || release === RELEASES["0.2.0"])
+    test(`every module of ${version} is still there`, options, () => {
+      const present = [...modules(root()), ...(isFirst ? DELETED : [])];
+      assert.deepEqual(lacking(modules(installReleased(release).root), present), []);
+    });
 
   test(`a witness and an agent start with every document that ${version} started with`, options, async () => {
     const { taken, refused } = await compareDocuments(release, root(), changeEvery);

@@ -1,6 +1,8 @@
 /**
  * A cluster that `init` of 0.2.0 set up is upgraded one process at a time, with no file changed. At each stage `status`
  * says what the failsafe still needs, and at the end the primary outlives the majority.
+ *
+ * A cluster of a later release has the failsafe, and keeps it while the builds are mixed.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +12,7 @@ import { GROUP, skipTickets } from "../e2e/tickets/scene.js";
 import { clockMs } from "../e2e/tickets/watched.js";
 import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
-import { installReleased, RELEASES, skipWithoutHistory } from "./released.js";
+import { installReleased, RECENT, RELEASES, skipWithoutHistory } from "./released.js";
 import { keepDataInMemory } from "./rolling.js";
 
 keepDataInMemory();
@@ -102,3 +104,25 @@ test(`a cluster of ${RELEASE.version} gets the failsafe by upgrading, and status
     });
   });
 });
+
+for (const release of RECENT.filter((one) => one !== RELEASE))
+  test(`without a leader, agents of ${release.version} hand over to this build, and the primary keeps serving`, {
+    skip: skipWithoutHistory(release) || skipTickets(),
+    timeout: 600_000,
+  }, async (t) => {
+    await withDeployment({ root: installReleased(release).root, edit }, async (on) => {
+      await on.ready();
+      await upgradeWitness(on, "a");
+      await statusSays(on, "c", /failsafe: b answers/);
+      await Promise.all([on.witness("b").powerOff(), on.witness("c").powerOff()]);
+      for (const host of ["a", "b"] as const)
+        await act(t, `agent ${host} is upgraded`, async () => {
+          on.host(host).install(THIS);
+          await on.agent(host).reload();
+          await on.served("a", clockMs() + 2 * LEASE_MS);
+          await statusSays(on, "a", /NO LEADER; a serves shop on the promise of b/);
+          assert.deepEqual(on.shuts("a"), []);
+          assert.deepEqual(on.kernels.b, [], "the standby let traffic in");
+        });
+    });
+  });

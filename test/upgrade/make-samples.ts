@@ -56,6 +56,10 @@ async function operate(scene: TicketsScene, client: AdminClient): Promise<void> 
     await client.grantAccess({ name: `a-${role}`, role, expiresWallMs: Date.UTC(2999, 0) });
   for (const name of ["a-viewer", "operator/anna"]) await client.revokeAccess({ name });
   for (const group of ["database", "broken"]) await switchOver(client, group, "b");
+  await client.hold({ group: "images", reason: "a sample", forMs: 3_600_000 });
+  const invitation = { id: "0".repeat(64), name: "witness/w-d", key: "1".repeat(64), host: "192.0.2.4" };
+  for (const stage of ["open", "used", "withdrawn"] as const)
+    await client.recordInvitation({ ...invitation, stage });
   // One group fails over; another is on hold, and is then switched away from the dead site.
   await client.hold({ group: "files", reason: "a sample" });
   await cluster.kill("service-a");
@@ -73,15 +77,20 @@ async function storeWitness(cluster: Cluster, name: string): Promise<void> {
   cpSync(cluster.place("w-c").data, at(name), { recursive: true });
 }
 
-/** Fills the log until the witnesses compact it, and starts w-c again. */
+/** Has the agent hand over, as in a reload, and copies its data directory. */
+async function storeAgent(cluster: Cluster, id: string, name: string): Promise<void> {
+  process.kill(cluster.pid(id), "SIGUSR2");
+  await until(`${id} has handed over`, () => !cluster.isRunning(id));
+  cpSync(join(cluster.directory, id), at(name), { recursive: true });
+}
+
+/** Starts w-c again, and fills the log until it compacts it. */
 async function forceSnapshot(cluster: Cluster): Promise<void> {
-  const hasSnapshot = (id: string): boolean =>
-    readdirSync(join(cluster.place(id).data, "snapshots")).length > 0;
-  const client = await clientOf(root, cluster);
-  const filler = Array.from({ length: 20 }, () => new Uint8Array(4096));
-  while (!hasSnapshot("w-a")) await client.exercise(filler);
   await cluster.startWitness("w-c");
-  await until("w-c has a snapshot", () => hasSnapshot("w-c"));
+  const client = await clientOf(root, cluster);
+  const filler = Array.from({ length: 5 }, () => new Uint8Array(16_000));
+  while (readdirSync(join(cluster.place("w-c").data, "snapshots")).length === 0)
+    await client.exercise(filler);
 }
 
 async function restore(cluster: Cluster): Promise<void> {
@@ -96,7 +105,8 @@ async function restore(cluster: Cluster): Promise<void> {
 }
 
 try {
-  const options = { tls: true, document: withFeatures, environment: { SAMPLE_SECRET: "not-a-secret" } };
+  const environment = { SAMPLE_SECRET: "not-a-secret", SAMPLE_URL: "http://127.0.0.1:1/in" };
+  const options = { tls: true, document: withFeatures, environment };
   await withAgents(rolling, options, async (scene) => {
     const { cluster } = scene;
     const client = await clientOf(root, cluster);
@@ -108,8 +118,8 @@ try {
     await switchOver(client, GROUP, "a");
     await client.backup({ out: at("state.pmbackup") });
     await storeWitness(cluster, "compacted");
-    await cluster.stop("agent-b");
-    cpSync(join(cluster.directory, "agent-b"), at("agent"), { recursive: true });
+    await storeAgent(cluster, "agent-b", "agent");
+    await storeAgent(cluster, "agent-a", "primary");
     await restore(cluster);
   });
   // Each is read from a copy: reading may write.

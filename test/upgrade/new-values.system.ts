@@ -1,4 +1,4 @@
-/** The released command and `AdminClient` of 0.2.0 read answers that hold a new record kind, role and refusal code. */
+/** Released commands and `AdminClient`s read answers that hold a new record kind, role and refusal code. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import type { AdminClient } from "../../src/index.js";
 import { NEW_RECORD, startNewerWitness } from "../compat/newer-witness.js";
 import { record } from "../witness/admin/samples.js";
-import { installReleased, RELEASES, skipWithoutHistory } from "./released.js";
+import { installReleased, RECENT, RELEASES, skipWithoutHistory } from "./released.js";
 
 /** The last release whose clients reject unknown values. */
 const RELEASE = RELEASES["0.2.0"];
@@ -56,3 +56,15 @@ for (const at of ["port", "socket"] as const) {
     assert.deepEqual(kinds, ["note", "note"]);
   });
 }
+
+for (const release of RECENT.filter((one) => one !== RELEASE))
+  test(`the AdminClient of ${release.version} passes a new role and code through`, {
+    skip: skipWithoutHistory(release),
+  }, async (t) => {
+    const entry = pathToFileURL(join(installReleased(release).root, "dist/src/index.js"));
+    const released: { AdminClient: typeof AdminClient } = await import(entry.href);
+    const { port } = await startNewerWitness(t);
+    const client = new released.AdminClient({ address: port, identity: "none", timeoutMs: 60_000 });
+    assert.equal((await client.listAccess()).tokens[0]?.role, "future_role");
+    await assert.rejects(client.members(), { code: "future_code", kind: "unknown" });
+  });

@@ -32,10 +32,19 @@ export const RELEASES = {
     build:
       "tsc -b --noCheck src/dashboard && node dist/src/former-paths.js && tsc -p src/tsconfig.types.json",
   },
+  "0.3.0": {
+    version: "0.3.0",
+    commit: "7ade74fa2fec08550d611588223d22dfcd529313",
+    logVersion: 11,
+    build:
+      "tsc -b --noCheck src src/dashboard/page && node dist/src/former-paths.js && tsc -p src/tsconfig.types.json",
+  },
 } as const satisfies Record<string, Released>;
 
-/** The release that the gate upgrades from. */
-export const LATEST: Released = RELEASES["0.2.0"];
+export const LATEST: Released = RELEASES["0.3.0"];
+
+/** All but the first, which had no TLS, library or `init`. The gate upgrades from these. */
+export const RECENT: readonly Released[] = Object.values(RELEASES).slice(1);
 
 /** The archive of files that the release wrote. */
 export function samplesOf({ commit }: Released): string {

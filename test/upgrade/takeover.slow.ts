@@ -1,4 +1,4 @@
-/** A takeover in the middle of an upgrade from 0.2.0: only the surviving witness runs this build. */
+/** A takeover in the middle of an upgrade: only the surviving witness runs this build. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -14,39 +14,41 @@ import { type Written, withDeployment } from "../e2e/tickets/deployment.js";
 import { GROUP, skipTickets } from "../e2e/tickets/scene.js";
 import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
-import { installReleased, RELEASES, skipWithoutHistory } from "./released.js";
-
-const RELEASE = RELEASES["0.2.0"];
+import { installReleased, RECENT, RELEASES, skipWithoutHistory } from "./released.js";
 
 function edit(document: Written): void {
   document.groups[GROUP] = { ...document.groups[GROUP], stability: "1s", holdDown: "1s" };
 }
 
-test(`witnesses and agents of ${RELEASE.version} yield to a takeover, and rejoin once upgraded`, {
-  skip: skipWithoutHistory(RELEASE) || skipTickets(),
-  timeout: 600_000,
-}, async (t) => {
-  await withDeployment({ root: installReleased(RELEASE).root, edit }, async (on) => {
-    const lost = ["a", "c"] as const;
-    await on.ready();
-    await loseMajority(on);
-    on.host("b").install(THIS);
-    assert.match(await sudo(on, "pointsman takeover --to b", 3), /upgrade and restart that witness/);
-    await on.witness("b").restart();
-    await says(on, "pointsman status", /NO LEADER/);
-    await takeOver(t, on);
-    await returnBehindCut(on);
-    const stoppedMs = await meet(t, on, () => on.network.lab.heal());
-    for (const place of lost)
-      await until(`w-${place} follows w-b`, async () => (await on.status(place)).raft.leader === "w-b");
-    await says(on, "pointsman status", /w-a .* runs an older release/);
-    for (const place of lost) {
-      on.host(place).install(THIS);
-      await on.witness(place).restart();
-    }
-    await threeVoters(t, on);
-    await on.ready();
-    assert.deepEqual(on.shuts("b"), []);
-    assert.equal(on.kernels.a.at(-1)?.atMs, stoppedMs, "site a has served again");
+for (const release of RECENT)
+  test(`witnesses and agents of ${release.version} yield to a takeover, and rejoin`, {
+    skip: skipWithoutHistory(release) || skipTickets(),
+    timeout: 600_000,
+  }, async (t) => {
+    await withDeployment({ root: installReleased(release).root, edit }, async (on) => {
+      const lost = ["a", "c"] as const;
+      const knowsTakeovers = release !== RELEASES["0.2.0"];
+      await on.ready();
+      await loseMajority(on);
+      on.host("b").install(THIS);
+      if (!knowsTakeovers)
+        assert.match(await sudo(on, "pointsman takeover --to b", 3), /upgrade and restart that witness/);
+      await on.witness("b").restart();
+      await says(on, "pointsman status", /NO LEADER/);
+      await takeOver(t, on);
+      await returnBehindCut(on);
+      const stoppedMs = await meet(t, on, () => on.network.lab.heal());
+      for (const place of lost)
+        await until(`w-${place} follows w-b`, async () => (await on.status(place)).raft.leader === "w-b");
+      if (knowsTakeovers) await threeVoters(t, on);
+      else await says(on, "pointsman status", /w-a .* runs an older release/);
+      for (const place of lost) {
+        on.host(place).install(THIS);
+        await on.witness(place).restart();
+      }
+      await threeVoters(t, on);
+      await on.ready();
+      assert.deepEqual(on.shuts("b"), []);
+      assert.equal(on.kernels.a.at(-1)?.atMs, stoppedMs, "site a has served again");
+    });
   });
-});

@@ -15,8 +15,8 @@ import * as shapes from "../../../src/core/model/shape.js";
 
 /** The newest released log version, and the SHA-256 of the sorted lines up to it. Only a release changes this. */
 const RELEASED = {
-  logVersion: 9,
-  sha256: "fc3246b8c74d27c64d8b2aa490f75030b53df9c39b30004cfbf38de53119b225",
+  logVersion: 11,
+  sha256: "8dadf71723ecc48417a6fee61eb592e469d2fb9c8efbfb4f3c7672defad1040a",
 };
 
 const FILE = "test/core/model/log-ledger.txt";

@@ -1,5 +1,8 @@
 # What make-samples.ts adds to its cluster's configuration, so that the log uses as many features as possible.
 # The witnesses run in network namespaces, in which nothing listens at these addresses.
+# Calm enough for so many checks on a busy machine.
+timings: { heartbeat: 500ms, electionMin: 4s, electionMax: 8s, viewTimeout: 15s, lease: 30s, renewEvery: 1s }
+probes: { interval: 2s, timeout: 2s }
 notify:
   script: { exec: [/bin/true] }
   tickets:
@@ -8,6 +11,14 @@ notify:
       groups: [shop],
       events: [switch_done],
     }
+  robot:
+    dingtalk: { secretEnv: SAMPLE_URL, sign: { secretEnv: SAMPLE_SECRET } }
+    events: [no_leader, leader_back, not_served, served]
+  lark: { feishu: { secretEnv: SAMPLE_URL }, events: [no_leader] }
+  work: { wecom: { secretEnv: SAMPLE_URL }, events: [no_leader] }
+  post:
+    mail: { server: 127.0.0.1:1, from: a@example.test, to: b@example.test, helo: w.example.test }
+    events: [no_leader]
 dns:
   zones:
     example.test:
@@ -23,7 +34,7 @@ groups:
       a:
         {
           targets:
-            { up: &pass { exec: { command: [/bin/true], expectExit: [0, 1] }, interval: 3s, timeout: 2s } },
+            { up: &pass { exec: { command: [/bin/true], expectExit: [0, 1] }, interval: 10s, timeout: 8s } },
         }
       b: { targets: { up: *pass } }
     fence: &hook { exec: [/bin/true], rehearse: [/bin/true] }
@@ -44,11 +55,32 @@ groups:
     drain: { exec: [/bin/false] }
     retry: { limit: 1 }
   partner: { with: broken, sites: *up }
+  # This one is only observed, and its clients are not served.
+  wiki:
+    mode: observe
+    client: { tcp: 127.0.0.1:1 }
+    sites: *up
+    route:
+      [{ exec: { command: [/bin/true], values: { a: one, b: two }, read: [/bin/echo, one], readEvery: 5m } }]
+  # The agents of this one never report.
+  orders:
+    fence: { agent: { stop: 5s } }
+    failsafe: always
+    powerOff: { exec: [/bin/true], rehearse: [/bin/true] }
+    data: { loss: 16MB, apply: 20s }
+    sites:
+      a:
+        {
+          agents: db-a,
+          targets: &cold { up: *pass, db: { tcp: 127.0.0.1:1, interval: 5s, required: primary } },
+        }
+      b: { agents: db-b, targets: *cold }
   # This one never gets a primary.
   catalogue:
     priority: 5
     adoptRecords: true
     fence: agent
+    failsafe: "off"
     budget: { switches: 5, within: 1h }
     failback: { automatic: 10m, within: Sat 02:00-05:00 Europe/Paris }
     sites:
@@ -65,8 +97,23 @@ groups:
           dns: { dns: { server: 127.0.0.1:1, name: example.test }, interval: 5s }
           ping: { icmp: 127.0.0.1, interval: 5s }
           errors:
-            { prometheus: { url: "http://127.0.0.1:1", query: errors, above: 0.05, for: 1m }, interval: 10s }
-          alert: { alertmanager: { url: "http://127.0.0.1:1", alert: DiskFailing }, interval: 10s }
+            {
+              prometheus:
+                {
+                  url: "http://127.0.0.1:1",
+                  query: errors,
+                  above: 0.05,
+                  for: 1m,
+                  user: ann,
+                  secretEnv: SAMPLE_SECRET,
+                },
+              interval: 10s,
+            }
+          alert:
+            {
+              alertmanager: { url: "http://127.0.0.1:1", alert: DiskFailing, secretEnv: SAMPLE_SECRET },
+              interval: 10s,
+            }
           jobs: { heartbeat: { name: jobs-a, every: 1m } }
           writable: { tcp: 127.0.0.1:2, interval: 5s, passesAt: primary }
         records:
