@@ -121,7 +121,11 @@ function registerRemove(members: Command, cli: Cli, user: string): void {
     .command("remove")
     .description("remove a witness; if it is being replaced, this cancels the replacement")
     .addArgument(witnessArgument("name of the witness"))
-    .option("--force", "remove it even if the remaining running witnesses are not a majority", false);
+    .option(
+      "--force",
+      "remove it even if the remaining running witnesses are not a majority, or its replacement was just cancelled",
+      false,
+    );
   withWriteOptions(withBy(command, user)).action(
     async (witness: string, options: WriteOptions & { by: string; force: boolean }) => {
       const { by, force } = options;

@@ -163,7 +163,7 @@ export type MemberWrite = WithSession &
     | {
         readonly kind: "member_remove";
         readonly witness: WitnessId;
-        /** Proceed even if too few live voters would remain. */
+        /** Proceed even if too few live voters would remain, or its replacement was just called off. */
         readonly force: boolean;
         readonly by: string;
       }

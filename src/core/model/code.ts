@@ -35,7 +35,7 @@ export const REFUSAL_CODES = {
     "`pointsman explain GROUP`; a manual switchover needs no proposal",
   ],
   outdated: [
-    "the group's epoch is not the one in the request, the proposal no longer matches what the witnesses see, or another site is proposed now",
+    "the group's epoch is not the one in the request, the proposal no longer matches what the witnesses see, another site is proposed now, or the replacement is called off already",
     "check `pointsman status`, and repeat the command if you still want it",
   ],
   no_plan: ["no plan of the group is running", "nothing"],

@@ -154,7 +154,7 @@ export function memberRemove(state: State, stamp: Stamp, command: Of<"member_rem
     const what =
       member.replaces === null
         ? `${memberLabel(member)}, a learner, is removed`
-        : `${memberLabel(member)} is removed: the replacement of node ${member.replaces} is called off`;
+        : `${memberLabel(member)} ${calledOffText(member.replaces)}`;
     // The files still list a voter that a takeover was waiting for.
     const configHash = formerVoters(state).includes(member) ? `members-${stamp.index}` : state.configHash;
     return changed({ ...after, configHash }, `${what}, by ${command.by}`);
@@ -169,6 +169,19 @@ export function memberRemove(state: State, stamp: Stamp, command: Of<"member_rem
     withVoters(after, stamp, member, null),
     `${memberLabel(member)} is removed, by ${command.by}`,
   );
+}
+
+/** When a replacement of the voter under its own name was last called off, as far as the history goes; else null. */
+export function calledOffAtMs({ history }: State, { witness, node }: Member): number | null {
+  const record = history.findLast(
+    ({ kind, message }) =>
+      kind === "member" && message.startsWith(`member ${witness} (`) && message.includes(calledOffText(node)),
+  );
+  return record?.atMs ?? null;
+}
+
+function calledOffText(replaced: NodeId): string {
+  return `is removed: the replacement of node ${replaced} is called off`;
 }
 
 /** A member is bound to its disk, once. */

@@ -30,7 +30,7 @@ import {
 } from "../model/members.js";
 import type { State } from "../model/state.js";
 import { formerVoters } from "../model/takeover.js";
-import { addressHolder, memberLabel } from "./apply-members.js";
+import { addressHolder, calledOffAtMs, memberLabel } from "./apply-members.js";
 
 /** What the leader knows beyond the replicated state. */
 export interface LeaderView {
@@ -44,6 +44,9 @@ export interface LeaderView {
 
 /** A learner at most this many entries behind has caught up: the rest is in flight. */
 const CAUGHT_UP_LAG = 1000;
+
+/** For this long after a replacement was called off, a removal of that name counts as a repeat. Unit: ms. */
+const REPEAT_MS = 24 * 3_600_000;
 
 /**
  * True when the member has the whole log except for entries in flight, so it can vote without delaying anyone. A member
@@ -189,7 +192,18 @@ function judgeRemove(state: State, view: LeaderView, write: Of<"member_remove">)
   }
   const replacement = replacementOf(state, member.node);
   if (replacement !== null) return replacing(member, replacement);
-  return write.force ? command : (quorumRefusal(view, others, `without ${member.witness}`) ?? command);
+  if (write.force) return command;
+  return quorumRefusal(view, others, `without ${member.witness}`) ?? repeatRefusal(state, member) ?? command;
+}
+
+/** The request that calls a replacement off also names the original member, so it must not simply work twice. */
+function repeatRefusal(state: State, member: Member): Refusal | null {
+  const atMs = calledOffAtMs(state, member);
+  if (atMs === null || state.clusterTimeMs - atMs > REPEAT_MS) return null;
+  return refuse(
+    "outdated",
+    `the replacement of ${memberLabel(member)} is called off already, and nothing was changed: to remove the original member too, add --force`,
+  );
 }
 
 function judgeReplace(state: State, view: LeaderView, write: Of<"member_replace">): MemberCommand | Refusal {

@@ -235,6 +235,36 @@ test("replace: what lives is not silenced by mistake, and what is under way is n
   takes(log, view(), replacement("w-c", { force: true }));
 });
 
+test("remove: repeating the command that called a replacement off leaves the original member", () => {
+  for (const original of [DEAD, FULL]) {
+    const log = started();
+    takes(log, view({ 3: DEAD }), replacement("w-c"));
+    takes(log, view({ 3: original }), removal("w-c"));
+    const again = /replacement of w-c \(node 3\) is called off already.*--force/;
+    refuses(log, view({ 3: original }), removal("w-c"), "outdated", again);
+    takes(log, view(), addition());
+    refuses(log, view({ 3: original }), removal("w-c"), "outdated", again);
+    takes(log, view({ 3: original }), removal("w-c", true));
+    refuses(log, view(), removal("w-c", true), "unknown_witness", /no witness w-c/);
+  }
+});
+
+test("remove: a replacement that was called off protects no other member, and none for long", () => {
+  const calledOff = (write: MemberWrite, learner: string): Log => {
+    const log = started();
+    takes(log, view({ 3: DEAD }), write);
+    takes(log, view(), removal(learner));
+    return log;
+  };
+  takes(calledOff(replacement("w-c"), "w-c"), view(), removal("w-b"));
+  const successor = { successor: witnessId("w-d"), peers: ["10.0.3.1:7000"] };
+  takes(calledOff(replacement("w-c", successor), "w-d"), view(), removal("w-c"));
+  const later = calledOff(replacement("w-c"), "w-c");
+  later.nowMs += 24 * 3_600_000;
+  takes(later, view(), addition());
+  takes(later, view(), removal("w-c"));
+});
+
 test("replace: under another name the old one may live, and needs its own address", () => {
   const log = started();
   const successor = witnessId("w-d");
