@@ -7,6 +7,7 @@
 import { constants } from "node:os";
 import pc from "picocolors";
 import { printableLine } from "../io/log/printable.js";
+import { IGNORED_SIGNALS } from "../io/signals.js";
 
 /** Colours, or the same functions without any. */
 export type Paint = ReturnType<typeof pc.createColors>;
@@ -33,7 +34,7 @@ export interface Cli {
   /** The terminal's current width; Infinity without a terminal, so that no line is wrapped. */
   readonly width: number;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Aborted by Ctrl-C or SIGTERM. */
+  /** Aborted by Ctrl-C, SIGTERM, or the loss of the terminal. */
   readonly interrupted: AbortSignal;
 }
 
@@ -92,7 +93,10 @@ export function terminal(): Cli {
     get interrupted() {
       // Only a verb that asks for it handles the signals; the others exit at once, as the shell expects.
       if (process.listenerCount("SIGINT") === 0) {
-        for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, interrupt);
+        for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
+          if (!IGNORED_SIGNALS.includes(signal)) process.on(signal, interrupt);
+        // It still has to clean up when nobody reads its remarks.
+        stderr.on("error", () => undefined);
       }
       return interrupted.signal;
     },

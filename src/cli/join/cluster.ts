@@ -37,12 +37,16 @@ export interface Newcomer {
   readonly needsFormerKey: boolean;
   /** Said before the line. */
   readonly intro: readonly string[];
-  /** What is left behind if the invitation ends after `admit`. */
+  /** What is left behind if `admit` is not undone. */
   readonly unfinished: string;
   offer(): Promise<Offer>;
   /** For its certificate. */
   hostsAt(host: string): readonly string[];
   admit(host: string, disk: string | null): Promise<void>;
+  /** Undoes `admit`, unless a running machine depends on it. Resolves with whether nothing is left of it. */
+  dismiss(): Promise<boolean>;
+  /** Why a revocation of its name would cut a running machine off; null: it would not. */
+  inUse(): Promise<string | null>;
   /** What it is still waiting for; null: it has joined. */
   complete(): Promise<string | null>;
   /** The result, then what to do next. */

@@ -5,7 +5,7 @@ import { singleProbes } from "../../config/single-probes.js";
 import { type SiteId, siteId } from "../../core/base/ids.js";
 import { type StatusReport, unknownGroupText } from "../../core/model/admin.js";
 import { findGroup, type GroupConfig, isRequiredOfPrimary, type ProbeSpec } from "../../core/model/config.js";
-import { agentsAt, needsOneAgent, siteOfAgent } from "../../core/model/lease.js";
+import { agentsAt, allAgents, needsOneAgent, siteOfAgent } from "../../core/model/lease.js";
 import type { Ticket } from "../../core/model/state.js";
 import { type HostPort, hostPortOf } from "../../io/net/host-port.js";
 import { checkSpecOf } from "../../kinds/checks/specs.js";
@@ -57,6 +57,7 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
     );
   const guarded = groups.map((one) => guardedOf(one, site, one === group ? options : {}));
   await listAgent(cluster, { name, site, group }, options, true);
+  let undo: Undo | null = null;
   return {
     kind: "agent",
     name,
@@ -101,7 +102,25 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
         isStandby,
       };
     },
-    admit: () => listAgent(cluster, { name, site, group }, options, false),
+    async admit() {
+      undo = (await listAgent(cluster, { name, site, group }, options, false)) ?? undo;
+    },
+    async dismiss() {
+      const { config: current, status: now } = await viewOf(client);
+      if (undo === null) return agentsAt(group, site).includes(name);
+      // Without `fence: agent`, another site's agent would never get a lease.
+      const needed = group.fence.kind === "none" ? allAgents(current) : [name];
+      if (current.version !== undo.baseVersion || needed.some((one) => isHeard(now, one, group.id)))
+        return false;
+      await client.applyConfig({
+        ...undo,
+        by: options.by,
+        despiteTrial: true,
+        reason: `agent ${name} did not join`,
+      });
+      return true;
+    },
+    inUse: async () => (isHeard((await viewOf(client)).status, name) ? `an agent ${name} is running` : null),
     complete: async () =>
       isHeard(await client.status(), name, group.id)
         ? null
@@ -184,13 +203,16 @@ function mayBeServing(ticket: Ticket | undefined, name: string): boolean {
   return ticket?.lease?.agents.includes(name) === true && ticket.ungated?.agents.includes(name) !== true;
 }
 
-/** Takes the path of `config apply`, with its trial. */
+/** The configuration from before a change, and the version that the change made. */
+type Undo = Awaited<ReturnType<typeof editedConfig>>;
+
+/** Takes the path of `config apply`, with its trial. Null: nothing was changed. */
 async function listAgent(
   { client }: Cluster,
   { name, site, group: { id } }: Choice,
   { by, despiteTrial }: AgentOptions,
   isDryRun: boolean,
-): Promise<void> {
+): Promise<Undo | null> {
   const { config, status } = await viewOf(client);
   const group = findGroup(config, id);
   const byHand = joinError(
@@ -199,13 +221,15 @@ async function listAgent(
     "set `fence: agent` and `agents` with `pointsman config apply`, and repeat this command",
   );
   if (group === undefined || group.fence.kind === "exec") throw byHand;
-  if (agentsAt(group, site).includes(name)) return;
+  if (agentsAt(group, site).includes(name)) return null;
   // The first site's agent implies one at every other site, which gives way if it has never run.
   const isImplied = group.sites.some((at) => at.site === site && at.agents === undefined);
   const hasRun =
     status.agents.some(({ agent }) => agent === site) || mayBeServing(ticketOf(status, id), site);
   const agents = [...(isImplied && !hasRun ? [] : agentsAt(group, site)), name];
+  let before = "";
   const { document } = await editedConfig(client, (yaml) => {
+    before = yaml.toString({ lineWidth: 0 });
     const path = ["groups", id, "sites", site];
     if (!isMap(yaml.getIn(path))) throw byHand;
     if (group.fence.kind === "none") yaml.setIn(["groups", id, "fence"], "agent");
@@ -224,7 +248,9 @@ async function listAgent(
       `agent ${name} cannot be added: ${refusal.message}${remedy}`,
     );
   }
-  if (!isDryRun) await client.applyConfig(proposal);
+  if (isDryRun) return null;
+  await client.applyConfig(proposal);
+  return { document: before, baseVersion: config.version + 1 };
 }
 
 function endpointsOf(check: ProbeSpec | undefined): (HostPort & { readonly usesUdp?: boolean })[] {

@@ -29,6 +29,15 @@ export async function planWitness(cluster: Cluster, options: InviteOptions): Pro
     // The voter that is to be replaced does not count.
     return now.voter?.node === voter?.node ? { ...now, voter: undefined } : now;
   };
+  /** A learner from before this invitation, while it runs. */
+  const isEarlierLearner = async (): Promise<boolean> => {
+    const { status: now } = await viewOf(client);
+    return (
+      learner !== undefined &&
+      membersNamed(now, name).learner?.node === learner.node &&
+      now.tls?.certificates.some((one) => one.name === `witness/${name}`) === true
+    );
+  };
   const place = site === null ? "outside all sites" : `at site ${site}`;
   return {
     kind: "witness",
@@ -53,6 +62,24 @@ export async function planWitness(cluster: Cluster, options: InviteOptions): Pro
       await whenSettled(() =>
         voter === undefined ? client.addMember(request) : client.replaceMember(request),
       );
+    },
+
+    async dismiss() {
+      if ((await members()).learner === undefined) return true;
+      if (await isEarlierLearner()) return false;
+      await whenSettled(() => client.removeMember({ witness: name, by }));
+      // The learner has hidden whether the voter of that name is running.
+      if (voter !== undefined) await sleep(2 * config.timings.viewTimeoutMs);
+      return true;
+    },
+
+    async inUse() {
+      const now = await members();
+      if (voter !== undefined && now.learner !== undefined) return `${name} is still being replaced`;
+      if (now.voter !== undefined)
+        return `${name} votes already, so first run \`pointsman members remove ${name}\``;
+      const isUp = votersIn(await viewOf(client)).some((one) => one.id === name && one.isUp);
+      return isUp || (await isEarlierLearner()) ? `the earlier ${name} is running` : null;
     },
 
     async complete() {

@@ -20,6 +20,7 @@ import { certificateOf, issueFor } from "../setup/tls-folder.js";
 import { type Cluster, type InviteOptions, inspectCluster, type Newcomer } from "./cluster.js";
 import { joinError } from "./codes.js";
 import { type Answers, type Failure, openRequest, sealAnswer } from "./messages.js";
+import { type Given, revokeOlderLine, stillWorks, takeBack } from "./take-back.js";
 import { keyHash, newToken, readToken, type Token } from "./token.js";
 
 export async function invite(
@@ -71,6 +72,7 @@ class Inviter {
   #formerKey: string | null = null;
   #key: string | null = null;
   #issued: { readonly host: string; readonly certificate: X509Certificate } | null = null;
+  #mayBeAdmitted = false;
   #isAdmitted = false;
   #notes: readonly string[] | null = null;
 
@@ -96,10 +98,14 @@ class Inviter {
     let work = Promise.resolve();
     let isCutOff = false;
     let isReplaced = false;
+    let failure: AdminError | null = null;
     while (!isReplaced && !interrupted.aborted && Date.now() < this.#token.expiresWallMs) {
       const next = await this.#relay(0, NO_BODY);
       if (next instanceof AdminError) {
-        if (next.kind !== "unreachable") throw next;
+        if (next.kind !== "unreachable") {
+          failure = next;
+          break;
+        }
         if (!isCutOff) this.#cli.note(`${next.message} Still trying.`);
         await sleep(500);
       } else if (!isPending(next)) isReplaced = true;
@@ -109,14 +115,38 @@ class Inviter {
     }
     await work;
     if (this.#notes !== null) return this.#notes;
-    if (isReplaced)
+    const given = this.#given();
+    const tell = (lines: readonly string[]): void => {
+      for (const line of printable(lines)) this.#cli.note(line);
+    };
+    if (isReplaced) {
+      if (given !== null && !given.newcomer.needsFormerKey)
+        tell(stillWorks(given, "its machine may go on with the newer invitation", this.#options));
       throw joinError("invitation_withdrawn", `there is a newer invitation for ${this.name}`, "use that one");
+    }
+    if (given !== null) tell([`Taking back what ${this.name} was given; wait for the result.`]);
+    const isWithdrawn = interrupted.aborted || failure !== null;
     // Without this command it is useless anyway.
-    if (!isCutOff) await this.#record(interrupted.aborted ? "withdrawn" : "expired", "").catch(() => {});
-    const rest = this.#isAdmitted ? `; ${this.#newcomer.unfinished}` : "";
-    if (interrupted.aborted)
-      throw new CliError(EXIT.unfinished, "called_off", `the invitation is withdrawn${rest}`);
-    throw joinError("invitation_expired", undefined, `repeat this command${rest}`);
+    if (!isCutOff) await this.#record(isWithdrawn ? "withdrawn" : "expired", "").catch(() => {});
+    if (given !== null) tell(await takeBack(this.#client, given, this.#options));
+    if (failure !== null) throw failure;
+    if (isWithdrawn) throw new CliError(EXIT.unfinished, "called_off", "the invitation is withdrawn");
+    throw joinError("invitation_expired", undefined, "repeat this command");
+  }
+
+  #given(): Given | null {
+    if (this.#issued === null) return null;
+    const { certificate } = this.#issued;
+    return {
+      newcomer: this.#newcomer,
+      certificate,
+      mayBeAdmitted: this.#mayBeAdmitted,
+      hasFormer: this.#hasFormer(),
+    };
+  }
+
+  #hasFormer(): boolean {
+    return this.#newcomer.replaces || (this.#formerKey ?? this.#key) !== this.#key;
   }
 
   async #answer({ tag, body, source }: JoinDelivery): Promise<void> {
@@ -177,6 +207,7 @@ class Inviter {
     if (this.#issued === null || (step === "finish" && !this.#isAdmitted))
       throw new CliError(EXIT.refused, "invalid", `the step ${step} came too early`);
     if (step === "finish") return this.#finish(this.#issued.host, this.#issued.certificate);
+    this.#mayBeAdmitted = true;
     await newcomer.admit(this.#issued.host, disk);
     this.#isAdmitted = true;
     return {};
@@ -186,8 +217,7 @@ class Inviter {
     const waiting = await this.#newcomer.complete();
     if (waiting !== null) return { waiting, notes: [] };
     const [result = "", ...next] = await this.#newcomer.summary(host);
-    const hasFormer = this.#newcomer.replaces || (this.#formerKey ?? this.#key) !== this.#key;
-    const notes = [result, ...(hasFormer ? await this.#revokeBefore(certificate) : []), ...next];
+    const notes = [result, ...(this.#hasFormer() ? await this.#revokeBefore(certificate) : []), ...next];
     await this.#record("joined", host);
     this.#notes = notes;
     return { waiting, notes };
@@ -195,14 +225,12 @@ class Inviter {
 
   /** Not forced, so the witness refuses unless it has seen the new certificate in use. */
   #revokeBefore({ validFrom }: X509Certificate): Promise<string[]> {
-    const { kind, name } = this.#newcomer;
-    const file = shellWord(`${this.#options.dir}/${kind === "agent" ? "agent-" : ""}${name}/${kind}.crt`);
     return this.#client
       .revokeAccess({ name: this.name, untilWallMs: Date.parse(validFrom) - 1, by: this.#options.by })
       .then(
         () => (this.#newcomer.replaces ? ["Its earlier certificates are revoked."] : []),
         () => [
-          `Its earlier certificates still work. To revoke them: pointsman access revoke ${this.name} --older-than ${file}`,
+          `Its earlier certificates still work. To revoke them: ${revokeOlderLine(this.#newcomer, this.#options.dir)}`,
         ],
       );
   }

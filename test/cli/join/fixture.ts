@@ -1,8 +1,9 @@
 /** A real witness on loopback that invites others. Each machine is a folder, and has its own loopback address. */
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { X509Certificate } from "node:crypto";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { after } from "node:test";
 import { Joiner } from "../../../src/cli/join/joiner.js";
 import { readToken } from "../../../src/cli/join/token.js";
@@ -112,4 +113,26 @@ ${more(folder, service)}`,
       return { witness, output: succeeded(await command.done) };
     },
   };
+}
+
+type Lab = Awaited<ReturnType<typeof firstWitness>>;
+
+/** Takes a new machine as far as its certificate, or its admission, and starts nothing there. */
+export async function certified(lab: Lab, token: string, isAdmitted: boolean): Promise<X509Certificate> {
+  const machine = basename(mkdtempSync(lab.at("machine-")));
+  const joiner = await lab.joiner(machine, token);
+  joiner.facts = { host: "127.0.0.9", disk: null };
+  const offer = await joiner.ask("offer");
+  await joiner.certify(lab.at(machine, "tls"), offer);
+  if (isAdmitted) await joiner.ask("admit");
+  return new X509Certificate(readFileSync(lab.at(machine, "tls", `${offer.kind}.crt`)));
+}
+
+export async function isRevoked(
+  { client }: Lab,
+  name: string,
+  { validFrom }: X509Certificate,
+): Promise<boolean> {
+  const { revocations } = await client.listAccess();
+  return revocations.some((one) => one.name === name && Date.parse(validFrom) <= one.untilWallMs);
 }

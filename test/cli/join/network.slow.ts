@@ -64,11 +64,11 @@ groups: { shop: ${group}, wiki: ${group} }
     fileOf: (path: string) => parse(readFileSync(join(folder, path), "utf8")),
     /** Resolves with a function that runs the printed line on a machine. */
     async invite(words: string) {
-      const line = await printed(
-        call(`invite ${words} --dir ${folder}/ca -a ${address}`.split(" ")),
-        /join \S+ pm1_\S+/,
-      );
-      return (machine: number, flags = "") => start(machine, `${line} --out ${folder}/${machine}${flags}`);
+      const command = call(`invite ${words} --dir ${folder}/ca -a ${address}`.split(" "));
+      const line = await printed(command, /join \S+ pm1_\S+/);
+      const join = (machine: number, flags = "") =>
+        start(machine, `${line} --out ${folder}/${machine}${flags}`);
+      return Object.assign(join, { command });
     },
     /** Runs the command that `join` asks for. */
     obey: async (machine: number, joining: Running) =>
@@ -157,4 +157,28 @@ test("an agent joins on its own host only, and learns of a further group and a w
   assert.equal(witnesses["w-c"], "10.0.3.99:7400");
   assert.deepEqual(groups.shop.ports.allow, ["witnesses"]);
   assert.deepEqual(groups.wiki, { addresses: { address: "10.0.2.50/24", interface: "c0" } });
+});
+
+test("an agent that returns during an invitation for its name is not revoked by the withdrawal", {
+  skip,
+}, async (t) => {
+  const { invite, obey, client } = await machines(t, "10.0.1.1");
+  const isHeard = async (): Promise<boolean> =>
+    (await client.status()).agents.some(({ agent, ageMs }) => agent === "b" && ageMs < 3000);
+  const first = (await invite("agent shop --site b"))(2);
+  const agent = await obey(2, first);
+  succeeded(await first.done);
+  agent.child.kill();
+  await agent.done;
+  await until("it is silent", async () => !(await isHeard()));
+  const line = await invite("agent shop --replace b");
+  const stranger = line(3, " --despite-checks");
+  await printed(stranger, /Now run this/);
+  stranger.child.kill();
+  await stranger.done;
+  await obey(2, first);
+  await until("it is back", isHeard);
+  line.command.interrupt();
+  refused(await line.command.done, /an agent b is running.*access revoke agent\/b --older-than/s);
+  assert.deepEqual((await client.listAccess()).revocations, []);
 });

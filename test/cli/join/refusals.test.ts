@@ -166,6 +166,7 @@ test("without its invite, an invitation holds only a few small calls, and says w
 
 test("agents are listed only when admitted, under their own names, whichever site comes first", async () => {
   const shown = async (): Promise<string> => succeeded(await lab.ask("config", "show"));
+  const pending: Awaited<ReturnType<typeof invite>>[] = [];
   for (const [site, flags, said] of [
     ["b", [], new RegExp(`Port ${lab.service} will answer.*cannot fail over until every site`, "s")],
     ["a", ["--address", "10.50.0.10/24"], /will have the address 10.50.0.10\/24/],
@@ -179,9 +180,10 @@ test("agents are listed only when admitted, under their own names, whichever sit
     assert.ok(!(await shown()).includes(name));
     for (const _ of [1, 2]) await joiner.ask("admit");
     assert.match((await joiner.ask("finish")).waiting ?? "", /has not heard from agent/);
-    refused(await invitation.withdraw(), /cannot fail over until agent/);
+    pending.push(invitation);
   }
   assert.match(await shown(), /version: 3.*agents: \[ web-a \].*agents: \[ web-b \].*fence: agent/s);
+  for (const invitation of pending) await invitation.withdraw();
 });
 
 test("a machine that is not fit keeps its files and the invitation; once fit, it joins, and only once", async (t) => {
