@@ -11,6 +11,7 @@ import { FAILSAFE } from "./catalogue/failsafe.js";
 import { HEARTBEATS_AND_WEIGHTS } from "./catalogue/heartbeats-and-weights.js";
 import { HOLDS } from "./catalogue/holds.js";
 import { LIVE_SERVICE } from "./catalogue/live-service.js";
+import { MACHINES } from "./catalogue/machines.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
 import { MOVES } from "./catalogue/moves.js";
@@ -44,6 +45,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...COLD_STANDBY,
   ...READINESS,
   ...TICKETS,
+  ...MACHINES,
   ...FAILSAFE,
   ...SERVICES,
   ...DATA,

@@ -30,6 +30,7 @@ export interface Mutant {
     | "cold"
     | "together"
     | "takeover"
+    | "year"
     | "window"
     | "confirmMs"
     | "stopMs"

@@ -25,7 +25,11 @@ export async function pinnedTrust(
     await once(socket, "secureConnect", { signal: AbortSignal.timeout(CONNECT_MS) }).catch(
       ({ code }: NodeJS.ErrnoException) => {
         const why = code === "ABORT_ERR" ? "silence" : code;
-        const message = `no witness answers with TLS at ${address} (${why}): is this the address that \`pointsman invite\` printed, and is that port open to this machine?`;
+        const full =
+          code === "ECONNRESET"
+            ? " A witness with too many connections also hangs up; its log then says so."
+            : "";
+        const message = `no witness answers with TLS at ${address} (${why}): is this the address that \`pointsman invite\` printed, and is that port open to this machine?${full}`;
         throw new CliError(EXIT.unreachable, "admin_unreachable", message);
       },
     );

@@ -34,6 +34,8 @@ export interface PolicyInput {
   readonly openWindows?: readonly string[] | undefined;
   /** Whether the leader hears nothing from that agent. Absent: only the leader's last note tells. */
   readonly isSilent?: (agent: string) => boolean;
+  /** Whether the leader has missed that agent's last few reports, or has had none yet. Absent: it has not. */
+  readonly isOverdue?: (agent: string) => boolean;
 }
 
 /** What this witness knows about one witness's view. */

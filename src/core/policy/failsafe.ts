@@ -2,6 +2,7 @@
 
 import type { SiteId } from "../base/ids.js";
 import { removedHolders, straysOf } from "../model/agent-faults.js";
+import { targetKey } from "../model/config.js";
 import {
   awaitedHolders,
   failsafeOf,
@@ -9,6 +10,7 @@ import {
   PRIMARY_SILENT,
   unaidedHolders,
 } from "../model/failsafe.js";
+import { agentTarget } from "../model/lease.js";
 import type { PolicyInput } from "./candidates.js";
 import { names } from "./evidence-text.js";
 
@@ -38,14 +40,27 @@ export function whyFenceWaits(input: PolicyInput): string | null {
 }
 
 function whyOwnFenceWaits(input: PolicyInput): string | null {
-  const { group, state, isSilent = () => false } = input;
-  const awaited = awaitedHolders(state, isSilent);
+  const { group, state } = input;
+  const awaited = awaitedHolders(state, (agent) => isMissing(input, agent));
   const { site } = state.ticket;
   if (awaited.length === 0 || site === null) return straysOf(state)[0]?.message ?? null;
   const removed = removedHolders(group, state).filter((agent) => awaited.includes(agent));
   return removed.length > 0
     ? `${names(removed)} may still be serving ${group.id} after its removal from site ${site}, and a switch would wait for that: make sure that its host is powered off, then run ${primaryOffCommand(input, site)}`
     : `nothing is heard from ${names(awaited)}, which may still be serving ${group.id} on the failsafe, and a switch would wait for that: start it, or remove it from the configuration`;
+}
+
+/** Silence takes a leader more than a lease to establish, and the status may call the agent lost before that. */
+function isMissing({ group, state, verdicts, isSilent, isOverdue }: PolicyInput, agent: string): boolean {
+  if (isSilent?.(agent) === true) return true;
+  if (isOverdue?.(agent) !== true) return false;
+  return (
+    removedHolders(group, state).includes(agent) ||
+    verdicts.some(({ site, targets }) => {
+      const key = targetKey(group.id, site, agentTarget(agent));
+      return targets.some(({ target, verdict }) => target === key && verdict === "down");
+    })
+  );
 }
 
 /** The former panels that a fence or a first ticket is waiting for, with the remedy; null: none. */

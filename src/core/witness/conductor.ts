@@ -61,7 +61,7 @@ type Context = Pick<
 interface Parts {
   readonly views: Views;
   readonly tickets: Pick<Tickets, "judge" | "asking" | "reportOf">;
-  readonly panels: Pick<Panels, "running" | "hasStray" | "isSilent" | "mayLeave">;
+  readonly panels: Pick<Panels, "running" | "hasStray" | "isSilent" | "isOverdue" | "mayLeave">;
   readonly newSite: Pick<NewSiteWatch, "judge">;
   readonly data: Pick<DataWatch, "judgeGrant" | "awaited">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
@@ -250,6 +250,7 @@ export class Conductor {
       nowMs: moment.nowMs,
       openWindows: this.context.openWindows,
       isSilent: this.parts.panels.isSilent,
+      isOverdue: this.parts.panels.isOverdue,
     };
     const input = policyInputOf(state, group.id, present, (member, standing) => {
       const judged = this.verdictsOf(config, member, standing);

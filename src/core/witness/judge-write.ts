@@ -162,12 +162,13 @@ export function validateGroupWrite(
   {
     panels,
     ...known
-  }: Omit<Present, "nowMs"> & { readonly panels?: Pick<Panels, "isSilent" | "silentHosts"> },
+  }: Omit<Present, "nowMs"> & { readonly panels?: Pick<Panels, "isSilent" | "isOverdue" | "silentHosts"> },
   nowMs: number,
   write: GroupWrite,
 ): Command | Refusal {
   const isSilent = (agent: string): boolean => panels?.isSilent(agent) === true;
-  const input = policyInputOf(state, write.group, { ...known, nowMs, isSilent });
+  const isOverdue = (agent: string): boolean => panels?.isOverdue(agent) === true;
+  const input = policyInputOf(state, write.group, { ...known, nowMs, isSilent, isOverdue });
   if (input === null) return unknownGroup(state.config, write.group);
   const { group, state: current } = input;
   const { by, ifEpoch = current.lastEpoch } = write;

@@ -45,6 +45,7 @@ export interface Strays {
 
 /** No new panel is committed while this many former ones have not ended, which bounds the state. */
 const FORMER_MAX = 16;
+const OVERDUE_REPORTS = 2;
 /** The panel stays as it is, because the leader does not know enough yet. */
 const UNCHANGED = "unchanged";
 
@@ -77,6 +78,11 @@ export class Panels {
     return (
       awakeMs - heardMs > grantorWaitMs(terms) + terms.renewEveryMs && !this.strays.isCopyReporting(agent)
     );
+  };
+
+  readonly isOverdue = (agent: string): boolean => {
+    const { arrivedAtMonoMs = Number.NEGATIVE_INFINITY } = this.contacts.contactOf(agent) ?? {};
+    return this.context.awakeMs - arrivedAtMonoMs > OVERDUE_REPORTS * this.contacts.terms.renewEveryMs;
   };
 
   /** The former panels of the group that may still be in use. */

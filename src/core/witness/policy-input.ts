@@ -12,7 +12,8 @@ import { planSteps, rollbackSteps } from "../plan/plan.js";
 import type { Move, PolicyInput } from "../policy/policy.js";
 
 /** What a witness knows besides the replicated state. */
-export interface Present extends Pick<PolicyInput, "nowMs" | "heard" | "openWindows" | "isSilent"> {
+export interface Present
+  extends Pick<PolicyInput, "nowMs" | "heard" | "openWindows" | "isSilent" | "isOverdue"> {
   /** The witness records to evaluate. Absent: those in the state. */
   readonly witnesses?: State["witnesses"];
   /** For reports only. Absent: nothing is heard. */

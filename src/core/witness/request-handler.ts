@@ -45,7 +45,7 @@ import type { WitnessContext } from "./witness-context.js";
 
 /** What requests are validated against, besides the replicated state. */
 export interface LeaderKnowledge {
-  readonly panels: Pick<Panels, "isSilent" | "silentHosts">;
+  readonly panels: Pick<Panels, "isSilent" | "isOverdue" | "silentHosts">;
   /** The witnesses' records, minus anything this leader cannot confirm is current. */
   readonly currentRecords: () => State["witnesses"];
   readonly status: (filter?: StatusFilter) => AdminResponse;

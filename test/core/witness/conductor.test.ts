@@ -65,7 +65,13 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
     data: { judgeGrant: () => null, awaited: () => [] },
     views: new Views(400),
     tickets: { judge: () => NO_AGENTS, asking: () => [], reportOf: () => null },
-    panels: { running: () => [], hasStray: () => false, isSilent: () => false, mayLeave: () => true },
+    panels: {
+      running: () => [],
+      hasStray: () => false,
+      isSilent: () => false,
+      isOverdue: () => false,
+      mayLeave: () => true,
+    },
     newSite: {
       judge: () => ({
         ask: () => ({ missing: [], isOverdue: false }),
@@ -73,6 +79,7 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
         isOldSiteFit: () => true,
         whyFenceWaits: () => null,
         isSilent: () => false,
+        isOverdue: () => false,
       }),
     },
     bootstrap: { founders: [] },

@@ -34,7 +34,7 @@ const BUGS: readonly (readonly [
   [
     "a hold-down is no obstacle",
     READY,
-    witness("readiness", "hindrance === null ? []", "hindrance === null || hindrance.passes ? []"),
+    witness("readiness", "isTold ? []", "isTold || hindrance.passes ? []"),
   ],
   [
     "a fault that stops every witness is only a warning",
@@ -170,7 +170,7 @@ const BUGS: readonly (readonly [
   [
     "a route that points elsewhere is only a warning",
     READY,
-    witness("readiness", "isObstacle || isRouteFinding(fault)", "isObstacle"),
+    witness("readiness", "isObstacle || isFinding(fault)", "isObstacle"),
   ],
 ];
 

@@ -1,0 +1,119 @@
+/** Family T, continued: machines that are removed, restored and cloned (H6, M1 to M5). */
+import { agent, type Edit, type Mutant, policy, stateMachine, witness } from "../mutant.js";
+
+const ONE = "S1 OnePrimary";
+const COPY = "S1 CopyGetsNothing";
+const BYPASS = "S1 BypassEnds";
+const READY = "S4 ReadyIsTrue";
+const REMEDY = "S4 RemedyWorks";
+
+const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, ...edits: Edit[]])[] = [
+  [
+    "an agent that the cluster does not know is not heard",
+    ONE,
+    "its log lacks",
+    witness(
+      "agent-processes",
+      "return this.strangers.has(agent);\n    }\n    forgetSilent",
+      "return false;\n    }\n    forgetSilent",
+    ),
+  ],
+  [
+    "removed agents stay in the ticket for ever, and nothing says so",
+    READY,
+    "is retired, so",
+    witness("retirement", "agents.length === 0 || this.context.isProposed(key)", "true"),
+    witness("agent-readiness", "return [own, ...partners].flatMap(", "return [].flatMap("),
+    policy("failsafe", "return why[0] ?? null;", "return null;"),
+  ],
+  [
+    "an agent's higher epoch goes unnoticed",
+    READY,
+    "higher epoch",
+    witness("agent-faults", "this.asAhead(process.report, group, state),", "null,"),
+  ],
+  [
+    "`resume` does not skip the epochs that an agent has seen",
+    REMEDY,
+    "higher epoch",
+    stateMachine("apply-group", "= withEpochsSkipped(group);", "= group;"),
+  ],
+  [
+    "a fence does not wait for a stray",
+    ONE,
+    "appears later",
+    witness("conductor", "panels.hasStray(input.state) ? null : holders.fenced()", "holders.fenced()"),
+    witness("panels", "(one.members === null && this.hasStray(state))", "false"),
+  ],
+  [
+    "a stray is forgotten once it is silent",
+    ONE,
+    "hears no leader",
+    witness("agent-faults", "!this.hasObeyed(one.agent, state, reporting)", "false"),
+  ],
+  [
+    "a removed agent is retired while its panel runs",
+    ONE,
+    "by promises",
+    witness("retirement", "compareFloors(number, removal.floor) <= 0", "false"),
+  ],
+  [
+    "a removed agent is retired before its lease has expired",
+    ONE,
+    "last lease has expired",
+    witness("retirement", "removal.sinceMonoMs + this.tickets.waitMs(lease)", "0"),
+  ],
+  [
+    "a planned move stops the primary for a fence that cannot finish",
+    READY,
+    "planned move is refused",
+    policy("failsafe", "(agent) => isMissing(input, agent)", "() => false"),
+    policy("failsafe", "unaidedHolders(state).filter(isSilent)", "[]"),
+  ],
+  [
+    "a copy's reports count",
+    COPY,
+    "names both",
+    witness("agent-reports", 'if (standing !== "counts") {', "if (false) {"),
+    witness("tickets", 'standingOf(this.context.state, report) !== "counts"', "false"),
+  ],
+  [
+    "a new leader gives a name to the first host that it hears",
+    COPY,
+    "during an election",
+    witness("agent-processes", "host === undefined || hasWaited", "true"),
+  ],
+  [
+    "a known copy may take the name of its silent original",
+    COPY,
+    "known clone",
+    witness("agent-processes", "[undefined, host, ...copies]", "[undefined, host]"),
+    witness(
+      "agent-processes",
+      "[...copies, ...more]",
+      "[...copies, ...more].filter((one) => one !== chosen)",
+    ),
+  ],
+  [
+    "only a leader ends a bypass",
+    BYPASS,
+    "witness without a leader",
+    witness("agent-reports", "replies.length > 0", "false"),
+  ],
+  [
+    "a bypassed gate does not ask the other sites",
+    BYPASS,
+    "reaches no witness",
+    agent("panel-exchange", "isAlone && gate.isBypassed", "false"),
+  ],
+];
+
+export const MACHINES: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({
+  id: `TM${at + 1}`,
+  what,
+  from: "own",
+  breaks,
+  edits,
+  needs: "year",
+  scenario: { file: "sim/machines", name },
+}));

@@ -1,0 +1,311 @@
+/** Machines that are removed, restored and cloned, step by step. Random years are played by sim/year. */
+import assert from "node:assert/strict";
+import { watchBypass } from "../../sim/checks/bypass.js";
+import { beforeEnabling } from "../../sim/enable-rounds.js";
+import type { Host } from "../../sim/hosts/host.js";
+import { Violation } from "../../sim/violation.js";
+import { takeOver } from "../../sim/world/takeover-command.js";
+import { epoch, siteId } from "../../src/core/base/ids.js";
+import type { Readiness } from "../../src/core/model/readiness.js";
+import { messageOf } from "../../src/kinds/notifiers/message.js";
+import { type Edit, LEASE_MS, Scene, scenario, withGroups, withoutAgent } from "./failsafe-fixture.js";
+
+function readiness(scene: Scene): Readiness {
+  const answer = scene.ask({ kind: "status", linearizable: false });
+  return (answer.kind === "status" && answer.status.groups[0]?.readiness) || assert.fail("no readiness");
+}
+
+/** Runs until the group is not ready for that reason, and returns the message. */
+function untilObstacle(scene: Scene, code: string): string {
+  for (let waitedMs = 0; waitedMs < 10 * LEASE_MS; waitedMs += 200) {
+    const { state, obstacles } = readiness(scene);
+    const found = obstacles.find((one) => one.code === code);
+    if (found !== undefined && state !== "ready") return found.message;
+    scene.world.run(200);
+  }
+  throw new Violation("Untold", `no ${code} in ${JSON.stringify(readiness(scene))}`);
+}
+
+function untilReady(scene: Scene): void {
+  for (let waitedMs = 0; readiness(scene).state !== "ready"; waitedMs += 200) {
+    if (waitedMs > 20 * LEASE_MS) throw new Violation("Stuck", JSON.stringify(readiness(scene)));
+    scene.world.run(200);
+  }
+}
+
+/** The message with which a planned move is refused. */
+function refusal(scene: Scene, to: string): string {
+  const answer = scene.ask({ kind: "switchover", group: "shop", to: siteId(to), by: "ann", reason: "" });
+  return answer.kind === "refused" ? answer.message : assert.fail(`the move is ${answer.kind}`);
+}
+
+function withAgents(site: string, ...agents: string[]): Edit {
+  return withGroups((group) => ({
+    ...group,
+    sites: group.sites.map((at) => (at.site === site ? { ...at, agents } : at)),
+  }));
+}
+
+/** The title and text of each notification from now on. */
+function pages(scene: Scene): string[] {
+  const sent: string[] = [];
+  scene.world.receivers.onAttempt = ({ message }) => {
+    const { title, ...rest } = messageOf("prod", "pager", message);
+    sent.push(`${title}\n${JSON.stringify(rest)}`);
+  };
+  return sent;
+}
+
+/** Only this host lets traffic in, at every instant of that time. */
+function servesAlone(scene: Scene, host: Host, forMs: number): void {
+  const serving = () => scene.hosts.all.filter((one) => one.passes("shop")).map(({ machine }) => machine);
+  if (scene.world.runUntil(() => serving().join() !== host.machine, forMs))
+    throw new Violation("Outage", `[${serving()}] serve, not ${host.machine}`);
+}
+
+function cloneOf(scene: Scene, agent: string): Host {
+  const { site, memory } = scene.host(agent);
+  return scene.hosts.add(agent, site, { memory });
+}
+
+/** Agent a-2 is added while w-b is down, and w-b then takes over alone. Returns the command's words. */
+function takeOverWithoutAgent(scene: Scene): string {
+  const { world } = scene;
+  const before = scene.config;
+  world.crash(world.process("w-b"));
+  scene.apply(withAgents("a", "a-1", "a-2"));
+  const added = scene.hosts.add("a-2", siteId("a"), {});
+  scene.until("a-2 serves", () => added.passes("shop") && scene.group()?.ticket.ungated === undefined);
+  world.run(2 * LEASE_MS);
+  scene.stopWitnesses();
+  world.start(world.process("w-b"));
+  world.run(3 * LEASE_MS);
+  scene.config = before;
+  const words: string[] = [];
+  takeOver(world, world.process("w-b"), {
+    to: "a",
+    patienceMs: 10 * LEASE_MS,
+    onAsked: ({ groups }) => words.push(...groups.map(({ message }) => message)),
+  });
+  return words.join("\n");
+}
+
+scenario("a takeover names an agent that its log lacks, and shuts its gate before any switch", (seed) => {
+  const scene = new Scene(seed, { failsafe: "always" }).begin();
+  assert.match(takeOverWithoutAgent(scene), /agent a-2 runs, but is not in this witness's configuration/);
+  assert.equal(scene.host("a-2").passes("shop"), false);
+  assert.match(untilObstacle(scene, "agent_refused"), /agent a-2, at .*add it to `agents` of its site/);
+  scene.switchover("b");
+  scene.movesTo("b");
+});
+
+scenario("a stray that hears no leader keeps the group from every other site until it is off", (seed) => {
+  const scene = new Scene(seed, { failsafe: "always", notify: true }).begin();
+  const sent = pages(scene);
+  scene.intercept(({ kind, agent }) => kind === "reply" && agent === "a-2" && "takeover" in scene.state);
+  takeOverWithoutAgent(scene);
+  assert.match(untilObstacle(scene, "agent_stray"), /agent a-2, at .*--to a --primary-off/);
+  assert.match(refusal(scene, "b"), /a-2/);
+  // Silence is no evidence that it has stopped.
+  scene.apart("a-2");
+  scene.world.run(6 * LEASE_MS);
+  assert.match(untilObstacle(scene, "agent_stray"), /a-2/);
+  assert.match(refusal(scene, "b"), /a-2/);
+  assert.ok(scene.host("a-2").passes("shop"));
+  scene.host("a-2").scrap();
+  scene.switchover("a", { primaryOff: true });
+  scene.world.run(3 * LEASE_MS);
+  scene.switchover("b");
+  scene.movesTo("b");
+  assert.ok(sent.length > 0);
+});
+
+scenario("a stray that appears later holds up a fence that has begun", (seed) => {
+  const scene = new Scene(seed, { failsafe: "always", notify: true }).begin();
+  const sent = pages(scene);
+  const isLost = (agent: string): boolean => agent === "a-2" && scene.world.process("w-a").witness === null;
+  const hide = scene.intercept(({ kind, agent }) => kind === "report" && isLost(agent));
+  scene.intercept(({ kind, agent }) => kind === "reply" && isLost(agent));
+  takeOverWithoutAgent(scene);
+  const slow = scene.apart("a-1");
+  scene.switchover("b");
+  hide();
+  untilObstacle(scene, "agent_stray");
+  slow();
+  scene.world.run(8 * LEASE_MS);
+  assert.equal(scene.group()?.ticket.site, "a");
+  assert.match(sent.join("\n"), /agent a-2, at .* may be serving/);
+});
+
+scenario("a removed agent is retired, so a switch does not wait for it long afterwards", (seed) => {
+  const scene = new Scene(seed, { agents: 2 }).begin();
+  scene.host("a-2").scrap();
+  scene.apply(withoutAgent("a-2"));
+  scene.until("a-2 is retired", () => scene.group()?.ticket.lease?.agents.join() === "a-1");
+  for (const agent of ["b-1", "b-2"]) scene.host(agent).scrap();
+  scene.hosts.add("b-new", siteId("b"), {});
+  scene.apply(withAgents("b", "b-new"));
+  untilReady(scene);
+  scene.switchover("b");
+  scene.movesTo("b");
+});
+
+scenario("a removed agent is not retired while it can renew its lease by promises", (seed) => {
+  const scene = new Scene(seed, { agents: 2 }).begin();
+  scene.apart("a-2");
+  scene.deaf("b-1", "b-2");
+  scene.drop(["ask"], "a-1");
+  scene.apply(withoutAgent("a-2"));
+  const isRetired = (): boolean => scene.group()?.ticket.lease?.agents.includes("a-2") === false;
+  scene.world.runUntil(isRetired, 8 * LEASE_MS);
+  assert.ok(!isRetired() || !scene.host("a-2").passes("shop"));
+});
+
+scenario("a removed agent is not retired before its last lease has expired", (seed) => {
+  const scene = new Scene(seed, { agents: 2, failsafe: "off" }).begin();
+  const isRemoved = (): boolean => !JSON.stringify(scene.state.config?.groups).includes("a-2");
+  scene.intercept(({ agent }) => agent === "a-2" && isRemoved());
+  scene.apply(withoutAgent("a-2"));
+  scene.until("a-2 is retired", () => scene.group()?.ticket.lease?.agents.join() === "a-1");
+  assert.equal(scene.host("a-2").passes("shop"), false);
+});
+
+scenario("a planned move is refused while a removed agent may serve, and the primary goes on", (seed) => {
+  const scene = new Scene(seed, { agents: 2, failsafe: "always" }).begin();
+  scene.host("a-2").scrap();
+  scene.world.run(LEASE_MS / 2);
+  scene.apply(withoutAgent("a-2"));
+  assert.match(untilObstacle(scene, "agent_removed"), /a-2 may still be serving .*--to a --primary-off/);
+  assert.match(refusal(scene, "b"), /a-2 may still be serving/);
+  scene.serves("a");
+  scene.switchover("a", { primaryOff: true });
+  scene.serves("a");
+  untilReady(scene);
+  scene.switchover("b");
+  scene.movesTo("b");
+});
+
+/** The standby boots from a copy of its state that says "only observed", while a serves under a lease. */
+function restoreStandby(seed: number, prepare: (scene: Scene, standby: Host) => void): void {
+  const scene = new Scene(seed, { failsafe: "always" }, (config) => beforeEnabling(config, "observe"));
+  watchBypass(scene.world, scene.hosts);
+  scene.world.outside.serve("shop", siteId("a"));
+  for (const host of scene.hosts.all) {
+    host.removeAgent();
+    host.start();
+  }
+  scene.world.run(4 * LEASE_MS);
+  const standby = scene.host("b-1");
+  const backup = standby.memory;
+  assert.equal(backup["shop"]?.ungated, true);
+  scene.apply(() => scene.whole);
+  scene.movesTo("a");
+  scene.world.run(3 * LEASE_MS);
+  standby.powerOff();
+  standby.memory = backup;
+  prepare(scene, standby);
+  standby.start();
+  scene.world.run(3 * LEASE_MS);
+  assert.equal(standby.gates.get("shop")?.isBypassed, false);
+  assert.notEqual(standby.memory["shop"]?.ungated, true);
+}
+
+scenario("a restored standby that reaches no witness is shut by the other site's agent", (seed) =>
+  restoreStandby(seed, (_, standby) => {
+    standby.cutFrom = "witnesses";
+  }),
+);
+
+scenario("a restored standby is shut by a witness without a leader", (seed) =>
+  restoreStandby(seed, (scene) => {
+    scene.drop(["ask", "promise"], "a-1", "b-1");
+    for (const id of ["w-a", "w-c"]) scene.world.crash(scene.world.process(id));
+    scene.world.run(3 * LEASE_MS);
+  }),
+);
+
+scenario("an agent that has seen a higher epoch is not ready, and `resume` moves past it", (seed) => {
+  const scene = new Scene(seed).begin();
+  const standby = scene.host("b-1");
+  standby.kill();
+  standby.memory = { shop: { ...(standby.memory["shop"] ?? assert.fail()), seen: epoch(2002) } };
+  standby.start();
+  assert.match(untilObstacle(scene, "agent_ahead"), /b-1 has seen epoch 2002 .*`pointsman resume shop`/);
+  assert.match(refusal(scene, "b"), /epoch 2002/);
+  scene.resume();
+  untilReady(scene);
+  scene.world.outside.set("shop/a/web", "refused");
+  scene.movesTo("b");
+});
+
+scenario("a clone gets nothing, the original keeps serving, and the page names both", (seed) => {
+  const scene = new Scene(seed, { notify: true }).begin();
+  const sent = pages(scene);
+  const [original, clone] = [scene.host("a-1"), cloneOf(scene, "a-1")];
+  servesAlone(scene, original, 6 * LEASE_MS);
+  const both = new RegExp(`at ${clone.machine}, which gets no lease; the original is at ${original.machine}`);
+  assert.match(untilObstacle(scene, "agent_twice"), both);
+  scene.until("the page is sent", () => sent.some((one) => /RUNS TWICE/.test(one) && both.test(one)));
+  clone.scrap();
+  untilReady(scene);
+});
+
+scenario("a clone that starts during an election gets nothing from the new leader", (seed) => {
+  const scene = new Scene(seed).begin();
+  const original = scene.host("a-1");
+  scene.world.crash(scene.leader());
+  cloneOf(scene, "a-1");
+  // The new leader hears the clone first.
+  original.cutFrom = "witnesses";
+  scene.leader();
+  servesAlone(scene, original, LEASE_MS / 2);
+  original.cutFrom = null;
+  servesAlone(scene, original, 5 * LEASE_MS);
+  untilObstacle(scene, "agent_twice");
+});
+
+scenario("a known clone never stands in for its silent original, until it is rebooted", (seed) => {
+  const scene = new Scene(seed).begin();
+  scene.hold();
+  const [original, clone] = [scene.host("a-1"), cloneOf(scene, "a-1")];
+  untilObstacle(scene, "agent_twice");
+  original.cutFrom = "witnesses";
+  scene.world.crash(scene.leader());
+  servesAlone(scene, original, 8 * LEASE_MS);
+  original.scrap();
+  clone.powerOff();
+  clone.start();
+  scene.until("the rebooted clone serves", () => clone.passes("shop"));
+});
+
+scenario("a clone's release does not free the ticket of its original", (seed) => {
+  const scene = new Scene(seed).begin();
+  const original = scene.host("a-1");
+  cloneOf(scene, "a-1");
+  untilObstacle(scene, "agent_twice");
+  scene.switchover("b");
+  original.cutFrom = "all";
+  scene.world.crash(scene.leader());
+  scene.movesTo("b");
+});
+
+scenario("a rebooted host is not taken for a clone", (seed) => {
+  const scene = new Scene(seed).begin();
+  scene.hold();
+  const host = scene.host("a-1");
+  host.powerOff();
+  host.start();
+  scene.untilOpen("a", 3 * LEASE_MS);
+  scene.serves("a", 4 * LEASE_MS);
+  assert.deepEqual([scene.group()?.agentFaults, scene.state.agentHosts?.["a-1"]?.copies], [undefined, []]);
+});
+
+scenario("two processes of an older release under one name are reported", (seed) => {
+  const scene = new Scene(seed).begin();
+  for (const host of [scene.host("b-1"), cloneOf(scene, "b-1")]) {
+    host.kill();
+    host.isOlderInstalled = true;
+    host.start();
+  }
+  assert.match(untilObstacle(scene, "agent_twice"), /two processes report as agent b-1, at .* and .*/);
+});
