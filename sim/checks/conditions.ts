@@ -5,6 +5,7 @@
  * An **era** is one cluster: the first, or one that a takeover or a restore began. Hosts that serve for the same era
  * may overlap only after a copy was mistaken for its original.
  */
+import type { AgentEffect } from "../../src/core/agent/contract.js";
 import type { AgentReply, AgentReport } from "../../src/core/model/agent.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import { lookup } from "../../src/core/model/group.js";
@@ -45,6 +46,12 @@ interface Facts {
   readonly heardAtMs: Map<Process, number>;
 }
 
+function usesLease(effect: AgentEffect): boolean {
+  return effect.kind === "data_job"
+    ? effect.job.kind === "promote"
+    : ["open", "deadline"].includes(effect.kind);
+}
+
 export class Conditions implements Excuses {
   /** The witnesses that took over, in order. */
   readonly founders: Process[] = [];
@@ -80,8 +87,7 @@ export class Conditions implements Excuses {
       const facts = this.#factsOf(host);
       if (input.kind === "restored") facts.heardIndex = input.note?.heardIndex ?? 0;
       if (input.kind === "reply") this.#onReply(host, input.reply);
-      if (effects.some(({ kind }) => kind === "open" || kind === "deadline" || kind === "data_job"))
-        facts.leaseEra = facts.heardEra;
+      if (effects.some(usesLease)) facts.leaseEra = facts.heardEra;
       onStep(host, input, effects);
     };
     this.#poll();

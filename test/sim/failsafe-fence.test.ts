@@ -123,7 +123,7 @@ scenario("F2: a new process with a blank disk opens nothing on the word of a dep
   scene.switchover("b");
   scene.movesTo("b");
   const heal = scene.cut("site a", ...others);
-  scene.host("a-1").powerOff();
+  scene.host("a-1").kill();
   scene.host("a-1").memory = {};
   scene.host("a-1").start();
   deposed.clock.wake(world.agenda.nowMs);

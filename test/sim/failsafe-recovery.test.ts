@@ -2,9 +2,11 @@
  * Agents may be serving on a panel that the witnesses know nothing of: that of a cluster which was restored or
  * re-created (rule F9 of docs/internals/protocol.md), or that of a group under its former name.
  */
+
 import assert from "node:assert/strict";
 import type { ClusterShape } from "../../sim/document.js";
 import { Violation } from "../../sim/violation.js";
+import { hasUnknownPanels } from "../../src/core/model/failsafe.js";
 import type { State } from "../../src/core/model/state.js";
 import {
   type Edit,
@@ -164,9 +166,11 @@ scenario("F9: a backup that is restored twice waits for the panel of the cluster
   scene.apart("a-1");
   scene.replaceCluster(backup);
   growLog(scene, appliedIndex);
-  scene.switchover("b", { primaryDown: true });
   scene.serves("a");
+  if (!hasUnknownPanels(scene.group() ?? assert.fail()))
+    throw new Violation("S1 OnePrimary", "the fence would not wait for a");
   scene.crash("b-1");
+  scene.switchover("b", { primaryDown: true });
   scene.movesTo("b");
 });
 

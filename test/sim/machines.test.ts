@@ -185,8 +185,8 @@ scenario("a planned move is refused while a removed agent may serve, and the pri
   scene.movesTo("b");
 });
 
-/** The standby boots from a copy of its state that says "only observed", while a serves under a lease. */
-function restoreStandby(seed: number, prepare: (scene: Scene, standby: Host) => void): void {
+/** Site a serves, and every gate is bypassed. */
+function observed(seed: number): Scene {
   const scene = new Scene(seed, { failsafe: "always" }, (config) => beforeEnabling(config, "observe"));
   watchBypass(scene.world, scene.hosts);
   scene.world.outside.serve("shop", siteId("a"));
@@ -195,6 +195,12 @@ function restoreStandby(seed: number, prepare: (scene: Scene, standby: Host) => 
     host.start();
   }
   scene.world.run(4 * LEASE_MS);
+  return scene;
+}
+
+/** The standby boots from a copy of its state that says "only observed", while a serves under a lease. */
+function restoreStandby(seed: number, prepare: (scene: Scene, standby: Host) => void): void {
+  const scene = observed(seed);
   const standby = scene.host("b-1");
   const backup = standby.memory;
   assert.equal(backup["shop"]?.ungated, true);
@@ -223,6 +229,18 @@ scenario("a restored standby is shut by a witness without a leader", (seed) =>
     scene.world.run(3 * LEASE_MS);
   }),
 );
+
+scenario("a clone of an observed primary is shut once the group is enabled", (seed) => {
+  const scene = observed(seed);
+  const clone = cloneOf(scene, "a-1");
+  scene.world.run(3 * LEASE_MS);
+  assert.equal(clone.gates.get("shop")?.isBypassed, true);
+  scene.apply(() => scene.whole);
+  scene.movesTo("a");
+  scene.world.run(LEASE_MS);
+  assert.equal(clone.gates.get("shop")?.isBypassed, false);
+  servesAlone(scene, scene.host("a-1"), 2 * LEASE_MS);
+});
 
 scenario("an agent that has seen a higher epoch is not ready, and `resume` moves past it", (seed) => {
   const scene = new Scene(seed).begin();

@@ -36,7 +36,7 @@ export function isBypassedAfter(
 export function withBypass(
   memory: GroupMemory,
   isBypassed: boolean,
-  reply: Pick<AgentGroupReply, "over" | "primary" | "peers"> | null,
+  reply: Pick<AgentGroupReply, "over" | "primary" | "gated" | "peers"> | null,
 ): GroupMemory {
   // The usual case, for each group after every input.
   if (!isBypassed && memory.ungated === (memory.seen === 0 ? false : undefined)) return memory;
@@ -71,6 +71,10 @@ export function endsOthersBypass(
 }
 
 /** As far as this reply tells, the group has never had a primary. */
-export function isBeforeTicket({ over, primary }: Pick<AgentGroupReply, "over" | "primary">): boolean {
-  return over === 0 && primary === null;
+export function isBeforeTicket({
+  over,
+  primary,
+  gated,
+}: Pick<AgentGroupReply, "over" | "primary" | "gated">): boolean {
+  return over === 0 && primary === null && gated !== true;
 }

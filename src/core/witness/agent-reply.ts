@@ -48,13 +48,18 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
   };
 }
 
-/** The reply to a copy of the agent: it holds nothing, runs nothing, and does not follow the source's database. */
+/**
+ * The reply to a copy of the agent: it holds nothing, runs nothing, and does not follow the source's database. Once there
+ * is a ticket, it may not bypass its gate either, not even at the ticket's site.
+ */
 export function replyToCopy(state: State, agent: string, group: string): AgentGroupReply {
-  const { panel: _, data, ...reply } = replyTo(state, agent, group);
+  const { panel: _, data, ungated, ...reply } = replyTo(state, agent, group);
+  const hasTicket = reply.primary !== null || reply.over > NONE;
+  const gate = hasTicket ? { primary: null, gated: true } : { ...(ungated && { ungated }) };
   const unled = data && {
     data: { isSynchronous: data.isSynchronous, isLeaving: false, isOnHold: data.isOnHold },
   };
-  return { ...reply, held: null, coming: null, orders: [], ...unled };
+  return { ...reply, held: null, coming: null, orders: [], ...gate, ...unled };
 }
 
 /**

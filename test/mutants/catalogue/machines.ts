@@ -106,6 +106,12 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "reaches no witness",
     agent("panel-exchange", "isAlone && gate.isBypassed", "false"),
   ],
+  [
+    "a copy at the primary's site may stay bypassed",
+    BYPASS,
+    "clone of an observed",
+    witness("agent-reply", "{ primary: null, gated: true }", "{}"),
+  ],
 ];
 
 export const MACHINES: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({
