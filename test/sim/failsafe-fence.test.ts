@@ -264,9 +264,12 @@ for (const isListed of [true, false])
       const scene = new Scene(seed, { agents: 2 }).begin();
       const hear = scene.deaf("b-1", "b-2");
       scene.apart("a-2");
+      // Otherwise a-1 would tell the members of the panel that replaces a-2's (M3).
+      const tell = scene.deaf("a-1");
       if (!isListed) scene.apply(withoutAgent("a-2"));
       failService(scene);
       scene.untilFence();
+      tell();
       scene.serves("a");
       hear();
       scene.movesTo("b");

@@ -157,6 +157,13 @@ scenario("F9: an agent on an older release does not block a restored cluster", (
   scene.movesTo("b");
 });
 
+/** Site a goes on serving for an earlier cluster. No switch to b would begin (M5), but a fence would also wait. */
+function servesUnfenced(scene: Scene, forMs?: number): void {
+  scene.serves("a", forMs);
+  if (!hasUnknownPanels(scene.group() ?? assert.fail()))
+    throw new Violation("S1 OnePrimary", "a fence would not wait for a");
+}
+
 scenario("F9: a backup that is restored twice waits for the panel of the cluster in between", (seed) => {
   const { scene, backup } = backedUp(seed);
   scene.replaceCluster(backup);
@@ -166,9 +173,7 @@ scenario("F9: a backup that is restored twice waits for the panel of the cluster
   scene.apart("a-1");
   scene.replaceCluster(backup);
   growLog(scene, appliedIndex);
-  scene.serves("a");
-  if (!hasUnknownPanels(scene.group() ?? assert.fail()))
-    throw new Violation("S1 OnePrimary", "the fence would not wait for a");
+  servesUnfenced(scene);
   scene.crash("b-1");
   scene.switchover("b", { primaryDown: true });
   scene.movesTo("b");
@@ -222,11 +227,11 @@ scenario(
     const scene = new Scene(seed).begin();
     scene.apart("a-1");
     scene.replaceCluster(null);
-    scene.switchover("b");
-    scene.serves("a", 5 * LEASE_MS);
+    servesUnfenced(scene, 5 * LEASE_MS);
     scene.reload("b-1");
-    scene.serves("a");
+    servesUnfenced(scene);
     scene.crash("b-1");
+    scene.switchover("b");
     scene.movesTo("b");
   },
 );

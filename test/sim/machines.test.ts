@@ -153,8 +153,7 @@ scenario("a removed agent is retired, so a switch does not wait for it long afte
 scenario("a removed agent is not retired while it can renew its lease by promises", (seed) => {
   const scene = new Scene(seed, { agents: 2 }).begin();
   scene.apart("a-2");
-  scene.deaf("b-1", "b-2");
-  scene.drop(["ask"], "a-1");
+  scene.deaf("a-1", "b-1", "b-2");
   scene.apply(withoutAgent("a-2"));
   const isRetired = (): boolean => scene.group()?.ticket.lease?.agents.includes("a-2") === false;
   scene.world.runUntil(isRetired, 8 * LEASE_MS);
