@@ -41,6 +41,40 @@ test("a file from before a host knew what was its own keeps the epochs that it s
     assert.deepEqual([memory, notice], [{ shop: { seen: 7, own: 0 } }, null]);
   }));
 
+const OBSERVED = { seen: epoch(0), own: epoch(0), ungated: true };
+
+test("whom an observed host asks for news of a ticket survives a restart, and goes with the first ticket", () =>
+  inDirectory(async (directory) => {
+    const peers = [{ agent: "b-1", address: "[2001:db8::2]:7404" }, { agent: "b-2" }];
+    const memory = { shop: { ...OBSERVED, peers }, constructor: AT_4 };
+    await (await EpochFile.open(directory, OWNER)).file.write(memory);
+    const second = await EpochFile.open(directory, OWNER);
+    assert.deepEqual(second.memory, memory);
+    await second.file.write({ shop: AT_4 });
+    assert.deepEqual((await EpochFile.open(directory, OWNER)).memory, { ...memory, shop: AT_4 });
+  }));
+
+test("damaged peers are left out, and do not cost an observed host the rest of its memory", () =>
+  inDirectory(async (directory) => {
+    await EpochFile.open(directory, OWNER);
+    const lists = [
+      "b-1",
+      [null],
+      [{}],
+      [{ agent: "" }],
+      [{ agent: "b 1" }],
+      [{ agent: "b-1", address: null }],
+      [{ agent: "b-1", address: 7404 }],
+      [{ agent: "b-1", address: "x".repeat(301) }],
+    ];
+    for (const peers of [null, 7, ...lists.map((shop) => ({ shop }))]) {
+      const text = JSON.stringify({ ...OWNER, epochs: { shop: 0 }, ungated: { shop: true }, peers });
+      await writeFile(join(directory, "epochs.json"), text);
+      const { memory, notice } = await EpochFile.open(directory, OWNER);
+      assert.deepEqual([memory, notice], [{ shop: OBSERVED }, null], text);
+    }
+  }));
+
 test("a group may be called as a property of every object", () =>
   inDirectory(async (directory) => {
     const { file } = await EpochFile.open(directory, OWNER);

@@ -106,20 +106,24 @@ const failsafe: fc.Arbitrary<FailsafeReport> = fc.record({
   }),
 });
 
-export const panelMessage: fc.Arbitrary<PanelMessage> = fc.record({
-  kind: fc.constantFrom("ask", "promise"),
-  from: name,
-  to: name,
-  incarnation: count,
-  seq: count,
-  asks: fc.array(
-    fc.record(
-      { group: name, panel: floor, token: count, ask: count, reading },
-      { requiredKeys: ["group", "panel", "token", "ask"] },
+export const panelMessage: fc.Arbitrary<PanelMessage> = fc.record(
+  {
+    kind: fc.constantFrom("ask", "promise"),
+    from: name,
+    to: name,
+    incarnation: count,
+    seq: count,
+    asks: fc.array(
+      fc.record(
+        { group: name, panel: floor, token: count, ask: count, reading },
+        { requiredKeys: ["group", "panel", "token", "ask"] },
+      ),
+      { maxLength: 3 },
     ),
-    { maxLength: 3 },
-  ),
-});
+    bypassed: fc.array(name, { minLength: 1, maxLength: 3 }),
+  },
+  { requiredKeys: ["kind", "from", "to", "incarnation", "seq", "asks"] },
+);
 
 const claim: fc.Arbitrary<AgentGroupReport> = name.chain((group) =>
   fc.record(
@@ -152,6 +156,9 @@ export const agentReport: fc.Arbitrary<AgentReport> = fc.record(
     hardware: text,
     failsafe: fc.array(failsafe, { minLength: 1, maxLength: 3 }),
     address,
+    host: fc.stringMatching(/^[0-9a-f]{16}$/),
+    remote: name,
+    heardIndex: count.map(logIndex),
   },
   { requiredKeys: ["agent", "incarnation", "seq", "groups", "hardware"] },
 );
@@ -179,6 +186,11 @@ const word: fc.Arbitrary<AgentGroupReply> = name.chain((group) =>
       ),
       floor,
       data: dataReply,
+      gated: fc.constant(true),
+      peers: fc.array(fc.record({ agent: name, address }, { requiredKeys: ["agent"] }), {
+        minLength: 1,
+        maxLength: 2,
+      }),
       panel: fc.array(
         fc.record({ agent: name, token: count, address }, { requiredKeys: ["agent", "token"] }),
         { maxLength: 2 },

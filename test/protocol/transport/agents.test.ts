@@ -6,6 +6,8 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { epoch, logIndex, witnessId } from "../../../src/core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../../src/core/model/agent.js";
+import type { PanelMessage } from "../../../src/core/model/failsafe.js";
+import { UNLISTED_AGENTS_MAX } from "../../../src/io/limits/peers.js";
 import {
   type AgentTransport,
   type AgentTransportOptions,
@@ -28,6 +30,9 @@ const HOMES: Readonly<Record<string, string>> = { "a-1": "a", "b-1": "b" };
 
 interface Witness {
   readonly reports: AgentReport[];
+  readonly refusals: { readonly agent: string; readonly why: string }[];
+  /** The site of each agent that its configuration lists. */
+  readonly homes: Record<string, string>;
   readonly member: Member;
   readonly address: string;
 }
@@ -39,13 +44,16 @@ async function witness(
   more: Partial<TransportOptions> = {},
 ): Promise<Witness> {
   const reports: AgentReport[] = [];
+  const refusals: Witness["refusals"] = [];
+  const homes = { ...HOMES };
   const agents = {
-    siteOf: (agent: string) => HOMES[agent] ?? null,
+    siteOf: (agent: string) => homes[agent] ?? null,
+    onRefused: (agent: string, why: string) => void refusals.push({ agent, why }),
     onReport: (report: AgentReport) => void reports.push(report),
   };
   const opened = await member(number, [[9, NOWHERE]], { agents, ...more });
   t.after(() => opened.transport.close());
-  return { reports, member: opened, address: `127.0.0.1:${opened.transport.ports[0]}` };
+  return { reports, refusals, homes, member: opened, address: `127.0.0.1:${opened.transport.ports[0]}` };
 }
 
 interface Agent {
@@ -95,7 +103,7 @@ test("a report reaches every witness once, and any witness's reply comes back", 
   const a = agent(t, { w1: one.address, w2: two.address });
   a.transport.send(report(1));
   await until("the report at both", () => one.reports.length > 0 && two.reports.length > 0);
-  assert.deepEqual(one.reports[0], report(1));
+  assert.deepEqual(one.reports[0], report(1, { remote: "127.0.0.1" }));
   await until("both connected", () => a.transport.contacts().every(({ isUp }) => isUp));
   for (let seq = 2; seq <= 50; seq++) a.transport.send(report(seq));
   await until("the newest at both", () => one.reports.at(-1)?.seq === 50 && two.reports.at(-1)?.seq === 50);
@@ -123,7 +131,12 @@ test("a reply to a former incarnation of the agent, or to another agent, is not 
 });
 
 for (const { name, more, reason } of [
-  { name: "an unknown agent", more: { agent: "c-1" }, reason: /^.*unknown_agent: .*c-1/ },
+  {
+    name: "a check of an unlisted agent",
+    more: { agent: "c-1", incarnation: 0 },
+    reason: /unknown_agent: .*c-1/,
+  },
+  { name: "an unlisted agent with an odd name", more: { agent: "c`1" }, reason: /unknown_agent: .*c`1/ },
   { name: "an agent of another site", more: { site: "b" }, reason: /unknown_agent: .*belongs to site "a"/ },
   { name: "an agent of another cluster", more: { cluster: "other" }, reason: /foreign_cluster: / },
 ]) {
@@ -138,6 +151,100 @@ for (const { name, more, reason } of [
     assert.equal(one.reports.length, 0);
   });
 }
+
+/** An agent of that name, which reports again and again. */
+function reporting(
+  t: TestContext,
+  { address }: Witness,
+  name: string,
+  more: Partial<AgentTransportOptions> = {},
+): Agent {
+  const opened = agent(t, { w1: address }, { agent: name, ...more });
+  let seq = 0;
+  const timer = setInterval(() => opened.transport.send(report(++seq, { agent: name })), 50);
+  t.after(() => clearInterval(timer));
+  return opened;
+}
+
+async function hears({ reports }: Witness, name: string): Promise<void> {
+  const before = reports.length;
+  await until(`a new report of ${name}`, () => reports.slice(before).some(({ agent }) => agent === name));
+}
+
+async function logs({ log }: Agent, words: RegExp): Promise<void> {
+  await until(String(words), () => log.lines.some(({ message }) => words.test(message)));
+}
+
+test("an unlisted agent, which may be serving, is heard and answered, and reads why it gets no lease", async (t) => {
+  const one = await witness(t, 1);
+  const c = reporting(t, one, "c-1");
+  await hears(one, "c-1");
+  one.member.transport.reply(reply(1, { agent: "c-1" }));
+  await until("the reply", () => c.replies.length > 0);
+  await logs(c, /gives this agent no lease: unknown_agent/);
+  assert.deepEqual(one.refusals, []);
+});
+
+test("too many unlisted agents keep neither a listed one out, nor the next once one has left", async (t) => {
+  const one = await witness(t, 1);
+  const names = Array.from({ length: UNLISTED_AGENTS_MAX }, (_, at) => `c-${at}`);
+  const [first] = names.map((name) => reporting(t, one, name));
+  await Promise.all(names.map((name) => hears(one, name)));
+  await logs(reporting(t, one, "extra"), /the configuration names no agent "extra"/);
+  reporting(t, one, "a-1");
+  await hears(one, "a-1");
+  assert.ok(one.reports.every(({ agent }) => agent !== "extra"));
+  await first?.transport.close();
+  await hears(one, "extra");
+});
+
+test("an unlisted agent cannot ask for promises through a witness until it is listed", async (t) => {
+  const one = await witness(t, 1);
+  const got: PanelMessage[] = [];
+  reporting(t, one, "b-1", { site: "b", onMessage: (message) => void got.push(message) });
+  await hears(one, "b-1");
+  const { stream } = openStream(t, one.member.transport.ports[0] ?? 0, {}, AGENT_STREAM_PATH);
+  const hello = { protocol: 1, cluster: "test", agent: "c-1", site: "a", to: "w1", incarnation: 7 };
+  const ask = (seq: number): void => {
+    const message = { kind: "ask", from: "c-1", to: "b-1", incarnation: 7, seq, asks: [] } as const;
+    stream.write(encodeAgentFrame({ sentMs: 1, body: { kind: "panel_message", message } }));
+  };
+  stream.write(encodeAgentFrame({ sentMs: 1, body: { kind: "hello", hello } }));
+  ask(1);
+  stream.write(
+    encodeAgentFrame({ sentMs: 1, body: { kind: "report", report: report(1, { agent: "c-1" }) } }),
+  );
+  await hears(one, "c-1");
+  one.homes["c-1"] = "a";
+  ask(2);
+  assert.equal((await until("an ask", () => got[0])).seq, 2);
+});
+
+test("an unlisted agent that is then listed at another site does not stay connected", async (t) => {
+  const one = await witness(t, 1);
+  const c = reporting(t, one, "c-1");
+  await hears(one, "c-1");
+  one.homes["c-1"] = "b";
+  await logs(c, /belongs to site "b"/);
+});
+
+test("the refusal of a listed agent is reported with its address, and without the caller's own text", async (t) => {
+  const one = await witness(t, 1);
+  await logs(reporting(t, one, "c-1", { cluster: "elsewhere" }), /foreign_cluster/);
+  reporting(t, one, "a-1", { cluster: "elsewhere" });
+  reporting(t, one, "b-1", { site: "elsewhere" });
+  const whyOf = (name: string) =>
+    until(`the refusal of ${name}`, () => one.refusals.find(({ agent }) => agent === name)?.why);
+  assert.match(await whyOf("a-1"), /from 127\.0\.0\.1 is refused \(foreign_cluster\): \w/);
+  assert.match(await whyOf("b-1"), /from 127\.0\.0\.1 is refused \(unknown_agent\): \w/);
+  assert.doesNotMatch(JSON.stringify(one.refusals), /elsewhere|c-1/);
+});
+
+test("an agent cannot choose the address under which people are told of it", async (t) => {
+  const one = await witness(t, 1);
+  agent(t, { w1: one.address }).transport.send(report(1, { remote: "192.0.2.1" }));
+  assert.equal((await until("the report", () => one.reports[0])).remote, "127.0.0.1");
+});
 
 test("a witness that is not the one it was taken for refuses the agent", async (t) => {
   const one = await witness(t, 1);
