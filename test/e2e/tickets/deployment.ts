@@ -120,19 +120,28 @@ export class Deployment extends Watched {
 
   /** Sets up a further machine as a second host of that site. Its agent is not started. */
   async addHost(name: string, number: number, site: HostName): Promise<{ host: Host; agent: Unit }> {
-    const { lab } = this.network;
-    const host = await Host.boot(lab, number, join(this.directory, name));
-    host.install(this.host(site).root);
-    this.network.join(number);
+    const { host, agent } = await this.bootFurther(name, number, site);
+    await this.certify(name, host);
+    const file = "/etc/pointsman/agent.yaml";
+    const model = parse(readFileSync(this.host(site).outside(file), "utf8"));
+    const listen = this.network.lab.address(number);
+    writeFileSync(host.outside(file), stringify({ ...model, agent: name, listen }));
+    return { host, agent };
+  }
+
+  /** Sets up a further machine with a copy of that host's files and agent's state. Its agent is not started. */
+  async cloneHost(name: string, number: number, original: HostName): Promise<{ host: Host; agent: Unit }> {
+    const { host, agent } = await this.bootFurther(name, number, original);
+    for (const folder of ["/etc/pointsman", "/var/lib/pointsman-agent"])
+      cpSync(this.host(original).outside(folder), host.outside(folder), { recursive: true });
+    return { host, agent };
+  }
+
+  /** Issues a certificate for an agent of that name, and installs it at the host. */
+  async certify(name: string, host: Host): Promise<void> {
     const { exit, stderr } = await command(["tls", "issue", "agent", name, "--dir", this.tlsFolder]);
     assert.equal(exit, 0, stderr);
     cpSync(join(this.tlsFolder, `agent-${name}`), host.outside("/etc/pointsman/tls"), { recursive: true });
-    const file = "/etc/pointsman/agent.yaml";
-    const model = parse(readFileSync(this.host(site).outside(file), "utf8"));
-    writeFileSync(host.outside(file), stringify({ ...model, agent: name, listen: lab.address(number) }));
-    const agent = new Unit(host, `agent-${name}`, () => host.unitFile("pointsman-agent.service"));
-    this.units.set(`agent-${name}`, agent);
-    return { host, agent };
   }
 
   /** Asks one witness. Throws when it gives no word. */
@@ -279,6 +288,19 @@ export class Deployment extends Watched {
 
   adminAddress(place: Place): string {
     return `${this.network.lab.managementAddress(PLACE[place])}:${ADMIN_PORT}`;
+  }
+
+  private async bootFurther(
+    name: string,
+    number: number,
+    like: HostName,
+  ): Promise<{ host: Host; agent: Unit }> {
+    const host = await Host.boot(this.network.lab, number, join(this.directory, name));
+    host.install(this.host(like).root);
+    this.network.join(number);
+    const agent = new Unit(host, `agent-${name}`, () => host.unitFile("pointsman-agent.service"));
+    this.units.set(`agent-${name}`, agent);
+    return { host, agent };
   }
 
   private async setUp(options: DeploymentOptions): Promise<void> {

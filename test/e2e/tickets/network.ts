@@ -60,8 +60,9 @@ export class TicketsNetwork {
   }
 
   /** Where the clients' machine asks a host directly. */
-  static lineTo(host: HostName): { readonly near: string; readonly far: string } {
-    return { near: `10.70.${HOST[host]}.2`, far: `10.70.${HOST[host]}.1` };
+  static lineTo(host: HostName | number): { readonly near: string; readonly far: string } {
+    const number = typeof host === "number" ? host : HOST[host];
+    return { near: `10.70.${number}.2`, far: `10.70.${number}.1` };
   }
 
   /** Starts a program on the clients' machine; killed with the network. */
@@ -101,6 +102,22 @@ export class TicketsNetwork {
     ip(["-n", inside, "route", "add", "10.61.0.0/24", "via", "10.60.0.254"]);
   }
 
+  /** Lays a line from the clients' machine straight to a machine. */
+  addLine(number: number): void {
+    const { client } = this;
+    const inside = this.lab.namespace(number);
+    const { near, far } = TicketsNetwork.lineTo(number);
+    const line = `line${number}`;
+    ip(["-n", client, "link", "add", line, "type", "veth", "peer", "name", "line0", "netns", inside]);
+    ip(["-n", client, "addr", "add", `${near}/30`, "dev", line]);
+    ip(["-n", client, "link", "set", line, "up"]);
+    ip(["-n", inside, "addr", "add", `${far}/30`, "dev", "line0"]);
+    ip(["-n", inside, "link", "set", "line0", "up"]);
+    // What the clients' machine sends from that end goes straight to that host, also to the address that moves.
+    ip(["-n", client, "rule", "add", "from", near, "lookup", `${100 + number}`]);
+    ip(["-n", client, "route", "add", "default", "via", far, "table", `${100 + number}`]);
+  }
+
   destroy(): void {
     if (this.destroyed) return;
     this.destroyed = true;
@@ -123,7 +140,7 @@ export class TicketsNetwork {
   }
 
   private build(): void {
-    const { middle, client, lab } = this;
+    const { middle, client } = this;
     for (const name of [middle, client]) {
       ip(["netns", "add", name]);
       ip(["-n", name, "link", "set", "lo", "up"]);
@@ -141,19 +158,8 @@ export class TicketsNetwork {
     ip(["-n", client, "link", "set", "eth0", "up"]);
     ip(["-n", client, "route", "add", "default", "via", "10.61.0.254"]);
     for (const host of HOSTS) {
-      const number = HOST[host];
-      const inside = lab.namespace(number);
-      this.join(number);
-      const { near, far } = TicketsNetwork.lineTo(host);
-      const line = `line${number}`;
-      ip(["-n", client, "link", "add", line, "type", "veth", "peer", "name", "line0", "netns", inside]);
-      ip(["-n", client, "addr", "add", `${near}/30`, "dev", line]);
-      ip(["-n", client, "link", "set", line, "up"]);
-      ip(["-n", inside, "addr", "add", `${far}/30`, "dev", "line0"]);
-      ip(["-n", inside, "link", "set", "line0", "up"]);
-      // What the clients' machine sends from that end goes straight to that host, also to the address that moves.
-      ip(["-n", client, "rule", "add", "from", near, "lookup", `${100 + number}`]);
-      ip(["-n", client, "route", "add", "default", "via", far, "table", `${100 + number}`]);
+      this.join(HOST[host]);
+      this.addLine(HOST[host]);
     }
   }
 }

@@ -78,6 +78,14 @@ export class Watched {
     return Math.round(unansweredMs(this.answers, this.missedMs, span));
   }
 
+  /** Asks a further machine's kernel for that address from now on. The list grows with its answers. */
+  watchKernel(number: number, address: string): readonly Answer[] {
+    const answers: Answer[] = [];
+    this.network.addLine(number);
+    this.ping(number, address, answers);
+    return answers;
+  }
+
   protected stopWatching(): void {
     for (const watcher of this.watchers) watcher.kill("SIGKILL");
   }
@@ -90,19 +98,21 @@ export class Watched {
       return;
     }
     this.connectTo(address, [this.answers]);
-    for (const host of HOSTS) {
-      const { near } = TicketsNetwork.lineTo(host);
-      // The kernel answers by itself, so a host whose every process is frozen is seen, too.
-      const ping = this.network.spawnClient("ping", ["-D", "-n", "-i", "0.02", "-I", near, address], {
-        stdio: ["ignore", "pipe", "ignore"],
-      });
-      this.listen(ping, (line) => {
-        const match = /^\[(\d+\.\d+)\] \d+ bytes from .* time=([\d.]+) ms/.exec(line);
-        if (match === null) return;
-        const atMs = Number(match[1]) * 1000 + FROM_WALL_MS;
-        this.kernels[host].push({ sinceMs: atMs - Number(match[2]), atMs, from: host });
-      });
-    }
+    for (const host of HOSTS) this.ping(host, address, this.kernels[host]);
+  }
+
+  /** The kernel answers by itself, so a host whose every process is frozen is seen, too. */
+  private ping(host: HostName | number, address: string, answers: Answer[]): void {
+    const { near } = TicketsNetwork.lineTo(host);
+    const ping = this.network.spawnClient("ping", ["-D", "-n", "-i", "0.02", "-I", near, address], {
+      stdio: ["ignore", "pipe", "ignore"],
+    });
+    this.listen(ping, (line) => {
+      const match = /^\[(\d+\.\d+)\] \d+ bytes from .* time=([\d.]+) ms/.exec(line);
+      if (match === null) return;
+      const atMs = Number(match[1]) * 1000 + FROM_WALL_MS;
+      answers.push({ sinceMs: atMs - Number(match[2]), atMs, from: String(host) });
+    });
   }
 
   /** A client that connects every 20 ms; its answers go to each of `lists`. */
