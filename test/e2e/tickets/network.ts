@@ -61,7 +61,7 @@ export class TicketsNetwork {
 
   /** Where the clients' machine asks a host directly. */
   static lineTo(host: HostName | number): { readonly near: string; readonly far: string } {
-    const number = typeof host === "number" ? host : HOST[host];
+    const number = numberOf(host);
     return { near: `10.70.${number}.2`, far: `10.70.${number}.1` };
   }
 
@@ -81,13 +81,13 @@ export class TicketsNetwork {
   }
 
   /** Cuts the segment behind a host's switch, so that its own link stays up, or joins it again. */
-  bridge(host: HostName, isJoined: boolean): void {
+  bridge(host: HostName | number, isJoined: boolean): void {
     ip([
       "-n",
       this.middle,
       "link",
       "set",
-      `h${HOST[host]}`,
+      `h${numberOf(host)}`,
       ...(isJoined ? ["master", "br0"] : ["nomaster"]),
     ]);
   }
@@ -162,6 +162,10 @@ export class TicketsNetwork {
       this.addLine(HOST[host]);
     }
   }
+}
+
+function numberOf(host: HostName | number): number {
+  return typeof host === "number" ? host : HOST[host];
 }
 
 function ip(args: readonly string[]): string {
