@@ -103,11 +103,12 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   const waiting = faults.find(({ code }) => code === REJOIN_WAITS);
   if (waiting !== undefined)
     found.push(warning(`a database waits for your decision before it rejoins [${REJOIN_WAITS}]`));
-  const [stopper, fault] = [stoppers, faults].map((all) =>
+  const [first, fault] = [stoppers, faults].map((all) =>
     all.find((one) => one !== misdirected && one !== waiting && !isCriticalFault(one)),
   );
+  const stopper = stoppers.find(isAboutAgent) ?? first;
   if (primary !== null && verdict !== "down" && verdict !== "up") {
-    const level = state === "not_ready" && stopper?.code === PRIMARY_UNKNOWN ? critical : warning;
+    const level = state === "not_ready" && first?.code === PRIMARY_UNKNOWN ? critical : warning;
     found.push(level(`no majority knows whether ${primary}, which is primary, is up`));
   }
   const { site, obstacles } = successorOf(report);

@@ -117,7 +117,7 @@ scenario("a stray that hears no leader keeps the group from every other site unt
   scene.world.run(3 * LEASE_MS);
   scene.switchover("b");
   scene.movesTo("b");
-  assert.ok(sent.length > 0);
+  assert.match(sent.join("\n"), /switch_blocked.*agent a-2, at .* may be serving/);
 });
 
 scenario("a stray that appears later holds up a fence that has begun", (seed) => {
@@ -206,10 +206,12 @@ function restoreStandby(seed: number, prepare: (scene: Scene, standby: Host) => 
   scene.apply(() => scene.whole);
   scene.movesTo("a");
   scene.world.run(3 * LEASE_MS);
-  standby.powerOff();
+  standby.kill();
   standby.memory = backup;
+  standby.powerOff();
   prepare(scene, standby);
   standby.start();
+  assert.equal(standby.gates.get("shop")?.isBypassed, true);
   scene.world.run(3 * LEASE_MS);
   assert.equal(standby.gates.get("shop")?.isBypassed, false);
   assert.notEqual(standby.memory["shop"]?.ungated, true);
@@ -270,10 +272,11 @@ scenario("a clone gets nothing, the original keeps serving, and the page names b
 scenario("a clone that starts during an election gets nothing from the new leader", (seed) => {
   const scene = new Scene(seed).begin();
   const original = scene.host("a-1");
-  scene.world.crash(scene.leader());
+  const restart = scene.stopWitnesses();
   cloneOf(scene, "a-1");
-  // The new leader hears the clone first.
+  // The new leader hears the clone first, and has never heard the original.
   original.cutFrom = "witnesses";
+  restart();
   scene.leader();
   servesAlone(scene, original, LEASE_MS / 2);
   original.cutFrom = null;

@@ -52,9 +52,11 @@ async function vouch(status: StatusReport, group: string, { json }: PlanOptions,
   const strays = moving
     .flatMap(({ readiness }) => readiness?.obstacles ?? [])
     .filter(({ code }) => code === "agent_stray");
-  for (const message of new Set(strays.map((one) => one.message)))
-    cli.note(`This covers a silent stray too: ${printable(message)}`);
-  const now = silent.length === 0 ? "none seems silent now" : `now: ${printable(listed(silent))}`;
+  // The rest of the message recommends this very command.
+  for (const message of new Set(strays.map((one) => one.message.split(", so no other site")[0] ?? "")))
+    cli.note(`This covers a silent stray too: ${printable(message)}.`);
+  const none = strays.length === 0 ? "none seems silent now" : "no other seems silent now";
+  const now = silent.length === 0 ? none : `now: ${printable(listed(silent))}`;
   cli.note(
     `You vouch that the hosts of the silent agents (${now}) are powered off, and stay off until this command ends.`,
   );

@@ -5,7 +5,7 @@
  * Invariant: an outbox is bounded, and counts every event that it was given, in a notice or as omitted.
  */
 
-import { isCriticalFault } from "../model/agent-faults.js";
+import { type AgentFault, isCriticalFault } from "../model/agent-faults.js";
 import type { Command } from "../model/command.js";
 import { lookup } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
@@ -67,7 +67,7 @@ export function withNotices(
   if (state.config?.notify === undefined) return state;
   const occurrences =
     command.kind === "agent_faults"
-      ? ofAgents(before, command)
+      ? ofAgents(before, command.group, command.faults)
       : events.flatMap((event) =>
           event.kind === "witness" || event.kind === "member"
             ? ofWitness(before, command, event)
@@ -134,10 +134,7 @@ function ofWitness(before: State, command: Command, { message: text }: AuditEven
 }
 
 /** The lesser faults are reported as a change of readiness. */
-function ofAgents(
-  before: State,
-  { group, faults }: Extract<Command, { kind: "agent_faults" }>,
-): Occurrence[] {
+export function ofAgents(before: State, group: string, faults: readonly AgentFault[]): Occurrence[] {
   return newFaults(lookup(before.groups, group)?.agentFaults ?? [], faults)
     .filter(isCriticalFault)
     .map((fault) => ({

@@ -2,6 +2,7 @@
 
 import { logIndex, type NodeId, nodeId, type SiteId, type Term, term, type WitnessId } from "../base/ids.js";
 import type { AgentFault } from "../model/agent-faults.js";
+import { straysOf } from "../model/agent-faults.js";
 import { type ClusterConfig, findGroup, type WitnessConfig } from "../model/config.js";
 import { lookup, workingMode } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
@@ -10,6 +11,7 @@ import type { GroupState, State } from "../model/state.js";
 import { formerVoters, TAKEOVER_VERSION } from "../model/takeover.js";
 import { withStrays } from "./apply-agents.js";
 import { withHostsOff } from "./apply-failsafe.js";
+import { ofAgents, withOccurrences } from "./notices.js";
 import { restoredState, SKIPPED_EPOCHS, SKIPPED_INDICES, SKIPPED_NODE_IDS } from "./restore.js";
 
 /** More elections than the old generation is likely to hold. If it holds more, the new leader is elected once more. */
@@ -72,7 +74,8 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
     wallMs,
     skippedEpochs: skipped * SKIPPED_EPOCHS,
     what: `${self} has taken over without a majority, by ${by}`,
-    remedy: "`pointsman takeover` has yet to give the group a primary: repeat it if it has stopped",
+    remedy:
+      "`pointsman takeover` has yet to give the group a primary: repeat it if it has stopped; once other witnesses vote again, check the primary and resume",
   });
   const groups = Object.entries(restored.groups).map(([id, group]): [string, GroupState] => {
     const before = lookup(state.groups, id);
@@ -103,7 +106,9 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
       configVersion: config.version,
     },
   };
-  return withStrays(withHostsOff(taken, { index }, options.hostsOff), options.strays ?? new Map());
+  const first = withStrays(withHostsOff(taken, { index }, options.hostsOff), options.strays ?? new Map());
+  const pages = Object.values(first.groups).flatMap((one) => ofAgents(taken, one.id, straysOf(one)));
+  return withOccurrences(first, { index, nowMs: first.clusterTimeMs, wallMs, leader: self }, pages);
 }
 
 /**

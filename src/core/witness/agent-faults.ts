@@ -114,11 +114,12 @@ export class AgentFaults {
     const { agent } = process.report;
     const message = twice.get(agent) ?? null;
     const stray = this.asStray(process, state);
+    const isStray = stray !== null || straysOf(state).some((one) => one.agent === agent);
     return [
       stray,
       message === null ? null : ({ agent, code: "agent_twice", message } as const),
       this.asAhead(process.report, group, state),
-      stray === null ? this.asUnlisted(process, group, state) : null,
+      isStray ? null : this.asUnlisted(process, group, state),
     ].filter((one) => one !== null);
   }
 

@@ -170,6 +170,14 @@ export class AgentInbound {
     return { reason: "unknown_agent", what };
   }
 
+  /** Tells the core, if the agent is configured. */
+  onRefused(agent: string, address: string, reason: RefusalReason): void {
+    const { siteOf, onRefused } = this.options;
+    const from = address.replace(/^::ffff:/, "");
+    if (siteOf(agent) !== null)
+      onRefused?.(agent, `its connection from ${from} is refused (${reason}): ${REFUSAL_REASONS[reason]}`);
+  }
+
   /** Incarnation 0 is `agent check`, which asks whether the agent is configured. */
   private hasRoomFor({ agent, incarnation }: AgentHello): boolean {
     if (incarnation === 0 || !PLAIN_NAME.test(agent)) return false;
@@ -371,15 +379,11 @@ class InboundAgentStream {
       this.inbound.options.authorize(this.remote, `agent/${body.hello.agent}`, body.hello.trusts) ??
       this.inbound.validateHello(body.hello);
     const { agent } = body.hello;
-    const { siteOf, onRefused, quiet } = this.inbound.options;
+    const { siteOf, quiet } = this.inbound.options;
     const isListed = siteOf(agent) !== null;
     if (refusal !== null) {
       const { reason, what } = refusal;
-      if (isListed)
-        onRefused?.(
-          agent,
-          `its connection from ${this.address} is refused (${reason}): ${REFUSAL_REASONS[reason]}`,
-        );
+      this.inbound.onRefused(agent, this.address, reason);
       this.refuse(reason, what);
       return;
     }

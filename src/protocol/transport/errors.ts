@@ -69,7 +69,8 @@ export function directListenProblem(address: string, error: unknown): string {
  * Why a stream or message was refused. The keys are stable: they start the gRPC status message and name the counter.
  */
 export const REFUSAL_REASONS = {
-  foreign_cluster: "the other side belongs to another cluster; check `cluster` and the addresses in `peer`",
+  foreign_cluster:
+    "the other side belongs to another cluster; check `cluster` and the addresses in `peer`, or in an agent's `witnesses`",
   wrong_witness:
     "the connection was meant for another witness; two addresses in `peer` are swapped or out of date",
   wrong_agent:

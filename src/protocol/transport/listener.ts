@@ -55,6 +55,8 @@ export interface ListenerOptions {
   /** The stream handler of each gRPC method, by path. */
   readonly methods: GrpcServerOptions["methods"];
   readonly log: TransportLog;
+  /** A connection with a valid certificate for `name` (`KIND/NAME`) was refused before its hello. */
+  readonly onTurnedAway?: (name: string, address: string, reason: TlsRefusal["reason"]) => void;
   /** Resolves the witnesses' host names. */
   readonly lookup: LookupFunction;
 }
@@ -91,6 +93,8 @@ export class Listener {
       tls: tls && { files: tls.files, protocol: "h2", minVersion: "TLSv1.3" },
       serve: (socket, proof) => {
         const refusal = this.refusalOf(proof, proof.kind === "verified" ? proof.identity.name : "");
+        if (refusal !== null && proof.kind === "verified")
+          options.onTurnedAway?.(proof.identity.name, socket.remoteAddress ?? "", refusal.reason);
         if (refusal !== null) return turnAway(socket, this.logRefusal(socket, refusal));
         const remote = `${socket.remoteAddress}:${socket.remotePort}`;
         this.incoming.set(remote, { socket, proof, name: null, lastFrameMs: null });

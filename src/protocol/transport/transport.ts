@@ -278,6 +278,10 @@ class GrpcTransport implements Transport {
       nowMs: this.nowMs,
       log,
       lookup: this.lookup,
+      onTurnedAway: (name, address, reason) => {
+        if (name.startsWith("agent/"))
+          this.agentInbound.onRefused(name.slice("agent/".length), address, reason);
+      },
       methods: {
         [STREAM_PATH]: (stream) => this.inbound.accept(stream),
         [AGENT_STREAM_PATH]: (stream) => this.agentInbound.accept(stream),
