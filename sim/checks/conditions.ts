@@ -23,12 +23,13 @@ const ROLL_CALL_MS = 1200;
 
 /** What the one-primary checker may excuse. */
 export interface Excuses {
+  readonly isCopyMistaken: boolean;
   eraOf(process: Process): string;
   /** Whether the host may serve although the other serves too, or although that witness takes it for fenced. */
   excuses(host: Host, other: Host | Process): boolean;
 }
 
-export const NO_EXCUSES: Excuses = { eraOf: () => "", excuses: () => false };
+export const NO_EXCUSES: Excuses = { isCopyMistaken: false, eraOf: () => "", excuses: () => false };
 
 /** What is known of one machine. */
 interface Facts {

@@ -146,7 +146,8 @@ class DataCheck {
     const database = this.#databases.find(({ site }) => site === source?.site);
     if (plan !== null && database !== undefined && database.site !== before) {
       const lost = this.#acknowledged.filter((write) => !database.has(write));
-      if (lost.length > 0) this.#checkLoss(plan, before, lost);
+      // A copy that speaks for its original confirms the drain without the original's last writes.
+      if (lost.length > 0 && !this.#excuses.isCopyMistaken) this.#checkLoss(plan, before, lost);
       this.#acknowledged = this.#acknowledged.filter((write) => database.has(write));
       this.#forced.clear();
     }
