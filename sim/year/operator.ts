@@ -75,7 +75,7 @@ export class Operator {
   switchover(
     group: string,
     to: string,
-    flags: { primaryOff?: true; despiteChecks?: true } = {},
+    flags: { primaryOff?: true; primaryDown?: true; despiteChecks?: true } = {},
   ): AdminResponse | null {
     return this.ask({ kind: "switchover", group, to: siteId(to), by: "ben", reason: "", ...flags });
   }

@@ -51,6 +51,11 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     (operator, [, group = "", to = ""]) => void operator.switchover(group, to, { primaryOff: true }),
   ],
   [
+    /`pointsman switchover (\S+) --to (\w) --primary-down --despite-checks`/g,
+    (operator, [, group = "", to = ""]) =>
+      void operator.switchover(group, to, { primaryDown: true, despiteChecks: true }),
+  ],
+  [
     /somebody else has changed|no configuration that is known|the record carries epoch/gi,
     (operator, _, group) => operator.scene.world.outside.deleteName(group),
   ],

@@ -9,6 +9,7 @@ import {
   isHeardSince,
   type PolicyInput,
   verdictOn,
+  whyUnfit,
   whyUnrepaired,
 } from "./candidates.js";
 import { allDown, stay, switchTo } from "./decisions.js";
@@ -51,6 +52,16 @@ function decideByVerdict(input: PolicyInput): Wanted {
   );
 }
 
+/** A database cannot catch up with a primary that is down, so waiting may never help. */
+function howToForce(input: PolicyInput, primary: SiteId): string {
+  const isOnlyUnfit = (site: SiteId): boolean =>
+    verdictOn(input, site).verdict === "up" && whyUnfit(input, site) !== null;
+  const site = input.group.data === undefined ? undefined : otherSites(input, primary).find(isOnlyUnfit);
+  return site === undefined
+    ? ""
+    : `; bring ${primary} back, or accept the loss of data with \`pointsman switchover ${input.group.id} --to ${site} --primary-down --despite-checks\``;
+}
+
 function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
   if (isAllDown(input)) return allDown(input);
   const down = `site ${primary} is primary and down (${siteBecause(verdictOn(input, primary))})`;
@@ -68,7 +79,7 @@ function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
     return stay(
       input,
       "no_candidate",
-      `${down}, and no site can take over: ${passed.join("; ") || "there is no other"}`,
+      `${down}, and no site can take over: ${passed.join("; ") || "there is no other"}${howToForce(input, primary)}`,
     );
   if (mayBeRecovering(input, primary))
     return stay(
