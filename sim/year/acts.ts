@@ -1,4 +1,4 @@
-/** What an operator does to the machines in an ordinary year. The plan draws the kinds; the run chooses the machines. */
+/** What an operator does to the machines in an ordinary year. The plan draws the kinds, and the run the machines. */
 import type { Dice } from "../dice.js";
 
 /** Each kind, and how often it is drawn. */

@@ -117,7 +117,7 @@ export class Machines {
     return true;
   }
 
-  /** The copy has the original's files, but not its database. Then the original or the leader may be lost for a while. */
+  /** The copy has the original's files, but not its database. Then the original or the leader may be lost. */
   clone(dice: Dice): boolean {
     const { scene, machines, layout } = this.#operator;
     const { world, hosts, play } = scene;

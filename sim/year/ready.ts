@@ -12,7 +12,7 @@ import { Violation } from "../violation.js";
 import { GROUP, type Operator } from "./operator.js";
 import { followRemedies, statusOf, wordsOf } from "./remedies.js";
 
-export const REMEDY_WORKS = "S4 RemedyWorks";
+const REMEDY_WORKS = "S4 RemedyWorks";
 const READY_WITHIN_MS = 90_000;
 const MOVED_WITHIN_MS = 20_000;
 const LOOK_MS = 500;

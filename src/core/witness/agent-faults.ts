@@ -1,6 +1,6 @@
 /**
- * What the leader finds wrong in agents' reports, and keeps in the log so that every witness shows it and a later leader
- * still knows (model/agent-faults.ts). Only a leader can judge: a follower's state may be older than the report.
+ * What the leader finds wrong in agents' reports, and keeps in the log so that every witness shows it and a later
+ * leader still knows (model/agent-faults.ts). Only a leader can judge: a follower's state may be older than the report.
  *
  * Invariant: a stray stays on record until it has obeyed this cluster for a lease, or an operator declares it off. The
  * other faults last while the agent's reports show them.

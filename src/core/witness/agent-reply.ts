@@ -49,8 +49,8 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
 }
 
 /**
- * The reply to a copy of the agent: it holds nothing, runs nothing, and does not follow the source's database. Once there
- * is a ticket, it may not bypass its gate either, not even at the ticket's site.
+ * The reply to a copy of the agent: it holds nothing, runs nothing, and does not follow the source's database. Once
+ * there is a ticket, it may not bypass its gate either, not even at the ticket's site.
  */
 export function replyToCopy(state: State, agent: string, group: string): AgentGroupReply {
   const { panel: _, data, ungated, ...reply } = replyTo(state, agent, group);
