@@ -52,8 +52,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   ],
   [
     /`pointsman switchover (\S+) --to (\w) --primary-down --despite-checks`/g,
-    (operator, [, group = "", to = ""]) =>
-      void operator.switchover(group, to, { primaryDown: true, despiteChecks: true }),
+    (operator, [, group = "", to = ""]) => force(operator, group, to),
   ],
   [
     /somebody else has changed|no configuration that is known|the record carries epoch/gi,
@@ -95,6 +94,13 @@ export function followRemedies(operator: Operator, report: GroupReport, only: Re
     const found = new Map([...text.matchAll(pattern)].map((one) => [one.slice(1).join(), one]));
     for (const one of found.values()) if (only.test(one[0])) remedy(operator, one, report.group.id);
   }
+}
+
+/** The refusal may name a further flag. */
+function force(operator: Operator, group: string, to: string): void {
+  const answer = operator.switchover(group, to, { primaryDown: true, despiteChecks: true });
+  if (answer?.kind === "refused" && answer.message.includes("--primary-off"))
+    operator.switchover(group, to, { primaryOff: true, despiteChecks: true });
 }
 
 function hostsNamed({ scene }: Operator, agent: string | undefined): readonly Host[] {
