@@ -105,6 +105,8 @@ export class DatabaseJobs {
     const isPrimary = (): boolean => database.state === "primary" && database.isAnswering;
     const { length } = database.log;
     switch (job.kind) {
+      case "inspect":
+        return this.#start() ?? (yield* until(() => database.isAnswering, "it does not answer"));
       case "promote":
         return this.#promote(job.holdCommits) ?? (yield* until(isPrimary, "it is not writable"));
       case "sync":

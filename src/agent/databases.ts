@@ -10,7 +10,7 @@ import type { StepOutcome } from "../core/model/state.js";
 import { replaceFile } from "../io/files.js";
 import type { Log } from "../io/log/log.js";
 import { failed } from "../io/outcome.js";
-import type { Database } from "../kinds/databases/contract.js";
+import type { Database, JobOutcome } from "../kinds/databases/contract.js";
 import { messageOf } from "../runtime/failure.js";
 import { DatabaseGuard, guardedGroups } from "./database-guard.js";
 import { hasTimeLeft } from "./host/service-deadline.js";
@@ -120,7 +120,7 @@ export class HostedDatabase {
     const result = this.#lastJob.then(async () => {
       const name = describeJob(job);
       this.#tell("info", `${name} begins`);
-      const outcome = await this.#carryOut(job, either);
+      const { history, ...outcome } = await this.#carryOut(job, either);
       if (outcome.kind === "done") this.#tell("info", `${name} is done: ${outcome.message}`);
       else if (either.aborted) this.#tell("info", `${name} was cancelled`);
       else
@@ -133,7 +133,7 @@ export class HostedDatabase {
         for (const line of this.#logged.keys()) if (!line.startsWith(name)) this.#logged.delete(line);
       const facts = await this.#read();
       this.#jobsEnded += 1;
-      return { outcome, facts };
+      return { outcome, facts: { ...facts, ...(history && { history }) } };
     });
     this.#lastJob = result;
     return result;
@@ -155,7 +155,7 @@ export class HostedDatabase {
     return { ...(await this.database.read()), ...(whyAsynchronous !== null && { whyAsynchronous }) };
   }
 
-  async #carryOut(job: DataJob, signal: AbortSignal): Promise<StepOutcome> {
+  async #carryOut(job: DataJob, signal: AbortSignal): Promise<JobOutcome> {
     if (job.kind === "release") return this.database.run(job, signal);
     const unmarked = faultOf(this.#mark());
     if (job.kind === "stop") {

@@ -10,14 +10,26 @@
  * - a spare gets no `start` and no `rejoin`, and `promote` only once its site is the source.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
+import type { Branch } from "../model/data-history.js";
 
 export type DataJob =
   /**
+   * Find the `history` that it would have if it were promoted now, and fail if that is unknown. It may be started
+   * read-only for this, but is never made writable.
+   */
+  | { readonly kind: "inspect" }
+  /**
    * Make it writable, starting it if need be, and make every later start read-only. `holdCommits`: unless it is
    * writable already, it acknowledges nothing until the next `sync`. Otherwise commits wait for the same sites as when
-   * it last ran. Fails for good if it is empty or half rebuilt.
+   * it last ran. Fails for good if it is empty or half rebuilt. `abandons`: it once had these branches, and goes on
+   * with less of them. A standby that has the rest must then not mistake the new writes for their continuation.
    */
-  | { readonly kind: "promote"; readonly holdCommits: boolean; readonly isOrdered?: true }
+  | {
+      readonly kind: "promote";
+      readonly holdCommits: boolean;
+      readonly isOrdered?: true;
+      readonly abandons?: readonly Branch[];
+    }
   /** Done once every new commit waits for exactly these sites, also after a restart. */
   | { readonly kind: "sync"; readonly sites: readonly SiteId[] }
   /** Commit a transaction that changes no data, the way that a client would. */

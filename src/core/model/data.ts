@@ -7,6 +7,7 @@
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { GroupConfig } from "./config.js";
+import type { DataHistory } from "./data-history.js";
 import type { GroupState, StepOutcome } from "./state.js";
 
 /** The name under which witnesses judge whether a site's data is fit, as a check for promotion. */
@@ -44,6 +45,10 @@ export interface DataFacts {
   readonly timeline: string;
   /** The end of a primary's log, or of what a standby has received and stored. */
   readonly position: number;
+  /** The whole writes that it has stored, or fewer while it still replays them. Absent: unknown. */
+  readonly history?: DataHistory;
+  /** Primary: a token that changes when clients write, but not with test writes, markers or checkpoints. */
+  readonly activity?: string;
   /** Why it does not answer; or why a standby could not be promoted, such as a paused replay. */
   readonly problem?: string;
   /** Absent: it is the only server at its site. */
@@ -54,6 +59,8 @@ export interface DataFacts {
   readonly startsWritable?: boolean;
   /** Primary: the sites that stream from it. Absent: none. */
   readonly followers?: readonly Follower[];
+  /** Primary: servers that stream under a site's name, but are not its managed standby. Absent: none. */
+  readonly impostors?: readonly Impostor[];
   /** Primary: the sites that each commit waits for. Absent: none. */
   readonly waitsFor?: readonly SiteId[];
   /** Primary: it acknowledges no commit until the next `sync` job. */
@@ -74,6 +81,11 @@ export interface Follower {
   readonly site: SiteId;
   /** What it has confirmed as stored. */
   readonly position: number;
+}
+
+export interface Impostor extends Follower {
+  /** Where it connects from. */
+  readonly address: string;
 }
 
 /** Writes that the source does not have. */

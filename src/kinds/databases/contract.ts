@@ -2,6 +2,7 @@
 import type { DataJob } from "../../core/agent/data-job.js";
 import type { SiteId } from "../../core/base/ids.js";
 import type { DataFacts } from "../../core/model/data.js";
+import type { DataHistory } from "../../core/model/data-history.js";
 import type { HostFault } from "../../core/model/readiness.js";
 import type { StepOutcome } from "../../core/model/state.js";
 
@@ -14,6 +15,14 @@ export interface ServerConfig {
 }
 
 export type Rejoin = Extract<DataJob, { kind: "rejoin" }>;
+export type Promote = Extract<DataJob, { kind: "promote" }>;
+/** The jobs that answer with a line for people. */
+export type Change = Exclude<DataJob, { kind: "inspect" }>;
+
+export interface JobOutcome extends StepOutcome {
+  /** What an `inspect` job has found. */
+  readonly history?: DataHistory;
+}
 
 /** What every kind is told besides its own settings. */
 export interface DatabasePlace {
@@ -32,7 +41,7 @@ export interface Database {
   /** Called several times a second, also during a job. Answers within a second. */
   read(): Promise<DataFacts>;
   /** Ends soon after `signal`, unless that would damage the data. */
-  run(job: DataJob, signal: AbortSignal): Promise<StepOutcome>;
+  run(job: DataJob, signal: AbortSignal): Promise<JobOutcome>;
   /** What is missing, each with the line to add. `isSynchronous`: the group has `loss: none`; null if unknown. */
   check(isSynchronous: boolean | null): Promise<readonly HostFault[]>;
   /** Why it cannot keep `loss: none`, as a short clause; null: it can. With a reason, no `sync` job names a site. */

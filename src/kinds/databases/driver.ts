@@ -1,11 +1,11 @@
 /** What all kinds share: readings that answer in time, and jobs that end with an outcome. */
 import type { DataJob } from "../../core/agent/data-job.js";
 import type { DataFacts } from "../../core/model/data.js";
-import type { StepOutcome } from "../../core/model/state.js";
+import type { DataHistory } from "../../core/model/data-history.js";
 import { withDeadline } from "../../io/deadline.js";
 import { oneLine } from "../../io/log/printable.js";
 import { done, failed, outcomeOf, unknown } from "../../io/outcome.js";
-import type { Database, DatabasePlace } from "./contract.js";
+import type { Change, Database, DatabasePlace, JobOutcome } from "./contract.js";
 import { DatabaseError } from "./error.js";
 import { Kept } from "./kept.js";
 
@@ -38,7 +38,14 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
   protected abstract readServer(isJobRunning: boolean): Promise<DataFacts>;
 
   /** Resolves with a line for people. */
-  protected abstract carryOut(job: DataJob, signal: AbortSignal, report: Report): Promise<string>;
+  protected abstract carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string>;
+
+  /** The `inspect` job. */
+  protected async inspect(_signal: AbortSignal): Promise<DataHistory> {
+    const { history, problem } = await this.readServer(true);
+    if (history === undefined) throw new DatabaseError(problem ?? "its history is not known");
+    return history;
+  }
 
   /** Whether a server that is slow to answer is certainly read-only. */
   protected abstract staysReadOnly(): Promise<boolean>;
@@ -73,10 +80,12 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
     };
   }
 
-  async run(job: DataJob, signal: AbortSignal): Promise<StepOutcome> {
+  async run(job: DataJob, signal: AbortSignal): Promise<JobOutcome> {
     this.#isJobRunning = true;
     try {
       signal.throwIfAborted();
+      if (job.kind === "inspect")
+        return { ...done("its history is known"), history: await this.inspect(signal) };
       const message = await this.carryOut(job, signal, (progress) => {
         this.#progress = progress;
       });

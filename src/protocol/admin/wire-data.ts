@@ -25,7 +25,14 @@ export const dataLoss: MessageCodec<DataLoss> = message<DataLoss>({
   unseenMs: nullable(millis),
 });
 
-type Internal = "followers" | "startsWritable" | "member" | "whyAsynchronous";
+type Internal =
+  | "followers"
+  | "impostors"
+  | "history"
+  | "activity"
+  | "startsWritable"
+  | "member"
+  | "whyAsynchronous";
 
 const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({
   role: word(),

@@ -1,8 +1,7 @@
 /** MySQL and MariaDB with GTID replication. */
-import type { DataJob } from "../../../core/agent/data-job.js";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { HostFault } from "../../../core/model/readiness.js";
-import type { Database, DatabasePlace } from "../contract.js";
+import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
 import { killScript, ownersCommand } from "../programs.js";
 import { check } from "./check.js";
@@ -41,7 +40,7 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     return (await this.#server.mark()).role === "replica";
   }
 
-  protected carryOut(job: DataJob, signal: AbortSignal, report: Report): Promise<string> {
+  protected carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
     const server = this.#server;
     switch (job.kind) {
       case "promote":

@@ -1,11 +1,10 @@
 /** One member of a Patroni cluster. Each site has its own, and all but the primary site's are standby clusters. */
-import type { DataJob } from "../../../core/agent/data-job.js";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
-import type { Database, DatabasePlace } from "../contract.js";
+import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { writablePaths } from "../postgresql/driver.js";
@@ -81,7 +80,7 @@ export class Patroni extends Driver implements Database {
     return this.#member.staysReadOnly();
   }
 
-  protected async carryOut(job: DataJob, signal: AbortSignal, report: Report): Promise<string> {
+  protected async carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
     const [member, survey] = [this.#member, this.#survey];
     const why = job.kind === "stop" ? null : await whyUnusable(member, this.#config);
     if (why !== null) throw new DatabaseError(why, "database_setup", false);

@@ -1,10 +1,9 @@
 /** PostgreSQL with streaming replication, driven through its own programs. */
 import { readdirSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { DataJob } from "../../../core/agent/data-job.js";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { HostFault } from "../../../core/model/readiness.js";
-import type { Database, DatabasePlace } from "../contract.js";
+import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
 import { check } from "./check.js";
 import type { PostgresqlConfig } from "./installation.js";
@@ -39,7 +38,7 @@ export class Postgresql extends Driver implements Database {
     return this.#server.staysReadOnly();
   }
 
-  protected carryOut(job: DataJob, signal: AbortSignal, report: Report): Promise<string> {
+  protected carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
     const server = this.#server;
     switch (job.kind) {
       case "promote":

@@ -1,9 +1,8 @@
 /** Redis and Valkey, with asynchronous replication and an append-only file. */
 import { dirname } from "node:path";
-import type { DataJob } from "../../../core/agent/data-job.js";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { HostFault } from "../../../core/model/readiness.js";
-import type { Database, DatabasePlace } from "../contract.js";
+import type { Change, Database, DatabasePlace } from "../contract.js";
 import { list } from "../directory.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { check } from "./check.js";
@@ -105,7 +104,7 @@ export class Redis extends Driver implements Database {
     return (await readSeal(this.#server.config.config)).isStandby;
   }
 
-  protected carryOut(job: DataJob, cancelled: AbortSignal, report: Report): Promise<string> {
+  protected carryOut(job: Change, cancelled: AbortSignal, report: Report): Promise<string> {
     const [server, heartbeat] = [this.#server, this.#heartbeat];
     return scoped(cancelled, async (signal) => {
       switch (job.kind) {

@@ -12,6 +12,7 @@ import {
   type SourceReading,
   type SyncRequest,
 } from "../../../core/model/data.js";
+import { BRANCHES_MAX, type Branch, type DataHistory } from "../../../core/model/data-history.js";
 import type { StepOutcome } from "../../../core/model/state.js";
 import { PANEL_MEMBERS_MAX } from "../../../io/limits/peers.js";
 import {
@@ -42,11 +43,16 @@ export const stepOutcome = message<Omit<StepOutcome, "reached">>({
 const sites = list(site, PANEL_MEMBERS_MAX);
 const followers = list(message<Follower>({ site, position: count }), PANEL_MEMBERS_MAX);
 const elapsed = real(0, Number.MAX_SAFE_INTEGER);
+const branches = list(message<Branch>({ id: text, length: count }), BRANCHES_MAX);
+const history = message<DataHistory>({ branches, isCounted: optional(flag) });
 
-const facts = message<DataFacts>({
+/** Impostors reach the witnesses as faults of the host. */
+const facts = message<Omit<DataFacts, "impostors">>({
   role: oneOf(DATA_ROLES),
   timeline: text,
   position: count,
+  history: optional(history),
+  activity: optional(text),
   problem: optional(text),
   member: optional(oneOf(MEMBER_STATES)),
   whyAsynchronous: optional(text),

@@ -1,0 +1,45 @@
+/**
+ * What a database contains, in a form that shows whether it has gone back in time (docs/internals/protocol.md, C8).
+ *
+ * A position alone cannot show that: a restored server may begin another branch, and pass the old position there.
+ */
+
+/** A driver reports at most this many branches, the newest ones. */
+export const BRANCHES_MAX = 16;
+/** Fewer are compared, so that a branch which a driver no longer lists does not pass for a lost one. */
+const COMPARED_MAX = 4;
+
+/** The writes that one primary has made in a row, such as a timeline of PostgreSQL. */
+export interface Branch {
+  /** The same on every server that has any of these writes, and different in an unrelated database. */
+  readonly id: string;
+  /** How much of the branch this server has. */
+  readonly length: number;
+}
+
+/** A restart, a promotion, or a crash that loses no write never shortens or renames a branch. */
+export interface DataHistory {
+  /** Oldest first. A primary's last branch is the one that it writes, even while that is empty. */
+  readonly branches: readonly Branch[];
+  /** True: lengths are numbers of transactions. Absent: bytes. */
+  readonly isCounted?: boolean;
+}
+
+/** The branches by which a later reading is judged. */
+export function newestOf(history: DataHistory | undefined): readonly Branch[] {
+  return history?.branches.slice(-COMPARED_MAX) ?? [];
+}
+
+/** How much of `expected` a database lacks. Infinite if it has none of those branches. */
+export function shortfall(own: readonly Branch[], expected: readonly Branch[]): number {
+  const lengths = new Map(own.map(({ id, length }) => [id, length]));
+  if (expected.length > 0 && !expected.some(({ id }) => lengths.has(id))) return Number.POSITIVE_INFINITY;
+  return expected.reduce((sum, { id, length }) => sum + Math.max(0, length - (lengths.get(id) ?? 0)), 0);
+}
+
+/** Each branch once, with its greatest length. */
+export function longest(...lists: readonly (readonly Branch[])[]): readonly Branch[] {
+  const lengths = new Map<string, number>();
+  for (const { id, length } of lists.flat()) lengths.set(id, Math.max(length, lengths.get(id) ?? 0));
+  return [...lengths].map(([id, length]) => ({ id, length })).slice(-BRANCHES_MAX);
+}
