@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import type { DataJob } from "../../../src/core/agent/data-job.js";
 import { type Epoch, type SiteId, siteId } from "../../../src/core/base/ids.js";
+import { type Branch, shortfall } from "../../../src/core/model/data-history.js";
 import type { Database } from "../../../src/kinds/databases/contract.js";
 import { openDatabase } from "../../../src/kinds/databases/drivers.js";
 import { killScript } from "../../../src/kinds/databases/programs.js";
@@ -62,6 +63,34 @@ export class Site {
     const { kind, message } = await this.database.run(job, AbortSignal.timeout(30_000));
     assert.equal(kind, "failed", message);
     assert.match(message, why);
+  }
+
+  /** The primary's branches, once a marker follows its last write. */
+  async marked(): Promise<readonly Branch[]> {
+    await this.does(VERIFY);
+    return (await this.database.read()).history?.branches ?? assert.fail("it has no history");
+  }
+
+  /** What the core would find missing before a promotion. */
+  async lacks(expected: readonly Branch[]): Promise<number> {
+    const { history, message } = await this.database.run({ kind: "inspect" }, AbortSignal.timeout(30_000));
+    return shortfall(history?.branches ?? assert.fail(message), expected);
+  }
+
+  async backUp(): Promise<void> {
+    await this.shell('cp -a "$0" "$0.backup"');
+  }
+
+  /** Nothing on the host remembers the later writes. */
+  async restore(): Promise<void> {
+    await this.kill();
+    await this.restartAgent();
+    await this.shell('rm -rf "$0" "$0.state"; cp -a "$0.backup" "$0"');
+  }
+
+  async rewrite(): Promise<void> {
+    await this.call("BGREWRITEAOF");
+    await until("the rewrite ends", async () => /aof_rewrite_in_progress:0/.test(await this.call("INFO")));
   }
 
   /** Sends the commands on one connection, and returns the last answer. */

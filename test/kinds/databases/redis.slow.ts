@@ -5,12 +5,15 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Diverged } from "../../../src/core/model/data.js";
 import { open, PASSWORD } from "../../e2e/data/redis-client.js";
+import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
 import { exec } from "./postgresql.fixture.js";
-import { BINS, PROMOTE, RESUME, rejoin, type Site, STOP, SYNC, startPair, VERIFY } from "./redis.fixture.js";
+import { BINS, PROMOTE, RESUME, rejoin, Site, STOP, SYNC, startPair, VERIFY } from "./redis.fixture.js";
 
 const times = (count: number, command: string): string[] => Array.from({ length: count }, () => command);
+
+const INCR_BYTES = "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n".length;
 
 async function divergedAt(site: Site): Promise<Diverged> {
   return (await site.database.read()).diverged ?? assert.fail("nothing was found");
@@ -142,6 +145,7 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
   },
 
   "nor is one whose file has lost the include": async (a, b) => {
+    const had = await a.marked();
     await a.shell('sed -i /^include/d "$0.conf"');
     assert.match((await a.database.check(false))[0]?.message ?? "", /would start writable/);
     await a.kill();
@@ -149,25 +153,159 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     await a.start();
     await isTurnedAway(b);
     await b.refuses(rejoin(a), /not taken charge/);
-    await a.refuses(RESUME, /lacks writes/);
+    assert.equal(await a.lacks(had), Infinity);
+    await a.does(STOP);
     await assert.rejects(a.call("INCR n"), /READONLY/);
     assert.equal(await b.call("GET old"), "1");
   },
 
-  "an older primary is served only by hand, and even then not copied": async (a, b) => {
+  "an older primary falls short, and is not copied even when it is accepted and has grown": async (a, b) => {
     await a.call("CONFIG REWRITE");
-    await a.shell('cp -a "$0" "$0.backup"');
-    await a.does(...Array.from({ length: 6 }, () => VERIFY));
+    await a.does(VERIFY);
+    await a.backUp();
     await a.call(...times(20, "INCR n"), "WAIT 1 9000");
-    await a.kill();
-    await a.shell('rm -r "$0"; mv "$0.backup" "$0"');
-    await a.refuses(RESUME, /that it once had/);
-    await a.shell('rm -r "$0.state"');
-    await a.refuses(RESUME, /site b has writes/);
-    await a.call("REPLICAOF NO ONE");
+    const abandons = await a.marked();
+    await a.restore();
+    assert.equal(await a.lacks(abandons), 20 * INCR_BYTES);
     await isTurnedAway(b);
-    await a.does(RESUME);
+    await a.kill();
+    assert.equal(await a.lacks(abandons), 20 * INCR_BYTES);
+    await assert.rejects(a.call("INCR n"), /READONLY/);
+    await a.call("REPLICAOF NO ONE", ...times(30, "INCR m"));
+    await isTurnedAway(b);
+    assert.equal(await a.lacks(abandons), 20 * INCR_BYTES);
+    await a.does(STOP, { ...RESUME, abandons }, { ...RESUME, abandons });
+    await a.call(...times(200, "INCR m"));
+    assert.equal((await a.marked()).length, 2);
+    await isTurnedAway(b);
     await b.refuses(rejoin(a), /20 transactions/);
+    assert.equal(await b.call("GET n"), "20");
+  },
+
+  "an empty directory has no history, and can be accepted": async (a, b) => {
+    const abandons = await a.marked();
+    await a.kill();
+    await a.shell('rm -r "$0"/*');
+    assert.equal(await a.lacks(abandons), Infinity);
+    assert.equal(await a.shell('ls "$0"'), "");
+    await a.does({ ...RESUME, abandons }, VERIFY);
+    await b.refuses(rejoin(a), /unrelated/);
+    assert.equal(await b.call("GET old"), "1");
+  },
+
+  "an intact primary has all the history that either site has reported": async (a, b) => {
+    for (const mishap of [
+      () => a.restartAgent(),
+      () => a.does(STOP),
+      () => a.kill(),
+      () => a.rewrite().then(() => a.kill()),
+    ]) {
+      await a.call("INCR n");
+      const had = await a.marked();
+      await a.call("INCR n", "WAIT 1 9000");
+      assert.equal(await b.lacks(had), 0);
+      const received = (await b.database.read()).history?.branches ?? assert.fail("it has no history");
+      await mishap();
+      assert.equal(await a.lacks([...had, ...received]), 0);
+      await a.does(RESUME);
+      assert.equal(await a.lacks([...had, ...received]), 0);
+      await b.does(rejoin(a));
+    }
+    const had = await a.marked();
+    await a.call("FUNCTION FLUSH");
+    assert.equal(await a.lacks(had), 0);
+  },
+
+  "only clients' writes count as activity": async (a) => {
+    const activity = (): Promise<unknown> => a.marked().then(async () => (await a.database.read()).activity);
+    await a.call("CONFIG SET repl-ping-replica-period 1 aof-timestamp-enabled yes", "SELECT 3", "INCR n");
+    const idle = await activity();
+    await a.call("SAVE", "GET n");
+    await a.rewrite();
+    for (let beats = 0; beats < 2; beats++) {
+      const marker = await a.call("FUNCTION LIST WITHCODE");
+      await until("the next marker", async () => (await a.call("FUNCTION LIST WITHCODE")) !== marker);
+    }
+    await a.restartAgent();
+    await a.does(RESUME);
+    assert.equal(await activity(), idle);
+    await a.restartAgent();
+    await a.call("INCR n");
+    await a.does(RESUME);
+    assert.notEqual(await activity(), idle);
+  },
+
+  "writes lengthen the history without a replica, across a rewrite and at maxmemory": async (a) => {
+    await a.kill();
+    await a.does(RESUME);
+    for (const write of [
+      () => a.call("INCR n"),
+      () => a.call("INCR n").then(() => a.rewrite()),
+      () => a.call("CONFIG SET maxmemory 1", "DEL n"),
+    ]) {
+      await a.backUp();
+      await write();
+      const had = await a.marked();
+      await a.restore();
+      assert.ok((await a.lacks(had)) > 0, `${write}`);
+      await a.shell('rm -r "$0.backup"');
+      await a.does(RESUME);
+      await a.call("INCR n");
+      await a.does(VERIFY);
+    }
+    await a.call("CONFIG SET maxmemory 1", "DEL n");
+    await a.does(VERIFY);
+    assert.equal(await a.call("CONFIG GET maxmemory"), "maxmemory,1");
+  },
+
+  "a marker without lengths is continued, and a backup with it falls short": async (a) => {
+    await a.does(VERIFY);
+    await a.restartAgent();
+    const code = (await a.call("FUNCTION LIST WITHCODE")).replace(/^.*?(?=#!)|,"(length|wallMs)":\d+/g, "");
+    const client = await open("127.0.0.1", a.port);
+    await client.call("FUNCTION", "LOAD", "REPLACE", code).finally(() => client.disconnect());
+    await a.backUp();
+    await a.does(RESUME);
+    const had = await a.marked();
+    assert.equal(had.length, 1);
+    await a.restore();
+    assert.ok((await a.lacks(had)) > 0);
+  },
+
+  "a clone of the replica is named, and confirms nothing": async (a, b) => {
+    const [data, port] = [`${b.config.data}-clone`, await freePort()];
+    const clone = new Site("b", {
+      ...b.config,
+      data,
+      config: `${data}.conf`,
+      hosts: { b: `127.0.0.1:${port}` },
+    });
+    await b.call("CONFIG REWRITE");
+    await b.shell(`cp -a "$0" ${data}; sed "/^include/d; s|$0|${data}|" "$0.conf" > ${data}.conf
+      printf 'port ${port}\\nbind-source-addr 127.0.0.2\\n' >> ${data}.conf`);
+    try {
+      await clone.start();
+      await until("it is named", async () => (await a.database.read()).impostors !== undefined);
+      assert.equal((await a.database.read()).followers?.length, 1);
+      await b.shell('kill -STOP $(cat "$0.pid")');
+      const frozenAt = (await a.database.read()).position;
+      assert.equal(await a.call("INCR n", "WAIT 1 9000"), "1");
+      assert.ok((await a.database.read()).followers?.every(({ position }) => position <= frozenAt));
+      await b.kill();
+      await b.start();
+      await until("only the clone is left", async () => {
+        const { followers, impostors } = await a.database.read();
+        return followers?.length === 0 && /^127.0.0.2:\d+$/.test(impostors?.[0]?.address ?? "");
+      });
+      await a.refuses({ kind: "drain", to: b.id }, /not stopped/);
+    } finally {
+      await clone.kill();
+    }
+    await b.does(rejoin(a));
+    await until("only the replica is left", async () => {
+      const { followers, impostors } = await a.database.read();
+      return followers?.length === 1 && impostors === undefined;
+    });
   },
 
   "FLUSHALL is an ordinary write": async (a, b) => {

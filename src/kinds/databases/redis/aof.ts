@@ -47,6 +47,10 @@ export async function tailAfter(
   return null;
 }
 
+export function bytesOf({ ranges }: Tail): number {
+  return ranges.reduce((sum, { start, end }) => sum + end - start, 0);
+}
+
 /** The input for `redis-cli --pipe`. */
 export async function* commandsOf({ ranges }: Tail): AsyncGenerator<string | Buffer> {
   for (const { file, db, start, end } of ranges) {

@@ -1,15 +1,16 @@
 /** Redis and Valkey, with asynchronous replication and an append-only file. */
 import { dirname } from "node:path";
 import type { DataFacts } from "../../../core/model/data.js";
+import type { DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import type { Change, Database, DatabasePlace } from "../contract.js";
-import { list } from "../directory.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { check } from "./check.js";
 import { Heartbeat } from "./heartbeat.js";
-import { isEmpty, readMarker } from "./marker.js";
-import { drain, endHold, HOLD, MIN_REPLICAS, promote, release, verify } from "./primary.js";
+import { historyOf, isEmpty, readMarker } from "./marker.js";
+import { drain, endHold, HOLD, inspect, MIN_REPLICAS, promote, release, verify } from "./primary.js";
 import { Rejoining } from "./rejoin.js";
+import { Replica } from "./replica.js";
 import { readSeal, stopCommand } from "./seal.js";
 import { NAMES, type RedisConfig, replicaUser, Server } from "./server.js";
 import { isRefused, type Session } from "./session.js";
@@ -26,6 +27,7 @@ export class Redis extends Driver implements Database {
   readonly writablePaths: readonly string[];
   readonly #server: Server;
   readonly #heartbeat: Heartbeat;
+  readonly #replicas: readonly Replica[];
   readonly #closing = new AbortController();
   /** For readings. Null: the server has never answered. */
   #session: Session | null = null;
@@ -37,6 +39,7 @@ export class Redis extends Driver implements Database {
     this.writablePaths = [config.data, dirname(config.config)];
     this.#server = new Server(config, place);
     this.#heartbeat = new Heartbeat(this.#server);
+    this.#replicas = this.#server.others.map((site) => new Replica(this.#server, site, this.#closing.signal));
   }
 
   protected async readServer(): Promise<DataFacts> {
@@ -54,8 +57,7 @@ export class Redis extends Driver implements Database {
       const isDown =
         isRefused(error) && ((isSealed && this.#session !== null) || !(await server.isRunning()));
       if (!isDown) return silent(isStandby ? "stopped" : "unknown", (error as Error).message);
-      const hasFiles = (await list(server.path())).some((name) => name !== "lost+found");
-      if (!hasFiles) return silent("empty", `${server.path()} is empty`);
+      if (!(await server.hasFiles())) return silent("empty", `${server.path()} is empty`);
       return {
         ...silent("stopped", `${server.product.name} is not running`),
         ...(startsWritable && { startsWritable }),
@@ -76,16 +78,25 @@ export class Redis extends Driver implements Database {
       if (info.isPrimary) return silent("stopped", "it has restarted");
     }
     if (info.isLoading) return silent(info.isPrimary ? "unknown" : "stopped", "it is loading its data");
+    const marker = this.#heartbeat.last(info) ?? (await readMarker(session));
+    const history = historyOf(marker);
     if (info.isPrimary) {
-      const followers = server.others.flatMap((site) => {
-        const listed = server.follower(info, site);
-        return listed?.isOnline ? [{ site, position: listed.position }] : [];
-      });
+      const streams = await Promise.all(this.#replicas.map((replica) => replica.read(session, info)));
+      const impostors = streams.flatMap(({ impostor }) => impostor ?? []);
       const holdsCommits = Number(settings[MIN_REPLICAS]) >= HOLD;
-      return { role: "primary", timeline, position, followers, ...(holdsCommits && { holdsCommits }) };
+      return {
+        role: "primary",
+        timeline,
+        position,
+        history,
+        ...(marker && { activity: `${marker.branch} ${marker.length ?? 0}` }),
+        followers: streams.flatMap(({ follower }) => follower ?? []),
+        ...(impostors.length > 0 && { impostors }),
+        ...(holdsCommits && { holdsCommits }),
+      };
     }
-    const marker = info.hasPosition ? null : await readMarker(session);
-    if (isEmpty(info, marker)) return silent("empty", "it has no data");
+    if (isEmpty(info, marker)) return { ...silent("empty", "it has no data"), history };
+    const reached = info.hasPosition ? info : (marker ?? info);
     // An adopted replica needs one rejoin, which replaces its login.
     const isAdmitted =
       settings["masteruser"] === replicaUser(server.place.site) ||
@@ -93,11 +104,16 @@ export class Redis extends Driver implements Database {
     const following = info.isLinked && isAdmitted ? server.upstream(info) : undefined;
     return {
       role: "standby",
-      timeline: marker?.timeline ?? timeline,
-      position: marker?.position ?? position,
+      timeline: reached.timeline,
+      position: reached.position,
+      history,
       ...(following && { following }),
       ...(info.isCopying && { problem: "it is in the middle of a full sync" }),
     };
+  }
+
+  protected override inspect(cancelled: AbortSignal): Promise<DataHistory> {
+    return scoped(cancelled, (signal) => inspect(this.#server, this.#heartbeat, signal));
   }
 
   protected async staysReadOnly(): Promise<boolean> {
@@ -109,7 +125,7 @@ export class Redis extends Driver implements Database {
     return scoped(cancelled, async (signal) => {
       switch (job.kind) {
         case "promote":
-          return promote(server, heartbeat, job.holdCommits, signal);
+          return promote(server, heartbeat, job, signal);
         case "sync":
           return endHold(await server.connect(signal));
         case "verify":

@@ -1,85 +1,107 @@
-/** Writes the markers of a promoted process, and remembers the last one outside the server's directory. */
-import { mkdir, readFile, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { replaceFile } from "../../../io/files.js";
+/** Writes the markers of a promoted process, and measures what clients write between them. */
 import { DatabaseError } from "../error.js";
 import { type Marker, markCommand } from "./marker.js";
 import type { Server } from "./server.js";
-import type { Info, Session } from "./session.js";
+import { type Command, INFO, type Info, isFull, parseInfo, type Session } from "./session.js";
 
 const EVERY_MS = 1000;
+const PING_BYTES = "*1\r\n$4\r\nping\r\n".length;
+
+interface Progress {
+  /** The last marker that the server has accepted. */
+  stored: Marker;
+  /** The last one sent: a marker without an answer may have been stored too. */
+  beat: number;
+  /** The length of the branch at the time of `measured`. */
+  length: number;
+  measured: Info;
+}
+
+/** What was written between two readings of one process, with no marker between them. */
+function bytesBetween(before: Info, after: Info): number {
+  const growth = (name: string): number => Number(after.fields[name]) - Number(before.fields[name]);
+  const appended = growth("aof_current_size") + growth("aof_buffer_length");
+  if (growth("aof_base_size") === 0 && appended >= 0) return appended;
+  // The file was rewritten, or there is none. The offset also counts pings, and stands still without a replica.
+  const [streamed, changes] = [after.position - before.position, growth("rdb_changes_since_last_save")];
+  return changes <= 0 && streamed % PING_BYTES === 0 ? 0 : Math.max(streamed, changes);
+}
 
 export class Heartbeat {
   readonly #server: Server;
-  readonly #file: string;
-  #marker: Marker | null = null;
+  #progress: Progress | null = null;
   #timer: NodeJS.Timeout | undefined;
-  #saving: Promise<unknown> = Promise.resolve();
+  #writing: Promise<unknown> = Promise.resolve();
 
   constructor(server: Server) {
     this.#server = server;
-    this.#file = join(server.place.stateDir, "marker.json");
   }
 
-  async begin(marker: Marker): Promise<void> {
+  begin(stored: Marker, length: number, measured: Info): void {
     this.end();
-    this.#marker = marker;
-    // A missed marker only makes a later count less likely to succeed.
+    this.#progress = { stored, beat: stored.beat, length, measured };
+    // The next marker makes up for a missed one.
     const beat = (): Promise<void> =>
       this.#server
         .connect(AbortSignal.timeout(EVERY_MS))
         .then((session) => this.write(session).finally(() => session.end()))
         .catch(() => {});
     this.#timer = setInterval(beat, EVERY_MS).unref();
-    await this.#remember(marker);
   }
 
   end(): void {
     clearInterval(this.#timer);
-    this.#marker = null;
+    this.#progress = null;
   }
 
   /** Whether another process has taken the promoted one's place. */
   isReplaced({ run }: Info): boolean {
-    return this.#marker?.branch.startsWith(run) === false;
+    return this.#progress?.stored.branch.startsWith(run) === false;
   }
 
-  async write(session: Session): Promise<void> {
+  /** The last marker, if that is the promoted primary. FUNCTION FLUSH removes the server's own until the next one. */
+  last(info: Info): Marker | undefined {
+    return info.isPrimary && !this.isReplaced(info) ? this.#progress?.stored : undefined;
+  }
+
+  /** One at a time, or one marker would count the other as a client's write. */
+  write(session: Session): Promise<void> {
+    const written = this.#writing.then(() => this.#write(session));
+    this.#writing = written.catch(() => {});
+    return written;
+  }
+
+  async #write(session: Session): Promise<void> {
+    const progress = this.#progress;
     const info = await session.info();
-    if (this.#marker === null || !info.isPrimary || this.isReplaced(info))
+    if (progress === null || progress !== this.#progress || this.last(info) === undefined)
       throw new DatabaseError("the server that answers is not the promoted one");
-    const marker = {
-      ...this.#marker,
-      beat: this.#marker.beat + 1,
+    progress.length += bytesBetween(progress.measured, info);
+    progress.measured = info;
+    const marker: Marker = {
+      ...progress.stored,
+      beat: ++progress.beat,
+      length: progress.length,
       timeline: info.timeline,
       position: info.position,
+      wallMs: Date.now(),
     };
-    this.#marker = marker;
-    await session.call(...markCommand(marker));
-    if (this.#marker === marker) void this.#remember(marker);
-  }
-
-  async last(): Promise<Marker | null> {
-    await this.#saving;
-    return readFile(this.#file, "utf8")
-      .then(JSON.parse)
-      .catch(() => null);
-  }
-
-  async forget(): Promise<void> {
-    this.end();
-    await this.#saving;
-    await rm(this.#file, { force: true });
-  }
-
-  /** A slow disk skips markers, and a full one is no reason to stay down. */
-  #remember(marker: Marker): Promise<unknown> {
-    const save = async (): Promise<void> => {
-      if (this.#marker !== marker) return;
-      await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });
-      await replaceFile(this.#file, JSON.stringify(marker));
+    const store = async (...commands: Command[]): Promise<void> => {
+      const answers = await session.atOnce(INFO, ...commands, INFO);
+      progress.length += bytesBetween(info, parseInfo(answers[0]));
+      progress.measured = parseInfo(answers.at(-1));
+      progress.stored = marker;
     };
-    this.#saving = this.#saving.then(save).catch(() => {});
-    return this.#saving;
+    try {
+      await store(markCommand(marker));
+    } catch (error) {
+      // A full server still takes some writes, and a restore must not pass for having them.
+      if (isFull(error) && marker.length !== progress.stored.length) {
+        const { maxmemory = 0 } = await session.settings("maxmemory");
+        const limit = ["CONFIG", "SET", "maxmemory"] as const;
+        await store([...limit, 0], markCommand(marker), [...limit, maxmemory]);
+      }
+      throw error;
+    }
   }
 }

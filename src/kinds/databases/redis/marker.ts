@@ -3,16 +3,20 @@
  * function library: replicated and persisted in order with the writes, but no key, so FLUSHALL and eviction spare it.
  */
 import { randomBytes } from "node:crypto";
+import type { DataHistory } from "../../../core/model/data-history.js";
 import type { Command, Info, Session } from "./session.js";
 
-/** A place in history: so many transactions after a marker. */
-export type Point = readonly [branch: string, beat: number, after: number];
+/** A place in history: so many transactions after a marker. A fork also has the length of its branch. */
+export type Point = readonly [branch: string, beat: number, after: number, length?: number];
 
 export interface Marker {
   readonly site: string;
   /** New with each promotion. It starts with the `run` of the promoted process. */
   readonly branch: string;
   readonly beat: number;
+  /** The bytes that clients had written on this branch. Agents of 0.3.0 write no lengths, and no `wallMs`. */
+  readonly length?: number;
+  readonly wallMs?: number;
   /** Where the earlier branches were left, newest first. */
   readonly forks: readonly Point[];
   /** The primary's, just before this marker. */
@@ -42,10 +46,25 @@ export async function readMarker(session: Session): Promise<Marker | null> {
   return JSON.parse(/^-- (\{.*)/m.exec(library?.at(-1) ?? "")?.[1] ?? "null");
 }
 
-export function branchOff(last: Marker | null, after: number, site: string, { run }: Info): Marker {
-  const forks: Point[] = last === null ? [] : [[last.branch, last.beat, after], ...last.forks];
+/** `after` and `length`: where the branch of `last` ends. */
+export function branchOff(
+  last: Marker | null,
+  after: number,
+  length: number,
+  site: string,
+  { run }: Info,
+): Marker {
+  const forks: Point[] = last === null ? [] : [[last.branch, last.beat, after, length], ...last.forks];
   const branch = run + randomBytes(3).toString("hex");
-  return { site, branch, beat: 0, forks: forks.slice(0, FORKS_MAX), timeline: "none", position: 0 };
+  return {
+    site,
+    branch,
+    beat: 0,
+    length: 0,
+    forks: forks.slice(0, FORKS_MAX),
+    timeline: "none",
+    position: 0,
+  };
 }
 
 /** The last point that two histories share; null: none. Each one's newest branch counts as endless. */
@@ -58,10 +77,11 @@ export function commonPoint(ours: Marker, theirs: Marker): Point | null {
   return null;
 }
 
-/** Whether `ours` lacks more than `slack` of the markers up to `other`. */
-export function isOlder(ours: Marker | null, other: Marker, slack: number): boolean {
-  if (ours?.branch === other.branch) return ours.beat + slack < other.beat;
-  return !ours?.forks.some(([branch]) => branch === other.branch);
+/** It leaves out the writes after the marker, which a restarted server could not always measure. */
+export function historyOf(marker: Marker | null): DataHistory {
+  if (marker === null) return { branches: [] };
+  const earlier = marker.forks.map(([id, , , length = 0]) => ({ id, length })).reverse();
+  return { branches: [...earlier, { id: marker.branch, length: marker.length ?? 0 }] };
 }
 
 /** A database that a client has flushed still has its marker. */

@@ -1,58 +1,84 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
+import type { DataHistory } from "../../../core/model/data-history.js";
+import type { Promote } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
-import { logFiles, tailAfter } from "./aof.js";
+import { bytesOf, logFiles, tailAfter } from "./aof.js";
 import type { Heartbeat } from "./heartbeat.js";
-import { branchOff, commonPoint, isEmpty, isOlder, type Marker, markCommand, readMarker } from "./marker.js";
-import { NOWHERE, PROMOTED, readSeal, STANDBY, writeSeal } from "./seal.js";
+import { branchOff, historyOf, isEmpty, type Marker, markCommand, readMarker } from "./marker.js";
+import { NOWHERE, PROMOTED, STANDBY, writeSeal } from "./seal.js";
 import { replicaUser, type Server } from "./server.js";
-import { covers, isRefused, type Session } from "./session.js";
+import { covers, INFO, isFull, isRefused, parseInfo, type Session } from "./session.js";
 
 export const MIN_REPLICAS = "min-replicas-to-write";
 /** Added to that setting to hold commits, so that the user's own value needs no other record. */
 export const HOLD = 1_000_000;
 const MAX_LAG = "min-replicas-max-lag";
 const CATCH_UP_MS = 4000;
-/** A power cut may take this many markers from an intact file. */
-const UNFLUSHED = 5;
+
+export async function inspect(
+  server: Server,
+  heartbeat: Heartbeat,
+  signal: AbortSignal,
+): Promise<DataHistory> {
+  // A server would create files where somebody may be about to put a backup.
+  if (!(await server.hasFiles()) && !(await server.listens(signal))) return historyOf(null);
+  const session = await server.start(signal);
+  const info = await session.info();
+  if (info.isCopying) throw new DatabaseError("it is in the middle of a full sync");
+  const last = heartbeat.last(info) ?? (await readMarker(session));
+  if (!last?.branch.startsWith(info.run)) await lockOutReplicas(server, session);
+  return historyOf(last);
+}
+
+/** CONFIG REWRITE and ACL SAVE let their users outlast a restart. */
+async function lockOutReplicas(server: Server, session: Session): Promise<void> {
+  for (const site of server.others) await session.call("ACL", "DELUSER", replicaUser(site));
+}
 
 export async function promote(
   server: Server,
   heartbeat: Heartbeat,
-  holdCommits: boolean,
+  { holdCommits, abandons }: Promote,
   signal: AbortSignal,
 ): Promise<string> {
   const { config, place, product } = server;
   heartbeat.end();
   const session = await server.start(signal);
-  if (!(await session.info()).isPrimary) await session.call("REPLICAOF", ...NOWHERE);
+  const found = await readMarker(session);
+  // Even a running primary then needs a new branch and a new replication id.
+  const isCutShort = abandons?.some(({ id, length }) => id === found?.branch && length > (found.length ?? 0));
+  if (isCutShort || !(await session.info()).isPrimary) await session.call("REPLICAOF", ...NOWHERE);
   const [info, last] = await Promise.all([session.info(), readMarker(session)]);
   const isOurs = info.isPrimary && last?.branch.startsWith(info.run) === true;
-  // CONFIG REWRITE and ACL SAVE let these users outlast a restart.
-  if (!isOurs) for (const site of server.others) await session.call("ACL", "DELUSER", replicaUser(site));
-  // A sealed server that is writable was promoted by hand, which is how an operator keeps a restore.
-  const isChosen = isOurs || (info.isPrimary && (await readSeal(config.config)).isSealed);
-  let why = isEmpty(info, last) ? "this database is empty" : null;
-  if (!holdCommits && !isChosen) why ??= await whyOutdated(server, heartbeat, last, signal);
-  if (why !== null) {
+  if (!isOurs) await lockOutReplicas(server, session);
+  if (isEmpty(info, last) && abandons === undefined) {
     await server.stop(1000, signal);
-    const remedy = "fail over, or run `REPLICAOF NO ONE` here to serve it as it is";
-    throw new DatabaseError(holdCommits ? why : `${why}: ${remedy}`, "database_behind", false);
+    throw new DatabaseError("this database is empty", "database_behind", false);
   }
   await writeSeal(config.config, PROMOTED);
+  // After a downgrade, an agent of 0.3.0 would judge the data by its outdated file.
+  await rm(join(place.stateDir, "marker.json"), { force: true }).catch(() => {});
+  const files = await logFiles(session, config.data);
+  const tail = last && (await tailAfter(files, [last.branch, last.beat, 0], signal).catch(() => null));
+  const length = (last?.length ?? 0) + (tail === null ? 0 : bytesOf(tail));
   if (isOurs) {
-    await heartbeat.begin(last);
+    // Where nothing has measured the writes, the offset is an upper bound.
+    const since = last.length === undefined ? 0 : last.position;
+    const isMeasured = last.length !== undefined && (tail !== null || last.beat === 0);
+    heartbeat.begin(last, length + (isMeasured ? 0 : Math.max(0, info.position - since)), info);
     return `${product.name} is writable already`;
   }
-  // Too low a count is safe: the old primary then takes more for its own.
-  const tail =
-    last === null || info.isPrimary || (await hasOwnWrites(server, session, last))
-      ? null
-      : await tailAfter(await logFiles(session, config.data), [last.branch, last.beat, 0], signal).catch(
-          () => null,
-        );
-  const marker = branchOff(last, tail?.transactions ?? 0, place.site, info);
+  // Too low a count is safe: the other site then takes more for its own. A restore may have been written to by hand.
+  const isShared =
+    last !== null &&
+    !info.isPrimary &&
+    abandons === undefined &&
+    !(await hasOwnWrites(server, session, last));
+  const marker = branchOff(last, isShared ? (tail?.transactions ?? 0) : 0, length, place.site, info);
   const settings = await session.settings(MIN_REPLICAS, MAX_LAG, "maxmemory");
   // A lag of 0 turns the other setting off.
   const lag = Number(settings[MAX_LAG]);
@@ -61,38 +87,16 @@ export async function promote(
   // If this is not permitted, it must fail before the server is writable.
   await session.call("CONFIG", "SET", MIN_REPLICAS, wanted, MAX_LAG, lag || 10);
   // Nothing may delay or refuse the marker, and no write may come before it.
-  await session.atOnce(
+  const answers = await session.atOnce(
     ["CLIENT", "UNPAUSE"],
     ["CONFIG", "SET", MIN_REPLICAS, 0, "maxmemory", 0],
     ["REPLICAOF", "NO", "ONE"],
     markCommand(marker),
     ["CONFIG", "SET", MIN_REPLICAS, wanted, "maxmemory", settings["maxmemory"] ?? 0],
+    INFO,
   );
-  await heartbeat.begin(marker);
+  heartbeat.begin(marker, 0, parseInfo(answers.at(-1)));
   return `${product.name} is writable`;
-}
-
-/** Why the source must not resume with this data. A replica that does not answer is no reason to stay down. */
-async function whyOutdated(
-  server: Server,
-  heartbeat: Heartbeat,
-  ours: Marker | null,
-  signal: AbortSignal,
-): Promise<string | null> {
-  const written = await heartbeat.last();
-  if (written !== null && isOlder(ours, written, UNFLUSHED))
-    return "this database lacks writes that it once had";
-  const isAhead = async (site: SiteId): Promise<boolean> => {
-    const session = await server.connect(signal, server.address(site), 1000);
-    const [{ hasPosition }, theirs] = await Promise.all([session.info(), readMarker(session)]);
-    // One that has been away for long is on a branch that ours no longer lists.
-    if (theirs?.site !== server.place.site || (ours !== null && commonPoint(ours, theirs) === null))
-      return false;
-    return isOlder(ours, theirs, hasPosition ? 0 : UNFLUSHED);
-  };
-  const answers = await Promise.all(server.others.map((site) => isAhead(site).catch(() => false)));
-  const site = server.others[answers.indexOf(true)];
-  return site === undefined ? null : `site ${site} has writes that this database lacks`;
 }
 
 /** Whether it may have been promoted by hand since another site's marker. Only its log shows that after a restart. */
@@ -128,7 +132,7 @@ export async function verify(server: Server, heartbeat: Heartbeat, signal: Abort
     return `a test write through ${host} was accepted`;
   } catch (error) {
     // The other site is just as full, and clients must get in to delete keys.
-    if (!(error as Error).message.includes(": OOM ")) throw error;
+    if (!isFull(error)) throw error;
     return `the primary answers at ${host}, but has reached maxmemory`;
   }
 }
@@ -165,7 +169,7 @@ export async function release(server: Server, heartbeat: Heartbeat, signal: Abor
   const { config, user } = server.config;
   const session = await server.connect(signal);
   const { isPrimary, fields } = await session.info();
-  await heartbeat.forget();
+  heartbeat.end();
   await endHold(session);
   await session.call("CONFIG", "SET", "masteruser", user, "masterauth", await server.password());
   // A marker that stays behind does no harm.

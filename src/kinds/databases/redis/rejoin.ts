@@ -8,7 +8,7 @@ import type { Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { type Kept, requireRoom, sizeText } from "../kept.js";
 import { poll } from "../poll.js";
-import { commandsOf, logFiles, type Tail, tailAfter } from "./aof.js";
+import { bytesOf, commandsOf, logFiles, type Tail, tailAfter } from "./aof.js";
 import { commonPoint, isEmpty, type Marker, readMarker } from "./marker.js";
 import { endHold, hasOwnWrites } from "./primary.js";
 import { NOWHERE } from "./seal.js";
@@ -51,7 +51,7 @@ export class Rejoining {
     const isAttached =
       server.upstream(ours) === from &&
       (ours.isLinked || ours.isCopying) &&
-      server.follower(theirs, server.place.site);
+      server.listed(theirs, server.place.site).length > 0;
     if (!isAttached) {
       await session.call("REPLICAOF", ...NOWHERE);
       await this.#keepOwn(session, source);
@@ -86,7 +86,8 @@ export class Rejoining {
       const { isLinked, isCopying, fields } = await session.info();
       if (isLinked) return true;
       if (isCopying) report(`copying: ${sizeText(Number(fields["master_sync_read_bytes"]))}`);
-      if (server.follower(await source.info(), server.place.site)) activeMs = performance.now();
+      const listed = server.listed(await source.info(), server.place.site);
+      if (isCopying || listed.some(({ isOnline }) => !isOnline)) activeMs = performance.now();
       if (performance.now() < activeMs + CONNECT_MS) return false;
       throw new DatabaseError(`replication from site ${from} does not start: see the server's log`);
     }, this.#signal);
@@ -106,13 +107,12 @@ export class Rejoining {
       throw new DatabaseError("the server cannot write its append-only file: see its log");
     const tail = marker && (await this.#ownTail(session, marker, theirs));
     if (tail === null) return this.#keepAll(session);
-    const { transactions, ranges } = tail;
+    const { transactions } = tail;
     if (transactions === 0) return;
     const id = sha256(JSON.stringify([marker, tail])).slice(0, 12);
     const note = `Writes that site ${this.#job.from} may lack. To repeat them: ${server.config.kind}-cli --pipe < commands.aof`;
     const fill = async (draft: string): Promise<void> => {
-      const bytes = ranges.reduce((sum, { start, end }) => sum + end - start, 0);
-      await requireRoom(draft, bytes, "keeping what only this site has");
+      await requireRoom(draft, bytesOf(tail), "keeping what only this site has");
       await writeFile(join(draft, "commands.aof"), commandsOf(tail), { signal });
     };
     await kept.requireConsent(

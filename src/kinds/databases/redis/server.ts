@@ -1,9 +1,9 @@
 /** This host's server, and the way to those of the other sites. */
 import type { SiteId } from "../../../core/base/ids.js";
-import type { Follower } from "../../../core/model/data.js";
 import type { HostPort } from "../../../io/net/host-port.js";
 import { resolveSecret } from "../../../io/secrets/secret.js";
 import type { DatabasePlace, ServerConfig } from "../contract.js";
+import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
 import { addressOf, otherSites } from "../hosts.js";
 import { poll } from "../poll.js";
@@ -18,6 +18,15 @@ export interface RedisConfig extends ServerConfig {
   readonly config: string;
   readonly user: string;
   readonly secretFile: string | null;
+}
+
+/** A replica as its primary lists it. */
+interface Listed {
+  readonly position: number;
+  /** The time since it last confirmed. */
+  readonly lagSeconds: number;
+  /** False: it waits for a snapshot, or is receiving one. */
+  readonly isOnline: boolean;
 }
 
 export const NAMES = { redis: "Redis", valkey: "Valkey" } as const;
@@ -67,16 +76,20 @@ export class Server extends Service {
     });
   }
 
-  /** That site as a primary lists it. */
-  follower({ fields }: Info, site: SiteId): (Follower & { readonly isOnline: boolean }) | undefined {
+  /** A primary's connections that announce that site's address. Some may be dead, or those of a clone. */
+  listed({ fields }: Info, site: SiteId): Listed[] {
     const { host, port } = this.address(site);
-    const line = Object.values(fields).findLast((text) => text.startsWith(`ip=${host},port=${port},`));
-    if (line === undefined) return undefined;
-    return {
-      site,
-      position: Number(/offset=(\d+)/.exec(line)?.[1] ?? 0),
-      isOnline: line.includes("state=online"),
-    };
+    return Object.values(fields)
+      .filter((line) => line.startsWith(`ip=${host},port=${port},`))
+      .map((line) => ({
+        position: Number(/offset=(\d+)/.exec(line)?.[1] ?? 0),
+        lagSeconds: Number(/lag=(\d+)/.exec(line)?.[1] ?? 0),
+        isOnline: line.includes("state=online"),
+      }));
+  }
+
+  async hasFiles(): Promise<boolean> {
+    return (await list(this.path())).some((name) => name !== "lost+found");
   }
 
   override async isRunning(): Promise<boolean> {

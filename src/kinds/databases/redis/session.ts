@@ -22,6 +22,26 @@ export interface Info {
   readonly fields: Fields;
 }
 
+export const INFO: Command = ["INFO", "server", "persistence", "replication", "keyspace"];
+
+/** Reads the answer to `INFO`. */
+export function parseInfo(answer: unknown): Info {
+  const fields: Fields = Object.fromEntries(
+    [...String(answer).matchAll(/^(\w+):(.*)/gm)].map((line) => line.slice(1)),
+  );
+  return {
+    run: (fields["run_id"] ?? "").slice(0, 8),
+    isPrimary: fields["role"] === "master",
+    isLoading: fields["loading"] === "1" || fields["async_loading"] === "1",
+    isLinked: fields["master_link_status"] === "up",
+    isCopying: fields["master_sync_in_progress"] === "1",
+    hasPosition: fields["repl_backlog_active"] === "1",
+    timeline: (fields["master_replid"] ?? "").slice(0, 12),
+    position: Number(fields["master_repl_offset"]),
+    fields,
+  };
+}
+
 export class Session {
   readonly #client: Redis;
   readonly #where: string;
@@ -85,28 +105,15 @@ export class Session {
   }
 
   async info(): Promise<Info> {
-    const text = await this.call("INFO", "server", "persistence", "replication", "keyspace");
-    const fields: Fields = Object.fromEntries(
-      [...text.matchAll(/^(\w+):(.*)/gm)].map((line) => line.slice(1)),
-    );
-    const mode = fields["redis_mode"] ?? fields["server_mode"];
+    const info = parseInfo(await this.call(...INFO));
+    const mode = info.fields["redis_mode"] ?? info.fields["server_mode"];
     if (mode !== "standalone")
       throw new DatabaseError(
         `${this.#where} runs in ${mode} mode, which is not supported`,
         "database_setup",
         false,
       );
-    return {
-      run: (fields["run_id"] ?? "").slice(0, 8),
-      isPrimary: fields["role"] === "master",
-      isLoading: fields["loading"] === "1" || fields["async_loading"] === "1",
-      isLinked: fields["master_link_status"] === "up",
-      isCopying: fields["master_sync_in_progress"] === "1",
-      hasPosition: fields["repl_backlog_active"] === "1",
-      timeline: (fields["master_replid"] ?? "").slice(0, 12),
-      position: Number(fields["master_repl_offset"]),
-      fields,
-    };
+    return info;
   }
 
   end(): void {
@@ -126,6 +133,11 @@ export class Session {
 
 export function isRefused(error: unknown): boolean {
   return (error as Error).message.includes("ECONNREFUSED");
+}
+
+/** Whether the server has refused a write because of `maxmemory`. */
+export function isFull(error: unknown): boolean {
+  return (error as Error).message.includes(": OOM ");
 }
 
 /** Whether the replication offsets prove that one server has all the writes of another. */
