@@ -7,6 +7,7 @@ import { type TestContext, test } from "node:test";
 import type { DataJob } from "../../../src/core/agent/data-job.js";
 import { type Epoch, type SiteId, siteId } from "../../../src/core/base/ids.js";
 import type { DataFacts, Diverged } from "../../../src/core/model/data.js";
+import { type Branch, newestOf, shortfall } from "../../../src/core/model/data-history.js";
 import { DATABASE_CONFIGS } from "../../../src/kinds/databases/configs.js";
 import type { Database } from "../../../src/kinds/databases/contract.js";
 import { type DatabaseKinds, openDatabase } from "../../../src/kinds/databases/drivers.js";
@@ -81,6 +82,29 @@ export class Site extends Instance {
       return holds(facts) ? facts : assert.fail(JSON.stringify(facts));
     };
     return until(`${this.id} reads ${holds}`, look, { timeoutMs: 20_000 });
+  }
+
+  /** What the core would remember. */
+  async branches(): Promise<readonly Branch[]> {
+    return newestOf((await this.reads(({ history }) => history?.isCounted)).history);
+  }
+
+  async lacks(expected: readonly Branch[]): Promise<number> {
+    const { history, message } = await this.database.run({ kind: "inspect" }, AbortSignal.timeout(45_000));
+    return shortfall(history?.branches ?? assert.fail(message), expected);
+  }
+
+  /** Leaves the server stopped, as `restore` does. */
+  async backUp(): Promise<string> {
+    await this.kill();
+    await exec(["cp", "-a", this.keys.data, this.file("../backup")]);
+    return this.file("../backup");
+  }
+
+  async restore(backup: string): Promise<void> {
+    await this.kill();
+    this.erase();
+    await exec(["cp", "-a", `${backup}/.`, this.keys.data]);
   }
 
   async faults(): Promise<string> {

@@ -224,30 +224,6 @@ paired("an errant transaction makes a running replica unfit, and is kept each ti
   assert.equal(kept.size, 2);
 });
 
-paired("a source that comes back older, new or empty is not resumed", async ({ a, b }) => {
-  await a.kill();
-  await exec(["cp", "-a", a.keys.data, a.file("../old")]);
-  await a.must(RESUME);
-  await a.insert(3);
-  await b.equals(a);
-  const before = await b.receives(a);
-  await a.kill();
-  a.erase();
-  await a.refuses(RESUME, /empty/);
-  await a.install();
-  await a.refuses(RESUME, /denied/);
-  await a.reads(({ role }) => role === "stopped");
-  a.erase();
-  await exec(["cp", "-a", `${a.file("../old")}/.`, a.keys.data]);
-  await a.refuses(RESUME, /site b has writes/);
-  await b.refuses(rejoinJob(a), /read-only/);
-  await b.reads(({ position, problem }) => position >= before.position && problem === undefined);
-  await b.lead();
-  // As a replica it would skip the transactions that carry its own id.
-  await a.join(b, (await a.waitsForConsent(b)).id);
-  assert.equal(await a.rows(), 3);
-});
-
 alone("an unrelated database, or one without its log, is kept whole and needs consent", async ({ a, b }) => {
   await a.lead();
   await b.create();

@@ -25,14 +25,22 @@ export interface Dialect extends Product {
   readonly grants: readonly string[];
   /** Queries that list what is amiss, each with the message that the list completes. */
   readonly hazards: readonly (readonly [query: string, message: string])[];
-  /** Three expressions and three statements. `unlogged`: GTIDs that it has, but not in a binary log. */
+  /**
+   * Four expressions and three statements. `replicated`: applied GTIDs that `executed` may lack. `unlogged`: GTIDs that
+   * it has, but not in a binary log.
+   */
   readonly sql: Readonly<
-    Record<"origin" | "executed" | "unlogged" | "upstreams" | "logEnd" | "replicas", string>
+    Record<"origin" | "executed" | "replicated" | "unlogged" | "upstreams" | "logEnd" | "replicas", string>
   >;
   /** The statements that set the source. The `options` lack their prefix. */
   changeSource(options: readonly string[], executed: string): string;
   /** The statements that start a stopped applier without losing the relay log. */
   resume(status: Row): string;
+  /**
+   * Gives a restored, read-only server a new name in GTIDs, so that it uses none twice and refuses a replica that is
+   * ahead. Resolves with the `server_id` that it must be given before it writes, if any.
+   */
+  renewOrigin(server: Server, signal: AbortSignal): Promise<{ serverId?: string }>;
   /** The command with which a person lists these transactions, given binary logs. */
   lister(ranges: readonly Range[]): string;
   /** The command that creates a database and runs the SQL in `file`. */

@@ -1,5 +1,6 @@
 /** MySQL and MariaDB with GTID replication. */
 import type { DataFacts } from "../../../core/model/data.js";
+import type { DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
@@ -7,7 +8,7 @@ import { killScript, ownersCommand } from "../programs.js";
 import { check } from "./check.js";
 import { MARIADB } from "./mariadb.js";
 import { MYSQL } from "./mysql.js";
-import { drain, open, promote, release, verify } from "./primary.js";
+import { drain, inspect, open, promote, release, verify } from "./primary.js";
 import { Reader } from "./reading.js";
 import { Rejoining } from "./rejoin.js";
 import { MARK, type MysqlConfig, Server } from "./server.js";
@@ -36,6 +37,10 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     return this.#reader.read();
   }
 
+  protected override inspect(signal: AbortSignal): Promise<DataHistory> {
+    return inspect(this.#server, signal);
+  }
+
   protected async staysReadOnly(): Promise<boolean> {
     return (await this.#server.mark()).role === "replica";
   }
@@ -44,7 +49,7 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     const server = this.#server;
     switch (job.kind) {
       case "promote":
-        return promote(server, job.holdCommits, signal);
+        return promote(server, job, signal);
       case "sync":
         return open(server, signal);
       case "verify":

@@ -80,3 +80,35 @@ export function isComparable(ours: string, theirs: string, self: string): boolea
     parse(ours).some(({ stream, last }) => stream === one.stream && last >= one.last);
   return shared(ours, theirs).length > 0 && parse(theirs).every((one) => one.origin !== self || isKnown(one));
 }
+
+/** How many transactions each server has written; on MariaDB, with those before them. The entries may overlap. */
+export function countByOrigin(gtids: string): Map<string, number> {
+  const [counts, ends] = [new Map<string, number>(), new Map<string, number>()];
+  for (const { stream, origin, first, last } of parse(gtids).sort((one, other) => one.first - other.first)) {
+    const counted = Math.max(first - 1, ends.get(`${stream} ${origin}`) ?? 0);
+    ends.set(`${stream} ${origin}`, Math.max(counted, last));
+    counts.set(origin, (counts.get(origin) ?? 0) + Math.max(0, last - counted));
+  }
+  return counts;
+}
+
+/** MariaDB's entries in `source` that its replica has passed. A copy or a flashback forgets all but the latest. */
+export function impliedBy(replica: string, source: string): string {
+  const reached = parse(replica);
+  const isPassed = (one: Range): boolean =>
+    reached.some(({ stream, last }) => stream === one.stream && last > one.last);
+  return source.includes(":") ? "" : entriesWhere(source, isPassed);
+}
+
+/** A replica skips transactions with its own id, but its `position` passes them. Its log shows which it really has. */
+export function withoutSkipped(position: string, logged: string, self: string): string {
+  const streams = parse(logged).map(({ stream }) => stream);
+  return entriesWhere(position, ({ stream, origin }) => origin !== self || !streams.includes(stream));
+}
+
+function entriesWhere(gtids: string, holds: (range: Range) => boolean): string {
+  return gtids
+    .split(",")
+    .filter((entry) => parse(entry).every(holds))
+    .join();
+}

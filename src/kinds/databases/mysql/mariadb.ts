@@ -1,4 +1,5 @@
 /** MariaDB's dialect. A copy is a dump, because mariadb-backup cannot reach another host's files. */
+import { randomInt } from "node:crypto";
 import { basename } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import { baseEnvironment } from "../../../io/exec/run-command.js";
@@ -82,16 +83,15 @@ export const MARIADB: Dialect = {
   ],
   sql: {
     origin: "@@global.server_id",
-    executed: "TRIM(',' FROM CONCAT(@@gtid_binlog_state, ',', @@gtid_slave_pos))",
+    executed: "@@gtid_binlog_state",
+    replicated: "@@gtid_slave_pos",
     unlogged: "IF(@@log_slave_updates AND @@gtid_binlog_state <> '', '', @@gtid_slave_pos)",
     upstreams: "SHOW ALL REPLICAS STATUS",
     logEnd: "SHOW BINLOG STATUS",
     replicas: "SHOW REPLICA HOSTS",
   },
   changeSource: (options, executed) =>
-    `SET GLOBAL gtid_slave_pos = '${latest(executed)
-      .map(({ stream, origin, last }) => `${stream}-${origin}-${last}`)
-      .join()}';
+    `${setPosition(executed)};
     CHANGE MASTER TO MASTER_${options.join(", MASTER_")}, MASTER_USE_GTID = slave_pos`,
   resume({ Replica_IO_Running, Relay_Log_File = "", Relay_Log_Pos }) {
     // With GTIDs, the first thread to start deletes the relay log.
@@ -107,6 +107,12 @@ export const MARIADB: Dialect = {
     `--extra-file=${file}`,
   ],
   copiesInPlace: false,
+
+  async renewOrigin(server, signal) {
+    // It would serve a replica from this position, which may have passed what the restore has lost.
+    await server.sql.run(setPosition((await server.state(signal)).executed), signal);
+    return { serverId: `${randomInt(2 ** 30, 2 ** 31)}` };
+  },
 
   async requireExactCopy(server, from, source, signal) {
     // An invalid view, for example, ends a dump.
@@ -156,6 +162,11 @@ export const MARIADB: Dialect = {
     );
   },
 };
+
+function setPosition(executed: string): string {
+  const gtids = latest(executed).map(({ stream, origin, last }) => `${stream}-${origin}-${last}`);
+  return `SET GLOBAL gtid_slave_pos = '${gtids.join()}'`;
+}
 
 async function dump(server: Server, from: SiteId, ...options: string[]): Promise<string[]> {
   const { host, port } = addressOf(server.config, from);

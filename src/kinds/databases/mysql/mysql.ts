@@ -27,6 +27,7 @@ export const MYSQL: Dialect = {
   sql: {
     origin: "@@server_uuid",
     executed: "@@global.gtid_executed",
+    replicated: "''",
     unlogged: "@@global.gtid_purged",
     upstreams: "SHOW REPLICA STATUS",
     logEnd: "SHOW BINARY LOG STATUS",
@@ -45,6 +46,16 @@ export const MYSQL: Dialect = {
   ],
   plugin: "mysql_clone.so",
   copiesInPlace: true,
+
+  async renewOrigin(server, signal) {
+    await server.halt(SHUTDOWN_MS, signal);
+    await server.shell("removing auto.cnf", "rm -f auto.cnf; sync .");
+    const { origin } = await server.boot(signal);
+    // A source serves a replica that is ahead under another UUID, but none that lacks a purged transaction.
+    await server.sql.run(`SET GLOBAL gtid_purged = '+${origin}:1'`, signal);
+    await server.killThreads("command RLIKE 'Binlog Dump'", signal);
+    return {};
+  },
 
   async copy(server, from, signal) {
     const { sql, config } = server;

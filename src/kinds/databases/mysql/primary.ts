@@ -1,32 +1,51 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
+import { isDeepStrictEqual } from "node:util";
 import type { SiteId } from "../../../core/base/ids.js";
+import type { DataHistory } from "../../../core/model/data-history.js";
+import type { Promote } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { poll } from "../poll.js";
 import { run } from "../programs.js";
 import { isWithin } from "./gtids.js";
+import { beforeTestWrite, historyOf } from "./history.js";
 import { applyAll, requireOneChannel, stopReplica } from "./replica.js";
 import { isOn, type Server } from "./server.js";
 import { isRefusal } from "./session.js";
-import { readState } from "./state.js";
+import { isStreaming, readState, type State } from "./state.js";
 
 const CATCH_UP_MS = 4000;
-/** A replica that does not answer is no reason to stay down. */
-const ASK_MS = 2000;
 /** It gets a GTID and is replicated, although there is no such view. */
 const WRITE = "DROP VIEW IF EXISTS mysql.pointsman_test_write";
 
-export async function promote(server: Server, holdCommits: boolean, signal: AbortSignal): Promise<string> {
-  const mark = await server.mark();
-  const state = await server.start(signal).catch(async (error: Error) => {
-    // The source's directory has been replaced, by one that may not even have the agent's account.
-    if (!holdCommits && mark.role === undefined) await server.stop(0, signal);
+async function startSource(server: Server, signal: AbortSignal): Promise<State> {
+  const { role } = await server.mark();
+  return server.start(signal).catch(async (error: Error) => {
+    // The directory may have been replaced, by one that is writable and lacks the agent's account.
+    if (role === undefined || role === "replica") await server.stop(0, signal);
     throw error;
   });
+}
+
+export async function inspect(server: Server, signal: AbortSignal): Promise<DataHistory> {
+  const state = await startSource(server, signal);
+  // A backup from its time as a replica must not go on replicating: it would skip its own later transactions.
+  const isReplica = state.upstream !== null && !state.isWritable;
+  const applied = isReplica ? await applyAll(server, signal) : state;
+  return historyOf({ ...applied, upstream: null }, await server.mark());
+}
+
+export async function promote(
+  server: Server,
+  { holdCommits, abandons }: Promote,
+  signal: AbortSignal,
+): Promise<string> {
+  const mark = await server.mark();
+  const isRestored = abandons !== undefined && !isDeepStrictEqual(abandons, mark.restore?.abandons);
+  if (isRestored) await server.stop(0, signal);
+  const state = await (holdCommits ? server.start(signal) : startSource(server, signal));
   const { isWritable, upstream } = state;
-  if (!isWritable) await server.requireReadOnlyStart();
-  if (!holdCommits && !(isWritable && mark.role === "primary")) await refuseIfReplaced(server, signal);
-  if (isWritable) await server.setMark({ role: "primary" });
+  await (isWritable ? markPrimary(server) : server.requireReadOnlyStart());
   if (upstream !== null) {
     requireOneChannel(state);
     const position = (await applyAll(server, signal)).upstream?.position ?? 0;
@@ -34,34 +53,23 @@ export async function promote(server: Server, holdCommits: boolean, signal: Abor
     await stopReplica(server, true, signal);
   }
   if (isWritable) return `${server.dialect.name} is writable already`;
+  const restore = isRestored
+    ? { abandons, ...(await server.dialect.renewOrigin(server, signal)) }
+    : mark.restore;
+  if (restore?.serverId !== undefined && restore.serverId !== state.id) {
+    const id = Number(restore.serverId);
+    await server.sql.run(`SET GLOBAL server_id = ${id}, SESSION server_id = ${id}`, signal);
+    // Replicas learn the id when they connect.
+    await server.killThreads("command RLIKE 'Binlog Dump'", signal);
+  }
   await server.closeClients(signal);
-  await server.setMark({ ...(await server.mark()), role: "held" });
+  await server.setMark({ ...(await server.mark()), role: "held", ...(restore && { restore }) });
   return holdCommits ? `${server.dialect.name} has applied all that it received` : open(server, signal);
 }
 
-/** Rejects if one of its own replicas has transactions that it lacks, as after a restore. */
-async function refuseIfReplaced(server: Server, signal: AbortSignal): Promise<void> {
-  const soon = AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]);
-  const answers = await Promise.all(
-    server.others.map((site) =>
-      server.remote(site, (session) => readState(server, session, soon)).catch(() => null),
-    ),
-  );
-  const { executed } = await server.state(signal);
-  const site = server.others.find((_, at) => {
-    const theirs = answers[at];
-    if (theirs?.upstream?.site !== server.place.site) return false;
-    return (
-      !isWithin(theirs.executed, executed, theirs.origin) || !isWithin(theirs.upstream.received, executed)
-    );
-  });
-  if (site === undefined) return;
-  await server.stop(0, signal);
-  throw new DatabaseError(
-    `site ${site} has writes that this database lacks: fail over to ${site}, or, to keep a restore, hold the group, stop the server at ${site} and empty its directory`,
-    "database_behind",
-    false,
-  );
+async function markPrimary(server: Server): Promise<void> {
+  const { source, position: _, ...lasting } = await server.mark();
+  await server.setMark({ ...lasting, role: "primary", ...(source && { predecessor: source }) });
 }
 
 /** Lets a promoted server accept writes. */
@@ -83,14 +91,16 @@ export async function open(server: Server, signal: AbortSignal): Promise<string>
     // Without the signal, so that it cannot overtake the stop that cancels this job.
     await server.sql.run(`SET GLOBAL read_only = OFF${events}`);
   }
-  await server.setMark({ role: "primary" });
+  await markPrimary(server);
   return `${name} is writable`;
 }
 
 export async function verify(server: Server, signal: AbortSignal): Promise<string> {
   const { config, place, dialect } = server;
-  const { isWritable, origin } = await server.state(signal);
+  const state = await server.state(signal);
+  const { isWritable, origin } = state;
   if (!isWritable) throw new DatabaseError(`${dialect.name} is read-only`);
+  await server.setMark(beforeTestWrite(state, await server.mark()));
   await server.sql.run(WRITE, signal);
   const host = place.addresses[0]?.split("/")[0];
   if (host === undefined) return "a test write was committed locally";
@@ -110,13 +120,12 @@ export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<
         signal,
         CATCH_UP_MS,
       );
-    const { isWritable, replicas, executed } = await server.start(signal);
-    if (isWritable) {
+    const own = await server.start(signal);
+    if (own.isWritable) {
       const behind = (why: string): DatabaseError =>
         new DatabaseError(`site ${to} ${why}, so the primary still accepts writes`, "database_behind");
-      if (!replicas.includes((await readState(server, replica, signal)).id))
-        throw behind("is not replicating");
-      if (!(await applies(executed)))
+      if (!isStreaming(await readState(server, replica, signal), own)) throw behind("is not replicating");
+      if (!(await applies(own.executed)))
         throw behind(`needs more than ${CATCH_UP_MS / 1000} s to apply the log`);
     }
     await server.stop(CATCH_UP_MS, signal);

@@ -5,10 +5,11 @@ import { withDeadline } from "../../../io/deadline.js";
 import { silent } from "../driver.js";
 import { addressOf } from "../hosts.js";
 import { isWithin } from "./gtids.js";
+import { activityOf, historyOf } from "./history.js";
 import { followedSite } from "./replica.js";
 import type { Mark, Server } from "./server.js";
 import { codeOf, type Session } from "./session.js";
-import { FILE_BYTES, positionOf, readState, type State } from "./state.js";
+import { FILE_BYTES, isStreaming, positionOf, readState, type State } from "./state.js";
 
 /** A later answer of a replica is used by the next reading. */
 const ASK_MS = 100;
@@ -19,8 +20,8 @@ interface Peer {
   readonly site: SiteId;
   readonly session: Session;
   isAsked: boolean;
-  id: string;
-  position: number;
+  /** Its last answer; null: unknown. */
+  state: State | null;
 }
 
 export class Reader {
@@ -37,7 +38,7 @@ export class Reader {
     this.#session = server.session();
     this.#peers = server.others.map((site) => {
       const session = server.session(addressOf(server.config, site));
-      return { site, session, isAsked: false, id: "", position: 0 };
+      return { site, session, isAsked: false, state: null };
     });
   }
 
@@ -59,16 +60,28 @@ export class Reader {
     if (!server.sql.isOpen) void server.sql.run("DO 0").catch(() => {});
     const { isWritable, upstream, position } = state;
     const applyMs = this.#applyMs(state);
+    const history = historyOf(state, mark);
     if (isWritable || (mark.role === "held" && upstream === null)) {
       const followers = (await Promise.all(this.#peers.map((peer) => this.#follower(peer, state)))).flat();
-      return { role: "primary", timeline: server.place.site, position, followers, holdsCommits: !isWritable };
+      // A test write may have begun since the mark was read.
+      const activity = activityOf(state, await server.mark());
+      return {
+        role: "primary",
+        timeline: server.place.site,
+        position,
+        history,
+        activity,
+        followers,
+        holdsCommits: !isWritable,
+      };
     }
-    for (const peer of this.#peers) peer.position = 0;
+    for (const peer of this.#peers) peer.state = null;
     const [following, problem] = [followedSite(state, mark), problemOf(state, mark)];
     return {
       role: "standby",
       timeline: (upstream ?? mark.source)?.site ?? "none",
       position: this.#position(state, mark),
+      history,
       applyMs,
       ...(following && { following }),
       ...(problem && { problem }),
@@ -77,12 +90,13 @@ export class Reader {
 
   async #follower(peer: Peer, own: State): Promise<Follower[]> {
     if (!peer.isAsked && own.replicas.length > 0) await withDeadline(this.#ask(peer), ASK_MS, null);
-    if (!own.replicas.includes(peer.id)) {
-      peer.position = 0;
+    if (peer.state === null || !isStreaming(peer.state, own)) {
+      peer.state = null;
       return [];
     }
-    const { site } = peer;
-    const position = Math.min(peer.position, own.position);
+    const [{ site }, { upstream }] = [peer, peer.state];
+    const position =
+      upstream?.site === this.#server.place.site ? Math.min(upstream.position, own.position) : 0;
     const [from = 0, to = 0] = [position, own.position].map((one) => one - (one % FILE_BYTES));
     if (from === to || position === 0) return [{ site, position }];
     // It is in an earlier file, and only the source knows how much shorter than FILE_BYTES those are.
@@ -95,9 +109,7 @@ export class Reader {
 
   async #ask(peer: Peer): Promise<void> {
     peer.isAsked = true;
-    const state = await readState(this.#server, peer.session).catch(() => null);
-    peer.id = state?.id ?? peer.id;
-    peer.position = state?.upstream?.site === this.#server.place.site ? state.upstream.position : 0;
+    peer.state = await readState(this.#server, peer.session).catch(() => null);
     peer.isAsked = false;
   }
 

@@ -11,7 +11,14 @@ import { requireDistinct } from "./check.js";
 import { copy } from "./copy.js";
 import type { Surplus } from "./dialect.js";
 import { count, isComparable, isWithin, surplus } from "./gtids.js";
-import { applyAll, follow, followedSite, requireOneChannel, stopReplica } from "./replica.js";
+import {
+  applyAll,
+  follow,
+  followedSite,
+  type LinkOutcome,
+  requireOneChannel,
+  stopReplica,
+} from "./replica.js";
 import type { Server } from "./server.js";
 import { quote, type Session } from "./session.js";
 import { readState, type State } from "./state.js";
@@ -74,7 +81,9 @@ export class Rejoining {
     if (isRelated && isWithin(executed, known)) {
       const isPaused =
         !upstream?.isApplying && status["Replica_IO_Running"] !== "No" && status["Last_SQL_Errno"] === "0";
-      return (await this.#follow(isPaused)) ? "" : this.#copy();
+      const outcome = await this.#follow(isPaused);
+      if (outcome === "diverged") return this.#replace(executed);
+      return outcome === "following" ? "" : this.#copy();
     }
     await stopReplica(server, true, signal);
     const files = isRelated ? await this.#logsBeyond(known) : [];
@@ -121,12 +130,16 @@ export class Rejoining {
     const note = `Transactions that only this site had: ${transactions}. To list them:\n${dialect.lister(ranges)} ${files.map((file) => basename(file)).join(" ")}`;
     const keptIn = await this.#kept.copy(id, files, note, signal);
     await this.#kept.requireConsent({ id, transactions, keptIn }, this.#job);
-    if (dialect.undo === undefined) return this.#copy();
+    // A source that has lost what it sent was restored, perhaps from a dump: equal GTIDs no longer mean equal rows.
+    const { source } = await server.mark();
+    const isRestored =
+      source?.site === this.#job.from && ranges.some(({ origin }) => origin === source.origin);
+    if (dialect.undo === undefined || isRestored) return this.#copy();
     this.#report("undoing what only this site has");
     const failure = await dialect.undo(server, found, signal).catch((error: Error) => error);
     if (failure instanceof Error) return `${await this.#copy()} (no flashback: ${failure.message})`;
     await server.setMark({ role: "replica" });
-    return (await this.#follow()) ? ", after a flashback" : this.#copy();
+    return (await this.#follow()) === "following" ? ", after a flashback" : this.#copy();
   }
 
   /** Nothing can be counted, so the whole directory is kept. `executed` is null if the server does not start. */
@@ -149,13 +162,13 @@ export class Rejoining {
     const { from } = this.#job;
     await this.#readSource();
     await copy(this.#server, { from, source: this.#source, report: this.#report, keep }, this.#signal);
-    if (await this.#follow()) return ", after a copy";
+    if ((await this.#follow()) === "following") return ", after a copy";
     throw new DatabaseError(
       `site ${from} purged its binary log during the copy: raise binlog_expire_logs_seconds there`,
     );
   }
 
-  async #follow(isPaused = false): Promise<boolean> {
+  async #follow(isPaused = false): Promise<LinkOutcome> {
     const theirs = await this.#readSource();
     return follow(
       this.#server,

@@ -68,13 +68,16 @@ export interface Link {
   readonly isPaused: boolean;
 }
 
-/** Replication must be stopped. False: the source has purged the log that this server needs. */
+/** `purged`: the source no longer has the log that this server needs. `diverged`: it never logged its last GTID. */
+export type LinkOutcome = "following" | "purged" | "diverged";
+
+/** Replication must be stopped. */
 export async function follow(
   server: Server,
   link: Link,
   source: State,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<LinkOutcome> {
   const { site, isEncrypted, isPaused } = link;
   const { host, port } = addressOf(server.config, site);
   let state = await server.state(signal);
@@ -97,8 +100,9 @@ export async function follow(
     state = await server.state(signal);
     return followedSite(state, mark) === site || failure() !== "";
   };
-  if ((await poll(hasOutcome, signal, CONNECT_MS)) && failure() === "") return true;
-  if (/1236.*purged/s.test(failure())) return false;
+  if ((await poll(hasOutcome, signal, CONNECT_MS)) && failure() === "") return "following";
+  if (/1236.*purged/s.test(failure())) return "purged";
+  if (/1236.*missing the GTID/s.test(failure())) return "diverged";
   throw new DatabaseError(
     `replication from site ${site} does not start: ${oneLine(failure() || "no answer", 300)}`,
   );

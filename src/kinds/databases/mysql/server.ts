@@ -1,6 +1,7 @@
 /** This host's server: its files and connections, and how it is started and kept from writing. */
 import { realpath } from "node:fs/promises";
 import type { SiteId } from "../../../core/base/ids.js";
+import type { Branch } from "../../../core/model/data-history.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { exists } from "../../../io/files.js";
 import type { HostPort } from "../../../io/net/host-port.js";
@@ -35,6 +36,12 @@ export interface Mark {
   readonly source?: { readonly site: SiteId; readonly origin: string; readonly executed: string };
   /** How far it had got in that source's log when it was detached. */
   readonly position?: number;
+  /** The `source` that it had before it became the primary. */
+  readonly predecessor?: Mark["source"];
+  /** The number of transactions before the last test write, and the activity until then. */
+  readonly testWrite?: { readonly after: number; readonly activity: string };
+  /** The accepted restore for which its origin was renewed. MariaDB cannot store a `server_id` itself. */
+  readonly restore?: { readonly abandons: readonly Branch[]; readonly serverId?: string };
 }
 
 /** Files in the data directory that belong to the host, and outlast a copy. */
@@ -225,6 +232,8 @@ export class Server extends Service {
       limitMs,
       false,
     );
+    // The mark may be from before a restart or a restore.
+    if (!hasAnswered) isReplica &&= await this.startsReadOnly().catch(() => false);
     if (!hasAnswered && !isReplica) await this.halt(0, signal);
     // A full disk must not fail the fence.
     await this.#markReadOnly().catch(() => {});

@@ -1,6 +1,7 @@
 /** What a server, here or at another site, says about itself in one round trip. */
 import { type SiteId, siteId } from "../../../core/base/ids.js";
 import { addressOf } from "../hosts.js";
+import { withoutSkipped } from "./gtids.js";
 import type { Server } from "./server.js";
 import type { Row, Session } from "./session.js";
 
@@ -43,24 +44,33 @@ export function positionOf(file = "", offset = "0"): number {
 }
 
 export async function readState(server: Server, session: Session, signal?: AbortSignal): Promise<State> {
-  const { origin, executed, upstreams, logEnd, replicas } = server.dialect.sql;
-  const variables = `SELECT @@global.server_id id, ${origin} origin, @@read_only readOnly, ${executed} executed, @@datadir directory`;
+  const { origin, executed, replicated, upstreams, logEnd, replicas } = server.dialect.sql;
+  const variables = `SELECT @@global.server_id id, ${origin} origin, @@read_only readOnly, ${executed} executed, ${replicated} replicated, @@datadir directory`;
+  // MariaDB shows a GTID before it is on disk, but `logEnd` then waits for that.
   const [channels = [], [own = {}] = [], [end = {}] = [], connected = []] = await session.run(
     [upstreams, variables, logEnd, replicas].join(";"),
     signal,
   );
   const unnamed = channels.find((row) => !row["Channel_Name"] && !row["Connection_name"]);
+  const upstream = unnamed === undefined ? null : upstreamOf(server, unnamed);
+  const stored = (gtids = ""): string => withoutSkipped(gtids, own["executed"] ?? "", own["origin"] ?? "");
   return {
     id: own["id"] ?? "",
     origin: own["origin"] ?? "",
     isWritable: /^(0|OFF)$/.test(own["readOnly"] ?? ""),
-    executed: own["executed"] ?? "",
+    executed: [own["executed"], stored(own["replicated"])].filter(Boolean).join(),
     directory: own["directory"] ?? "",
     position: positionOf(end["File"], end["Position"]),
     replicas: connected.map((row) => row["Server_Id"] ?? row["Server_id"] ?? ""),
-    upstream: unnamed === undefined ? null : upstreamOf(server, unnamed),
+    upstream: upstream && { ...upstream, received: stored(upstream.received) },
     hasNamedChannel: channels.some((row) => row !== unnamed),
   };
+}
+
+/** Both must say so: a clone of the replica connects with the same id. */
+export function isStreaming({ id, upstream }: State, source: State): boolean {
+  const isConnected = upstream?.isReceiving === true && upstream.status["Source_Server_Id"] === source.id;
+  return isConnected && source.replicas.includes(id);
 }
 
 function upstreamOf({ config }: Server, row: Row): Upstream {

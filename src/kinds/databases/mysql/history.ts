@@ -1,0 +1,32 @@
+/** Measures what a server contains: one branch for each server that has written any of it. */
+import { BRANCHES_MAX, type DataHistory } from "../../../core/model/data-history.js";
+import { count, countByOrigin, impliedBy, latest } from "./gtids.js";
+import type { Mark } from "./server.js";
+import type { State } from "./state.js";
+
+export function historyOf({ origin, executed, upstream, isWritable }: State, mark: Mark): DataHistory {
+  const source = mark.source ?? mark.predecessor;
+  const inherited = impliedBy(executed, source?.executed ?? "");
+  const lengths = countByOrigin([executed, upstream?.received ?? "", inherited].join());
+  const own = mark.restore?.serverId ?? origin;
+  const isReplica = upstream !== null && !isWritable;
+  if (!isReplica && !lengths.has(own)) lengths.set(own, 0);
+  // GTIDs do not say in which order the others wrote.
+  const newest = isReplica ? [own, source?.origin] : [source?.origin, own];
+  const branches = [...lengths]
+    .map(([id, length]) => ({ id, length }))
+    .sort((one, other) => newest.indexOf(one.id) - newest.indexOf(other.id) || one.length - other.length);
+  return { branches: branches.slice(-BRANCHES_MAX), isCounted: true };
+}
+
+export function activityOf({ executed }: State, { testWrite }: Mark): string {
+  const transactions = count(latest(executed));
+  if (testWrite === undefined) return `${transactions}`;
+  const isIdle = transactions === testWrite.after || transactions === testWrite.after + 1;
+  return isIdle ? testWrite.activity : `${transactions}`;
+}
+
+/** The mark with which the next transaction is no activity. */
+export function beforeTestWrite(state: State, mark: Mark): Mark {
+  return { ...mark, testWrite: { after: count(latest(state.executed)), activity: activityOf(state, mark) } };
+}
