@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { shortfall } from "../../../src/core/model/data-history.js";
 import { skipWithout } from "../../support/programs.js";
 import { BIN, rejoinJob, startNodes } from "./patroni.fixture.js";
 import { asPostgres, BINS, exec, skipWithoutServer } from "./postgresql.fixture.js";
+import { inspected, reported } from "./postgresql-history.fixture.js";
 
 const options = {
   skip: skipWithoutServer(BINS[15]) || skipWithout(`${BIN}/patroni`) || skipWithout("etcd"),
@@ -85,20 +87,9 @@ test("one member at each site", options, async (t) => {
     assert.match(await b.join(a), /after a copy/);
   });
 
-  await t.test("a primary that comes back older is not resumed", async () => {
-    await a.must(STOP);
-    await a.exited();
-    await asPostgres("cp", "-a", a.data, `${a.data}.old`);
-    await a.must(RESUME);
-    await a.insert(1);
-    await b.join(a);
-    await a.kill();
-    await asPostgres("sh", "-c", 'rm -r "$0"; mv "$0.old" "$0"', a.data);
-    assert.equal((await a.attempt(RESUME)).code, "database_behind");
-    await b.lead();
-  });
-
   await t.test("an emptied standby leader is copied anew", async () => {
+    await a.kill();
+    await b.lead();
     await asPostgres("rm", "-r", a.data);
     assert.match(await a.join(b), /after a copy/);
   });
@@ -130,8 +121,11 @@ test("two members at a site, in synchronous mode", options, async (t) => {
     await a1.eventually("has a synchronous standby", isSynchronous);
     await a1.reads({ member: "leader", holdsCommits: false, waitsFor: [] });
     assert.deepEqual(await a1.database.check(false), []);
+    const seen = await reported(a1);
+    await a1.insert(1);
     await exec(...a1.database.stopCommand);
     await a2.reads({ member: "leaderless" });
+    assert.equal(shortfall(await inspected(a2), seen), 0);
     await a2.must(RESUME);
     await a2.insert(1);
     await b.join(a2);
@@ -161,3 +155,40 @@ test("two members at a site, in synchronous mode", options, async (t) => {
     await a1.eventually("has a synchronous standby", isSynchronous);
   });
 });
+
+test(
+  "a restored primary falls short, and its standby has diverged once that is accepted",
+  options,
+  async (t) => {
+    const { a, b } = await startNodes(t, ["a", "b"]);
+    await a.lead();
+    await b.join(a);
+    const before = await reported(a);
+    await a.must(STOP);
+    await a.exited();
+    assert.equal(shortfall(await inspected(a), before), 0);
+    const snapshot = await inspected(a);
+    await asPostgres("cp", "-a", a.data, `${a.data}.old`);
+    await a.must(RESUME);
+    await a.insert(12);
+    await b.join(a);
+    const abandons = await reported(a);
+    await a.must(STOP);
+    await a.exited();
+
+    await asPostgres("sh", "-c", 'rm -r "$0"; mv "$0.old" "$0"', a.data);
+    await a.boot();
+    await a.reads({ role: "standby" });
+    assert.deepEqual(await inspected(a), snapshot, "Patroni's crash recovery adds nothing");
+    assert.ok(shortfall(await reported(a), abandons) > 0);
+
+    await a.must({ ...RESUME, abandons });
+    await a.must({ ...RESUME, abandons });
+    await a.reads({ timeline: "3" });
+    await a.insert(100);
+    assert.equal((await b.attempt(rejoinJob(a))).code, "database_diverged");
+    const { diverged } = await b.database.read();
+    assert.equal(diverged?.transactions, 12);
+    await b.join(a, diverged.id);
+  },
+);

@@ -1,15 +1,8 @@
-/** A data directory that is moved, damaged or replaced behind the agent's back. */
+/** A data directory that is moved or damaged behind the agent's back. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../../support/until.js";
-import {
-  BINS,
-  exec,
-  preparePrimary,
-  type Site,
-  skipWithoutServer,
-  startSites,
-} from "./postgresql.fixture.js";
+import { BINS, exec, type Site, skipWithoutServer, startSites } from "./postgresql.fixture.js";
 
 const STOP = { kind: "stop", graceMs: 0 } as const;
 const RESUME = { kind: "promote", holdCommits: false } as const;
@@ -18,37 +11,8 @@ function change({ data }: Site, script: string): Promise<string> {
   return exec("sh", "-ec", script, data);
 }
 
-async function isRefused(site: Site): Promise<void> {
-  assert.match((await site.attempt(RESUME)).message, /site b has writes that/);
-  assert.equal((await site.database.read()).role, "stopped");
-}
-
 for (const [version, bin] of Object.entries(BINS)) {
   const options = { skip: skipWithoutServer(bin) };
-
-  test(`a source is not resumed with less than its standby has (${version})`, options, async (t) => {
-    const { a, b } = await startSites(t, bin);
-    await a.lead();
-    await b.join(a);
-    await a.sql("SELECT pg_switch_wal()");
-    await a.must(STOP);
-    await change(a, 'cp -a "$0" "$0-snapshot"');
-    await a.must(RESUME);
-    await a.insert(3);
-    await b.join(a);
-    await a.must(STOP);
-
-    await change(a, 'rm -r "$0"');
-    await preparePrimary(bin, a.data, Number(a.port));
-    await a.pgCtl("start");
-    await isRefused(a);
-    await change(a, 'rm -r "$0"; mv "$0-snapshot" "$0"');
-    await isRefused(a);
-
-    await b.lead();
-    await a.join(b);
-    assert.equal(await a.sql("SELECT count(*) FROM t"), "3");
-  });
 
   test(`a primary is stopped whatever has become of its directory (${version})`, options, async (t) => {
     const { a } = await startSites(t, bin);

@@ -1,6 +1,7 @@
 /** One member of a Patroni cluster. Each site has its own, and all but the primary site's are standby clusters. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
+import type { DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
@@ -8,6 +9,7 @@ import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { writablePaths } from "../postgresql/driver.js";
+import { inspect } from "../postgresql/history.js";
 import { verify, WRITE } from "../postgresql/primary.js";
 import { stopCommand } from "../postgresql/processes.js";
 import { Reader } from "../postgresql/reading.js";
@@ -74,6 +76,10 @@ export class Patroni extends Driver implements Database {
           : "leaderless",
       startsWritable: facts.role !== "empty" && promotesAlone(loaded),
     };
+  }
+
+  protected override inspect(signal: AbortSignal): Promise<DataHistory> {
+    return inspect(this.#member, signal);
   }
 
   protected staysReadOnly(): Promise<boolean> {

@@ -8,9 +8,8 @@ import type { DatabasePlace } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { Server } from "../postgresql/server.js";
-import type { Session } from "../postgresql/session.js";
 import { quoted, type Settings, slotOf } from "../postgresql/settings.js";
-import { Cluster, type Dynamic } from "./cluster.js";
+import { Cluster } from "./cluster.js";
 import { Daemon } from "./daemon.js";
 import type { PatroniConfig, PatroniFile } from "./file.js";
 
@@ -103,15 +102,6 @@ export class Member extends Server {
   override followed(conninfo: string): SiteId | undefined {
     const [, hosts, port] = / host=(\S+) port=(\d+)/.exec(conninfo) ?? [];
     return this.others.find((site) => this.#isAt(site, hosts, port));
-  }
-
-  override async isFollowedBy(standby: Session, signal: AbortSignal): Promise<boolean> {
-    const json = await standby.run(
-      "SELECT convert_from(pg_read_binary_file('patroni.dynamic.json'), 'UTF8')",
-      signal,
-    );
-    const { host, port } = (JSON.parse(json) as Dynamic).standby_cluster ?? {};
-    return this.#isAt(this.place.site, host, port);
   }
 
   /** What must differ in a postgresql.conf that a copy has brought. */

@@ -4,10 +4,10 @@ import type { SiteId } from "../../../core/base/ids.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
+import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "../postgresql/history.js";
 import { createSlots, drain as drainServer, NAMES, proveWait } from "../postgresql/primary.js";
 import { PROMOTING } from "../postgresql/processes.js";
 import { STREAMS } from "../postgresql/reading.js";
-import { refuseIfReplaced } from "../postgresql/replaced.js";
 import { SIGNAL } from "../postgresql/server.js";
 import { HOLD, slotOf } from "../postgresql/settings.js";
 import { asksAgent, type Dynamic, PAUSED, promotesAlone } from "./cluster.js";
@@ -42,6 +42,7 @@ export async function promote(
   job: Promote,
   signal: AbortSignal,
 ): Promise<string> {
+  if (!survey.hasWritablePeer) await leaveTimelines(member, await lastTimeline(member, job.abandons), signal);
   const wasWritable = (await member.role(signal)) === "primary";
   if (wasWritable) {
     // A primary may outlive its DCS.
@@ -53,10 +54,7 @@ export async function promote(
     if (isResuming) await survey.askPeers();
     if (!survey.hasWritablePeer) {
       await member.requireDatabase();
-      if (isResuming) {
-        await Promise.all(member.others.map((site) => member.locate(site, "standby", signal)));
-        await refuseIfReplaced(member, signal);
-      }
+      await freeTimelines(member, signal);
       await awaitElection(member, survey, job, signal);
     }
   }
@@ -154,6 +152,7 @@ async function allow(member: Member, job: Promote, pid: string, signal: AbortSig
   await makePrimaryCluster(member, job, signal);
   await setHold(member, job.holdCommits, signal);
   await member.recordLead(true);
+  await reserveTimelines(member, await lastTimeline(member, job.abandons), signal);
   // In this order: when the lease ends after the test, `stopCommand` sees the mark.
   await member.write(SIGNAL, PROMOTING);
   const script = `if ${place.hasLease}; then kill -USR1 ${pid}; else echo "the lease has ended"; exit 1; fi`;

@@ -2,10 +2,12 @@
 import { readdirSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { DataFacts } from "../../../core/model/data.js";
+import type { DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
 import { check } from "./check.js";
+import { inspect } from "./history.js";
 import type { PostgresqlConfig } from "./installation.js";
 import { drain, promote, release, sync, verify } from "./primary.js";
 import { stopCommand } from "./processes.js";
@@ -34,6 +36,10 @@ export class Postgresql extends Driver implements Database {
     return this.#reader.read(isJobRunning);
   }
 
+  protected override inspect(signal: AbortSignal): Promise<DataHistory> {
+    return inspect(this.#server, signal);
+  }
+
   protected staysReadOnly(): Promise<boolean> {
     return this.#server.staysReadOnly();
   }
@@ -42,7 +48,7 @@ export class Postgresql extends Driver implements Database {
     const server = this.#server;
     switch (job.kind) {
       case "promote":
-        return promote(server, job.holdCommits, signal);
+        return promote(server, job, signal);
       case "sync":
         return sync(server, job.sites, signal);
       case "verify":

@@ -1,13 +1,22 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
 import type { SiteId } from "../../../core/base/ids.js";
+import type { Promote } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
+import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "./history.js";
 import { isMemoryInUse, PROMOTING } from "./processes.js";
 import { RECEIVED, STREAMS } from "./reading.js";
-import { refuseIfReplaced } from "./replaced.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
-import { DETACHED, HOLD, IS_DURABLE, slotOf, standbyNames, storeSettings } from "./settings.js";
+import {
+  DETACHED,
+  HOLD,
+  IS_DURABLE,
+  type Settings,
+  slotOf,
+  standbyNames,
+  storeSettings,
+} from "./settings.js";
 import { historyFile, Log } from "./wal.js";
 
 /** A transaction that writes no log would not wait for standbys. */
@@ -60,13 +69,46 @@ async function isNextTimelineFree(server: Server, signal: AbortSignal): Promise<
   return isFreeEverywhere;
 }
 
-export async function promote(server: Server, holdCommits: boolean, signal: AbortSignal): Promise<string> {
+/** Starts it read-only, unless it writes a timeline above `last`. If it accepts no connection, it is promoted at once. */
+async function prepareFork(
+  server: Server,
+  last: number,
+  settings: Settings,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!(await server.isStartingReadOnly())) await server.settle(signal);
+  await leaveTimelines(server, last, signal);
+  if ((await server.role(signal)) !== null) return;
+  await server.halt(0, signal);
+  await freeTimelines(server, signal);
+  await storeSettings(server, settings);
+  await server.startReadOnly(signal).catch(async (error: Error) => {
+    const pid = await server.postmaster();
+    if (pid === null) throw error;
+    await poll(async () => (await server.staysReadOnly()) || (await server.postmaster()) === null, signal);
+    await reserveTimelines(server, last, signal);
+    await server.write(SIGNAL, PROMOTING);
+    await server.write("promote", "");
+    process.kill(pid, "SIGUSR1");
+    await poll(
+      async () => (await server.role(signal)) === "primary" || (await server.postmaster()) === null,
+      signal,
+    );
+  });
+}
+
+export async function promote(
+  server: Server,
+  { holdCommits, abandons }: Promote,
+  signal: AbortSignal,
+): Promise<string> {
   await server.requireDatabase();
-  if (!holdCommits) await refuseIfReplaced(server, signal);
   const { sql } = server;
   const settings = { ...DETACHED, ...(holdCommits ? { synchronous_standby_names: HOLD } : {}) };
+  const abandoned = await lastTimeline(server, abandons);
+  if (abandoned > 0) await prepareFork(server, abandoned, settings, signal);
   // A former primary that was started read-only may never accept connections.
-  if (
+  else if (
     (await server.role(signal)) === null &&
     (await server.isStartingReadOnly()) &&
     (await server.wasPrimary())
@@ -77,6 +119,7 @@ export async function promote(server: Server, holdCommits: boolean, signal: Abor
   const keepLog = (): Promise<void> => createSlots(sql, server.others, signal).catch(() => {});
   if (
     role !== "primary" &&
+    abandoned === 0 &&
     (await server.wasPrimary()) &&
     (role === null ||
       ((await sql.run("SHOW primary_conninfo", signal)) === "" &&
@@ -95,6 +138,7 @@ export async function promote(server: Server, holdCommits: boolean, signal: Abor
     const wasHeld = (await sql.run(NAMES, signal)) === HOLD;
     await server.apply(settings, signal);
     if (holdCommits && !wasHeld) await proveWait(server, signal);
+    await reserveTimelines(server, abandoned, signal);
     await Promise.all([server.write(SIGNAL, PROMOTING), keepLog()]);
     await sql.run("SELECT pg_promote(false) WHERE pg_is_in_recovery()", signal);
     await poll(() => server.wake(signal).then(() => sql.holds("NOT pg_is_in_recovery()", signal)), signal);
@@ -197,8 +241,10 @@ export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<
       const end = await log.end();
       if (end === null) throw new Error("the end of the log cannot be read here");
       const hasAll = await poll(() => standby.holds(`${RECEIVED} >= ${end}`, signal), signal, CATCH_UP_MS);
-      if (!hasAll || (!isWritable && (await log.matches(standby, log.history, end)) === false))
-        throw new Error("it lacks the end of the log");
+      // Only a standby that was seen streaming is known to have this log, and not another of the same length.
+      const isSame = hasAll && (isWritable || (await log.matches(standby, log.history, end)));
+      if (isSame === null) throw new Error("its log cannot be compared, because it lacks the last segment");
+      if (!isSame) throw new Error("it lacks the end of the log");
     } catch (error) {
       throw new DatabaseError(
         `PostgreSQL was stopped, but site ${to} did not confirm every write: ${(error as Error).message}`,

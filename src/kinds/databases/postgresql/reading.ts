@@ -1,16 +1,23 @@
 /** Reads the server's role and positions, on a connection of its own. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
+import type { DataHistory } from "../../../core/model/data-history.js";
+import { withDeadline } from "../../../io/deadline.js";
 import { silent } from "../driver.js";
+import { FLUSHED_WHOLE, historyUpTo, IS_IDLE, TIMELINE } from "./history.js";
 import { isRunning, readPidFile } from "./processes.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { HOLD, IS_DURABLE, slotOf, standbyNames } from "./settings.js";
 
+export { TIMELINE };
+
 /** SQL. After a restart, the first of the two falls back to the start of a segment. */
 export const RECEIVED = "(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0')";
-/** SQL, on a primary. */
-export const TIMELINE = "('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int";
+/** SQL, on a primary. Test writes take a transaction id, but change no row. */
+const ACTIVITY = `CASE WHEN current_setting('track_counts')::bool
+  THEN (SELECT sum(tup_inserted + tup_updated + tup_deleted) FROM pg_stat_database)::text
+  ELSE pg_current_snapshot()::text END`;
 /** SQL: the standbys that stream. A diverged one does so for instants, but has replayed more than it was sent. */
 export const STREAMS = "pg_stat_replication WHERE state = 'streaming' AND replay_lsn <= sent_lsn";
 
@@ -34,6 +41,8 @@ export const followsSql = (
 interface Primary {
   readonly timeline: number;
   readonly position: number;
+  readonly whole: number | null;
+  readonly activity: string;
   readonly streams: Readonly<Record<string, number>> | null;
   readonly names: string;
   readonly durable: boolean;
@@ -54,13 +63,13 @@ const query = (server: Server): string => `SELECT pg_is_in_recovery() AS standby
 \\if :standby
 SELECT json_build_object('timeline', ${newest("[0-9A-F]{16}")},
   'replayed', pg_last_wal_replay_lsn() - '0/0', 'position', ${RECEIVED},
-  'idle', EXISTS (SELECT FROM pg_stat_activity WHERE wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval')),
+  'idle', ${IS_IDLE},
   'paused', pg_is_in_recovery() AND pg_is_wal_replay_paused(),
   'upstream', CASE WHEN ${followsSql(server)} THEN current_setting('primary_conninfo') END);
 \\else
 SELECT json_build_object('timeline', ${TIMELINE},
   'streams', (SELECT json_object_agg(${server.streamName}, flush_lsn - '0/0') FROM ${STREAMS}),
-  'position', pg_current_wal_flush_lsn() - '0/0',
+  'position', pg_current_wal_flush_lsn() - '0/0', 'whole', ${FLUSHED_WHOLE}, 'activity', ${ACTIVITY},
   'names', current_setting('synchronous_standby_names'), 'durable', ${IS_DURABLE},
   'served', EXISTS (SELECT FROM pg_stat_replication WHERE sync_priority > 0),
   'retained', (SELECT greatest(0, max(pg_current_wal_lsn() - restart_lsn)) FROM pg_replication_slots WHERE slot_name ~ '^pointsman_'));
@@ -72,12 +81,15 @@ const PAUSED =
   "replay is paused: if its log asks for a higher setting, such as max_connections, raise that and restart; otherwise run SELECT pg_wal_replay_resume()";
 /** The speed of replay until it has been measured. Unit: bytes per ms. */
 const ASSUMED_SPEED = 32_000;
+/** After a switch of segments the history takes longer to find, and a later reading has it. */
+const HISTORY_MS = 300;
 
 export class Reader {
   readonly session: Session;
   readonly #server: Server;
   /** The reading since which replay has been behind. */
   #behind: (Standby & { readonly atMs: number }) | null = null;
+  #measured: { readonly end: number; readonly history: Promise<DataHistory | undefined> } | null = null;
 
   constructor(server: Server) {
     this.#server = server;
@@ -99,7 +111,13 @@ export class Reader {
     if (row instanceof Error) return wasOpen ? this.read(isJobRunning) : this.#withoutAnswer(row.message);
     // Jobs get their connection before they need it: by then the server may be full.
     if (!wasOpen && !isJobRunning) void server.role(new AbortController().signal);
-    if ("names" in row) return this.#primary(row);
+    if (!wasOpen) this.#measured = null;
+    if ("names" in row)
+      return {
+        ...this.#primary(row),
+        activity: row.activity,
+        ...(await this.#history(row.whole, row.timeline)),
+      };
     if (!isJobRunning && (await server.isPromoting()))
       return silent("unknown", "PostgreSQL is being promoted");
     const following = server.followed(row.upstream ?? "");
@@ -107,10 +125,21 @@ export class Reader {
       role: "standby",
       timeline: `${row.timeline}`,
       position: row.position,
+      ...(await this.#history(row.replayed)),
       applyMs: Math.round(Math.min(this.#applyMs(row), 86_400_000)),
       ...(following === undefined ? {} : { following }),
       ...(row.paused ? { problem: PAUSED } : {}),
     };
+  }
+
+  async #history(end: number | null, timeline?: number): Promise<Pick<DataFacts, "history">> {
+    if (end === null) return {};
+    if (this.#measured?.end !== end)
+      this.#measured = { end, history: historyUpTo(this.#server, end, timeline) };
+    const history = await withDeadline(this.#measured.history, HISTORY_MS, undefined).catch(() => {
+      this.#measured = null;
+    });
+    return history ? { history } : {};
   }
 
   #primary({ timeline, position, streams, names, durable, served, retained }: Primary): DataFacts {

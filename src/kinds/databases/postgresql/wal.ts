@@ -4,8 +4,10 @@
  * Equal timelines prove nothing: two promotions can take the same number at the same position, and a copy can be
  * started as a primary without any. So the bytes before the supposed fork are compared too.
  */
-import { stat } from "node:fs/promises";
+import { constants } from "node:fs";
+import { open, stat } from "node:fs/promises";
 import { list } from "../directory.js";
+import { DatabaseError } from "../error.js";
 import type { Installation } from "./installation.js";
 import type { Session } from "./session.js";
 
@@ -14,6 +16,24 @@ export interface Span {
   readonly timeline: number;
   readonly begin: number;
   readonly end: number;
+}
+
+/** A stretch of the log, and its last whole record. */
+interface Scan {
+  readonly commits: number;
+  readonly begin: number;
+  /** Without padding and page headers. */
+  readonly end: number;
+  readonly isSwitch: boolean;
+}
+
+export const PAGE_BYTES = 8192;
+const PAGE_HEADER_BYTES = 24;
+const SEGMENT_HEADER_BYTES = 40;
+const CHECKPOINT_BYTES = 114;
+
+function aligned(bytes: number): number {
+  return Math.ceil(bytes / 8) * 8;
 }
 
 /** Prints the number of commits, and the position and length of the last record. */
@@ -71,11 +91,15 @@ export class Log {
     this.#signal = signal;
   }
 
-  static async open(files: Installation, signal: AbortSignal): Promise<Log> {
-    const segments = (await list(files.path("pg_wal"))).filter((name) => /^[0-9A-F]{24}$/.test(name));
-    const last = segments.at(-1);
+  /** `written`: the timeline of a running primary. */
+  static async open(files: Installation, signal: AbortSignal, written?: number): Promise<Log> {
+    const names = await list(files.path("pg_wal"));
+    const segments = names.filter((name) => /^[0-9A-F]{24}$/.test(name));
+    // An interrupted promotion can leave a segment of a timeline that never began.
+    const begun = new Set([`${hex(1)}.history`, ...names]);
+    const last = segments.findLast((name) => begun.has(`${name.slice(0, 8)}.history`)) ?? segments.at(-1);
     // pg_control learns of a new timeline only at the next checkpoint.
-    const timeline = Number.parseInt(last?.slice(0, 8) ?? "1", 16);
+    const timeline = written ?? Number.parseInt(last?.slice(0, 8) ?? "1", 16);
     const size = last === undefined ? 0 : (await stat(files.path("pg_wal", last))).size;
     return new Log(
       files,
@@ -108,10 +132,7 @@ export class Log {
   }
 
   /** Reads one timeline until its end or a gap. Null: there is no record. */
-  async #scan(
-    { timeline, begin, end }: Span,
-    position: number,
-  ): Promise<{ commits: number; end: number } | null> {
+  async #scan({ timeline, begin, end }: Span, position: number): Promise<Scan | null> {
     const from = Math.max(begin, position);
     // Without a limit, pg_waldump waits five seconds for a missing segment.
     let limit = this.#start(from);
@@ -140,17 +161,77 @@ export class Log {
       { signal: this.#signal },
     );
     const [, commits, length, lsn] = /^(\d+) .*?\d+\/ *(\d+),.*?lsn: (\w+\/\w+)/.exec(text) ?? [];
-    return lsn === undefined ? null : { commits: Number(commits), end: parseLsn(lsn) + Number(length) };
+    if (lsn === undefined) return null;
+    const last = parseLsn(lsn);
+    return {
+      commits: Number(commits),
+      begin: last,
+      end: last + Number(length),
+      isSwitch: text.includes("desc: SWITCH"),
+    };
   }
 
   /** The end of the last whole record, without padding and page headers. Null: the log is missing. */
   async end(): Promise<number | null> {
+    return (await this.#tail())?.end ?? null;
+  }
+
+  async #tail(): Promise<Scan | null> {
     const { checkpoint } = await this.#files.control();
     for (const span of this.history.toReversed()) {
       const found = await this.#scan(span, checkpoint);
-      if (found !== null) return found.end;
+      if (found !== null) return found;
     }
     return null;
+  }
+
+  /** The position that the server would report once it had replayed all of this log. */
+  async endOfRecovery(): Promise<number> {
+    const last = await this.#tail();
+    // A running server may have recycled what was being read.
+    if (last === null || last.begin < (await this.#files.control()).checkpoint)
+      throw new DatabaseError(
+        `the log since the last checkpoint cannot be read in ${this.#files.path("pg_wal")}`,
+      );
+    let end = aligned(last.end);
+    for (let page = last.begin - (last.begin % PAGE_BYTES) + PAGE_BYTES; page < end; page += PAGE_BYTES)
+      end += page === this.#start(page) ? SEGMENT_HEADER_BYTES : PAGE_HEADER_BYTES;
+    return last.isSwitch ? this.#start(end - 1) + this.segmentBytes : end;
+  }
+
+  /**
+   * Steps back from the end of a record over shutdown checkpoints and switches of segments. Otherwise an old copy would
+   * catch up by being restarted: Patroni's crash recovery alone adds a segment. Not exact: the log before is missing.
+   */
+  async beforeShutdowns(position: number): Promise<{ position: number; isExact: boolean }> {
+    const span = this.history.findLast(({ begin }) => begin <= position);
+    if (span === undefined || span.begin === position) return { position, isExact: true };
+    if (position === this.#start(position)) {
+      const last = await this.#scan({ ...span, end: position }, position - this.segmentBytes);
+      return last === null ? { position, isExact: false } : this.beforeShutdowns(last.begin);
+    }
+    const offset = position % this.segmentBytes;
+    if (offset === SEGMENT_HEADER_BYTES) return this.beforeShutdowns(position - offset);
+    const length = aligned(CHECKPOINT_BYTES);
+    if (offset < length) return { position, isExact: true };
+    const name = [this.#name(span.timeline, position), this.segment(this.history, position)].find((one) =>
+      this.#segments.has(one),
+    );
+    if (name === undefined) return { position, isExact: false };
+    const file = await open(
+      this.#files.path("pg_wal", name),
+      constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
+    );
+    const { buffer } = await file.read(Buffer.alloc(20), 0, 20, offset - length).finally(() => file.close());
+    // A record's header has its length, transaction, predecessor and type.
+    const previous = Number(buffer.readBigUInt64LE(8));
+    const isShutdown =
+      Number(buffer.readBigUInt64LE(0)) === CHECKPOINT_BYTES &&
+      buffer.readUInt32LE(16) === 0 &&
+      previous > 0 &&
+      previous < position - length;
+    if (!isShutdown) return { position, isExact: true };
+    return this.beforeShutdowns(offset - length === SEGMENT_HEADER_BYTES ? previous : position - length);
   }
 
   /** Null: some of that log is missing. */

@@ -1,0 +1,113 @@
+/**
+ * Measures what a server contains. A branch is a timeline, and its length counts only whole records: crash recovery
+ * drops the part of one that was flushed or sent.
+ */
+import { BRANCHES_MAX, type Branch, type DataHistory } from "../../../core/model/data-history.js";
+import { DatabaseError } from "../error.js";
+import { poll } from "../poll.js";
+import type { Server } from "./server.js";
+import { formatLsn, historyFile, Log, PAGE_BYTES } from "./wal.js";
+
+/** SQL, on a primary. */
+export const TIMELINE = "('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int";
+/** SQL, on a primary. A flush can only end within a record at the end of a page; this is null if it may have. */
+export const FLUSHED_WHOLE: string = `(SELECT f - '0/0' FROM pg_current_wal_flush_lsn() f WHERE (f - '0/0') % ${PAGE_BYTES} > 0
+  OR pg_current_wal_insert_lsn() - f = CASE (f - '0/0') % pg_size_bytes(current_setting('wal_segment_size')) WHEN 0 THEN 40 ELSE 24 END)`;
+/** SQL: a standby has replayed all the log that it has. */
+export const IS_IDLE =
+  "EXISTS (SELECT FROM pg_stat_activity WHERE wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval'))";
+/** SQL: replay may end before the log does. */
+const HAS_TARGET =
+  "EXISTS (SELECT FROM pg_settings WHERE name ~ '^recovery_target(_lsn|_name|_time|_xid)?$' AND setting <> '')";
+/** After this long, reading the log is likely to be quicker than waiting for its replay. */
+const REPLAY_MS = 1000;
+const ABANDONED = "# This timeline was abandoned for a restore.\n";
+
+/** `end`: that of the last whole record. `written`: the same without what only restarts have added. */
+async function historyOf(server: Server, log: Log, end: number, written: number): Promise<DataHistory> {
+  const { system } = await server.control();
+  const branches = log.history
+    .filter(({ begin }) => begin <= end)
+    .map((span) => ({
+      id: `${system}:${span.timeline}:${formatLsn(span.begin)}`,
+      length: Math.max(0, (span.end <= end ? span.end : written) - span.begin),
+    }));
+  return { branches: branches.slice(-BRANCHES_MAX) };
+}
+
+/** For a reading, which must never overstate. `timeline`: that of a primary. Undefined: unknown. */
+export async function historyUpTo(
+  server: Server,
+  end: number,
+  timeline?: number,
+): Promise<DataHistory | undefined> {
+  const log = await Log.open(server, AbortSignal.timeout(60_000), timeline);
+  const { position, isExact } = await log.beforeShutdowns(end);
+  return isExact ? historyOf(server, log, end, position) : undefined;
+}
+
+export async function inspect(server: Server, signal: AbortSignal): Promise<DataHistory> {
+  await server.requireDatabase();
+  await freeTimelines(server, signal);
+  // A backup's log may still be in the archive, and only its recovery shows where it ends.
+  const isBackup =
+    (await server.text("backup_label")) !== null || (await server.text("recovery.signal")) !== null;
+  if (isBackup) await server.startReadOnly(signal);
+  const role = await server.role(signal);
+  if (isBackup && role === null) throw new DatabaseError("PostgreSQL is still recovering a backup");
+  const { timeline, stored } =
+    role === "primary"
+      ? await server.sql.row<{ timeline: number; stored: number | null }>(
+          `${TIMELINE} AS timeline, ${FLUSHED_WHOLE} AS stored`,
+          signal,
+        )
+      : { timeline: undefined, stored: role === null ? null : await endOfReplay(server, signal) };
+  const log = await Log.open(server, signal, timeline);
+  const end = stored ?? (await log.endOfRecovery());
+  return historyOf(server, log, end, (await log.beforeShutdowns(end)).position);
+}
+
+/** Null: a promotion would first replay the rest of the log. */
+async function endOfReplay({ sql }: Server, signal: AbortSignal): Promise<number | null> {
+  const hasTarget = await sql.holds(HAS_TARGET, signal);
+  const hasEnded = `${IS_IDLE} OR (${hasTarget} AND pg_get_wal_replay_pause_state() = 'paused')`;
+  if (await poll(() => sql.holds(hasEnded, signal), signal, REPLAY_MS))
+    return Number(await sql.run("SELECT pg_last_wal_replay_lsn() - '0/0'", signal));
+  if (hasTarget) throw new DatabaseError("PostgreSQL has not reached its recovery target yet");
+  return null;
+}
+
+/** The highest timeline of this database among the branches; 0: none. */
+export async function lastTimeline(server: Server, branches: readonly Branch[] = []): Promise<number> {
+  if (branches.length === 0) return 0;
+  const { system } = await server.control();
+  return Math.max(...branches.map(({ id }) => (id.startsWith(`${system}:`) ? Number(id.split(":")[1]) : 0)));
+}
+
+/** Stops a primary that a standby on an abandoned timeline could follow, so that a promotion begins a new one. */
+export async function leaveTimelines(server: Server, last: number, signal: AbortSignal): Promise<void> {
+  if (last === 0 || (await server.role(signal)) !== "primary") return;
+  if (await server.sql.holds(`${TIMELINE} <= ${last}`, signal)) await server.stop(0, signal);
+}
+
+/** Makes the running server's promotion skip the numbers up to `last`: it takes the first without a history file. */
+export async function reserveTimelines(server: Server, last: number, signal: AbortSignal): Promise<void> {
+  if (last === 0) return;
+  for (let next = (await Log.open(server, signal)).timeline + 1; next <= last; next++)
+    if ((await server.text(historyFile(next))) === null)
+      await server.shell(
+        "reserving a timeline",
+        'dd of=pg_wal/xlogtemp.0 conv=fsync status=none; mv pg_wal/xlogtemp.0 "$1"; sync pg_wal',
+        [historyFile(next)],
+        { stdinText: ABANDONED },
+      );
+}
+
+/** If that promotion was interrupted, the server would try to follow the last of them, and fail to start. */
+export async function freeTimelines(server: Server, signal: AbortSignal): Promise<void> {
+  const names: string[] = [];
+  let next = (await Log.open(server, signal)).timeline + 1;
+  for (; (await server.text(historyFile(next))) === ABANDONED; next++) names.push(historyFile(next));
+  if (names.length === 0 || (await server.text(historyFile(next))) !== null) return;
+  if ((await server.postmaster()) === null) await server.shell("removing a history file", 'rm "$@"', names);
+}

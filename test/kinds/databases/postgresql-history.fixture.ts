@@ -1,0 +1,17 @@
+/** The two ways in which a driver tells its database's history. */
+import assert from "node:assert/strict";
+import type { Branch } from "../../../src/core/model/data-history.js";
+import type { Database } from "../../../src/kinds/databases/contract.js";
+import { until } from "../../support/until.js";
+
+export function reported({ database }: { database: Database }): Promise<readonly Branch[]> {
+  return until("it reports a history", async () => (await database.read()).history?.branches, {
+    timeoutMs: 30_000,
+  });
+}
+
+export async function inspected({ database }: { database: Database }): Promise<readonly Branch[]> {
+  const { history, message } = await database.run({ kind: "inspect" }, AbortSignal.timeout(60_000));
+  assert.ok(history, message);
+  return history.branches;
+}
