@@ -48,6 +48,7 @@ import { watchReasons } from "./checks/reasons.js";
 import { watchReleases } from "./checks/releases.js";
 import { watchRouteSlots } from "./checks/route-slots.js";
 import { watchServices } from "./checks/services.js";
+import { watchSetAside } from "./checks/set-aside.js";
 import { watchStaleViews } from "./checks/stale-views.js";
 import { watchStates } from "./checks/states.js";
 import { TakeoverCheck } from "./checks/takeover.js";
@@ -274,6 +275,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   const failsafe = new FailsafeCheck(world, hosts);
   const checkServices = watchServices(world, hosts);
   watchData(world, hosts);
+  const checkSetAside = watchSetAside(world, hosts);
   new Orders(world);
   const audit = new Audit(world);
   const notifications = plan.cluster.notify === true ? new Notifications(world, plan.stormMs) : null;
@@ -291,7 +293,10 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   endOutsiders?.();
   if (plan.ending.kind === "readiness")
     playReadiness({ world, clients, hosts, play: storm }, plan.ending.rounds);
-  if (plan.ending.kind === "data") playData({ world, clients, hosts, play: storm });
+  if (plan.ending.kind === "data") {
+    playData({ world, clients, hosts, play: storm });
+    checkSetAside();
+  }
   const isOver = checkLiveness({ world, clients, hosts, play: storm }, plan.ending);
   checkServices();
   if (isOver) notifications?.finish(() => audit.all());

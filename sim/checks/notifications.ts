@@ -6,6 +6,7 @@
  *   was prevented from doing so.
  * - Messages are spaced out, and a flapping cause produces only a few.
  */
+
 import {
   type Digest,
   isCritical,
@@ -18,6 +19,7 @@ import { Violation } from "../violation.js";
 import type { Fate, NotifyEffect } from "../world/receivers.js";
 import type { World } from "../world.js";
 import { Paging, RESOLVED } from "./paging.js";
+import { isFinding } from "./set-aside.js";
 
 const TOLD = "S7 PeopleAreTold";
 const ONCE = "S7 ToldOnce";
@@ -31,6 +33,7 @@ const RECORDS: readonly (readonly [NotifyEvent, (record: AuditRecord) => boolean
   ["switch_begun", ({ kind, message }) => kind === "decision" && !message.startsWith("initial ")],
   ["switch_done", ({ kind, message }) => kind === "plan_done" && !message.startsWith("initial ")],
   ["switch_failed", ({ kind }) => kind === "plan_failed" || kind === "plan_rolled_back"],
+  ["data_set_aside", isFinding],
   ["on_hold", ({ kind }) => kind === "hold"],
   ["resumed", ({ kind }) => kind === "resume"],
   ["proposal", ({ kind, message }) => kind === "proposal" && message.includes(" waits for approval: ")],
@@ -119,7 +122,7 @@ export class Notifications {
     const wanted = records.filter(({ group }) => group === null || groups.length === 0 || group === "shop");
     const counts = RECORDS.map(([event, fits]) => [event, wanted.filter(fits).length] as const);
     return [...counts, ["credentials", 1] as const].flatMap(([event, count]) => {
-      const happened = events.includes(event) ? count : 0;
+      const happened = events.includes(event === "data_set_aside" ? "switch_done" : event) ? count : 0;
       let told = 0;
       for (const { digest } of got) {
         told += digest.omitted[event] ?? 0;

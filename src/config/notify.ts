@@ -30,7 +30,7 @@ const receiverSchema = z
     ...keysOfKinds(channels),
     events: describe(
       oneOrMore(word(ALL_EVENTS)).optional(),
-      "Which [events](reference/events.md#events) the receiver gets. Any critical event, and `witness_lost`, implies `no_leader` and `leader_back`.",
+      "Which [events](reference/events.md#events) the receiver gets. Any critical event, and `witness_lost`, implies `no_leader` and `leader_back`; `switch_done` and `switch_failed` imply `data_set_aside`.",
       { defaultText: "all; for `pagerduty` and `opsgenie`, only critical events" },
     ),
     groups: describe(

@@ -1,7 +1,20 @@
 /** A group's databases as text, for `status` and the dashboard. Pure. */
 import type { DataReport, GroupReport } from "../core/model/admin.js";
-import { DATA_TARGET, type DataFacts, REJOIN_WAITS, type SiteData } from "../core/model/data.js";
-import { describeDiverged, describeLoss, formatBytes } from "../core/model/data-text.js";
+import {
+  DATA_TARGET,
+  type DataFacts,
+  type DataLoss,
+  mayHaveLost,
+  REJOIN_WAITS,
+  type SiteData,
+} from "../core/model/data.js";
+import {
+  describeChoices,
+  describeDiverged,
+  describeLoss,
+  formatBytes,
+  formatTransactions,
+} from "../core/model/data-text.js";
 import type { TargetVerdict } from "../core/model/observation.js";
 import type { Obstacle } from "../core/model/readiness.js";
 import type { Paint } from "./terminal.js";
@@ -14,19 +27,26 @@ export interface DataPoint {
   readonly notes: readonly string[];
 }
 
-/** The promise, each site, and the last loss. `shownEpoch`: a plan whose loss is shown elsewhere. */
+/** The promise, each site, and what the last switch may have lost. `shownEpoch`: a plan whose loss is shown elsewhere. */
 export function dataPoints(report: GroupReport, shownEpoch?: number): DataPoint[] {
   const { data } = report;
   if (data === undefined) return [];
-  const { lastLoss, source } = data;
-  const isShown = lastLoss === undefined || lastLoss.epoch === shownEpoch;
-  const losses = isShown ? [] : [`after the switch of epoch ${lastLoss.epoch}, ${describeLoss(lastLoss)}`];
+  // A witness of an older release sends no `lastSwitch`.
+  const { lastLoss, lastSwitch: last = lastLoss, source } = data;
+  const isNews = last !== undefined && last.epoch !== shownEpoch && briefLoss(last) !== null;
+  const losses = isNews ? [`after the switch of epoch ${last.epoch}, ${describeLoss(last)}`] : [];
   const sites = data.sites.toSorted((a, b) => Number(b.site === source) - Number(a.site === source));
   return [
     { ...promiseOf(report, data), notes: [] },
     ...sites.map((one) => ({ site: one.site, ...sitePoint(report, data, one) })),
     ...losses.map((text): DataPoint => ({ tone: "unknown", text, notes: [] })),
   ];
+}
+
+/** For a headline; null: nothing suggests a loss. */
+export function briefLoss(loss: DataLoss | undefined): string | null {
+  if (loss?.setAside !== undefined) return `${formatTransactions(loss.setAside)} left behind`;
+  return mayHaveLost(loss) ? "data may be lost" : null;
 }
 
 export function dataLines(report: GroupReport, paint: Paint, shownEpoch?: number): string[] {
@@ -138,7 +158,7 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
     return {
       tone: "care",
       text: `${site}: not following; only this site has ${describeDiverged(diverged)}`,
-      notes: [`waits for you: pointsman rejoin ${report.group.id} --site ${site} --discard`],
+      notes: [`waits for you: ${describeChoices(report.group.id, site)}`],
     };
   const notes = [
     ...(rejoinFailure === undefined ? [] : [`the last attempt to rejoin failed: ${rejoinFailure}`]),
@@ -162,10 +182,11 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
   const text = formatStandby(data, one, facts);
   if (data.source === null) return point(true, text);
   if (site === data.source) return point(false, unfit ?? "read-only, and has the newest data");
+  const isDetached = facts.following === undefined && isPrimaryRunning(data);
   // Without a leader the verdict is old, and nothing takes over.
-  if (report.ownProbes !== undefined) return point(unfit === null, text);
+  if (report.ownProbes !== undefined) return point(unfit === null && !isDetached, text);
   const { verdict, answer } = fitnessAt(report, site) ?? {};
-  if (verdict === "up") return point(true, `${text}, fit`);
+  if (verdict === "up") return point(!isDetached, `${text}, ${isDetached ? "fit only for now" : "fit"}`);
   return point(false, `${text}, NOT FIT: ${unfit ?? answer ?? "no majority has judged it yet"}`);
 }
 
@@ -174,14 +195,19 @@ function formatPrimary({ timeline, holdsCommits, retainedBytes = 0 }: DataFacts)
   return `primary, ${holdsCommits === true ? "commits are held back" : "writable"}, timeline ${timeline}${kept}`;
 }
 
+function isPrimaryRunning(data: DataReport): boolean {
+  return data.sites.some((one) => one.site === data.source && currentFacts(data, one)?.role === "primary");
+}
+
 function formatStandby(
   data: DataReport,
   { behindBytes }: SiteData,
   { following, applyMs }: DataFacts,
 ): string {
-  const isRead = data.sites.some(
-    (one) => one.site === data.source && currentFacts(data, one)?.role === "primary",
-  );
+  const isRead = isPrimaryRunning(data);
+  // A lag of 0 would only mean that commits are stuck, or that nobody has written yet.
+  if (isRead && following === undefined)
+    return `standby, NOT STREAMING, ${behindBytes ? `${formatBytes(behindBytes)} behind` : "gets no new writes"}`;
   return [
     following === undefined ? "standby, not streaming" : `standby of ${following}`,
     ...(behindBytes === null

@@ -1,9 +1,9 @@
 /** The result of a recent move, with which headlines begin. Pure. */
 
 import type { GroupReport } from "../core/model/admin.js";
-import { mayHaveLost } from "../core/model/data.js";
 import type { Plan } from "../core/model/state.js";
 import { TAKEOVER_REASON } from "../core/model/takeover.js";
+import { briefLoss } from "./data.js";
 import { named, span } from "./words.js";
 
 /** How long a move counts as recent. Unit: ms. */
@@ -34,7 +34,8 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
   const verb = VERBS[plan.kind];
   const isUp = report.sites.some(({ site, verdict }) => site === plan.to && verdict === "up");
   if (verb === undefined || !isUp || plan.from === plan.to) return null;
-  const loss = mayHaveLost(plan.loss) ? " (data may be lost)" : "";
+  const brief = briefLoss(plan.loss);
+  const loss = brief === null ? "" : ` (${brief})`;
   if (plan.kind === "failover" && plan.reason.startsWith(TAKEOVER_REASON))
     return {
       group: id,

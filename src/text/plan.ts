@@ -5,9 +5,9 @@
  * hold. It is printed only once: text that already appears higher on the screen is omitted.
  */
 
-import { mayHaveLost } from "../core/model/data.js";
 import { describeLoss } from "../core/model/data-text.js";
 import type { Plan, StepRecord } from "../core/model/state.js";
+import { briefLoss } from "./data.js";
 import { span } from "./format.js";
 import type { Paint } from "./terminal.js";
 
@@ -29,7 +29,7 @@ export function renderPlan(plan: Plan, nowMs: number, paint: Paint, shown = ""):
   ];
   const { loss } = plan;
   if (loss !== undefined)
-    lines.push(mayHaveLost(loss) ? paint.yellow(describeLoss(loss)) : describeLoss(loss));
+    lines.push(briefLoss(loss) !== null ? paint.yellow(describeLoss(loss)) : describeLoss(loss));
   for (const step of plan.steps) {
     const trouble = stepTrouble(step, above);
     if (trouble !== null) lines.push(paint.red(trouble));

@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import type { ClusterShape } from "../../sim/document.js";
 import { ANYWHERE } from "../../sim/world/network.js";
 import { epoch } from "../../src/core/base/ids.js";
-import { dataLines } from "../../src/text/data.js";
+import { dataLines, shortDataLines } from "../../src/text/data.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { dataFamilies } from "../../src/witness/metrics/data.js";
 import { A, B, decideCommand, withPrimary } from "../core/model/fixture.js";
@@ -56,6 +56,14 @@ for (const sites of [2, 3])
     world.run(25_000);
     const waiting = await printed("status");
     assert.equal(waiting.split("pointsman rejoin shop --site a --discard").length, 2, waiting);
+    for (const text of [waiting, notes(), JSON.stringify(page())]) {
+      assert.match(
+        text,
+        /the old primary had \d+ transactions that the new one lacks, possibly acknowledged/,
+      );
+      assert.match(text, /to keep them, copy them to the primary or go back to this site/);
+    }
+    assert.ok(Number(metric("set_aside_transactions", "a")) > 10);
     assert.match(notes(), /^shop .*--site a --discard.*rejoin_waits\]/m);
     assert.equal(metric("rejoin_waiting", "a"), 1);
     assert.equal((await command("rejoin shop --site a")).exit, 0);
@@ -67,16 +75,20 @@ for (const sites of [2, 3])
     );
     world.run(20_000);
     assert.match(notes(), /is ready for a failover again.*$/);
-    assert.match(await printed("switchover shop --to a --wait"), /no acknowledged write was lost\n$/);
+    assert.match(
+      await printed("switchover shop --to a --wait"),
+      /no acknowledged write was lost: the old primary was drained\n$/,
+    );
     const after = await printed("status");
-    assert.match(after, /after the switch of epoch 2, data may be lost/);
+    assert.doesNotMatch(after, /may be lost/);
+    assert.match(await printed("history shop --moves"), /the old primary had \d+ transactions/);
     assert.doesNotMatch(after, /timeline/);
     // The leader hands over to a witness at another site.
     world.run(3000);
     const [{ data, group }] = JSON.parse(await printed("status --json")).groups;
     assert.deepEqual(
       [data.source, data.lastLoss.epoch, group.plan.loss],
-      ["a", 2, { behindBytes: 0, unseenMs: 0 }],
+      ["a", 2, { behindBytes: 0, unseenMs: 0, basis: "drained" }],
     );
   });
 
@@ -142,6 +154,17 @@ test("a rejoin shows its progress, and why it last failed", async (context) => {
   assert.match(
     dataLines({ ...report, data: { ...data, sites } }, PLAIN).join("\n"),
     /b: rejoining, copying: 1 GB of 8 GB\n.*failed: no space left/,
+  );
+});
+
+test("a standby that does not stream from a running primary does not look up to date", async (context) => {
+  const report = (await withData(context, "none")).report();
+  const data = report.data ?? assert.fail();
+  const facts = { role: "standby", timeline: "1", position: 1 } as const;
+  const sites = data.sites.map((one) => (one.site === "b" ? { ...one, facts, behindBytes: 0 } : one));
+  assert.match(
+    shortDataLines({ ...report, data: { ...data, sites } }, PLAIN).join("\n"),
+    /b: standby, NOT STREAMING, gets no new writes, fit only for now$/,
   );
 });
 

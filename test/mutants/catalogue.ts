@@ -5,6 +5,7 @@ import { COLD_STANDBY } from "./catalogue/cold-standby.js";
 import { CONFIG } from "./catalogue/config.js";
 import { CONFIRMATION } from "./catalogue/confirmation.js";
 import { DATA } from "./catalogue/data.js";
+import { DATA_REPORTS } from "./catalogue/data-reports.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { FAILSAFE } from "./catalogue/failsafe.js";
@@ -49,6 +50,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FAILSAFE,
   ...SERVICES,
   ...DATA,
+  ...DATA_REPORTS,
   ...LIVE_SERVICE,
   ...TAKEOVER,
   ...OUTSIDERS,

@@ -14,7 +14,7 @@ for (const loss of ["none", LOSS] as const)
     scene.settlesAt("b");
     scene.switchover("a");
     scene.settlesAt("a");
-    assert.deepEqual(scene.group()?.plan?.loss, { behindBytes: 0, unseenMs: 0 });
+    assert.deepEqual(scene.group()?.plan?.loss, { behindBytes: 0, unseenMs: 0, basis: "drained" });
   });
 
 scenario("neither an empty second site nor a promotion raises a false alarm", (seed) => {

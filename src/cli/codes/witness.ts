@@ -252,7 +252,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       [
         "rejoin_waits",
         "a former primary has data that the present one lacks, and stays as it is",
-        "save what you need, then run `pointsman rejoin GROUP --site SITE --discard`",
+        "clients may have seen those writes succeed. Copy what you need to the primary, then run `pointsman rejoin GROUP --site SITE --discard`. Or go back to that site, which sets aside the present primary's newer writes instead: hold the group, stop the primary's database server, run `pointsman switchover GROUP --to SITE --primary-down --despite-checks`, and resume",
       ],
       [
         "demote_failed",

@@ -123,6 +123,13 @@ export class DataWatch {
       .flatMap((heard) => (heard.claim === undefined ? [] : { ...heard, facts: heard.claim.facts }));
   }
 
+  /** The readings of the site's servers whose agents are reporting. */
+  currentFactsAt(group: GroupConfig, site: SiteId): readonly Member["facts"][] {
+    return this.managers(group, site)
+      .filter(({ atMonoMs }) => this.around.monoMs - atMonoMs <= this.terms.leaseMs)
+      .map(({ facts }) => facts);
+  }
+
   /** Those of a site's agents whose drain or promotion a plan waits for. */
   awaited(group: GroupConfig, site: SiteId, agents: readonly string[]): readonly string[] {
     const managers = this.managers(group, site);

@@ -426,6 +426,8 @@ export interface DataReport extends DataStatus {
   readonly staleAfterMs: number;
   /** The latest of the group's kept moves that may have lost data. */
   readonly lastLoss?: DataLoss & { readonly epoch: Epoch };
+  /** The latest that moved the data, whatever it lost. */
+  readonly lastSwitch?: DataLoss & { readonly epoch: Epoch };
 }
 
 /** Why a group moves or stays, at this moment. */

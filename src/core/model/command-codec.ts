@@ -22,6 +22,7 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   stale: true,
   decide: true,
   decide_together: true,
+  compared: true,
   agent_faults: true,
   agent_host: true,
   retire: true,

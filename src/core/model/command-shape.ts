@@ -10,7 +10,7 @@ import { REFUSAL_CODE_LIST } from "./code.js";
 import type { Command, DecideCommand, Envelope } from "./command.js";
 import type { ConfigChange } from "./config-change.js";
 import { config, witness } from "./config-shape.js";
-import type { DataLoss } from "./data.js";
+import type { DataLoss, Diverged } from "./data.js";
 import type { Floor, PanelMember } from "./failsafe.js";
 import type { CredentialWarning } from "./notify.js";
 import type { Evidence, Observation } from "./observation.js";
@@ -77,7 +77,7 @@ export const planKind = oneOf(["initial", "failover", "failback", "switchover", 
 export const floor = shape<Floor>({ epoch: count, index: count });
 export const panelMembers = list(shape<PanelMember>({ agent: text, token: count, address: optional(text) }));
 
-export const dataLoss = shape<DataLoss>({ behindBytes: orNull(count), unseenMs: orNull(amount) });
+export const lossEstimate = { behindBytes: orNull(count), unseenMs: orNull(amount) };
 
 const decide = {
   group: text,
@@ -169,7 +169,14 @@ const command = union<Command>(
       group: text,
       epoch: count,
       site: text,
-      loss: since(11, optional(dataLoss)),
+      loss: since(11, optional(shape<Pick<DataLoss, keyof typeof lossEstimate>>(lossEstimate))),
+    },
+    compared: {
+      group: text,
+      site: text,
+      diverged: optional(
+        shape<Diverged>({ id: text, transactions: orNull(count), keptIn: text, isWaiting: flag }),
+      ),
     },
     close: {
       group: text,
@@ -250,6 +257,7 @@ const command = union<Command>(
     agent_faults: 12,
     agent_host: 12,
     retire: 12,
+    compared: 13,
   },
 );
 

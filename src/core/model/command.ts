@@ -19,6 +19,7 @@ import type { MemberCommand } from "./members.js";
 import type { NotifyCommand } from "./notify.js";
 import type { Observation } from "./observation.js";
 import type { Preflight } from "./readiness.js";
+import type { ComparedCommand } from "./set-aside.js";
 import type { PlanKind, SessionKey, StepKey, StepName, StepOutcome } from "./state.js";
 
 /**
@@ -52,6 +53,7 @@ export type Command =
   | NotifyCommand
   | FailsafeCommand
   | DataCommand
+  | ComparedCommand
   | AgentCommand
   | ConfigAdopt
   /** The leader's configuration, or one that a person applied, replaces an older version. */
@@ -141,7 +143,7 @@ export type Command =
       readonly group: string;
       readonly epoch: Epoch;
       readonly site: SiteId;
-      readonly loss?: DataLoss;
+      readonly loss?: Pick<DataLoss, "behindBytes" | "unseenMs">;
     }
   | {
       readonly kind: "close";
@@ -228,6 +230,7 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "panel_end",
   "agent_faults",
   "retire",
+  "compared",
   "grant",
   "close",
   "hold",

@@ -1,5 +1,5 @@
 /** Amounts of data, and of its loss, in words. */
-import type { DataLoss, Diverged } from "./data.js";
+import { type DataLoss, type Diverged, mayHaveLost } from "./data.js";
 
 /** Each is 1,024 of the one before, as in the settings of databases. */
 export const BYTE_UNITS = ["B", "kB", "MB", "GB", "TB"] as const;
@@ -12,9 +12,25 @@ export function formatBytes(bytes: number): string {
   return `${Math.round((10 * bytes) / 1024 ** power) / 10} ${BYTE_UNITS[power]}`;
 }
 
-/** The history stores this text, so it is state: do not reword it. */
-export function describeLoss({ behindBytes, unseenMs }: DataLoss): string {
-  if (behindBytes === 0 && unseenMs === 0) return "no acknowledged write was lost";
+const UNLESS = "unless a session turned synchronous commit off";
+const BASES: Readonly<Record<string, string>> = {
+  drained: ": the old primary was drained",
+  synced: `, ${UNLESS}: commits waited for the new site`,
+};
+
+/** The history stores this text and its parts, so they are state: do not reword them. */
+export function describeLoss(loss: DataLoss): string {
+  const { basis, setAside } = loss;
+  if (setAside === undefined) return describeEstimate(loss);
+  const found = `the old primary had ${formatTransactions(setAside)} that the new one lacks`;
+  if (basis === "synced" && setAside.transactions !== null)
+    return `${found}, probably never acknowledged, ${UNLESS}`;
+  // The estimate stands, because the old primary may itself have lost the end of its log.
+  return `${found}, possibly acknowledged${mayHaveLost(loss) ? `; ${describeEstimate(loss)}` : ""}`;
+}
+
+function describeEstimate({ behindBytes, unseenMs, basis }: DataLoss): string {
+  if (behindBytes === 0 && unseenMs === 0) return `no acknowledged write was lost${BASES[basis ?? ""] ?? ""}`;
   if (behindBytes === null || unseenMs === null) return "an unknown amount of data may be lost";
   return `data may be lost: the last known lag was ${formatBytes(behindBytes)}, and up to ${Math.ceil(unseenMs / 100) / 10} s of later writes were not seen`;
 }
@@ -24,14 +40,23 @@ export function lossClause({ loss }: { readonly loss?: DataLoss }): string {
   return loss === undefined ? "" : `; ${describeLoss(loss)}`;
 }
 
-export function describeDiverged({ transactions, keptIn }: Diverged): string {
-  return `${transactions ?? "uncounted"} transaction${transactions === 1 ? "" : "s"} (kept in ${keptIn})`;
+export function formatTransactions({ transactions }: Pick<Diverged, "transactions">): string {
+  return `${transactions ?? "uncounted"} transaction${transactions === 1 ? "" : "s"}`;
 }
 
-/** Why a rejoin is waiting, with the command that lets it continue. */
+export function describeDiverged(diverged: Diverged): string {
+  return `${formatTransactions(diverged)} (kept in ${diverged.keptIn})`;
+}
+
+/** What an operator can do about the writes that a rejoin is waiting for. */
+export function describeChoices(group: string, site: string): string {
+  return `to keep them, copy them to the primary or go back to this site (see \`pointsman codes rejoin_waits\`); to continue without them, run \`pointsman rejoin ${group} --site ${site} --discard\``;
+}
+
+/** Why a rejoin is waiting, and the ways out. The path comes last, because a long text is cut. */
 export function describeWaiting({ transactions, keptIn }: Diverged, group: string, site: string): string {
-  const what = transactions === null ? "data that cannot be counted" : `${transactions} transactions`;
-  return `only this site has ${what}; to continue without them, run \`pointsman rejoin ${group} --site ${site} --discard\` (they are kept in ${keptIn})`;
+  const what = transactions === null ? "writes that cannot be counted" : `${transactions} transactions`;
+  return `only this site has ${what}, possibly acknowledged: ${describeChoices(group, site)} (they are kept in ${keptIn})`;
 }
 
 export function describeNoSync(why: string): string {

@@ -182,6 +182,10 @@ export interface DataLoss {
   readonly behindBytes: number | null;
   /** For how long the source may have gone on writing after that reading. */
   readonly unseenMs: number | null;
+  /** Why both are 0: the old primary was drained, or its commits waited for the new site. */
+  readonly basis?: "drained" | "synced";
+  /** What the old primary's rejoin has since found only there. */
+  readonly setAside?: Pick<Diverged, "transactions">;
 }
 
 /** A group's data as one witness sees it, for people. */

@@ -6,10 +6,10 @@
  * limits change only with the log version.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
-import { dataLoss, planKind, wallMs as wallTime } from "./command-shape.js";
+import { lossEstimate, planKind, wallMs as wallTime } from "./command-shape.js";
 import type { DataLoss } from "./data.js";
 import { logVersionOf } from "./log-version.js";
-import { count, flag, integer, list, oneOf, optional, orNull, text, tuple } from "./shape.js";
+import { count, flag, integer, list, oneOf, optional, orNull, shape, text, tuple } from "./shape.js";
 import type { GroupState, Plan, PlanKind, State, StepRecord } from "./state.js";
 import { STEP_ORDER } from "./step.js";
 
@@ -107,6 +107,12 @@ type MoveRow = readonly [
 ];
 
 const stepRow = tuple<StepRow>([count, count, count, orNull(integer), orNull(integer), optional(text)]);
+
+const dataLoss = shape<DataLoss>({
+  ...lossEstimate,
+  basis: optional(oneOf(["drained", "synced"])),
+  setAside: optional(shape<NonNullable<DataLoss["setAside"]>>({ transactions: orNull(count) })),
+});
 
 const moveRow = tuple<MoveRow>([
   count,

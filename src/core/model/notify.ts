@@ -21,11 +21,10 @@ export const PAGING_VERSION = 11;
 
 export type Severity = "critical" | "warning" | "info";
 
-/** The events that go through the log, most severe first. This is also the stored default of a receiver's `events`. */
-export const NOTIFY_EVENTS = [
-  "switch_failed",
-  "switch_blocked",
-  "proposal",
+/** The stored default of a pager's `events`. A pager that has all of them also gets failovers. */
+export const PAGER_EVENTS = ["switch_failed", "switch_blocked", "proposal"] as const;
+
+const ROUTINE_EVENTS = [
   "on_hold",
   "not_ready",
   "witness_lost",
@@ -37,8 +36,19 @@ export const NOTIFY_EVENTS = [
   "witness_back",
 ] as const;
 
+/** The stored default of a receiver's `events`, which implies all others. */
+export const NOTIFY_EVENTS = [...PAGER_EVENTS, ...ROUTINE_EVENTS] as const;
+
 /** The events that a receiver can ask for, most severe first. */
-export const ALL_EVENTS = ["not_served", "no_leader", ...NOTIFY_EVENTS, "served", "leader_back"] as const;
+export const ALL_EVENTS = [
+  "not_served",
+  "no_leader",
+  ...PAGER_EVENTS,
+  "data_set_aside",
+  ...ROUTINE_EVENTS,
+  "served",
+  "leader_back",
+] as const;
 export type NotifyEvent = (typeof ALL_EVENTS)[number];
 
 /** The events that end a condition, each with the event that reports it. */
@@ -49,9 +59,6 @@ export const RECOVERIES: Readonly<Partial<Record<NotifyEvent, NotifyEvent>>> = {
   served: "not_served",
   leader_back: "no_leader",
 };
-
-/** The stored default of a pager's `events`. A pager that has all of them also gets failovers. */
-export const PAGER_EVENTS: readonly NotifyEvent[] = ["switch_failed", "switch_blocked", "proposal"];
 
 export type Channel = Notifiers[keyof Notifiers];
 
@@ -85,7 +92,7 @@ export interface ReceiverConfig {
 /** One event, or several of the same kind and subject. */
 export interface Notice {
   readonly event: NotifyEvent;
-  /** A group, a witness, or the name of a certificate or token. */
+  /** A group, a group's site, a witness, or the name of a certificate or token. */
   readonly subject: string;
   readonly group: string | null;
   /** Of the latest event, as is `switch`. */

@@ -22,6 +22,7 @@ import type { Notifications } from "./notify.js";
 import type { Evidence, Opinion } from "./observation.js";
 import type { RecordedPreflight } from "./readiness.js";
 import type { OutdatedRecords } from "./records.js";
+import type { FormerSource, ToldFinding } from "./set-aside.js";
 import type { StepName } from "./step.js";
 import type { GroupTakeover, Takeover } from "./takeover.js";
 
@@ -208,6 +209,9 @@ export interface GroupState {
   readonly source?: DataSource;
   /** At most one for each site. Absent: none. */
   readonly rejoins?: readonly RejoinRequest[];
+  readonly formerSources?: readonly FormerSource[];
+  /** The latest of each site. */
+  readonly toldFindings?: readonly ToldFinding[];
   /** The worst first. Absent: none. */
   readonly agentFaults?: readonly AgentFault[];
 }

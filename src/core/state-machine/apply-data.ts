@@ -1,10 +1,12 @@
 /** `synced` and `rejoin`: where a group's data is, and what an operator allows a rejoin to discard. */
+
 import type { GroupConfig } from "../model/config.js";
 import { findGroup } from "../model/config.js";
 import { type DataCommand, hasAllWrites, type SyncRequest } from "../model/data.js";
 import { isGranted, lookup, runningPlan } from "../model/group.js";
 import type { GroupState, State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { withSourceReplaced } from "./loss-claims.js";
 
 /** Why the holder's request cannot be applied now; null if it can. */
 export function syncRefusal(group: GroupState, { epoch, after, synced }: SyncRequest): string | null {
@@ -52,7 +54,7 @@ function synced(state: State, group: GroupState, request: SyncRequest): Change {
   };
   // Consent to discard was given in favour of the source of that time.
   const { rejoins: _, ...withoutConsent } = group;
-  if (before === undefined) return withGroup(state, { ...withoutConsent, source });
+  if (before === undefined) return withGroup(state, { ...withSourceReplaced(state, withoutConsent), source });
   const sites = source.synced.join(", ");
   const message = `commits of ${group.id} at ${site} ${sites === "" ? "no longer wait for any other site" : `wait for ${sites}`}`;
   return withGroup(
@@ -68,6 +70,6 @@ function noteOn({ id }: GroupState, message: string): AuditEvent {
 
 /** Without `data`, nothing keeps the record true. `config`: undefined if the group was removed. */
 export function withDataOf(config: GroupConfig | undefined, group: GroupState): GroupState {
-  const { source: _, rejoins: _rejoins, ...rest } = group;
+  const { source: _, rejoins: _rejoins, formerSources: _former, ...rest } = group;
   return config?.data === undefined ? rest : group;
 }

@@ -53,6 +53,7 @@ import { heldUntilResumed } from "./apply-hold.js";
 import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withFailedService, withoutFailedService } from "./failed-services.js";
+import { withBasis } from "./loss-claims.js";
 import { withMove } from "./moves.js";
 import { withTakeoverEnded } from "./takeover.js";
 
@@ -306,7 +307,7 @@ export function grant(state: State, stamp: Stamp, command: Of<"grant">): Change 
   }
   if (plan.aborted !== null) return refused(`${title(plan)} is being stopped by ${plan.aborted.by}`);
   const { ticket } = group;
-  const { loss } = command;
+  const loss = command.loss && withBasis(state, group, plan, command.loss);
   // A leased ticket stays with its site through a plan that gives it back to that same site.
   const stays = isLeased(ticket) && ticket.site === plan.to;
   if (ticket.status === "held" && !stays)

@@ -33,6 +33,7 @@ import { upgrade } from "./apply-upgrade.js";
 import { observe, stale } from "./apply-view.js";
 import { type Change, refused, type Stamp } from "./change.js";
 import { configAdopt } from "./config-versions.js";
+import { compared } from "./loss-claims.js";
 import { withNotices } from "./notices.js";
 import { freshSessions, outcomeOf, recall, refusedOutcome, remember } from "./sessions.js";
 
@@ -152,6 +153,8 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
     case "synced":
     case "rejoin":
       return changeData(state, stamp, command);
+    case "compared":
+      return compared(state, command);
     case "panel":
       return panel(state, stamp, command);
     case "panel_end":

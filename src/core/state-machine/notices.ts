@@ -155,6 +155,9 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
     const { plan, from, to } = command;
     return [{ event: "proposal", ...told, switch: { kind: plan, from, to, epoch: null } }];
   }
+  // Notices of one subject are merged, and each site's finding has its own text.
+  if (command.kind === "compared")
+    return [{ event: "data_set_aside", ...told, subject: `${group.id}/${command.site}` }];
   if (command.kind === "clients") return [{ event: command.isServed ? "served" : "not_served", ...told }];
   if (command.kind === "readiness") {
     const change: Occurrence = { event: command.code === null ? "ready" : "not_ready", ...told };
@@ -189,6 +192,9 @@ function wants(receiver: ReceiverConfig, occurrence: Occurrence, isPaging: boole
   const { events } = receiver;
   const { event, group } = occurrence;
   if (group !== null && !wantsGroup(receiver, group)) return false;
+  // It corrects what those two have said about a loss.
+  if (event === "data_set_aside" && (events.includes("switch_done") || events.includes("switch_failed")))
+    return true;
   if (isPaging && isPager(receiver)) {
     // Whatever its severity, an incident may wake somebody.
     if (event in RECOVERIES || (occurrence.switch?.drill && !isCritical(occurrence))) return false;

@@ -55,12 +55,16 @@ function groupReport(state: State, input: PolicyInput, { hearing }: Present): Gr
 }
 
 function dataReport({ config, state }: PolicyInput, data: DataStatus): DataReport {
-  const last = [...movesOf(state), state.plan].findLast((move) => mayHaveLost(move?.loss));
+  const losses = [...movesOf(state), state.plan].flatMap((move) =>
+    move?.loss ? { ...move.loss, epoch: move.epoch } : [],
+  );
+  const [lastLoss, lastSwitch] = [losses.findLast(mayHaveLost), losses.at(-1)];
   return {
     ...data,
     source: state.source?.site ?? null,
     staleAfterMs: leaseTerms(config.timings).leaseMs,
-    ...(last?.loss && { lastLoss: { ...last.loss, epoch: last.epoch } }),
+    ...(lastLoss && { lastLoss }),
+    ...(lastSwitch && { lastSwitch }),
   };
 }
 

@@ -52,6 +52,7 @@ import { PowerOff } from "./power-off.js";
 import { PreflightSchedule } from "./preflights.js";
 import { ReadinessNotes } from "./readiness-notes.js";
 import { RecordUpdates } from "./record-updates.js";
+import { proposeCompared } from "./rejoin-findings.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica.js";
 import { ROLES, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
@@ -610,6 +611,7 @@ export class Witness {
         this.agentProcesses.update();
         this.agentFaults.update();
         this.panels.update();
+        proposeCompared(context, this.data);
         this.retirement.update();
         proposeSynced(context, this.data);
         this.powerOff.update(judged);

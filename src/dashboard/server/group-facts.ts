@@ -3,6 +3,7 @@
  */
 
 import type { GroupReport } from "../../core/model/admin.js";
+import { describeChoices } from "../../core/model/data-text.js";
 import { PRIMARY_SILENT } from "../../core/model/failsafe.js";
 import type { PromiseStatus } from "../../core/model/failsafe-status.js";
 import { currentStep, runningPlan } from "../../core/model/group.js";
@@ -299,7 +300,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       status: `the database at ${waiting} waits for your decision`,
       headline: headlineWith(`, and the database at ${waiting} waits for your decision`),
       detail: readiness?.problems.length ? problems : "",
-      advice: `Save what you need of the writes that only site ${waiting} has, then run \`pointsman rejoin ${id} --site ${waiting} --discard\`.`,
+      advice: `Site ${waiting} has writes that the primary lacks, possibly acknowledged: ${describeChoices(id, waiting)}.`,
     };
   if (readiness?.state === "not_ready")
     return {

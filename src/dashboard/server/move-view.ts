@@ -1,11 +1,11 @@
 /** The account of one move: who saw what, what was done, and how long clients were without service. Pure. */
 
 import type { GroupConfig } from "../../core/model/config.js";
-import { mayHaveLost } from "../../core/model/data.js";
 import { describeLoss } from "../../core/model/data-text.js";
 import { type Move, movesOf, outageOf, readMove } from "../../core/model/move.js";
 import type { AuditRecord, GroupState, Plan, StepName } from "../../core/model/state.js";
 import { previewSteps } from "../../core/plan/preview.js";
+import { briefLoss } from "../../text/data.js";
 import { listed, span } from "../../text/format.js";
 import { INTERRUPTING } from "./group-facts.js";
 import { firstFailure, type HealthHistory } from "./health-history.js";
@@ -57,7 +57,7 @@ export function moveLine(move: AnyMove): MoveLine {
     epoch,
     tone: status === "running" ? "move" : status === "done" ? "fine" : "down",
     wallMs: move.startedWallMs,
-    text: `${kind === "initial" ? "start at" : `${kind} ${from === null ? "to" : `from ${from} to`}`} ${to}: ${result}${mayHaveLost(move.loss) ? ", with possible data loss" : ""}`,
+    text: `${kind === "initial" ? "start at" : `${kind} ${from === null ? "to" : `from ${from} to`}`} ${to}: ${result}${briefLoss(move.loss) !== null ? ", with possible data loss" : ""}`,
   };
 }
 

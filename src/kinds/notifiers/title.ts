@@ -70,6 +70,7 @@ function clauseOf({ event, switch: move, cause }: What, who: string, is: string)
     switch_failed: `${kind} FAILED for ${who}`,
     switch_blocked: move === null ? `${who} CANNOT FAIL OVER` : `${who} would have failed over${way}`,
     proposal: `APPROVAL NEEDED for ${kind} of ${who}${way}`,
+    data_set_aside: `${who} had transactions that the primary lacks`,
     on_hold: `${who} ${is} on hold`,
     not_ready: `${who} ${is} not ready to fail over`,
     witness_lost: `witness lost: ${who}`,

@@ -20,10 +20,15 @@ import { word } from "./wire-readiness.js";
 
 const site = branded(siteId, string);
 
-export const dataLoss: MessageCodec<DataLoss> = message<DataLoss>({
+const lossFields = {
   behindBytes: nullable(count),
   unseenMs: nullable(millis),
-});
+  basis: optional(word<NonNullable<DataLoss["basis"]>>()),
+  setAside: optional(message<NonNullable<DataLoss["setAside"]>>({ transactions: nullable(count) })),
+};
+
+export const dataLoss: MessageCodec<DataLoss> = message<DataLoss>(lossFields);
+const switchLoss = message<NonNullable<DataReport["lastLoss"]>>({ epoch: epochCount, ...lossFields });
 
 type Internal =
   | "followers"
@@ -66,11 +71,6 @@ export const dataReport: MessageCodec<DataReport> = message<DataReport>({
     }),
   ),
   staleAfterMs: millis,
-  lastLoss: optional(
-    message<NonNullable<DataReport["lastLoss"]>>({
-      epoch: epochCount,
-      behindBytes: nullable(count),
-      unseenMs: nullable(millis),
-    }),
-  ),
+  lastLoss: optional(switchLoss),
+  lastSwitch: optional(switchLoss),
 });

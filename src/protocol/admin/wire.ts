@@ -210,6 +210,8 @@ const groupState = message<
     GroupState,
     | "source"
     | "rejoins"
+    | "formerSources"
+    | "toldFindings"
     | "agentFaults"
     | "automaticAtMs"
     | "newChecks"

@@ -1,6 +1,6 @@
 /** The metrics of databases. An old report gives no sample, so that a dead standby does not look up to date. */
 import type { GroupReport } from "../../core/model/admin.js";
-import type { DataFacts, DataLoss, SiteData } from "../../core/model/data.js";
+import type { DataFacts, SiteData } from "../../core/model/data.js";
 import type { Family, Sample } from "../../io/metrics-text.js";
 import { currentFacts } from "../../text/data.js";
 
@@ -15,7 +15,7 @@ export function dataFamilies(groups: readonly GroupReport[]): Family[] {
         return value == null ? [] : [{ labels: { group, site: one.site }, value: Number(value) }];
       }),
     );
-  const ofLoss = (field: keyof DataLoss | "epoch", unit = 1): Sample[] =>
+  const ofLoss = (field: "behindBytes" | "unseenMs" | "epoch", unit = 1): Sample[] =>
     all.flatMap(({ group, data }) => {
       const value = data.lastLoss?.[field];
       return value == null ? [] : [{ labels: { group }, value: value / unit }];
@@ -31,6 +31,11 @@ export function dataFamilies(groups: readonly GroupReport[]): Family[] {
       "behind_bytes",
       "How far a standby database is behind the primary's last known position; absent while its agent is silent.",
       bySite(({ behindBytes }, facts) => (facts?.role === "standby" ? behindBytes : null)),
+    ),
+    gauge(
+      "streaming",
+      "1 for a standby database that streams from another site; 0 for one that does not, whatever its lag.",
+      bySite((_, facts) => (facts?.role === "standby" ? facts.following !== undefined : null)),
     ),
     gauge(
       "apply_delay_seconds",
@@ -49,8 +54,13 @@ export function dataFamilies(groups: readonly GroupReport[]): Family[] {
     ),
     gauge(
       "rejoin_waiting",
-      "1 while the site's database waits for `pointsman rejoin --discard`.",
+      "1 while the site's database waits for your decision about writes that only it has.",
       bySite(({ facts }) => facts && facts.diverged?.isWaiting === true),
+    ),
+    gauge(
+      "set_aside_transactions",
+      "Transactions that a rejoin last found only at this site, until its next promotion; absent if uncounted.",
+      bySite(({ facts }) => facts && (facts.diverged === undefined ? 0 : facts.diverged.transactions)),
     ),
     gauge(
       "last_loss_epoch",

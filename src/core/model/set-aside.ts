@@ -1,0 +1,39 @@
+/**
+ * What rejoins have found only at their own site. An agent repeats its finding until its next promotion, so the state
+ * remembers which ones people were told of.
+ */
+import type { Epoch, SiteId } from "../base/ids.js";
+import type { Diverged } from "./data.js";
+import type { GroupState } from "./state.js";
+
+/** The log version from which a switch's loss has a basis, and rejoins correct it. */
+export const SET_ASIDE_VERSION = 13;
+
+/** A site that has not been compared with the source since the switch of this epoch replaced it. */
+export interface FormerSource {
+  readonly site: SiteId;
+  readonly epoch: Epoch;
+}
+
+/** A finding that is in the history. */
+export interface ToldFinding extends Pick<Diverged, "id"> {
+  readonly site: SiteId;
+}
+
+/** A rejoin has compared the site's database with the source. */
+export interface ComparedCommand {
+  readonly kind: "compared";
+  readonly group: string;
+  readonly site: SiteId;
+  /** Absent: a former source follows again, and has set nothing aside. */
+  readonly diverged?: Diverged;
+}
+
+export function isUntold({ toldFindings = [] }: GroupState, site: SiteId, found: Diverged): boolean {
+  return found.transactions !== 0 && !toldFindings.some((one) => one.site === site && one.id === found.id);
+}
+
+/** The epoch of the switch that the site's next finding corrects; undefined: no switch explains it. */
+export function replacedIn({ formerSources }: GroupState, site: SiteId): Epoch | undefined {
+  return formerSources?.find((one) => one.site === site)?.epoch;
+}

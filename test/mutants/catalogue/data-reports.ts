@@ -1,0 +1,54 @@
+/** Family Z: what people are told about lost data. Each names the scenario that catches it. */
+import { type Edit, type Mutant, model, stateMachine, witness } from "../mutant.js";
+
+const TOLD = "S12 SetAsideIsTold";
+
+function bug(id: string, what: string, breaks: string, name: string, ...edits: Edit[]): Mutant {
+  const scenario = { file: "sim/data-reports", name };
+  return { id, what, from: "own", breaks, needs: "dataLoss", scenario, edits };
+}
+
+export const DATA_REPORTS: readonly Mutant[] = [
+  bug(
+    "Z50",
+    "only a rejoin that needs consent is told",
+    TOLD,
+    "a few transactions",
+    model("set-aside", "found.transactions !== 0", "found.isWaiting"),
+  ),
+  bug(
+    "Z51",
+    "the state forgets which findings were told",
+    "S12 SetAsideToldOnce",
+    "a few transactions",
+    stateMachine("loss-claims", "toldFindings: told", "toldFindings"),
+  ),
+  bug(
+    "Z52",
+    "only a site's first finding is told",
+    TOLD,
+    "and so is the next one",
+    model("set-aside", " && one.id === found.id", ""),
+  ),
+  bug(
+    "Z53",
+    "a correction goes only to receivers that list its event",
+    "S7 PeopleAreTold",
+    "a few transactions",
+    stateMachine("notices", 'event === "data_set_aside"', "false"),
+  ),
+  bug(
+    "Z54",
+    "a finding corrects the latest switch, whichever site that left",
+    TOLD,
+    "a late rejoin",
+    stateMachine("loss-claims", "replacedIn(before, site)", "before.source?.epoch"),
+  ),
+  bug(
+    "Z55",
+    "a switch is blamed for what turns up after a clean rejoin",
+    TOLD,
+    "blames no switch",
+    witness("rejoin-findings", " || hasRejoined", ""),
+  ),
+];
