@@ -27,7 +27,7 @@ export interface DataPoint {
   readonly notes: readonly string[];
 }
 
-/** The promise, each site, and what the last switch may have lost. `shownEpoch`: a plan whose loss is shown elsewhere. */
+/** The promise, each site, and the last switch's loss. `shownEpoch`: a plan whose loss is shown elsewhere. */
 export function dataPoints(report: GroupReport, shownEpoch?: number): DataPoint[] {
   const { data } = report;
   if (data === undefined) return [];
@@ -186,7 +186,7 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
   // Without a leader the verdict is old, and nothing takes over.
   if (report.ownProbes !== undefined) return point(unfit === null && !isDetached, text);
   const { verdict, answer } = fitnessAt(report, site) ?? {};
-  if (verdict === "up") return point(!isDetached, `${text}, ${isDetached ? "fit only for now" : "fit"}`);
+  if (verdict === "up") return point(!isDetached, `${text}, ${isDetached ? "still counted as fit" : "fit"}`);
   return point(false, `${text}, NOT FIT: ${unfit ?? answer ?? "no majority has judged it yet"}`);
 }
 

@@ -164,7 +164,7 @@ test("a standby that does not stream from a running primary does not look up to 
   const sites = data.sites.map((one) => (one.site === "b" ? { ...one, facts, behindBytes: 0 } : one));
   assert.match(
     shortDataLines({ ...report, data: { ...data, sites } }, PLAIN).join("\n"),
-    /b: standby, NOT STREAMING, gets no new writes, fit only for now$/,
+    /b: standby, NOT STREAMING, gets no new writes, still counted as fit$/,
   );
 });
 
