@@ -189,7 +189,7 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     assert.equal(await a.lacks(abandons), Infinity);
     assert.equal(await a.shell('ls "$0"'), "");
     await a.does({ ...RESUME, abandons }, VERIFY);
-    await b.refuses(rejoin(a), /unrelated/);
+    await b.refuses(rejoin(a), /--discard/);
     assert.equal(await b.call("GET old"), "1");
   },
 
@@ -308,6 +308,85 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     });
   },
 
+  "a full sync that fails leaves the old data": async (a, b) => {
+    await a.loseReplica();
+    await a.kill();
+    await b.does(PROMOTE, SYNC);
+    await b.call("SET old 2");
+    // The copy arrives, but cannot be given its name.
+    await a.shell('rm -f "$0/dump.rdb"; mkdir "$0/dump.rdb"');
+    await a.refuses(rejoin(b), /has its old data again/);
+    assert.equal(await a.call("GET old"), "1");
+    // Now the server exits in the middle of loading it.
+    await a.kill();
+    await a.shell('rmdir "$0/dump.rdb"; echo databases 2 >> "$0.conf"');
+    await b.call("SELECT 3", "SET far 1");
+    await a.refuses(rejoin(b), /failed|old data/);
+    await a.kill();
+    await a.shell('sed -i /^databases/d "$0.conf"');
+    await a.does({ kind: "start" });
+    assert.equal(await a.call("GET old"), "1");
+    await a.does(rejoin(b));
+    assert.equal(await a.call("GET old"), "2");
+  },
+
+  "a slow full sync is not taken for a failed one, however it is loaded": async (a, b) => {
+    const settings = ["disabled", "swapdb"].map((value) => `repl-diskless-load ${value}`);
+    if (a.config.kind === "valkey") settings.push("dual-channel-replication-enabled yes");
+    await a.call(`SET big ${"x".repeat(3 << 20)}`, "CONFIG SET rdb-key-save-delay 200000 rdbcompression no");
+    for (const setting of settings) {
+      await b.kill();
+      await b.shell('rm -r "$0"/*');
+      await b.start();
+      for (const site of [a, b]) await site.call(`CONFIG SET ${setting} key-load-delay 100000`);
+      await b.does(rejoin(a));
+      assert.equal(await b.call("GET old"), "1");
+    }
+  },
+
+  "files from before a full sync do not pass for a count": async (a, b) => {
+    await a.loseReplica();
+    await a.backUp();
+    await b.kill();
+    await a.call(...times(20, "INCR n"));
+    const abandons = await a.marked();
+    await b.start();
+    await b.call("CONFIG SET rdb-key-save-delay 30000000");
+    await b.does(rejoin(a));
+    await a.restore();
+    await a.does({ ...RESUME, abandons });
+    await b.refuses(rejoin(a), /--discard/);
+    assert.equal(await b.call("GET n"), "22");
+  },
+
+  "a rotated log clears a restarted replica only if it goes back far enough": async (a, b) => {
+    await b.shell(': > "$0.log"');
+    await b.call("SAVE");
+    await a.does(VERIFY);
+    await a.call(...times(30, "INCR n"), "WAIT 1 9000");
+    await b.kill();
+    await b.does(rejoin(a));
+    await until("the rewrite ends", async () => /aof_rewrite_in_progress:0/.test(await b.call("INFO")));
+    await a.loseReplica();
+    await b.call("REPLICAOF NO ONE", ...times(11, "INCR n"));
+    await b.kill();
+    await b.shell(': > "$0.log"');
+    await b.refuses(rejoin(a), /1[13] transactions are only here/);
+  },
+
+  "the check finds what would fail a full sync, and does not pass a silent server": async (a, b) => {
+    const told = async (site: Site): Promise<string> => JSON.stringify(await site.database.check(false));
+    await b.shell('rm -f "$0/dump.rdb"; mkdir "$0/dump.rdb"');
+    await b.call("BGSAVE", "ACL SETUSER pointsman -acl|setuser");
+    await until("both are named", async () => /setuser.*at site b.*last snapshot/.test(await told(a)));
+    await a.shell('mount -t tmpfs -o size=1m,uid=$(id -u redis) none "$0"');
+    assert.match(await told(a).finally(() => a.shell('umount "$0"')), /full sync from site b needs/);
+    await b.shell('kill -STOP $(cat "$0.pid")');
+    for (const answer of await Promise.all([told(a), told(b)]))
+      assert.match(answer, /site b could not be checked/);
+    await b.refuses({ kind: "inspect" }, /timed out/);
+  },
+
   "FLUSHALL is an ordinary write": async (a, b) => {
     await a.call("FLUSHALL", "WAIT 1 9000");
     await a.kill();
@@ -412,8 +491,19 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
   },
 };
 
+const needsRoot = process.getuid?.() !== 0 && process.env["CI"] !== "true" && "needs root";
+const needsBoth =
+  skipWithout(`${BINS.redis}/redis-server`) || skipWithout(`${BINS.valkey}/valkey-server`) || needsRoot;
+
+test("redis: the check warns of a newer version at the other site", { skip: needsBoth }, async (t) => {
+  const [a, b] = await startPair(t, "redis");
+  await b.kill();
+  await new Site("b", { ...b.config, kind: "valkey", bin: BINS.valkey }).start();
+  assert.match(JSON.stringify(await a.database.check(false)), /upgrade this server/);
+  assert.deepEqual(await b.database.check(false), []);
+});
+
 for (const kind of ["redis", "valkey"] as const) {
-  const needsRoot = process.getuid?.() !== 0 && process.env["CI"] !== "true" && "needs root";
   const skip = skipWithout(`${BINS[kind]}/${kind}-server`) || needsRoot;
   for (const [name, play] of Object.entries(CASES))
     test(`${kind}: ${name}`, { skip }, async (t) => play(...(await startPair(t, kind))));

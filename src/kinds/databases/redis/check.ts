@@ -1,9 +1,11 @@
 /** What is missing for a failover, each with its remedy. Changes nothing. */
 import { realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
+import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
+import { obstacles } from "./full-sync.js";
 import { readMarker } from "./marker.js";
 import { NO_TLS } from "./rejoin.js";
 import { readSeal } from "./seal.js";
@@ -27,9 +29,11 @@ const COMMANDS = [
 export async function check(server: Server, signal: AbortSignal): Promise<HostFault[]> {
   const faults: HostFault[] = [];
   const add: Add = (message, blocks = false) => void faults.push({ code: "database_setup", message, blocks });
-  // That a server is down, busy or loading is no fault of the setup.
-  const addIfSetup = (error: unknown, blocks: boolean): void => {
-    if (error instanceof DatabaseError && error.code === "database_setup") add(error.message, blocks);
+  const addFailure = (error: Error, site: SiteId): void => {
+    if (error instanceof DatabaseError && error.code === "database_setup")
+      add(error.message, site === server.place.site);
+    // That a server is down is no fault of the setup, and its own agent reports it.
+    else if (!isRefused(error)) add(`the server at site ${site} could not be checked: ${error.message}`);
   };
   const { kind, config, unit, hosts } = server.config;
   try {
@@ -44,21 +48,26 @@ export async function check(server: Server, signal: AbortSignal): Promise<HostFa
     add((error as Error).message, true);
     return faults;
   }
+  const own = server.connect(signal);
+  const checkSource = async (site: SiteId): Promise<void> => {
+    const source = await server.connect(signal, server.address(site), 2000);
+    // The failure of its own server is reported below.
+    const ours = await own.then((session) => session.info()).catch(() => null);
+    if (ours !== null) for (const message of await obstacles(server, ours, source, site)) add(message);
+  };
   await Promise.all([
-    server
-      .connect(signal)
+    own
       .then((session) => checkServer(server, session, add))
       .catch(async (error) => {
-        if (!isRefused(error)) return addIfSetup(error, true);
-        if (await listensElsewhere(server, signal).catch(() => false))
+        if (!isRefused(error)) throw error;
+        if (await listensElsewhere(server, signal))
           add(
             `the server runs, but not at ${hosts[server.place.site]}: correct \`hosts\`, or \`bind\` and \`port\` in ${config}`,
             true,
           );
-      }),
-    ...server.others.map((site) =>
-      server.connect(signal, server.address(site), 1000).catch((error) => addIfSetup(error, false)),
-    ),
+      })
+      .catch((error) => addFailure(error, server.place.site)),
+    ...server.others.map((site) => checkSource(site).catch((error) => addFailure(error, site))),
   ]);
   return faults;
 }
@@ -95,6 +104,8 @@ async function checkServer(server: Server, session: Session, add: Add): Promise<
     add(
       `without a log, a restarted replica may need \`rejoin --discard\`: set \`logfile\` in ${config}, and restart`,
     );
+  if (fields["aof_last_bgrewrite_status"] !== "ok")
+    add("the append-only file could not be rewritten, as a full sync requires: see the server's log");
   if (settings["tls-replication"] === "yes") add(NO_TLS, true);
   if (/ name=sentinel-/.test(await session.call("CLIENT", "LIST", "TYPE", "pubsub")))
     add(

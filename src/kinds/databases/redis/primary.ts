@@ -111,11 +111,15 @@ export async function hasOwnWrites(server: Server, session: Session, last: Marke
     "MODE enabled|:M .*Ready to accept",
     "sync: Finished with success|Successful partial resync",
   ];
-  const script = 'test -f "$1"; test -r "$1"; tac "$1" "$1.1" 2>/dev/null | grep -aEm 1 "$2" || :';
-  return server.shell("reading the log", script, [logfile, `${promoted}|${synced}`]).then(
-    (line) => new RegExp(promoted).test(line),
-    () => true,
-  );
+  // A log without such a line proves something only if it goes back to the marker.
+  const script = `test -f "$1"; test -r "$1"; tac "$1" "$1.1" 2>/dev/null | grep -aEm 1 "$2" ||
+    [ "$(cat "$1.1" "$1" 2>/dev/null | grep -aEom 1 '[0-9]+ [A-Za-z]{3} [0-9]{4} [0-9:.]+' | date -f - +%s%3N)" -lt "$3" ]`;
+  return server
+    .shell("reading the log", script, [logfile, `${promoted}|${synced}`, `${last.wallMs ?? 0}`])
+    .then(
+      (line) => new RegExp(promoted).test(line),
+      () => true,
+    );
 }
 
 export async function endHold(session: Session): Promise<string> {

@@ -2,6 +2,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import { stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { exists } from "../../../io/files.js";
 import type { Rejoin } from "../contract.js";
 import { list } from "../directory.js";
 import type { Report } from "../driver.js";
@@ -9,11 +10,12 @@ import { DatabaseError } from "../error.js";
 import { type Kept, requireRoom, sizeText } from "../kept.js";
 import { poll } from "../poll.js";
 import { bytesOf, commandsOf, logFiles, type Tail, tailAfter } from "./aof.js";
-import { commonPoint, isEmpty, type Marker, readMarker } from "./marker.js";
+import { obstacles } from "./full-sync.js";
+import { commonPoint, isEmpty, type Marker, type Point, readMarker } from "./marker.js";
 import { endHold, hasOwnWrites } from "./primary.js";
 import { NOWHERE } from "./seal.js";
 import { replicaUser, type Server } from "./server.js";
-import { covers, type Session } from "./session.js";
+import { covers, type Info, type Session } from "./session.js";
 
 export const NO_TLS =
   "`tls-replication` is on, but the agent does not support TLS: replicate through a tunnel";
@@ -81,15 +83,27 @@ export class Rejoining {
     await session.call("CONFIG", "SET", "masteruser", user, "masterauth", password);
     await session.call("CONFIG", "SET", "replica-announce-ip", own.host, "replica-announce-port", own.port);
     await session.call("REPLICAOF", host, port);
+    const fail = async (what: string, info: Info): Promise<never> => {
+      const [why = "see the server's log"] = await obstacles(server, info, source, from);
+      throw new DatabaseError(`${what}: ${why}`);
+    };
     let activeMs = performance.now();
     await poll(async () => {
-      const { isLinked, isCopying, fields } = await session.info();
+      const info = await session.info();
+      const { isLinked, isCopying, fields } = info;
       if (isLinked) return true;
+      if (await server.hasFailedSync(session)) {
+        await server.start(this.#signal);
+        return fail(
+          `the copy from site ${from} could not be loaded, so the server has its old data again`,
+          info,
+        );
+      }
       if (isCopying) report(`copying: ${sizeText(Number(fields["master_sync_read_bytes"]))}`);
       const listed = server.listed(await source.info(), server.place.site);
       if (isCopying || listed.some(({ isOnline }) => !isOnline)) activeMs = performance.now();
       if (performance.now() < activeMs + CONNECT_MS) return false;
-      throw new DatabaseError(`replication from site ${from} does not start: see the server's log`);
+      return fail(`replication from site ${from} does not start`, info);
     }, this.#signal);
   }
 
@@ -131,7 +145,10 @@ export class Rejoining {
       else if (beat > ours.beat) return NOTHING;
     }
     const files = await logFiles(session, this.#server.path());
-    const tail = await tailAfter(files, point, this.#signal).catch(() => null);
+    const after = (start: Point): Promise<Tail | null> =>
+      tailAfter(files, start, this.#signal).catch(() => null);
+    // Until the rewrite that follows a full sync has succeeded, the files are those from before it.
+    const tail = (await after([ours.branch, ours.beat, 0])) && (await after(point));
     this.#signal.throwIfAborted();
     return tail;
   }
@@ -139,10 +156,10 @@ export class Rejoining {
   /** A server that has lost its append-only file ignores its snapshot, and a full sync would overwrite that. */
   async #keepSnapshot(session: Session): Promise<void> {
     const file = this.#server.path((await session.settings("dbfilename"))["dbfilename"] ?? "");
-    const found = await stat(file).catch(() => null);
+    if (!(await exists(file))) return;
+    const found = await stat(file);
     const note = "A snapshot that an empty server had not loaded.";
-    if (found !== null)
-      await this.#kept.copy(`snapshot-${Math.round(found.mtimeMs)}`, [file], note, this.#signal);
+    await this.#kept.copy(`snapshot-${Math.round(found.mtimeMs)}`, [file], note, this.#signal);
   }
 
   /** The data stays in place until an operator agrees, and is then copied. `session`: null if it cannot be loaded. */

@@ -4,6 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
+import { exists } from "../../../io/files.js";
 import { killScript, ownersCommand, run } from "../programs.js";
 
 export const PROCESSES = "redis-server|valkey-server";
@@ -32,7 +33,8 @@ export async function readSeal(
   config: string,
 ): Promise<Record<"isSealed" | "isStandby" | "startsWritable", boolean>> {
   const own = await readFile(config, "utf8");
-  const included = (await readFile(`${config}.pointsman`, "utf8").catch(() => "")).trim();
+  const file = `${config}.pointsman`;
+  const included = (await exists(file)) ? (await readFile(file, "utf8")).trim() : "";
   const whole = own.replaceAll(`\ninclude "${config}.pointsman"`, `\n${included}`);
   const isSealed = whole.includes(STANDBY);
   const last = whole.match(/^[ \t]*(replicaof|slaveof) .*/gim)?.at(-1) ?? "no one";

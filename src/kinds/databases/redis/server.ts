@@ -9,8 +9,9 @@ import { addressOf, otherSites } from "../hosts.js";
 import { poll } from "../poll.js";
 import { finder, killScript, run } from "../programs.js";
 import { Service } from "../service.js";
+import { isEmpty } from "./marker.js";
 import { asBoth, NOWHERE, PROCESSES, readSeal, STANDBY, writeSeal } from "./seal.js";
-import { type Info, isRefused, Session } from "./session.js";
+import { INFO, type Info, isRefused, parseInfo, Session } from "./session.js";
 
 export interface RedisConfig extends ServerConfig {
   readonly kind: "redis" | "valkey";
@@ -116,6 +117,24 @@ export class Server extends Service {
 
   /** Starts it read-only unless it is running, and waits until it has loaded its data. */
   async start(signal: AbortSignal): Promise<Session> {
+    const session = await this.#load(signal);
+    if (!(await this.hasFailedSync(session))) return session;
+    // Its files still have what it had before. A clean stop would save the empty data set.
+    await this.kill(signal);
+    return this.#load(signal);
+  }
+
+  /** Whether a full sync has closed the append-only file, and perhaps emptied the memory, without loading the copy. */
+  async hasFailedSync(session: Session): Promise<boolean> {
+    const [answer, setting] = await session.atOnce(INFO, ["CONFIG", "GET", "appendonly"]);
+    const info = parseInfo(answer);
+    const { isPrimary, isLinked, isLoading, isCopying, fields } = info;
+    const isClosed = fields["aof_enabled"] === "0" && (setting as string[])[1] === "yes";
+    // The server tries again at once, so a failure may only show in the empty memory.
+    return isClosed && !isPrimary && !isLinked && !isLoading && (!isCopying || isEmpty(info, null));
+  }
+
+  async #load(signal: AbortSignal): Promise<Session> {
     const { kind, config } = this.config;
     if (!(await this.listens(signal))) {
       if (!(await this.isRunning())) {
