@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { shortfall } from "../../../src/core/model/data-history.js";
+import { findScript } from "../../../src/kinds/databases/patroni/daemon.js";
 import { skipWithout } from "../../support/programs.js";
 import { BIN, rejoinJob, startNodes } from "./patroni.fixture.js";
 import { asPostgres, BINS, exec, skipWithoutServer } from "./postgresql.fixture.js";
@@ -192,3 +193,26 @@ test(
     await b.join(a, diverged.id);
   },
 );
+
+test("a standby site's new leader is no impostor", options, async (t) => {
+  const { a, b1, b2 } = await startNodes(t, ["a", "b1", "b2"]);
+  const isFollowed = async (): Promise<boolean> => {
+    await a.insert(1);
+    const { followers, impostors = [] } = await a.database.read();
+    accused.push(...impostors);
+    return followers?.length === 1;
+  };
+  const accused: unknown[] = [];
+  await a.lead();
+  await b1.join(a);
+  await b2.join(a);
+  await a.eventually("lists b", isFollowed);
+  await asPostgres("sh", "-c", `kill $(${findScript(b1.file)})`);
+  await a.eventually(
+    "lists b again",
+    async () =>
+      (await isFollowed()) && (await a.sql("SELECT application_name FROM pg_stat_replication")) === "b2",
+  );
+  await a.must({ kind: "drain", to: b2.site });
+  assert.deepEqual(accused, []);
+});

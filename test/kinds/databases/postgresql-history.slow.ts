@@ -43,9 +43,8 @@ for (const [version, bin] of Object.entries(BINS)) {
     const endings: Record<string, () => Promise<unknown>> = {
       "a commit": () => a.insert(1),
       "a switch of segments": () => a.sql("SELECT pg_switch_wal()"),
-      "a record across segments": () =>
-        // The second record pushes the end of the first out of the buffers.
-        a.sql(message, message),
+      "a commit record of several pages": () =>
+        a.sql("DO $$ BEGIN FOR n IN 1..100 LOOP EXECUTE format('CREATE TABLE t%s ()', n); END LOOP; END $$"),
       "half a record": () => a.sql(message),
       "a shutdown after a switch": async () => {
         await a.sql("SELECT pg_switch_wal()");

@@ -13,6 +13,7 @@ import { inspect } from "../postgresql/history.js";
 import { verify, WRITE } from "../postgresql/primary.js";
 import { stopCommand } from "../postgresql/processes.js";
 import { Reader } from "../postgresql/reading.js";
+import { Streams } from "../postgresql/streams.js";
 import { check, whyUnusable } from "./check.js";
 import { PAUSED, promotesAlone } from "./cluster.js";
 import { findScript } from "./daemon.js";
@@ -27,6 +28,7 @@ export class Patroni extends Driver implements Database {
   readonly stopCommand: readonly string[];
   readonly #config: PatroniConfig;
   readonly #member: Member;
+  readonly #streams: Streams;
   readonly #reader: Reader;
   readonly #survey: Survey;
   #isFirstReading = true;
@@ -38,7 +40,8 @@ export class Patroni extends Driver implements Database {
     this.stopCommand = stopCommand(config.data, `kill $(${findScript(config.config)}) 2>/dev/null; end`);
     this.#config = config;
     this.#member = new Member(config, readPatroniFile(config) ?? {}, place);
-    this.#reader = new Reader(this.#member);
+    this.#streams = new Streams(this.#member, (site) => this.#member.membersAt(site));
+    this.#reader = new Reader(this.#member, this.#streams);
     this.#survey = new Survey(this.#member);
   }
 
@@ -101,7 +104,7 @@ export class Patroni extends Driver implements Database {
       case "verify":
         return verify(member, signal);
       case "drain":
-        return drain(member, job.to, signal);
+        return drain(member, this.#streams, job.to, signal);
       case "stop":
         return stop(member, job.graceMs, signal);
       case "start":

@@ -7,9 +7,9 @@ import { poll } from "../poll.js";
 import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "../postgresql/history.js";
 import { createSlots, drain as drainServer, NAMES, proveWait } from "../postgresql/primary.js";
 import { PROMOTING } from "../postgresql/processes.js";
-import { STREAMS } from "../postgresql/reading.js";
 import { SIGNAL } from "../postgresql/server.js";
 import { HOLD, slotOf } from "../postgresql/settings.js";
+import type { Streams } from "../postgresql/streams.js";
 import { asksAgent, type Dynamic, PAUSED, promotesAlone } from "./cluster.js";
 import { ASK_SECONDS } from "./daemon.js";
 import type { Member } from "./member.js";
@@ -166,18 +166,22 @@ async function allow(member: Member, job: Promote, pid: string, signal: AbortSig
   await poll(isPromoted, signal);
 }
 
-export async function drain(member: Member, to: SiteId, signal: AbortSignal): Promise<string> {
+export async function drain(
+  member: Member,
+  streams: Streams,
+  to: SiteId,
+  signal: AbortSignal,
+): Promise<string> {
   const mark = async (name: string | null, until: AbortSignal): Promise<void> => {
     if (member.peers.length > 0) await member.cluster.patch({ pointsman_drained: name }, until);
   };
   // A rollback can come while that site is still starting Patroni. Writes go on meanwhile.
-  const streams = `EXISTS (SELECT FROM ${STREAMS} AND ${member.streamName} = '${slotOf(to)}')`;
   if ((await member.role(signal)) === "primary")
-    await poll(() => member.sql.holds(streams, signal), signal, REJOIN_MS);
+    await poll(() => streams.isFollower(to, signal), signal, REJOIN_MS);
   await member.locate(to, "standby", signal);
   try {
     await mark(member.file.name ?? null, signal);
-    return await drainServer(member, to, signal);
+    return await drainServer(member, streams, to, signal);
   } catch (error) {
     const soon = AbortSignal.timeout(3000);
     if ((await member.role(soon)) === "primary") await mark(null, soon);

@@ -14,18 +14,21 @@ import { stopCommand } from "./processes.js";
 import { Reader } from "./reading.js";
 import { rejoin } from "./rejoin.js";
 import { Server } from "./server.js";
+import { Streams } from "./streams.js";
 
 export class Postgresql extends Driver implements Database {
   readonly whyAsynchronous = null;
   readonly stopCommand: readonly string[];
   readonly #server: Server;
+  readonly #streams: Streams;
   readonly #reader: Reader;
 
   constructor(config: PostgresqlConfig, place: DatabasePlace) {
     super("PostgreSQL", place);
     this.stopCommand = stopCommand(config.data);
     this.#server = new Server(config, place);
-    this.#reader = new Reader(this.#server);
+    this.#streams = new Streams(this.#server);
+    this.#reader = new Reader(this.#server, this.#streams);
   }
 
   get writablePaths(): readonly string[] {
@@ -50,11 +53,11 @@ export class Postgresql extends Driver implements Database {
       case "promote":
         return promote(server, job, signal);
       case "sync":
-        return sync(server, job.sites, signal);
+        return sync(server, this.#streams, job.sites, signal);
       case "verify":
         return verify(server, signal);
       case "drain":
-        return drain(server, job.to, signal);
+        return drain(server, this.#streams, job.to, signal);
       case "stop":
         return server.stop(job.graceMs, signal);
       case "start":

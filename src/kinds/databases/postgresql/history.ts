@@ -3,6 +3,7 @@
  * drops the part of one that was flushed or sent.
  */
 import { BRANCHES_MAX, type Branch, type DataHistory } from "../../../core/model/data-history.js";
+import { withDeadline } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import type { Server } from "./server.js";
@@ -21,6 +22,8 @@ const HAS_TARGET =
   "EXISTS (SELECT FROM pg_settings WHERE name ~ '^recovery_target(_lsn|_name|_time|_xid)?$' AND setting <> '')";
 /** After this long, reading the log is likely to be quicker than waiting for its replay. */
 const REPLAY_MS = 1000;
+/** After a switch of segments a measurement takes longer, and a later reading has its result. */
+const MEASURE_MS = 300;
 const ABANDONED = "# This timeline was abandoned for a restore.\n";
 
 /** `end`: that of the last whole record. `written`: the same without what only restarts have added. */
@@ -35,15 +38,38 @@ async function historyOf(server: Server, log: Log, end: number, written: number)
   return { branches: branches.slice(-BRANCHES_MAX) };
 }
 
-/** For a reading, which must never overstate. `timeline`: that of a primary. Undefined: unknown. */
-export async function historyUpTo(
-  server: Server,
-  end: number,
-  timeline?: number,
-): Promise<DataHistory | undefined> {
-  const log = await Log.open(server, AbortSignal.timeout(60_000), timeline);
-  const { position, isExact } = await log.beforeShutdowns(end);
-  return isExact ? historyOf(server, log, end, position) : undefined;
+/** For the readings of one run of a server. They may lag behind its log, but never overstate it or go back. */
+export class HistoryMeter {
+  /** That of a primary. */
+  readonly timeline: number | undefined;
+  readonly #server: Server;
+  #end = 0;
+  #found: { readonly history?: DataHistory } = {};
+  #pending: Promise<void> | null = null;
+
+  constructor(server: Server, timeline: number | undefined) {
+    this.#server = server;
+    this.timeline = timeline;
+  }
+
+  /** `end`: that of a whole record; null: unknown. */
+  async read(end: number | null): Promise<{ readonly history?: DataHistory }> {
+    if (end !== null && end > this.#end) this.#pending ??= this.#measure(end);
+    await withDeadline(this.#pending, MEASURE_MS, null);
+    return this.#found;
+  }
+
+  async #measure(end: number): Promise<void> {
+    try {
+      const log = await Log.open(this.#server, AbortSignal.timeout(60_000), this.timeline);
+      const { position, isExact } = await log.beforeShutdowns(end);
+      if (isExact) this.#found = { history: await historyOf(this.#server, log, end, position) };
+      this.#end = end;
+    } catch {
+      this.#found = {};
+    }
+    this.#pending = null;
+  }
 }
 
 export async function inspect(server: Server, signal: AbortSignal): Promise<DataHistory> {

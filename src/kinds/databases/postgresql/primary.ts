@@ -5,7 +5,6 @@ import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "./history.js";
 import { isMemoryInUse, PROMOTING } from "./processes.js";
-import { RECEIVED, STREAMS } from "./reading.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import {
@@ -17,6 +16,7 @@ import {
   standbyNames,
   storeSettings,
 } from "./settings.js";
+import { RECEIVED, type Streams } from "./streams.js";
 import { historyFile, Log } from "./wal.js";
 
 /** A transaction that writes no log would not wait for standbys. */
@@ -149,11 +149,22 @@ export async function promote(
   return role === "primary" ? "PostgreSQL is writable already" : "PostgreSQL is writable";
 }
 
-export async function sync(server: Server, sites: readonly SiteId[], signal: AbortSignal): Promise<string> {
+export async function sync(
+  server: Server,
+  streams: Streams,
+  sites: readonly SiteId[],
+  signal: AbortSignal,
+): Promise<string> {
   const { sql } = server;
   if ((await server.role(signal)) !== "primary")
     throw new DatabaseError("PostgreSQL does not answer as a primary");
   for (const site of sites) server.address(site);
+  const { impostors } = sites.length === 0 ? {} : await streams.read(signal);
+  const impostor = impostors?.find(({ site }) => sites.includes(site));
+  if (impostor !== undefined)
+    throw new DatabaseError(
+      `another server would confirm commits for site ${impostor.site}: give the one at ${impostor.address} its own application_name and primary_slot_name`,
+    );
   if (sites.length > 0 && !(await sql.holds(IS_DURABLE, signal)))
     throw new DatabaseError(
       "`loss: none` needs `synchronous_commit = on` and `fsync = on` in postgresql.conf",
@@ -171,12 +182,11 @@ export async function sync(server: Server, sites: readonly SiteId[], signal: Abo
   }
   if (!server.isWaitProven) await proveWait(server, signal);
   server.isWaitProven = true;
-  const isListed = `application_name = ANY ('{${sites.map(slotOf).join()}}')`;
-  await poll(
-    () => sql.holds(`NOT EXISTS (SELECT FROM ${STREAMS} AND (sync_priority > 0) <> (${isListed}))`, signal),
-    signal,
-    1000,
-  );
+  // A sender that has not loaded the setting could still release commits for a site that is no longer listed.
+  const isListed = `lower(application_name) = ANY ('{${sites.map(slotOf).join()}}')`;
+  const isLoaded = `NOT EXISTS (SELECT FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn <= sent_lsn AND (sync_priority > 0) <> (${isListed}))`;
+  if (!(await poll(() => sql.holds(isLoaded, signal), signal, 3000)))
+    throw new DatabaseError("a WAL sender has not loaded synchronous_standby_names yet");
   // Waiting commits are only looked at when a standby replies, so give it something to reply to.
   await sql.run(LOCAL_WRITE, signal);
   return `commits wait for ${sites.join(" and ")}`;
@@ -208,20 +218,14 @@ export async function verify(server: Server, signal: AbortSignal): Promise<strin
   });
 }
 
-export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<string> {
+export function drain(server: Server, streams: Streams, to: SiteId, signal: AbortSignal): Promise<string> {
   const { sql } = server;
   return server.remote(server.address(to), async (standby) => {
     const isWritable = (await server.settle(signal, CATCH_UP_MS)) === "primary";
     if (isWritable) {
       const behind = (why: string): DatabaseError =>
         new DatabaseError(`site ${to} ${why}, so the primary was not stopped`, "database_behind");
-      if (
-        !(await sql.holds(
-          `EXISTS (SELECT FROM ${STREAMS} AND ${server.streamName} = '${slotOf(to)}')`,
-          signal,
-        ))
-      )
-        throw behind("is not streaming");
+      if (!(await streams.isFollower(to, signal))) throw behind("is not streaming");
       // The checkpoint shortens the one of the shutdown, during which nobody can write.
       await Promise.all([standby.run("SELECT", signal), sql.run("CHECKPOINT", signal, 0)]);
       const hasApplied = `pg_last_wal_replay_lsn() >= '${await sql.run("SELECT pg_current_wal_flush_lsn()", signal)}'`;

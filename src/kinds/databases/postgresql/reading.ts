@@ -1,27 +1,22 @@
 /** Reads the server's role and positions, on a connection of its own. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
-import type { DataHistory } from "../../../core/model/data-history.js";
-import { withDeadline } from "../../../io/deadline.js";
 import { silent } from "../driver.js";
-import { FLUSHED_WHOLE, historyUpTo, IS_IDLE, TIMELINE } from "./history.js";
+import { FLUSHED_WHOLE, HistoryMeter, IS_IDLE, TIMELINE } from "./history.js";
 import { isRunning, readPidFile } from "./processes.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { HOLD, IS_DURABLE, slotOf, standbyNames } from "./settings.js";
+import { RECEIVED, STREAMS, type Stream, type Streams } from "./streams.js";
 
-export { TIMELINE };
+export { RECEIVED, TIMELINE };
 
-/** SQL. After a restart, the first of the two falls back to the start of a segment. */
-export const RECEIVED = "(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0')";
 /** SQL, on a primary. Test writes take a transaction id, but change no row. */
 const ACTIVITY = `CASE WHEN current_setting('track_counts')::bool
   THEN (SELECT sum(tup_inserted + tup_updated + tup_deleted) FROM pg_stat_database)::text
   ELSE pg_current_snapshot()::text END`;
-/** SQL: the standbys that stream. A diverged one does so for instants, but has replayed more than it was sent. */
-export const STREAMS = "pg_stat_replication WHERE state = 'streaming' AND replay_lsn <= sent_lsn";
 
-export function newest(pattern: string): string {
+function newest(pattern: string): string {
   return `(SELECT ('x' || left(max(f), 8))::bit(32)::int FROM pg_ls_dir('pg_wal', false, false) f WHERE f ~ '^[0-9A-F]{8}${pattern}$')`;
 }
 
@@ -43,7 +38,7 @@ interface Primary {
   readonly position: number;
   readonly whole: number | null;
   readonly activity: string;
-  readonly streams: Readonly<Record<string, number>> | null;
+  readonly streams: readonly Stream[];
   readonly names: string;
   readonly durable: boolean;
   readonly served: boolean;
@@ -68,7 +63,7 @@ SELECT json_build_object('timeline', ${newest("[0-9A-F]{16}")},
   'upstream', CASE WHEN ${followsSql(server)} THEN current_setting('primary_conninfo') END);
 \\else
 SELECT json_build_object('timeline', ${TIMELINE},
-  'streams', (SELECT json_object_agg(${server.streamName}, flush_lsn - '0/0') FROM ${STREAMS}),
+  'streams', ${STREAMS},
   'position', pg_current_wal_flush_lsn() - '0/0', 'whole', ${FLUSHED_WHOLE}, 'activity', ${ACTIVITY},
   'names', current_setting('synchronous_standby_names'), 'durable', ${IS_DURABLE},
   'served', EXISTS (SELECT FROM pg_stat_replication WHERE sync_priority > 0),
@@ -81,17 +76,17 @@ const PAUSED =
   "replay is paused: if its log asks for a higher setting, such as max_connections, raise that and restart; otherwise run SELECT pg_wal_replay_resume()";
 /** The speed of replay until it has been measured. Unit: bytes per ms. */
 const ASSUMED_SPEED = 32_000;
-/** After a switch of segments the history takes longer to find, and a later reading has it. */
-const HISTORY_MS = 300;
 
 export class Reader {
   readonly session: Session;
   readonly #server: Server;
+  readonly #streams: Streams;
   /** The reading since which replay has been behind. */
   #behind: (Standby & { readonly atMs: number }) | null = null;
-  #measured: { readonly end: number; readonly history: Promise<DataHistory | undefined> } | null = null;
+  #meter: HistoryMeter | null = null;
 
-  constructor(server: Server) {
+  constructor(server: Server, streams: Streams) {
+    this.#streams = streams;
     this.#server = server;
     this.session = server.local();
   }
@@ -111,13 +106,14 @@ export class Reader {
     if (row instanceof Error) return wasOpen ? this.read(isJobRunning) : this.#withoutAnswer(row.message);
     // Jobs get their connection before they need it: by then the server may be full.
     if (!wasOpen && !isJobRunning) void server.role(new AbortController().signal);
-    if (!wasOpen) this.#measured = null;
-    if ("names" in row)
-      return {
-        ...this.#primary(row),
-        activity: row.activity,
-        ...(await this.#history(row.whole, row.timeline)),
-      };
+    const written = "names" in row ? row.timeline : undefined;
+    if (!wasOpen || this.#meter === null || this.#meter.timeline !== written)
+      this.#meter = new HistoryMeter(server, written);
+    const meter = this.#meter;
+    if ("names" in row) {
+      const [history, streams] = await Promise.all([meter.read(row.whole), this.#streams.judge(row.streams)]);
+      return { ...this.#primary(row), ...history, ...streams };
+    }
     if (!isJobRunning && (await server.isPromoting()))
       return silent("unknown", "PostgreSQL is being promoted");
     const following = server.followed(row.upstream ?? "");
@@ -125,24 +121,14 @@ export class Reader {
       role: "standby",
       timeline: `${row.timeline}`,
       position: row.position,
-      ...(await this.#history(row.replayed)),
+      ...(await meter.read(row.replayed)),
       applyMs: Math.round(Math.min(this.#applyMs(row), 86_400_000)),
       ...(following === undefined ? {} : { following }),
       ...(row.paused ? { problem: PAUSED } : {}),
     };
   }
 
-  async #history(end: number | null, timeline?: number): Promise<Pick<DataFacts, "history">> {
-    if (end === null) return {};
-    if (this.#measured?.end !== end)
-      this.#measured = { end, history: historyUpTo(this.#server, end, timeline) };
-    const history = await withDeadline(this.#measured.history, HISTORY_MS, undefined).catch(() => {
-      this.#measured = null;
-    });
-    return history ? { history } : {};
-  }
-
-  #primary({ timeline, position, streams, names, durable, served, retained }: Primary): DataFacts {
+  #primary({ timeline, position, activity, names, durable, served, retained }: Primary): DataFacts {
     const { others, ownsStandbyNames } = this.#server;
     const named = others.filter((site: SiteId) => names.split(/\W+/).includes(slotOf(site)));
     const isOurs = names === standbyNames(named);
@@ -150,9 +136,7 @@ export class Reader {
       role: "primary",
       timeline: `${timeline}`,
       position,
-      followers: others
-        .map((site) => ({ site, position: streams?.[slotOf(site)] ?? 0 }))
-        .filter((one) => one.position > 0),
+      activity,
       waitsFor: isOurs && durable ? named : [],
       // The user's own setting matches nobody once their standby has been adopted under our name.
       holdsCommits: names === HOLD || (ownsStandbyNames && names !== "" && !(isOurs && durable) && !served),
