@@ -26,6 +26,7 @@ export interface ClientRequest {
     | "primary off"
     | "despite checks"
     | "discard"
+    | "accept restore"
     | "approve"
     | "reject"
     | "abort"
@@ -248,6 +249,8 @@ function requestOf(
       return { kind: "switchover", group, to: siteId(to), by, reason: "", primaryOff: true, ...named };
     case "despite checks":
       return { ...FORCED, kind: "switchover", group, to: siteId(to), by, reason: "", ...named };
+    case "accept restore":
+      return { kind: "rejoin", group, site: siteId(to), acceptRestore: true, by, ...named };
     case "discard":
       return { kind: "rejoin", group, site: siteId(to), discard: true, by, ...named };
     case "switchover":

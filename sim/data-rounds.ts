@@ -1,6 +1,6 @@
 /**
  * The ending `data`: everything is healed. The primary must write, and all other sites must follow it, with no repair
- * but `resume` and `rejoin --discard`. Then it fails, and the same must hold at another site.
+ * but `resume` and `rejoin`. Then it fails, and the same must hold at another site.
  */
 import { findGroup } from "../src/core/model/config.js";
 import type { State } from "../src/core/model/state.js";
@@ -84,8 +84,11 @@ export function operate(scene: Scene): void {
   }
   // The request that ends this fault may have been lost.
   for (const { site } of stateOf(scene)?.maintenance ?? []) ask("end maintenance", "", site);
+  const source = stateOf(scene)?.groups[GROUP]?.source;
   for (const database of hosts.databases(GROUP)) {
     if (database.diverged?.isWaiting === true) ask("discard", GROUP, database.site);
+    if (database.site === source?.site && !database.mayAcknowledge)
+      ask("accept restore", GROUP, database.site);
     // No agent starts a database before the group has had a primary.
     if (database.leftMs === Number.POSITIVE_INFINITY) database.start();
   }

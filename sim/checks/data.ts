@@ -14,6 +14,7 @@ import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 import { type Excuses, NO_EXCUSES } from "./conditions.js";
+import { SetbackWindow } from "./data-setbacks.js";
 
 /** A primary may write unseen for a lease and this long: its stop, and the slack of a reading. Unit: ms. */
 const UNSEEN_MS = 2000;
@@ -21,7 +22,9 @@ const UNSEEN_MS = 2000;
 export function watchData(world: World, hosts: Hosts, excuses: Excuses = NO_EXCUSES): void {
   for (const group of new Set(hosts.all.flatMap(({ databases }) => [...databases.keys()]))) {
     const check = new DataCheck(group, hosts, excuses);
-    world.watch({ onState: ({ witness }) => void (witness && check.onState(witness.state)) });
+    world.watch({
+      onState: ({ witness }) => void (witness && check.onState(witness.state, world.agenda.nowMs)),
+    });
     const { onStep } = hosts;
     hosts.onStep = (host, input, effects) => {
       onStep(host, input, effects);
@@ -52,6 +55,9 @@ class DataCheck {
   readonly #wipes = new Map<Database, number>();
   /** The hosts whose agents last found that clients could not write. */
   readonly #readOnly = new Set<Host>();
+  readonly #window = new SetbackWindow();
+  /** By site: its last setback, whichever of its servers had the log then. */
+  readonly #setbacks = new Map<string | undefined, number>();
 
   constructor(id: string, hosts: Hosts, excuses: Excuses) {
     this.#id = id;
@@ -99,10 +105,31 @@ class DataCheck {
       this.#fail("OneWriter", `${site} and ${other.site} both acknowledge writes`);
     const source = this.#group?.source?.site ?? site;
     if (this.#isLogBroken || (source !== site && database.leftMs === Number.POSITIVE_INFINITY)) return;
+    this.#checkResumed(database);
     if (this.#group?.source !== undefined && !database.has(this.#acknowledged.at(-1)))
       this.#fail("NothingLost", `${site} takes writes, and lacks some that were acknowledged`);
     this.#acknowledged.push(write);
     this.#checkSynced();
+  }
+
+  /** Whether a setback at one of the sites can explain the loss of these writes. */
+  #isAfterSetback([first]: readonly Write[], ...sites: (string | undefined)[]): boolean {
+    for (const { site, setbackAtMs } of this.#databases)
+      this.#setbacks.set(site, Math.max(setbackAtMs, this.#setbacks.get(site) ?? -1));
+    return sites.some((site) => (this.#setbacks.get(site) ?? -1) >= (first?.atMs ?? 0));
+  }
+
+  /** The source takes writes, perhaps after a restore. */
+  #checkResumed(database: Database): void {
+    const { site } = database;
+    if (this.#isLogBroken || site !== this.#group?.source?.site || database.has(this.#acknowledged.at(-1)))
+      return;
+    const lost = this.#acknowledged.filter((write) => !database.has(write));
+    if (!this.#isAfterSetback(lost, site)) return;
+    const bytes = this.#window.bytesOutside(lost, this.#group.reached);
+    if (bytes > this.#lossBytes)
+      this.#fail("NeverGoesBack", `${site} resumes without ${bytes} bytes that the witnesses knew of`);
+    this.#acknowledged = this.#acknowledged.filter((write) => database.has(write));
   }
 
   #checkSynced(): void {
@@ -114,7 +141,12 @@ class DataCheck {
   #checkVouched(sites: readonly (string | undefined)[]): void {
     for (const one of this.#databases) {
       if (one.has(this.#acknowledged.at(-1))) this.#wipes.set(one, one.wipes);
-      else if (sites.includes(one.site) && !one.isHalfBuilt && one.wipes === (this.#wipes.get(one) ?? 0))
+      else if (
+        sites.includes(one.site) &&
+        !one.isHalfBuilt &&
+        one.wipes === (this.#wipes.get(one) ?? 0) &&
+        !this.#isAfterSetback(this.#acknowledged.slice(-1), one.site)
+      )
         this.#fail("SyncedHasAll", `the log vouches for ${one.site}, which lacks acknowledged writes`);
     }
   }
@@ -126,7 +158,8 @@ class DataCheck {
       this.#fail("NothingLost", `${site} discards acknowledged writes that no plan has given up`);
   }
 
-  onState({ groups, config, appliedIndex }: State): void {
+  onState({ groups, config, appliedIndex, appliedTerm }: State, nowMs: number): void {
+    this.#window.onTerm(appliedTerm, nowMs);
     const group = groups[this.#id];
     const settings = config === null ? undefined : findGroup(config, this.#id);
     if (group === undefined || config === null || settings === undefined) return;
@@ -136,7 +169,7 @@ class DataCheck {
       this.#checkVouched(group.source?.synced ?? []);
     }
     if (this.#isLogBroken || appliedIndex <= this.#index) return;
-    const before = this.#group?.source?.site;
+    const { site: before, epoch } = this.#group?.source ?? {};
     this.#index = appliedIndex;
     this.#group = group;
     this.#leaseMs = Math.max(this.#leaseMs, leaseTerms(config.timings).leaseMs);
@@ -150,7 +183,9 @@ class DataCheck {
       if (lost.length > 0 && !this.#excuses.isCopyMistaken) this.#checkLoss(plan, before, lost);
       this.#acknowledged = this.#acknowledged.filter((write) => database.has(write));
       this.#forced.clear();
-    }
+    } else if (database !== undefined && source?.epoch !== epoch && group.reached?.abandons !== undefined)
+      this.#acknowledged = this.#acknowledged.filter((write) => database.has(write));
+    if (source?.epoch !== epoch) this.#window.onNewSource();
     this.#checkSynced();
   }
 
@@ -160,6 +195,10 @@ class DataCheck {
       WRITE_BYTES * lost.filter(({ atMs }) => atMs <= (lost.at(-1)?.atMs ?? 0) - ms).length;
     const isForced = this.#forced.has(plan.to);
     if (from === undefined) return isForced ? undefined : this.#fail("FirstIsWhereDataIs", what);
+    if (this.#isAfterSetback(lost, from, plan.to)) {
+      const isAllowed = isForced || this.#window.bytesOutside(lost, undefined) <= this.#lossBytes;
+      return isAllowed ? undefined : this.#fail("ConfirmedIsThere", what);
+    }
     const isPlanned = plan.kind !== "failover" && plan.leavesDownSite !== true && plan.from === from;
     if (!isForced && (isPlanned || this.#lossBytes === 0)) this.#fail("NothingLost", what);
     const { behindBytes, unseenMs } = plan.loss ?? { behindBytes: 0, unseenMs: 0 };
@@ -175,8 +214,17 @@ class DataCheck {
     const isHeard =
       input.kind === "message" ||
       (input.kind === "reply" && input.reply.groups.some(({ renewed }) => renewed !== null));
-    if (isHeard && database?.mayAcknowledge && database.isAnswering)
+    const hadSetback = this.#isAfterSetback([], host.site);
+    if (database?.mayAcknowledge) this.#checkResumed(database);
+    if (isHeard && database?.mayAcknowledge && database.isAnswering) {
       this.#heardAtMs = database.machine.agenda.nowMs;
+      if (input.kind === "reply") this.#window.onHeard(this.#heardAtMs - this.#leaseMs);
+    }
+    const isBehind = effects.some(
+      (effect) => effect.kind === "report" && effect.report.groups.some(({ data }) => data?.behind),
+    );
+    if (isBehind && !hadSetback && !this.#isLogBroken && database?.has(this.#acknowledged.at(-1)))
+      this.#fail("IntactResumes", `${host.agent} says that its intact database has gone back in time`);
     if (database?.state === "primary" && !database.holdsCommits) this.#readOnly.delete(host);
     else if ("facts" in input && host.databases.size === 1) {
       const { role, holdsCommits, member } = input.facts;

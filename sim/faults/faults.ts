@@ -147,6 +147,18 @@ export interface FaultParams {
   readonly data_job: { readonly site: string; readonly job: DataJob["kind"]; readonly fault: JobFault };
   /** A standby's directory is emptied. */
   readonly data_wipe: { readonly site: string };
+  /** A snapshot of the site's directory, or of its whole host, is taken at the start and put back at the end. */
+  readonly data_restore: {
+    readonly site: string;
+    readonly isWholeHost: boolean;
+    readonly isRestarted: boolean;
+  };
+  /** A copy of the site's standby confirms in its name. `cutsStream`: the real one receives nothing meanwhile. */
+  readonly data_impostor: {
+    readonly site: string;
+    readonly isRecognised: boolean;
+    readonly cutsStream: boolean;
+  };
   readonly data_move: Omit<ClientRequest, "group" | "patient">;
   /** The host is off until the end. */
   readonly reboot: { readonly agent: string; readonly startsDatabase: boolean };

@@ -54,6 +54,7 @@ export class MemberJobs extends DatabaseJobs {
       member: this.#hasLeader ? "spare" : "leaderless",
       timeline,
       position,
+      history: { branches: database.branches() },
       ...(following && { following }),
       startsWritable: database.upstream === null,
       whyAsynchronous,

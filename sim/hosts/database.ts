@@ -3,7 +3,8 @@
  * Its writers are local, so no gate keeps them out. database-jobs.ts is what the agent does to it.
  */
 import type { SiteId } from "../../src/core/base/ids.js";
-import { DATA_STOP_MS, type DataFacts, type Diverged } from "../../src/core/model/data.js";
+import { DATA_STOP_MS, type DataFacts, type Diverged, type Follower } from "../../src/core/model/data.js";
+import { BRANCHES_MAX, type Branch } from "../../src/core/model/data-history.js";
 import type { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import type { MachineClock } from "../world/clock.js";
@@ -21,6 +22,8 @@ export interface Write {
   /** Its index in the log. */
   readonly number: number;
   readonly timeline: string;
+  /** The index of its timeline's first write. */
+  readonly begin: number;
   readonly atMs: number;
 }
 
@@ -41,7 +44,7 @@ export interface DatabaseMachine {
   peers(): readonly Database[];
 }
 
-const FIRST: Write = { number: 0, timeline: "1", atMs: 0 };
+const FIRST: Write = { number: 0, timeline: "1", begin: 0, atMs: 0 };
 
 export class Database {
   readonly site: SiteId;
@@ -60,8 +63,12 @@ export class Database {
   promotesAtMs: number | null = null;
   /** Counts its stops. */
   stops = 0;
-  /** Counts the losses of its directory. */
+  /** Counts the losses of its directory, and its setbacks. */
   wipes = 0;
+  /** When it was last restored, or an impostor last confirmed in its name. */
+  setbackAtMs = PAST;
+  /** A copy of this standby confirms everything in its name. `unnoticed`: the primary's driver takes it for this one. */
+  impostor: "recognised" | "unnoticed" | null = null;
   onAcknowledged: (write: Write) => void = () => undefined;
   onDiscarded: (writes: readonly Write[]) => void = () => undefined;
   onDeadline: () => void = () => undefined;
@@ -69,6 +76,7 @@ export class Database {
   readonly #stopMs: number;
   readonly #writers: number;
   #waiting: Write[] = [];
+  #clientWrites = 0;
   /** By follower: the length of log that it has confirmed, and when. */
   readonly #confirmed = new Map<SiteId, { readonly length: number; readonly atMs: number }>();
   #receivedAtMs = PAST;
@@ -131,7 +139,9 @@ export class Database {
 
   /** Every site that commits wait for has stored that much of the log. */
   isStored(length: number): boolean {
-    return this.waitsFor.every((site) => (this.#confirmed.get(site)?.length ?? 0) >= length);
+    return this.waitsFor.every(
+      (site) => this.peer(site)?.impostor != null || (this.#confirmed.get(site)?.length ?? 0) >= length,
+    );
   }
 
   read(): DataFacts {
@@ -141,13 +151,50 @@ export class Database {
     if (state === "stopped") return { ...silent, role: state, startsWritable: this.startsWritable };
     if (!this.isAnswering) return { ...silent, role: "unknown", problem: "no answer" };
     const end = { timeline: log.at(-1)?.timeline ?? "", position: log.length * WRITE_BYTES };
-    const facts = { ...silent, ...end, role: state };
+    const facts = { ...silent, ...end, role: state, history: { branches: this.branches() } };
     const problem = this.ailments.has("paused") ? { problem: "its replay is paused" } : {};
     if (state === "standby") return { ...facts, ...problem, ...(following && { following }) };
     const followers = [...this.#confirmed]
       .filter(([, { atMs }]) => this.machine.agenda.nowMs - atMs < SILENT_MS)
       .map(([site, { length }]) => ({ site, position: length * WRITE_BYTES }));
-    return { ...facts, followers, waitsFor: this.waitsFor, holdsCommits: this.holdsCommits };
+    const copies = (how: Database["impostor"]): Follower[] =>
+      this.#impersonated.flatMap(({ site, impostor }) =>
+        impostor === how ? { site, position: end.position } : [],
+      );
+    const unnoticed = copies("unnoticed");
+    return {
+      ...facts,
+      followers: [
+        ...followers.filter(({ site }) => !unnoticed.some((one) => one.site === site)),
+        ...unnoticed,
+      ],
+      impostors: copies("recognised").map((one) => ({ ...one, address: `copy-of-${one.site}` })),
+      activity: `${this.#clientWrites}`,
+      waitsFor: this.waitsFor,
+      holdsCommits: this.holdsCommits,
+    };
+  }
+
+  get #impersonated(): readonly Database[] {
+    return this.machine.peers().filter((one) => one !== this && one.impostor !== null);
+  }
+
+  branches(): Branch[] {
+    const branches: Branch[] = [];
+    for (let last = this.log.at(-1); last && branches.length < BRANCHES_MAX; last = this.log[last.begin - 1])
+      branches.unshift({ id: last.timeline, length: (last.number + 1 - last.begin) * WRITE_BYTES });
+    return branches;
+  }
+
+  /** Adds to the log without any client. */
+  checkpoint(): void {
+    this.#append(this.log.at(-1)?.timeline ?? "");
+  }
+
+  /** It may now lack writes that the log vouches for. */
+  setBack(): void {
+    this.wipes++;
+    this.setbackAtMs = this.machine.agenda.nowMs;
   }
 
   start(): void {
@@ -204,8 +251,10 @@ export class Database {
     if (!this.isWorking) return;
     if (this.promotesAtMs !== null && this.promotesAtMs <= agenda.nowMs) this.#promote();
     if (this.state === "standby") return this.#stream();
-    if (this.#waiting.length < this.#writers && !this.ailments.has("idle"))
+    if (this.#waiting.length < this.#writers && !this.ailments.has("idle")) {
       this.#waiting.push(this.#append(this.log.at(-1)?.timeline ?? ""));
+      this.#clientWrites++;
+    }
     this.#acknowledge();
   }
 
@@ -219,7 +268,9 @@ export class Database {
   }
 
   #append(timeline: string): Write {
-    const write = { number: this.log.length, timeline, atMs: this.machine.agenda.nowMs };
+    const [last, number] = [this.log.at(-1), this.log.length];
+    const begin = last?.timeline === timeline ? last.begin : number;
+    const write = { number, timeline, begin, atMs: this.machine.agenda.nowMs };
     this.log.push(write);
     return write;
   }
@@ -227,7 +278,10 @@ export class Database {
   #acknowledge(): void {
     if (!this.mayAcknowledge) return;
     const stored = this.#waiting.filter(({ number }) => this.isStored(number + 1));
-    for (const write of this.#waiting.splice(0, stored.length)) this.onAcknowledged(write);
+    for (const write of this.#waiting.splice(0, stored.length)) {
+      for (const peer of this.#impersonated) peer.setBack();
+      this.onAcknowledged(write);
+    }
   }
 
   #canFollow(from: Database): boolean {

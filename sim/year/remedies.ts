@@ -51,7 +51,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     (operator, [, group = "", to = ""]) => void operator.switchover(group, to, { primaryOff: true }),
   ],
   [
-    /`pointsman switchover (\S+) --to (\w) --primary-down --despite-checks`/g,
+    /`pointsman switchover (\S+) --to (\w) (?:--primary-down )?--despite-checks`/g,
     (operator, [, group = "", to = ""]) => force(operator, group, to),
   ],
   [
@@ -70,6 +70,11 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /`pointsman rejoin (\S+) .*?--site (\w).*?--discard/g,
     (operator, [, group = "", site = ""]) =>
       void operator.ask({ kind: "rejoin", group, site: siteId(site), discard: true, by: BY.by }),
+  ],
+  [
+    /`pointsman rejoin (\S+) --site (\w) --accept-restore`/g,
+    (operator, [, group = "", site = ""]) =>
+      void operator.ask({ kind: "rejoin", group, site: siteId(site), acceptRestore: true, by: BY.by }),
   ],
 ];
 
@@ -98,7 +103,9 @@ export function followRemedies(operator: Operator, report: GroupReport, only: Re
 
 /** The refusal may name a further flag. */
 function force(operator: Operator, group: string, to: string): void {
-  const answer = operator.switchover(group, to, { primaryDown: true, despiteChecks: true });
+  let answer = operator.switchover(group, to, { primaryDown: true, despiteChecks: true });
+  if (answer?.kind === "refused" && answer.message.includes("leave out --primary-down"))
+    answer = operator.switchover(group, to, { despiteChecks: true });
   if (answer?.kind === "refused" && answer.message.includes("--primary-off"))
     operator.switchover(group, to, { primaryOff: true, despiteChecks: true });
 }

@@ -250,6 +250,11 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "the message says why; also see `pointsman agent check` and the database's log on that host",
       ],
       [
+        "standby_impostor",
+        "another server, such as a copy of the standby, replicates under the standby's name",
+        "give it a name, login or slot of its own; until then, `loss: none` allows no failover to that site",
+      ],
+      [
         "rejoin_waits",
         "a former primary has data that the present one lacks, and stays as it is",
         "clients may have seen those writes succeed. Copy what you need to the primary, then run `pointsman rejoin GROUP --site SITE --discard`. Or go back to that site, which sets aside the present primary's newer writes instead: hold the group, stop the primary's database server, run `pointsman switchover GROUP --to SITE --primary-down --despite-checks`, and resume",

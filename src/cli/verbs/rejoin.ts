@@ -1,4 +1,4 @@
-/** `pointsman rejoin GROUP --site SITE`: make a site's database a standby of the primary again. */
+/** `pointsman rejoin GROUP --site SITE`: make a site's database a standby again, or accept a restored primary. */
 import type { Command } from "commander";
 import { siteId } from "../../core/base/ids.js";
 import type { Cli } from "../../text/terminal.js";
@@ -9,14 +9,29 @@ import { askWrite } from "../request/write.js";
 export function registerRejoin(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("rejoin")
-    .description("retry making a site's database a standby; `status` shows the progress")
+    .description("retry making a site's database a standby, or accept a restored primary")
     .addArgument(groupArgument())
-    .requiredOption("--site <site>", "the site whose database should follow the primary", parseName)
-    .option("--discard", "discard the writes that only this site has; a copy stays on its host", false);
+    .requiredOption("--site <site>", "the site of that database", parseName)
+    .option("--discard", "discard the writes that only this site has; a copy stays on its host", false)
+    .option(
+      "--accept-restore",
+      "let the primary resume with an older database, without its later writes",
+      false,
+    );
   withWriteOptions(withBy(command, user)).action(
-    async (group: string, options: WriteOptions & { by: string; site: string; discard: boolean }) => {
-      const { by, discard } = options;
-      const request = { kind: "rejoin", group, site: siteId(options.site), discard, by } as const;
+    async (
+      group: string,
+      options: WriteOptions & { by: string; site: string; discard: boolean; acceptRestore: boolean },
+    ) => {
+      const { by, discard, acceptRestore } = options;
+      const request = {
+        kind: "rejoin",
+        group,
+        site: siteId(options.site),
+        discard,
+        acceptRestore,
+        by,
+      } as const;
       printAccepted(await askWrite(request, options, cli), options, cli);
     },
   );

@@ -21,7 +21,7 @@ import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js
 import { Database } from "./database.js";
 import { Gate } from "./gate.js";
 import { HolderContext } from "./holder-context.js";
-import { forNote, type HandoverNote, type NotedReply, type PromisesNote } from "./note.js";
+import { forNote, fromNote, type HandoverNote, type NotedReply, type PromisesNote } from "./note.js";
 import { Orders } from "./orders.js";
 import { PanelExchange, type PanelGroup } from "./panel-exchange.js";
 import { Promises } from "./promises.js";
@@ -239,8 +239,7 @@ export class Holder {
       else if (door === undefined || own === NONE) group.gate.close("a new incarnation of the agent begins");
       else group.gate.adopt(door, own, monoMs);
       const reply = noted.get(group.id)?.reply ?? null;
-      if (reply !== null)
-        this.onGroupReply(group, this.placed(group, { ...reply, renewed: null, orders: [] }));
+      if (reply !== null) this.onGroupReply(group, this.placed(group, fromNote(reply)));
     }
   }
 

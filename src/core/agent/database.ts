@@ -1,8 +1,9 @@
 /**
- * One group's database on this host: decides which job it needs next (docs/internals/protocol.md, C2 to C7).
+ * One group's database on this host: decides which job it needs next (docs/internals/protocol.md, C2 to C9).
  *
  * Invariants:
  * - it is promoted only under a running lease, and the host has a deadline for stopping it by then;
+ * - it is promoted only if it has what it should have (promotion-check.ts);
  * - it counts as fenced only when a `stop` job has succeeded, and no deadline has been set since;
  * - it is rebuilt only from the source, while the source holds the ticket;
  * - nothing is done to it before the group has `data` and a primary.
@@ -16,16 +17,19 @@ import {
   mayBeWritable,
   type SourceReading,
 } from "../model/data.js";
-import { describeWaiting } from "../model/data-text.js";
+import { newestOf } from "../model/data-history.js";
+import { describeBehind, describeImpostor, describeWaiting } from "../model/data-text.js";
 import { LastReading } from "../model/last-reading.js";
 import { cutFaultText, type HostFault } from "../model/readiness.js";
 import type { StepKey, StepOutcome } from "../model/state.js";
+import { Confirmations } from "./confirmations.js";
 import type { HookOrder } from "./contract.js";
 import type { DataJob } from "./data-job.js";
 import { checkedOutcome, DataJobs } from "./data-jobs.js";
 import { Followers } from "./followers.js";
 import type { HolderContext } from "./holder-context.js";
 import type { NotedReply } from "./note.js";
+import { type Known, PromotionCheck } from "./promotion-check.js";
 import { SyncedSites } from "./synced-sites.js";
 
 /** What the rest of the agent knows about the group. */
@@ -67,6 +71,8 @@ export class Database {
   private readonly context: HolderContext;
   private readonly jobs: DataJobs;
   private readonly synced: SyncedSites;
+  private readonly check: PromotionCheck;
+  private readonly confirmations = new Confirmations();
   private readonly last = new LastReading();
   private reply: NotedReply | null = null;
   private facts = UNREAD;
@@ -98,6 +104,18 @@ export class Database {
     this.needsStop = untilMonoMs !== UNMANAGED;
     this.jobs = new DataJobs(self.group, context);
     this.synced = new SyncedSites(self.site, self.incarnation);
+    this.check = new PromotionCheck(self.group, self.site, untilMonoMs === UNMANAGED);
+  }
+
+  private get known(): Known {
+    const { facts, data, spareIn } = this;
+    const isSuccessor = facts.member === "leaderless" || (spareIn !== null && spareIn === this.reply?.held);
+    return { facts, data, reading: this.reading(this.readAtMonoMs ?? 0), isSuccessor };
+  }
+
+  /** A spare's `promote` only allows an election. */
+  private get isComplete(): boolean {
+    return this.isSpare || this.check.passes(this.known);
   }
 
   private get data(): DataReply | undefined {
@@ -116,6 +134,7 @@ export class Database {
   get blocksClients(): boolean {
     const { facts } = this;
     if (this.data?.source === undefined) return false;
+    if (facts.role === "primary" && !this.isComplete) return true;
     const isWritable = this.isSpare
       ? this.isPromoted
       : facts !== UNREAD && mayBeWritable(facts) && facts.holdsCommits !== true;
@@ -130,13 +149,15 @@ export class Database {
   /** It should be writable, and cannot be made so. */
   get trouble(): string | null {
     if (this.reply?.held == null || !this.reply.serve || !this.blocksClients) return null;
-    const failure = this.jobs.failureOf("promote") ?? this.jobs.failureOf("sync");
+    const { jobs, check, self } = this;
+    if (check.behind !== undefined) return describeBehind(check.behind, self.group, self.site);
+    const failure = jobs.failureOf("inspect") ?? jobs.failureOf("promote") ?? jobs.failureOf("sync");
     return failure === undefined ? null : `the database cannot be made writable: ${failure}`;
   }
 
   get faults(): readonly HostFault[] {
     const { group, site } = this.self;
-    const { diverged } = this.facts;
+    const { diverged, impostors = [] } = this.facts;
     const found = (code: string, message: string): readonly HostFault[] => [
       { code, message: cutFaultText(message), blocks: false },
     ];
@@ -146,6 +167,8 @@ export class Database {
         `its database is not managed: add \`data: { loss: ... }\` to group ${group} in the witnesses' configuration`,
       );
     if (diverged?.isWaiting === true) return found("rejoin_waits", describeWaiting(diverged, group, site));
+    if (impostors.length > 0)
+      return impostors.flatMap((one) => found("standby_impostor", describeImpostor(one)));
     return (["stop", "rejoin", "sync", "start"] as const).flatMap((kind) => {
       const failure = this.jobs.failureOf(kind);
       return failure === undefined
@@ -162,12 +185,15 @@ export class Database {
     const { facts, verified, jobs } = this;
     const [reading, request] = [this.reading(monoMs), this.synced.request];
     const [rejoinFailure, stopFailure] = [jobs.failureOf("rejoin"), jobs.failureOf("stop")];
+    const [behind, source] = [this.check.behind, this.data?.source];
     return {
       data: {
         facts,
         ...(reading && { reading }),
         ...(request && { request }),
         ...(rejoinFailure && { rejoinFailure }),
+        ...(behind && source && { behind: { ...behind, epoch: source.epoch } }),
+        ...(this.confirmations.areDisputed && { disputes: true }),
         ...(verified && { verified }),
       },
       ...(stopFailure && { stopFailure }),
@@ -203,6 +229,10 @@ export class Database {
     const [before, after] = [this.data, reply.data];
     if (before?.rejoin?.index !== after?.rejoin?.index || this.reply?.over !== reply.over)
       this.jobs.forget("rejoin");
+    if (before?.source?.epoch !== after?.source?.epoch) {
+      this.check.reset();
+      this.jobs.forget("inspect");
+    }
     this.reply = reply;
     this.hear(after?.reading, monoMs);
   }
@@ -220,6 +250,8 @@ export class Database {
     this.facts = facts;
     if (role !== before.role || following !== before.following || member !== before.member)
       this.context.isReportDue = true;
+    const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.self.site);
+    this.confirmations.onRead(facts, confirmed?.position ?? 0);
     if (role === "unknown") return;
     const isByOthers = before !== UNREAD && this.jobs.running === undefined;
     const isRunning = role === "primary" || role === "standby";
@@ -234,15 +266,18 @@ export class Database {
     if (this.isSpare !== wasSpare) this.endPrimary();
     if (this.isSpare) return this.jobs.forget("start", "rejoin");
     if (role !== "primary") return this.endPrimary();
+    if (this.check.hasShrunk(facts)) this.endPrimary();
     this.followed = null;
     if (this.untilMonoMs !== UNMANAGED) this.needsStop = true;
     this.followers ??= new Followers(monoMs);
     this.followers.onRead(facts, monoMs);
     const source = this.data?.source;
-    if (source?.site !== this.self.site) return;
+    // The reading of an older copy would replace the very one that shows it to be older.
+    if (source?.site !== this.self.site || !this.check.onPrimary(this.known)) return;
+    const history = facts.history && { branches: newestOf(facts.history) };
     const stamp = { epoch: source.epoch, incarnation: this.self.incarnation, seq: ++this.readings };
     this.hear(
-      { ...stamp, timeline, position, followers: this.followers.streaming, ageMs, unreadMs: 0 },
+      { ...stamp, ...history, timeline, position, followers: this.followers.confirmed, ageMs, unreadMs: 0 },
       monoMs,
     );
   }
@@ -253,20 +288,25 @@ export class Database {
     this.isPromoted = false;
     this.followers = null;
     this.synced.reset();
+    this.check.onReadOnly();
   }
 
   onDone(run: number, reported: StepOutcome, facts: DataFacts, monoMs: number): void {
     const job = this.jobs.jobOf(run);
     if (job === undefined) return;
     this.onRead(facts, monoMs);
-    const outcome = checkedOutcome(job, reported, facts);
+    const outcome = this.check.judge(job, checkedOutcome(job, reported, facts), this.known);
     const { isCancelled } = this.jobs;
     this.jobs.end(job, outcome, monoMs);
     if (this.step?.key.step === job.kind) this.step.outcome ??= outcome;
+    // This job was the check before the attempt's promotion.
+    else if (this.step?.outcome === null)
+      this.step = outcome.kind === "done" ? null : { ...this.step, outcome };
     const epoch = this.reply?.held ?? null;
     if (job.kind === "verify" && epoch !== null && !isCancelled) this.verified = { epoch, outcome };
     if (outcome.kind !== "done") return;
     if (job.kind === "promote") this.isPromoted = true;
+    if (job.kind === "promote" && !this.isSpare) this.check.onPromoted();
     if (job.kind === "sync") this.synced.onSyncDone(facts);
     if (job.kind === "stop") this.needsStop = false;
     if (job.kind === "rejoin") this.followed = { site: job.from, atMonoMs: monoMs };
@@ -278,7 +318,11 @@ export class Database {
     const { jobs } = this;
     if (this.isSpare) this.spareIn = standing.own;
     if (jobs.running?.kind === "stop") return;
-    if (this.isStopDue(monoMs, standing)) return this.stop(monoMs);
+    if (this.check.needsStop || this.isStopDue(monoMs, standing)) return this.stop(monoMs);
+    if (jobs.failureOf("inspect") !== undefined && this.isComplete) {
+      this.check.behind = undefined;
+      jobs.forget("inspect");
+    }
     this.followLease(monoMs, standing);
     if (jobs.running !== undefined) {
       if (this.isObsolete(jobs.running, standing)) jobs.cancel();
@@ -286,6 +330,7 @@ export class Database {
     }
     if (this.facts === UNREAD || this.obey(standing)) return;
     const job = this.wanted(monoMs, standing).find(({ kind }) => jobs.mayTry(kind, monoMs));
+    if (job?.kind === "inspect") this.check.onBegun(this.known);
     if (job?.kind === "sync") this.synced.onSyncBegun();
     // The group may get its `data` back before this job has ended.
     if (job?.kind === "release") this.endPrimary();
@@ -382,13 +427,19 @@ export class Database {
     }
     // Only the leader knows where the site's log ends.
     if (key.step === "drain" && (this.facts.member ?? "leader") !== "leader") return false;
+    const job = key.step === "drain" ? ({ kind: "drain", to } as const) : this.towardsPromotion();
+    if (job === null) return false;
     this.step = { key, outcome: null };
-    this.jobs.start(
-      key.step === "drain"
-        ? { kind: "drain", to }
-        : { kind: "promote", holdCommits: !this.isSource, isOrdered: true },
-    );
+    if (job.kind !== key.step) this.check.onBegun(this.known);
+    this.jobs.start(job.kind === "promote" ? { ...job, isOrdered: true } : job);
     return true;
+  }
+
+  /** The promotion, or the check that it needs first; null: it has to wait. */
+  private towardsPromotion(): DataJob | null {
+    if (!this.isComplete) return this.check.jobFor(this.known);
+    const abandons = this.check.abandons(this.known);
+    return { kind: "promote", holdCommits: !this.isSource, ...(abandons && { abandons }) };
   }
 
   /** The jobs that it needs, the most urgent first. */
@@ -404,8 +455,13 @@ export class Database {
     const isRecent = stopped !== null && monoMs - stopped.atMonoMs < PATIENCE_MS;
     if (stopped?.isByOthers === true && (isRecent || data.isOnHold)) return [];
     if (leaseEndMonoMs !== null && this.isPromoted) return this.wantedAsPrimary(data, serving);
-    if (leaseEndMonoMs !== null && this.mayResume) return [{ kind: "promote", holdCommits: !this.isSource }];
+    if (leaseEndMonoMs !== null && this.mayResume) {
+      const job = this.towardsPromotion();
+      return job !== null && this.jobs.mayTry("promote", monoMs) ? [job] : [];
+    }
     if (this.isSpare) return [];
+    // The directory may have been replaced again, or a standby lost.
+    if (this.check.behind !== undefined && this.jobs.mayTry("inspect", monoMs)) return [{ kind: "inspect" }];
     const from = this.upstream(own);
     // Its site is no candidate while it is stopped, even if no other has the data. Clients must not find it read-only.
     if (from === null)

@@ -21,6 +21,10 @@ interface Progress extends Follower {
 
 export class Followers {
   private readonly sites = new Map<SiteId, Progress>();
+  /** By site: what has been confirmed in its name, by any server, since commits began to wait for it. */
+  private awaited = new Map<SiteId, number>();
+  /** By site: when another server last streamed under its name. */
+  private readonly impersonated = new Map<SiteId, number>();
   private readonly sinceMonoMs: number;
   private readAtMonoMs: number;
 
@@ -48,6 +52,17 @@ export class Followers {
     }
     for (const { site, listedAtMonoMs } of this.sites.values())
       if (monoMs - listedAtMonoMs > ABSENT_MS) this.sites.delete(site);
+    const { followers = [], impostors = [], waitsFor = [] } = primary;
+    this.awaited = new Map(waitsFor.map((site) => [site, this.awaited.get(site) ?? 0]));
+    for (const { site, position } of [...followers, ...impostors])
+      if (position > (this.awaited.get(site) ?? position)) this.awaited.set(site, position);
+    for (const { site } of impostors) this.impersonated.set(site, monoMs);
+  }
+
+  /** As `streaming`, with everything that has released a commit in a site's name. */
+  get confirmed(): readonly Follower[] {
+    const awaited = [...this.awaited].flatMap(([site, position]) => (position > 0 ? { site, position } : []));
+    return [...this.streaming.filter(({ site }) => !this.awaited.get(site)), ...awaited];
   }
 
   /** For how long the database has been read as a primary. */
@@ -59,8 +74,9 @@ export class Followers {
     return [...this.sites.values()].map(({ site, position }) => ({ site, position }));
   }
 
-  /** Commits that wait for it would hang. */
+  /** Commits that wait for it would hang, or be released by another server. */
   isLost(site: SiteId): boolean {
+    if (this.isImpersonated(site)) return true;
     const last = this.sites.get(site);
     return last === undefined
       ? this.watchedMs > ABSENT_MS
@@ -69,9 +85,14 @@ export class Followers {
 
   /** Commits could begin to wait for it without a long pause. */
   isClose(site: SiteId): boolean {
+    if (this.isImpersonated(site)) return false;
     const last = this.sites.get(site);
     return (
       last?.listedAtMonoMs === this.readAtMonoMs && this.readAtMonoMs - last.completeToMonoMs <= CLOSE_MS
     );
+  }
+
+  private isImpersonated(site: SiteId): boolean {
+    return this.readAtMonoMs - (this.impersonated.get(site) ?? Number.NEGATIVE_INFINITY) <= STALLED_MS;
   }
 }

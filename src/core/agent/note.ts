@@ -7,7 +7,7 @@
 import type { LogIndex } from "../base/ids.js";
 import type { AgentGroupReply } from "../model/agent.js";
 import { floor, panelMembers } from "../model/command-shape.js";
-import type { DataReply, DataSource, RejoinRequest } from "../model/data.js";
+import { type DataReply, type DataSource, NOTHING_EXPECTED, type RejoinRequest } from "../model/data.js";
 import type { Floor } from "../model/failsafe.js";
 import type { LeaseTerms } from "../model/lease.js";
 import { amount, count, flag, list, optional, orNull, shape, text } from "../model/shape.js";
@@ -37,14 +37,20 @@ export interface PromisesNote {
   readonly sinceGrantMs: number;
 }
 
-/** A reading's age would not grow in a note, and the peers are on disk. */
+/** Positions would go out of date in a note, and the peers are on disk. */
 export function forNote({ peers: _peers, ...reply }: NotedReply): NotedReply {
   if (reply.data === undefined) return reply;
-  const { reading: _, ...data } = reply.data;
+  const { reading: _, expected: _expected, ...data } = reply.data;
   return { ...reply, data };
 }
 
-const data = shape<Omit<DataReply, "reading">>({
+/** A database that is not running then waits for a leader to say what it must contain. */
+export function fromNote({ data, ...reply }: NotedReply): AgentGroupReply {
+  const expected = { ...NOTHING_EXPECTED, isPending: true };
+  return { ...reply, renewed: null, orders: [], ...(data && { data: { ...data, expected } }) };
+}
+
+const data = shape<Omit<DataReply, "reading" | "expected">>({
   isSynchronous: flag,
   isLeaving: flag,
   isOnHold: flag,

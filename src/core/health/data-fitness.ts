@@ -3,41 +3,12 @@
  * C5).
  */
 import type { SiteId } from "../base/ids.js";
-import type { GroupConfig } from "../model/config.js";
-import {
-  type DataClaim,
-  type DataConfig,
-  type DataFacts,
-  hasAllWrites,
-  type SourceReading,
-} from "../model/data.js";
-import { describeNoSync, describeWaiting, formatBytes } from "../model/data-text.js";
-import type { Opinion } from "../model/observation.js";
-import type { GroupState } from "../model/state.js";
+import { type DataClaim, type DataFacts, hasAllWrites } from "../model/data.js";
+import { shortfall } from "../model/data-history.js";
+import { describeBehind, describeNoSync, describeWaiting, formatBytes } from "../model/data-text.js";
+import { confirmedAt, type DataEvidence, type Fitness, heardAt } from "./data-evidence.js";
+import { behindOf } from "./data-expected.js";
 import { formatMs } from "./evidence-text.js";
-
-export interface HeardData {
-  readonly claim: DataClaim;
-  readonly ageMs: number;
-}
-
-export interface DataEvidence {
-  readonly group: GroupConfig;
-  readonly limits: DataConfig;
-  readonly state: GroupState;
-  /** By site: the latest report on its database, or why there is none. */
-  readonly sites: ReadonlyMap<SiteId, HeardData | Fitness>;
-  readonly reading: SourceReading | undefined;
-  /** For how long after that reading the source seemed to be working. */
-  readonly unreadMs: number;
-  /** Two renewals: by how much a reading may trail the database. */
-  readonly slackMs: number;
-}
-
-export interface Fitness {
-  readonly opinion: Opinion;
-  readonly text: string;
-}
 
 const ROLE_TEXT: Readonly<Record<DataFacts["role"], string>> = {
   primary: "is writable",
@@ -49,11 +20,6 @@ const ROLE_TEXT: Readonly<Record<DataFacts["role"], string>> = {
 
 export const UNSYNCED_TEXT = "it is not synced, so it may lack acknowledged writes";
 
-export function heardAt({ sites }: Pick<DataEvidence, "sites">, site: SiteId): HeardData | undefined {
-  const heard = sites.get(site);
-  return heard !== undefined && "claim" in heard ? heard : undefined;
-}
-
 export function fitnessOf(evidence: DataEvidence, site: SiteId): Fitness {
   const { source } = evidence.state;
   if (source === undefined) return asFirstPrimary(evidence, site);
@@ -61,6 +27,8 @@ export function fitnessOf(evidence: DataEvidence, site: SiteId): Fitness {
   if (!("claim" in heard)) return heard;
   const { role, following } = heard.claim.facts;
   if (site === source.site) {
+    const behind = behindOf(evidence);
+    if (behind !== undefined) return down(describeBehind(behind, evidence.group.id, site));
     if (role === "empty") return down("its database is empty");
     if (following !== undefined) return down(`its database is a standby of ${following}`);
     return { opinion: "up", text: "it has the newest data" };
@@ -109,10 +77,7 @@ function whyIncomplete(evidence: DataEvidence, site: SiteId): string | null {
   if (state.ticket.unconfirmed === true)
     return "after a restore or a takeover, nobody knows which writes it has missed";
   const follower = reading?.followers.find((one) => one.site === site);
-  if (hasAllWrites(state, site))
-    return receivedAt(evidence, site) < (follower?.position ?? 0)
-      ? "it has less than it confirmed earlier"
-      : null;
+  if (hasAllWrites(state, site)) return whyShortOfConfirmed(evidence, site);
   if (limits.lossBytes === null) return UNSYNCED_TEXT;
   if (reading === undefined) return null;
   if (follower === undefined) return "it was not streaming when the primary was last read";
@@ -121,6 +86,29 @@ function whyIncomplete(evidence: DataEvidence, site: SiteId): string | null {
     return `it is on timeline ${timeline}, and the primary on ${reading.timeline}`;
   if (unreadMs > slackMs) return "the primary went on while its agent could not read its position";
   return whyBeyondLoss(evidence, site);
+}
+
+export function whyShortOfConfirmed(evidence: DataEvidence, site: SiteId): string | null {
+  const isStandby = heardAt(evidence, site)?.claim.facts.role === "standby";
+  return isStandby && receivedAt(evidence, site) < (confirmedAt(evidence, site) ?? 0)
+    ? "it has less than it confirmed earlier: it was restored, or another server uses its name"
+    : null;
+}
+
+/** Stricter than `whyShortOfConfirmed`, for a forced move, before which the standby's agent compares nothing. */
+export function showsAllConfirmed(evidence: DataEvidence, site: SiteId): boolean {
+  const facts = heardAt(evidence, site)?.claim.facts;
+  const confirmed = evidence.reading?.followers.find((one) => one.site === site);
+  return facts?.role === "standby" && confirmed !== undefined && facts.position >= confirmed.position;
+}
+
+/** A drain proves only that the standby has what the source has now, which may be an older copy. */
+export function lacksLastReading(evidence: DataEvidence, site: SiteId): boolean {
+  const { reading, slackMs } = evidence;
+  const { claim, ageMs = 0 } = heardAt(evidence, site) ?? {};
+  const own = claim?.facts.history?.branches;
+  if (own === undefined || reading === undefined || reading.ageMs - ageMs <= slackMs) return false;
+  return shortfall(own, reading.branches ?? []) > 0 && behindBytes(evidence, site) !== 0;
 }
 
 /** It lacks at least this much, even if the source has since begun another timeline. */
@@ -144,6 +132,7 @@ function receivedAt(evidence: DataEvidence, site: SiteId): number {
   const { reading, slackMs } = evidence;
   const heard = heardAt(evidence, site);
   const own = heard?.claim.facts.position ?? 0;
+  if (heard?.claim.disputes === true) return own;
   if (reading === undefined || (own > 0 && reading.ageMs - (heard?.ageMs ?? 0) > slackMs)) return own;
   return Math.max(own, reading.followers.find((one) => one.site === site)?.position ?? 0);
 }

@@ -1,8 +1,8 @@
 /**
  * What one witness has heard about the groups' databases, and its opinion of each site's data (data-fitness.ts).
- * Positions stay out of the log: only a change of opinion is written, as for any other check.
+ * Only a change of opinion is written to the log, as for any other check.
  */
-import type { SiteId, WitnessId } from "../base/ids.js";
+import { epoch as asEpoch, type Epoch, type SiteId, type WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { AgentReport } from "../model/agent.js";
 import {
@@ -16,24 +16,28 @@ import {
   DATA_TARGET,
   type DataClaim,
   type DataLoss,
+  type DataReply,
   type DataStatus,
+  type Expected,
   hasAllWrites,
   mayBeWritable,
   type SourceReading,
 } from "../model/data.js";
+import { type Branch, longest, newestOf } from "../model/data-history.js";
 import { lookup } from "../model/group.js";
 import { LastReading } from "../model/last-reading.js";
 import { agentsAt, LEASE_DEFAULTS, type LeaseTerms, leaseTerms, needsOneAgent } from "../model/lease.js";
 import { isSameOpinion, type Observation } from "../model/observation.js";
 import type { Plan, State } from "../model/state.js";
+import { type DataEvidence, type Fitness, type HeardData, heardAt } from "./data-evidence.js";
+import { behindOf, expectedOf } from "./data-expected.js";
 import {
   behindBytes,
-  type DataEvidence,
-  type Fitness,
   fitnessOf,
-  type HeardData,
-  heardAt,
+  lacksLastReading,
+  showsAllConfirmed,
   whyBeyondLoss,
+  whyShortOfConfirmed,
 } from "./data-fitness.js";
 import { areRivals, type Member, speakerOf } from "./data-speaker.js";
 
@@ -46,7 +50,11 @@ interface Surroundings {
 /** One agent's latest report on one group. */
 interface Heard extends Pick<AgentReport, "agent" | "incarnation" | "seq"> {
   readonly atMonoMs: number;
+  readonly firstAtMonoMs: number;
+  readonly seen: Epoch;
   readonly claim: DataClaim | undefined;
+  /** What it had when it last streamed from the source of that epoch. */
+  readonly followed: { readonly epoch: Epoch; readonly branches: readonly Branch[] } | undefined;
   /** When its database last answered it. */
   readonly answeredAtMonoMs: number;
   /** Since when it has said that its database is not writable; null: it does not. */
@@ -93,21 +101,27 @@ export class DataWatch {
       const site = group.sites.find((at) => agentsAt(group, at.site).includes(agent))?.site;
       const last = this.heard.get(`${agent} ${group.id}`);
       if (site === undefined || (last?.incarnation === incarnation && seq <= last.seq)) continue;
-      const { data, serving = null } = groups.find((one) => one.group === group.id) ?? {};
+      const { data, serving = null, seen = asEpoch(0) } = groups.find((one) => one.group === group.id) ?? {};
       const answeredAtMonoMs = data?.facts.role === "unknown" ? (last?.answeredAtMonoMs ?? monoMs) : monoMs;
       // One slow answer, or an agent that has just restarted, changes no opinion.
       const isBrief = data?.facts.role === "unknown" && monoMs - answeredAtMonoMs < this.terms.leaseMs;
       const isReadOnly = data !== undefined && !mayBeWritable(data.facts);
+      const source = lookup(state.groups, group.id)?.source;
+      const isFollowing = source !== undefined && data?.facts.following === source.site;
       this.heard.set(`${agent} ${group.id}`, {
         agent,
         incarnation,
         seq,
         atMonoMs: monoMs,
+        firstAtMonoMs: last?.firstAtMonoMs ?? monoMs,
+        seen,
+        followed: isFollowing
+          ? { epoch: source.epoch, branches: newestOf(data.facts.history) }
+          : last?.followed,
         claim: isBrief ? { ...data, facts: last?.claim?.facts ?? data.facts } : data,
         answeredAtMonoMs,
         readOnlySinceMonoMs: isReadOnly ? (last?.readOnlySinceMonoMs ?? monoMs) : null,
       });
-      const source = lookup(state.groups, group.id)?.source;
       const reading = this.readings.get(group.id) ?? new LastReading();
       this.readings.set(group.id, reading);
       reading.hear(data?.reading, source, monoMs);
@@ -152,8 +166,17 @@ export class DataWatch {
       return { opinion: "down", text: `two agents at ${site} have a \`database\`: keep one` };
     const isUnread =
       first?.claim?.facts.role === "unknown" && monoMs - first.answeredAtMonoMs < this.terms.leaseMs;
-    if (first?.claim !== undefined && !isUnread)
-      return { claim: first.claim, ageMs: Math.round(monoMs - first.atMonoMs) };
+    if (first?.claim !== undefined && !isUnread) {
+      const { claim, seen, followed } = first;
+      const source = lookup(this.around.state.groups, group.id)?.source;
+      return {
+        claim,
+        ageMs: Math.round(monoMs - first.atMonoMs),
+        knownMs: monoMs - first.firstAtMonoMs,
+        seen,
+        followed: followed !== undefined && followed.epoch === source?.epoch ? followed.branches : [],
+      };
+    }
     return !isUnread && agentsAt(group, site).every((agent) => this.heard.has(`${agent} ${group.id}`))
       ? {
           opinion: "down",
@@ -165,6 +188,19 @@ export class DataWatch {
   readingOf(group: string): SourceReading | undefined {
     const { state, monoMs } = this.around;
     return this.readings.get(group)?.of(lookup(state.groups, group)?.source, monoMs);
+  }
+
+  /** The parts of a reply to the group's agents that are not in the log. */
+  forAgents(id: string): Pick<DataReply, "reading" | "expected"> {
+    const group = this.groups.find((one) => one.id === id);
+    const evidence = group === undefined ? null : this.evidenceOn(group);
+    if (evidence?.state.source === undefined) return {};
+    const { reading } = evidence;
+    return { ...(reading && { reading }), expected: this.expected(evidence) };
+  }
+
+  private expected(evidence: DataEvidence): Expected {
+    return expectedOf(evidence, (site) => fitnessOf(evidence, site).opinion === "up");
   }
 
   private evidenceOn(group: GroupConfig): DataEvidence | null {
@@ -186,6 +222,8 @@ export class DataWatch {
       reading,
       unreadMs: Math.min(reading?.unreadMs ?? 0, ...workedMs),
       slackMs: Math.max(SLACK_MIN_MS, 2 * this.terms.renewEveryMs),
+      leaseMs: this.terms.leaseMs,
+      awakeMs: this.around.monoMs - (this.sinceMonoMs ?? this.around.monoMs),
     };
   }
 
@@ -240,8 +278,16 @@ export class DataWatch {
     const outcomeOf = (name: string) => plan.steps.find(({ step }) => step === name)?.outcome;
     const isDrained =
       outcomeOf("drain")?.kind === "done" && plan.from === source.site && plan.leavesDownSite !== true;
-    if (plan.acceptsLoss !== true && (isDrained || hasAllWrites(evidence.state, plan.to)))
-      return { loss: { behindBytes: 0, unseenMs: 0 }, excess: null };
+    const isSynced = hasAllWrites(evidence.state, plan.to);
+    const isWhole =
+      plan.acceptsLoss === true
+        ? isSynced && showsAllConfirmed(evidence, plan.to)
+        : isSynced || (isDrained && !lacksLastReading(evidence, plan.to));
+    if (isWhole)
+      return {
+        loss: { behindBytes: 0, unseenMs: 0 },
+        excess: isSynced ? whyShortOfConfirmed(evidence, plan.to) : null,
+      };
     const { monoMs } = this.around;
     const { reading } = evidence;
     // Only an agent that has released the ticket is known not to have started its database again.
@@ -278,6 +324,9 @@ export class DataWatch {
         ...(claim?.rejoinFailure && { rejoinFailure: claim.rejoinFailure }),
       };
     });
-    return { ...evidence.limits, sites };
+    const behind = behindOf(evidence);
+    if (behind === undefined) return { ...evidence.limits, sites };
+    const { reached, elsewhere } = this.expected(evidence);
+    return { ...evidence.limits, sites, behind: { ...behind, abandons: longest(reached, elsewhere) } };
   }
 }

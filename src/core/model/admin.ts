@@ -73,6 +73,8 @@ export type AdminRequest =
       readonly group: string;
       readonly site: SiteId;
       readonly discard?: boolean;
+      /** Instead, let the primary resume although its database has gone back in time. */
+      readonly acceptRestore?: boolean;
       readonly by: string;
     } & OnGroup)
   /** Begin the proposed switch, after evaluating it again. `to`: only if it is to this site; null: any site. */
@@ -419,7 +421,7 @@ export interface GroupReport {
 }
 
 /** A group's databases, as their agents last described them to the answering witness. */
-export interface DataReport extends DataStatus {
+export interface DataReport extends Omit<DataStatus, "behind"> {
   /** The site that has every acknowledged write; null before the first primary. */
   readonly source: SiteId | null;
   /** A site whose `ageMs` exceeds this may have changed since. */

@@ -28,6 +28,8 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   retire: true,
   synced: true,
   serving: true,
+  reached: true,
+  accept_restore: true,
   rejoin: true,
   maintenance: true,
   propose: true,

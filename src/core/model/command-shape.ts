@@ -10,7 +10,8 @@ import { REFUSAL_CODE_LIST } from "./code.js";
 import type { Command, DecideCommand, Envelope } from "./command.js";
 import type { ConfigChange } from "./config-change.js";
 import { config, witness } from "./config-shape.js";
-import type { DataLoss, Diverged } from "./data.js";
+import type { DataLoss, Diverged, Follower } from "./data.js";
+import type { Branch } from "./data-history.js";
 import type { Floor, PanelMember } from "./failsafe.js";
 import type { CredentialWarning } from "./notify.js";
 import type { Evidence, Observation } from "./observation.js";
@@ -78,6 +79,7 @@ export const floor = shape<Floor>({ epoch: count, index: count });
 export const panelMembers = list(shape<PanelMember>({ agent: text, token: count, address: optional(text) }));
 
 export const lossEstimate = { behindBytes: orNull(count), unseenMs: orNull(amount) };
+const branches = list(shape<Branch>({ id: text, length: count }));
 
 const decide = {
   group: text,
@@ -164,6 +166,14 @@ const command = union<Command>(
     agent_host: { agent: name, host: text, copies: list(text) },
     retire: { group: text, epoch: count, configVersion: count, agents: list(text) },
     synced: { group: text, epoch: count, after: count, token: count, synced: list(text) },
+    reached: {
+      group: text,
+      epoch: count,
+      branches,
+      activity: text,
+      followers: list(shape<Follower>({ site: text, position: count })),
+    },
+    accept_restore: { group: text, epoch: count, branches, abandons: branches, by: text, detail: text },
     rejoin: { group: text, site: text, by: text, discard: optional(text), detail: optional(text) },
     grant: {
       group: text,
@@ -258,6 +268,8 @@ const command = union<Command>(
     agent_host: 12,
     retire: 12,
     compared: 13,
+    reached: 13,
+    accept_restore: 13,
   },
 );
 

@@ -3,6 +3,7 @@
  *
  * A position alone cannot show that: a restored server may begin another branch, and pass the old position there.
  */
+import { formatBytes } from "./data-text.js";
 
 /** A driver reports at most this many branches, the newest ones. */
 export const BRANCHES_MAX = 16;
@@ -42,4 +43,25 @@ export function longest(...lists: readonly (readonly Branch[])[]): readonly Bran
   const lengths = new Map<string, number>();
   for (const { id, length } of lists.flat()) lengths.set(id, Math.max(length, lengths.get(id) ?? 0));
   return [...lengths].map(([id, length]) => ({ id, length })).slice(-BRANCHES_MAX);
+}
+
+/** What the source is compared with. */
+export interface HistoryLimits {
+  /** What it is known to have had. A crash may have taken up to `lossBytes` of that. */
+  readonly reached: readonly Branch[];
+  readonly lossBytes: number;
+  /** What a move to another site would keep, so that none of it need be lost. */
+  readonly elsewhere: readonly Branch[];
+}
+
+/** Why the source may not resume with this history; null: it may. */
+export function whyBehind(
+  { branches, isCounted }: DataHistory,
+  { reached, lossBytes, elsewhere }: HistoryLimits,
+): string | null {
+  const missing = shortfall(branches, reached);
+  if (missing === Number.POSITIVE_INFINITY) return "it is new, or much older than it was";
+  if (isCounted === true && missing > 0) return `it lacks ${missing} of the transactions that it had`;
+  if (missing > lossBytes) return `it lacks ${formatBytes(missing)} of the log that it had`;
+  return shortfall(branches, elsewhere) > 0 ? "another site has writes that it lacks" : null;
 }

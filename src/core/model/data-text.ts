@@ -1,5 +1,5 @@
 /** Amounts of data, and of its loss, in words. */
-import { type DataLoss, type Diverged, mayHaveLost } from "./data.js";
+import { type Behind, type DataLoss, type Diverged, type Impostor, mayHaveLost } from "./data.js";
 
 /** Each is 1,024 of the one before, as in the settings of databases. */
 export const BYTE_UNITS = ["B", "kB", "MB", "GB", "TB"] as const;
@@ -61,4 +61,24 @@ export function describeWaiting({ transactions, keptIn }: Diverged, group: strin
 
 export function describeNoSync(why: string): string {
   return `\`loss: none\` is refused for this database: write an amount, such as \`loss: 16MB\` (${why})`;
+}
+
+/** The command that moves a group to a site whose data is not fit. */
+export function forceCommand(group: string, site: string): string {
+  return `\`pointsman switchover ${group} --to ${site} --despite-checks\``;
+}
+
+/** Why the source at `site` stays read-only, with the ways out. */
+export function describeBehind(
+  { why, isUnproven, newer }: Omit<Behind, "branches">,
+  group: string,
+  site: string,
+): string {
+  const usual = isUnproven ? "Bring that database back" : "Fail over or put the newer data back";
+  const keep = newer === undefined ? usual : `Keep them with ${forceCommand(group, newer)}`;
+  return `its database ${isUnproven ? "may have" : "has"} gone back in time, and stays read-only: ${why}. ${keep}, or serve this one as it is with \`pointsman rejoin ${group} --site ${site} --accept-restore\``;
+}
+
+export function describeImpostor({ site, address }: Impostor): string {
+  return `the server at ${address} replicates under the name of site ${site}'s standby, so its confirmations do not count: give it a name, login or slot of its own, or stop it`;
 }

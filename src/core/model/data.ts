@@ -3,17 +3,19 @@
  *
  * The *source* is the site whose database has every acknowledged write. A newly promoted database acknowledges nothing
  * until the log names it as the source, so a switch that fails before then can go back without loss.
- * docs/internals/protocol.md has the rules (C1 to C7).
+ * docs/internals/protocol.md has the rules (C1 to C9).
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { GroupConfig } from "./config.js";
-import type { DataHistory } from "./data-history.js";
+import type { Branch, DataHistory, HistoryLimits } from "./data-history.js";
 import type { GroupState, StepOutcome } from "./state.js";
 
 /** The name under which witnesses judge whether a site's data is fit, as a check for promotion. */
 export const DATA_TARGET = "database state";
 /** The code of an agent's fault while its rejoin needs an operator. */
 export const REJOIN_WAITS = "rejoin_waits";
+/** The log version that brought `reached` and `accept_restore`. */
+export const REACHED_VERSION = 13;
 /** A rejoin discards up to this many transactions without asking. */
 export const DISCARD_MAX = 10;
 /** How long a host may take to stop its database after the lease has ended. Unit: ms. */
@@ -109,6 +111,9 @@ export interface SourceReading {
   readonly seq: number;
   readonly timeline: string;
   readonly position: number;
+  /** The newest of its history. Absent: its agent is of an older release. */
+  readonly branches?: readonly Branch[];
+  /** With `loss: none`, their positions include what impostors have confirmed. */
   readonly followers: readonly Follower[];
   readonly ageMs: number;
   /** For how long after it the source is known to have kept its lease without being read. */
@@ -118,12 +123,46 @@ export interface SourceReading {
 /** The replicated record of where the data is. */
 export interface DataSource {
   readonly site: SiteId;
-  /** The epoch under which it became the source. */
+  /** The epoch under which it became the source, or a later one that an accepted restore has taken. */
   readonly epoch: Epoch;
   /** The other sites that have every acknowledged write, because each commit waits for them. */
   readonly synced: readonly SiteId[];
-  /** That of the request that wrote this record. */
+  /** That of the request that wrote this record; 0 after a restore, until the source is writable again. */
   readonly token: number;
+}
+
+/** The replicated record of how far the source has got. */
+export interface Reached {
+  readonly branches: readonly Branch[];
+  readonly activity: string;
+  /** The sites that have ever streamed from this source, with their last recorded positions. */
+  readonly followers: readonly Follower[];
+  /** Cluster time. */
+  readonly atMs: number;
+  /** What an accepted restore has given up; absent once the source has resumed. */
+  readonly abandons?: readonly Branch[];
+}
+
+/** What a database must have before it is made writable. */
+export interface Expected extends HistoryLimits {
+  /** The standbys, each with the part of its confirmations that it must still have. */
+  readonly confirmed: readonly Follower[];
+  /** A standby that may have more is about to report. */
+  readonly isPending?: boolean;
+  readonly abandons?: readonly Branch[];
+}
+
+export const NOTHING_EXPECTED: Expected = { reached: [], elsewhere: [], lossBytes: 0, confirmed: [] };
+
+/** The source's database has gone back in time. */
+export interface Behind {
+  /** The newest that it has now, so that accepting this restore covers no older one. */
+  readonly branches: readonly Branch[];
+  readonly why: string;
+  /** A site that has the missing writes, but that no failover would go to. */
+  readonly newer?: SiteId;
+  /** It is only suspected, because another site cannot be read. */
+  readonly isUnproven?: true;
 }
 
 /** The holder's request to be recorded as the source. It applies only while the record's token is `after` (0: none). */
@@ -144,6 +183,21 @@ export interface RejoinRequest {
 
 export type DataCommand =
   | ({ readonly kind: "synced"; readonly group: string } & SyncRequest)
+  /** Here and below, `epoch` is that of the `DataSource`. */
+  | ({ readonly kind: "reached"; readonly group: string; readonly epoch: Epoch } & Omit<
+      Reached,
+      "atMs" | "abandons"
+    >)
+  | {
+      readonly kind: "accept_restore";
+      readonly group: string;
+      readonly epoch: Epoch;
+      readonly branches: readonly Branch[];
+      readonly abandons: readonly Branch[];
+      readonly by: string;
+      /** For the history: what is given up. */
+      readonly detail: string;
+    }
   | ({
       readonly kind: "rejoin";
       readonly group: string;
@@ -159,6 +213,10 @@ export interface DataClaim {
   readonly request?: SyncRequest;
   /** Why the last rejoin failed, while the database does not follow the source. */
   readonly rejoinFailure?: string;
+  /** `epoch`: that of the `DataSource`. */
+  readonly behind?: Pick<Behind, "branches" | "why"> & { readonly epoch: Epoch };
+  /** This standby has less than the source says that it has confirmed. */
+  readonly disputes?: boolean;
   /** The last test write. */
   readonly verified?: { readonly epoch: Epoch; readonly outcome: StepOutcome };
 }
@@ -172,6 +230,8 @@ export interface DataReply {
   readonly isOnHold: boolean;
   readonly source?: DataSource;
   readonly reading?: SourceReading;
+  /** Absent: there is no source, or the leader is of an older release. */
+  readonly expected?: Expected;
   /** For the agent's own site. */
   readonly rejoin?: RejoinRequest;
 }
@@ -191,6 +251,8 @@ export interface DataLoss {
 /** A group's data as one witness sees it, for people. */
 export interface DataStatus extends DataConfig {
   readonly sites: readonly SiteData[];
+  /** For the leader's own use. `abandons`: all that the source is known to have had. */
+  readonly behind?: Behind & { readonly abandons: readonly Branch[] };
 }
 
 export interface SiteData {
@@ -210,6 +272,12 @@ export interface SiteData {
 /** Whether the log vouches that `site` has every acknowledged write. */
 export function hasAllWrites({ source }: GroupState, site: SiteId): boolean {
   return source !== undefined && (source.site === site || source.synced.includes(site));
+}
+
+/** Whether the data may have moved without this log's knowledge, as before a restore of the witnesses or a takeover. */
+export function isSourceInDoubt({ source, reached, agentFaults = [] }: GroupState): boolean {
+  if (source === undefined || reached?.abandons !== undefined) return false;
+  return source.token === 0 || agentFaults.some(({ seen }) => seen !== undefined);
 }
 
 /** Whether `loss: none` forbids promoting `site`. The ticket's site passed this test when it got the ticket. */

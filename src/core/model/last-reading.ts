@@ -18,8 +18,14 @@ export class LastReading {
     if (reading === undefined || reading.epoch !== source?.epoch) return;
     const known = this.of(source, monoMs);
     if (known?.incarnation === reading.incarnation && known.seq === reading.seq) this.widen(reading.unreadMs);
-    else if (known === undefined || isNewer(reading, known))
-      this.kept = { reading, atMonoMs: monoMs - reading.ageMs };
+    else if (known === undefined || isNewer(reading, known)) {
+      // A reading without a history must not erase the last known one.
+      const branches = reading.branches ?? known?.branches;
+      this.kept = {
+        reading: { ...reading, ...(branches && { branches }) },
+        atMonoMs: monoMs - reading.ageMs,
+      };
+    }
   }
 
   /** The source has a lease, and may be writing now. */

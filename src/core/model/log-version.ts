@@ -33,7 +33,8 @@ import type { State } from "./state.js";
  *      (state-machine/apply-members.ts); takeovers (state-machine/takeover.ts); observations keep `wasDown`;
  *      a ticket may get its lease while agents are still ungated (state-machine/apply-lease.ts)
  *  12  hosts that are declared off leave the tickets that no longer list them (state-machine/apply-agents.ts)
- *  13  a switch that loses nothing says why, and former sources are remembered (state-machine/loss-claims.ts)
+ *  13  a switch that loses nothing says why, and former sources are remembered (state-machine/loss-claims.ts);
+ *      a resume that skips epochs no longer vouches for the synced sites (state-machine/apply-group.ts)
  */
 const BEHAVIOUR_VERSION = 13;
 

@@ -13,7 +13,7 @@ import type { NotServed } from "./clients.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { ConfigVersion } from "./config-change.js";
-import type { DataLoss, DataSource, RejoinRequest } from "./data.js";
+import type { DataLoss, DataSource, Reached, RejoinRequest } from "./data.js";
 import type { Failsafe } from "./failsafe.js";
 import type { HoldTimes } from "./hold.js";
 import type { Maintenance } from "./maintenance.js";
@@ -207,6 +207,8 @@ export interface GroupState {
   readonly takeover?: GroupTakeover;
   /** Absent: the group has no `data`, or no database has held its ticket yet. */
   readonly source?: DataSource;
+  /** Absent: nothing is recorded of the present source. */
+  readonly reached?: Reached;
   /** At most one for each site. Absent: none. */
   readonly rejoins?: readonly RejoinRequest[];
   readonly formerSources?: readonly FormerSource[];

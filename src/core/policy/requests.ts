@@ -123,7 +123,10 @@ export function judgeOwnSwitchover(
       "despite_checks",
       `site ${to} ${unable}; repair that, or add --despite-checks to try anyway`,
     );
-  return { kind: "ok", from, evidence: allEvidence(input), despite: unfit ?? unable };
+  // The ticket exempts its site from the witnesses' checks, but not from that of its own agent.
+  const isUnpromoted = ticket.site === to && (state.source?.site ?? to) !== to;
+  const forced = despiteChecks && isUnpromoted ? "has failed its promotion" : null;
+  return { kind: "ok", from, evidence: allEvidence(input), despite: unfit ?? unable ?? forced };
 }
 
 /** An agent that is starting cannot be told from one that is gone, so `--wait` gives it time. */

@@ -1,5 +1,5 @@
-/** `synced` and `rejoin`: where a group's data is, and what an operator allows a rejoin to discard. */
-
+/** Where a group's data is, how far it has got, and what an operator allows to be given up. */
+import { epoch as asEpoch } from "../base/ids.js";
 import type { GroupConfig } from "../model/config.js";
 import { findGroup } from "../model/config.js";
 import { type DataCommand, hasAllWrites, type SyncRequest } from "../model/data.js";
@@ -7,6 +7,8 @@ import { isGranted, lookup, runningPlan } from "../model/group.js";
 import type { GroupState, State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withSourceReplaced } from "./loss-claims.js";
+
+type Of<K extends DataCommand["kind"]> = Extract<DataCommand, { kind: K }>;
 
 /** Why the holder's request cannot be applied now; null if it can. */
 export function syncRefusal(group: GroupState, { epoch, after, synced }: SyncRequest): string | null {
@@ -32,6 +34,8 @@ export function changeData(state: State, stamp: Stamp, command: DataCommand): Ch
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config?.data === undefined) return refused(`group ${command.group} has no data`);
   if (command.kind === "synced") return synced(state, group, command);
+  if (command.kind === "reached") return reached(state, stamp, group, command);
+  if (command.kind === "accept_restore") return acceptRestore(state, stamp, group, command);
   const { site, discard, by, detail } = command;
   if (!config.sites.some((at) => at.site === site)) return refused(`${group.id} has no site ${site}`);
   const others = (group.rejoins ?? []).filter((one) => one.site !== site);
@@ -52,9 +56,7 @@ function synced(state: State, group: GroupState, request: SyncRequest): Change {
     synced: request.synced,
     token: request.token,
   };
-  // Consent to discard was given in favour of the source of that time.
-  const { rejoins: _, ...withoutConsent } = group;
-  if (before === undefined) return withGroup(state, { ...withSourceReplaced(state, withoutConsent), source });
+  if (before === undefined) return withGroup(state, { ...withoutSource(withSourceReplaced(state, group)), source });
   const sites = source.synced.join(", ");
   const message = `commits of ${group.id} at ${site} ${sites === "" ? "no longer wait for any other site" : `wait for ${sites}`}`;
   return withGroup(
@@ -64,12 +66,49 @@ function synced(state: State, group: GroupState, request: SyncRequest): Change {
   );
 }
 
+function reached(state: State, stamp: Stamp, group: GroupState, command: Of<"reached">): Change {
+  const { epoch, branches, activity, followers } = command;
+  if (epoch !== group.source?.epoch) return refused("the source has changed");
+  const absent = (group.reached?.followers ?? []).filter(
+    ({ site }) => !followers.some((one) => one.site === site),
+  );
+  const record = { branches, activity, followers: [...followers, ...absent], atMs: stamp.nowMs };
+  return withGroup(state, { ...group, reached: record });
+}
+
+/** The source takes an epoch, which ends all readings of its former history, and all opinions based on them. */
+function acceptRestore(state: State, stamp: Stamp, group: GroupState, command: Of<"accept_restore">): Change {
+  const { epoch, branches, abandons, by, detail } = command;
+  if (epoch !== group.source?.epoch) return refused("the source has changed");
+  if (runningPlan(group) !== null) return refused("a switch is running");
+  const { site } = group.source;
+  const lastEpoch = asEpoch(group.lastEpoch + 1);
+  const after: GroupState = {
+    ...withoutSource(group),
+    lastEpoch,
+    source: { site, epoch: lastEpoch, synced: [], token: 0 },
+    reached: { branches, activity: "", followers: [], atMs: stamp.nowMs, abandons },
+  };
+  const message = `${by} accepts the database of ${group.id} at ${site} as it is, although ${detail}`;
+  return withGroup(state, after, noteOn(group, message));
+}
+
+/** Another cluster may have let the primary write alone since, or have moved the data. */
+export function doubtedSource({ source }: GroupState): Pick<GroupState, "source"> {
+  return source === undefined ? {} : { source: { ...source, synced: [], token: 0 } };
+}
+
+/** Consent to discard, too, was given in favour of the source of that time. */
+function withoutSource({ source: _, reached: _reached, rejoins: _rejoins, ...rest }: GroupState): GroupState {
+  return rest;
+}
+
 function noteOn({ id }: GroupState, message: string): AuditEvent {
   return { kind: "note", group: id, epoch: null, step: null, message, detail: [] };
 }
 
 /** Without `data`, nothing keeps the record true. `config`: undefined if the group was removed. */
 export function withDataOf(config: GroupConfig | undefined, group: GroupState): GroupState {
-  const { source: _, rejoins: _rejoins, formerSources: _former, ...rest } = group;
+  const { formerSources: _, ...rest } = withoutSource(group);
   return config?.data === undefined ? rest : group;
 }

@@ -4,10 +4,12 @@ import { epoch } from "../base/ids.js";
 import { failureText } from "../model/clients.js";
 import type { Command } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
-import { REJOIN_WAITS } from "../model/data.js";
+import { REACHED_VERSION, REJOIN_WAITS } from "../model/data.js";
 import { grantEpoch, isLeased, lookup, runningPlan, workingMode } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { epochAhead, withFaults } from "./apply-agents.js";
+import { doubtedSource } from "./apply-data.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withServiceAwaited } from "./new-checks.js";
 
@@ -31,7 +33,7 @@ export function resume(state: State, command: Of<"resume">): Change {
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
   if (!isResumable(group, config)) return refused(`${command.group} is not on hold and has no failed site`);
-  const skipped = withEpochsSkipped(group);
+  const skipped = withEpochsSkipped(state, group);
   const { ticket, lastEpoch } = confirmed(skipped, config);
   const past = skipped === group ? "" : `; epochs up to ${skipped.lastEpoch} are left out`;
   const failed = [...new Set([...group.failedSites, ...(group.failedServices ?? [])])];
@@ -55,13 +57,14 @@ export function resume(state: State, command: Of<"resume">): Change {
 }
 
 /** The ticket's own agents may be among those that are ahead, so it needs a new epoch like a restored one. */
-function withEpochsSkipped(group: GroupState): GroupState {
+function withEpochsSkipped(state: State, group: GroupState): GroupState {
   const lastEpoch = epochAhead(group);
   if (lastEpoch === null || runningPlan(group) !== null) return group;
   const { ticket, agentFaults = [] } = group;
   const others = agentFaults.filter(({ seen }) => seen === undefined);
   const unconfirmed = ticket.status === "held" ? { ...ticket, unconfirmed: true } : ticket;
-  return { ...withFaults(group, others), lastEpoch, ticket: unconfirmed };
+  const skipped = { ...withFaults(group, others), lastEpoch, ticket: unconfirmed };
+  return logVersionOf(state) < REACHED_VERSION ? skipped : { ...skipped, ...doubtedSource(group) };
 }
 
 /**

@@ -151,6 +151,8 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
     case "lease":
       return lease(state, command);
     case "synced":
+    case "reached":
+    case "accept_restore":
     case "rejoin":
       return changeData(state, stamp, command);
     case "compared":

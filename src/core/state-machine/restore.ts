@@ -39,6 +39,7 @@ import {
   type WitnessRecord,
 } from "../model/state.js";
 import { restoredHosts } from "./apply-agents.js";
+import { doubtedSource } from "./apply-data.js";
 import { withRestoredPanels } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import type { AuditEvent } from "./change.js";
@@ -203,8 +204,7 @@ function groupAfter(
     proposal: null,
     lastEpoch,
     plan,
-    // The old cluster may have let the primary write alone since.
-    ...(group.source && { source: { ...group.source, synced: [], token: 0 } }),
+    ...doubtedSource(group),
   };
   const held = hasAgents ? withRestoredPanels(onHold, { index }) : onHold;
   return {

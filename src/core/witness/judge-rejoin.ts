@@ -3,12 +3,15 @@ import { type Refusal, refuse, type WriteRequest } from "../model/admin.js";
 import type { DataCommand, DataStatus } from "../model/data.js";
 import { describeDiverged, describeWaiting } from "../model/data-text.js";
 import type { GroupState } from "../model/state.js";
+import { judgeAcceptRestore } from "./judge-restore.js";
 
 export function judgeRejoin(
-  { source, ticket }: GroupState,
+  state: GroupState,
   data: DataStatus | undefined,
-  { group, site, discard, by }: Extract<WriteRequest, { kind: "rejoin" }>,
+  write: Extract<WriteRequest, { kind: "rejoin" }>,
 ): DataCommand | Refusal {
+  const { source, ticket } = state;
+  const { group, site, discard, by } = write;
   const no = (why: string): Refusal => refuse("not_eligible", `${why}; nothing was done`);
   if (data === undefined) return no(`group ${group} has no \`data\`, so its agents manage no database`);
   const at = data.sites.find((one) => one.site === site);
@@ -17,6 +20,7 @@ export function judgeRejoin(
     return refuse("unknown_site", `group ${group} has no site ${site}; there are: ${known}`);
   }
   if (source === undefined) return no(`${group} has no primary database to follow yet`);
+  if (write.acceptRestore === true) return judgeAcceptRestore(state, source, data, write);
   // Not `already_primary`, which callers take for success.
   if (site === source.site) return no(`site ${site} has the newest data of ${group}: name a standby's site`);
   if (ticket.site !== source.site || ticket.status !== "held")

@@ -42,6 +42,7 @@ import { isResumable } from "../state-machine/apply-group.js";
 import { adoptRefusal, changeRefusal } from "../state-machine/config-versions.js";
 import { withLoggedSilence } from "./failsafe-status.js";
 import { judgeRejoin } from "./judge-rejoin.js";
+import { refuseOutdatedSource } from "./judge-restore.js";
 import type { Panels } from "./panels.js";
 import { decideCommand, leavesDownSite, type Present, policyInputOf } from "./policy-input.js";
 import { readinessOf } from "./readiness.js";
@@ -176,17 +177,17 @@ export function validateGroupWrite(
     const message = `${group.id} has changed: its epoch is ${current.lastEpoch} now, not ${ifEpoch}; nothing was done`;
     return refuse("outdated", message);
   }
+  const data = lookup(known.hearing?.data ?? {}, group.id);
   switch (write.kind) {
     case "hold": {
       const { reason, forMs } = write;
       return { kind: "hold", group: group.id, by, reason, ...(forMs === undefined ? {} : { forMs }) };
     }
     case "resume":
-      return isResumable(current, group)
-        ? { kind: "resume", group: group.id, by }
-        : refuse("not_held", `group ${group.id} is not on hold`);
+      if (!isResumable(current, group)) return refuse("not_held", `group ${group.id} is not on hold`);
+      return refuseOutdatedSource(current, data) ?? { kind: "resume", group: group.id, by };
     case "rejoin":
-      return judgeRejoin(current, lookup(known.hearing?.data ?? {}, group.id), write);
+      return judgeRejoin(current, data, write);
     case "switchover": {
       const isOff = write.primaryOff === true;
       const members = [input, ...(input.partners ?? [])];

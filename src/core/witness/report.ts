@@ -54,7 +54,7 @@ function groupReport(state: State, input: PolicyInput, { hearing }: Present): Gr
   };
 }
 
-function dataReport({ config, state }: PolicyInput, data: DataStatus): DataReport {
+function dataReport({ config, state }: PolicyInput, { behind: _, ...data }: DataStatus): DataReport {
   const losses = [...movesOf(state), state.plan].flatMap((move) =>
     move?.loss ? { ...move.loss, epoch: move.epoch } : [],
   );

@@ -294,7 +294,7 @@ export class RequestHandler {
         ? refuse("busy", "another change of the configuration is being decided; nothing was done, try again")
         : (configWriteRefusal(state, write) ?? commandOfConfigWrite(write));
     const known = { witnesses: this.knowledge.currentRecords(), heard: this.knowledge.heard() };
-    const hearing = write.kind === "rejoin" ? this.knowledge.hearing() : undefined;
+    const hearing = write.kind === "rejoin" || write.kind === "resume" ? this.knowledge.hearing() : undefined;
     return validateGroupWrite(
       state,
       { ...known, hearing, openWindows: this.context.openWindows, panels: this.knowledge.panels },

@@ -25,7 +25,7 @@ import type {
 import { standingOf } from "../model/agent-faults.js";
 import { AgentPace } from "../model/agent-pace.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
-import { mayBeWritable, type SourceReading } from "../model/data.js";
+import { type DataReply, mayBeWritable } from "../model/data.js";
 import { hasUnknownPanels } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
 import {
@@ -117,10 +117,10 @@ export class Tickets {
   private waiting = new Set<AgentRecord>();
   /** The state with which every agent's last reply was compared. */
   private repliedFor: Pick<State, "groups" | "config"> | null = null;
-  private readonly readingOf: (group: string) => SourceReading | undefined;
+  private readonly positionsOf: (group: string) => Pick<DataReply, "reading" | "expected">;
 
-  constructor(context: Context, readingOf: Tickets["readingOf"] = () => undefined) {
-    this.readingOf = readingOf;
+  constructor(context: Context, positionsOf: Tickets["positionsOf"] = () => ({})) {
+    this.positionsOf = positionsOf;
     this.context = context;
   }
 
@@ -345,10 +345,9 @@ export class Tickets {
     const body = this.replyBody(record);
     record.lastReply = JSON.stringify(body);
     // A reading ages all the time, which is no reason for another reply.
-    const groups = body.groups.map((one) => {
-      const reading = one.data && this.readingOf(one.group);
-      return one.data && reading ? { ...one, data: { ...one.data, reading } } : one;
-    });
+    const groups = body.groups.map((one) =>
+      one.data ? { ...one, data: { ...one.data, ...this.positionsOf(one.group) } } : one,
+    );
     this.send({ agent, incarnation, seq, index: this.context.state.appliedIndex, ...body, groups }, relays);
   }
 

@@ -58,6 +58,7 @@ import { ROLES, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
 import { Retirement } from "./retirement.js";
 import { RollCall } from "./roll-call.js";
+import { SourceRecords } from "./source-records.js";
 import { StorageWatch } from "./storage-watch.js";
 import { proposeSynced } from "./sync-requests.js";
 import { TakeoverHandler } from "./takeover.js";
@@ -80,6 +81,7 @@ export class Witness {
   private readonly recordUpdates: RecordUpdates;
   private readonly detector: Detector;
   private readonly data: DataWatch;
+  private readonly sourceRecords: SourceRecords;
   private readonly discovery: PrimaryDiscovery;
   private readonly firstRefusals: FirstRefusals;
   private readonly beatRelay: BeatRelay;
@@ -139,7 +141,8 @@ export class Witness {
     this.leadershipTransfer = new LeadershipTransfer(context, this.requests);
     this.membership = new Membership(context, this.leadershipTransfer);
     this.data = new DataWatch(context, (target) => this.detector.failingSinceMs(target));
-    this.tickets = new Tickets(context, (group) => this.data.readingOf(group));
+    this.tickets = new Tickets(context, (group) => this.data.forAgents(group));
+    this.sourceRecords = new SourceRecords(context, this.data);
     this.leaderQuiet = new LeaderQuiet(context);
     this.agentProcesses = new AgentProcesses(context, this.tickets);
     this.agentFaults = new AgentFaults(context, this.agentProcesses, this.tickets);
@@ -614,6 +617,7 @@ export class Witness {
         proposeCompared(context, this.data);
         this.retirement.update();
         proposeSynced(context, this.data);
+        this.sourceRecords.update();
         this.powerOff.update(judged);
         this.holdTimers.update();
         this.recordUpdates.update();

@@ -209,6 +209,7 @@ const groupState = message<
   Omit<
     GroupState,
     | "source"
+    | "reached"
     | "rejoins"
     | "formerSources"
     | "toldFindings"

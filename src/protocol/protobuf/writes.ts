@@ -95,7 +95,7 @@ export function writeTables(fields: WriteFields): WriteTables {
     },
     hold: { group, by, reason: requiredReason, forMs: optional(holdMs), ifEpoch },
     resume: { group, by, ifEpoch },
-    rejoin: { group, site, discard: option, by, ifEpoch },
+    rejoin: { group, site, discard: option, acceptRestore: option, by, ifEpoch },
     approve: { group, to: nullable(site), by, reason, ifEpoch },
     reject: { group, to: optional(site), by, reason: requiredReason, ifEpoch },
     abort: { group, by, reason, ifEpoch },

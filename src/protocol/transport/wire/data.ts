@@ -6,6 +6,7 @@ import {
   type DataReply,
   type DataSource,
   type Diverged,
+  type Expected,
   type Follower,
   MEMBER_STATES,
   type RejoinRequest,
@@ -75,6 +76,7 @@ export const sourceReading: MessageCodec<SourceReading> = message<SourceReading>
   seq: count,
   timeline: text,
   position: count,
+  branches: missingIfEmpty(branches),
   followers,
   ageMs: elapsed,
   unreadMs: elapsed,
@@ -85,6 +87,8 @@ export const dataClaim: MessageCodec<DataClaim> = message<DataClaim>({
   reading: optional(sourceReading),
   request: optional(message<SyncRequest>({ epoch: epochCount, after: count, token: count, synced: sites })),
   rejoinFailure: optional(text),
+  behind: optional(message<NonNullable<DataClaim["behind"]>>({ epoch: epochCount, branches, why: text })),
+  disputes: optional(flag),
   verified: optional(
     message<NonNullable<DataClaim["verified"]>>({ epoch: epochCount, outcome: inline(stepOutcome) }),
   ),
@@ -96,5 +100,15 @@ export const dataReply: MessageCodec<DataReply> = message<DataReply>({
   isOnHold: flag,
   source: optional(message<DataSource>({ site, epoch: epochCount, synced: sites, token: count })),
   reading: optional(sourceReading),
+  expected: optional(
+    message<Expected>({
+      reached: branches,
+      lossBytes: count,
+      elsewhere: branches,
+      confirmed: followers,
+      isPending: optional(flag),
+      abandons: missingIfEmpty(branches),
+    }),
+  ),
   rejoin: optional(message<RejoinRequest>({ site, index: indexCount, discard: optional(text) })),
 });

@@ -1,0 +1,40 @@
+/**
+ * What may be lost when a directory is restored, or an impostor confirms writes (docs/internals/protocol.md, C8 and
+ * C9): only what `loss` allows, and the window of writes that the witnesses could not know of.
+ */
+import type { Reached } from "../../src/core/model/data.js";
+import { WRITE_BYTES, type Write } from "../hosts/database.js";
+
+/** The age of a reading when its report is sent. Unit: ms. */
+const READ_MS = 500;
+
+export class SetbackWindow {
+  #term = 0;
+  #termSinceMs = 0;
+  /** The present leader has heard of every write before this time. */
+  #heardToMs = 0;
+
+  /** A new leader may have restarted, or have been cut off, and then has only the log. */
+  onTerm(term: number, nowMs: number): void {
+    if (term <= this.#term) return;
+    [this.#term, this.#termSinceMs, this.#heardToMs] = [term, nowMs, 0];
+  }
+
+  onNewSource(): void {
+    this.#heardToMs = 0;
+  }
+
+  /** The leader has granted a lease, for a report that was sent at `askedAtMs` or later. */
+  onHeard(askedAtMs: number): void {
+    if (askedAtMs > this.#termSinceMs) this.#heardToMs = askedAtMs - READ_MS;
+  }
+
+  /** The size of those lost writes that are outside the window. */
+  bytesOutside(lost: readonly Write[], recorded: Reached | undefined): number {
+    const isRecorded = ({ timeline, number, begin }: Write): boolean =>
+      recorded?.branches.some(
+        ({ id, length }) => id === timeline && length > (number - begin) * WRITE_BYTES,
+      ) === true;
+    return WRITE_BYTES * lost.filter((write) => write.atMs < this.#heardToMs || isRecorded(write)).length;
+  }
+}

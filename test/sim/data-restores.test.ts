@@ -1,0 +1,339 @@
+/** Databases that go back in time, and servers that confirm in another's name (docs/internals/protocol.md, C8 and C9). */
+import assert from "node:assert/strict";
+import { backUp } from "../../sim/faults/data.js";
+import { takeOver } from "../../sim/world/takeover-command.js";
+import { siteId } from "../../src/core/base/ids.js";
+import { DataScene, LOSS } from "./data-fixture.js";
+import { LEASE_MS, scenario } from "./failsafe-fixture.js";
+
+const RESUME = { kind: "resume", group: "shop", by: "ann" } as const;
+const ACCEPT = { kind: "rejoin", group: "shop", site: siteId("a"), acceptRestore: true, by: "ann" } as const;
+
+/** Returns the restore, which also starts the server. */
+function snapshot(scene: DataScene, site: string, isWholeHost = false) {
+  const restore = backUp(scene.host(`${site}-1`), scene.at(site), isWholeHost);
+  return () => {
+    restore();
+    scene.at(site).start();
+  };
+}
+
+function reportOf(scene: DataScene) {
+  const answer = scene.ask({ kind: "status", linearizable: false });
+  return (answer.kind === "status" && answer.status.groups[0]) || assert.fail();
+}
+
+function refusalOf(scene: DataScene, request: Parameters<DataScene["ask"]>[0]) {
+  const answer = scene.ask(request);
+  return answer.kind === "refused" ? answer.message : assert.fail(`it was ${answer.kind}`);
+}
+
+function staysReadOnly(scene: DataScene) {
+  scene.world.run(8000);
+  assert.notEqual(scene.at("a").state, "primary");
+  assert.match(reportOf(scene).standing.message, /gone back in time.*--accept-restore/);
+}
+
+/** No process remembers anything, and the standby stays away. */
+function forgetAll(scene: DataScene) {
+  for (const agent of ["a-1", "b-1"]) scene.host(agent).powerOff();
+  scene.stopWitnesses()();
+}
+
+for (const loss of ["none", LOSS] as const)
+  for (const what of ["directory", "host"]) {
+    scenario(
+      `C8, loss ${loss}: a restored ${what} gives way to a fit standby, however little it lacks`,
+      (seed) => {
+        const scene = new DataScene(seed, loss).settlesAt("a");
+        scene.world.outside.whileStopped = () => null;
+        scene.hold();
+        const restore = snapshot(scene, "a", what === "host");
+        scene.world.run(300);
+        const last = scene.at("b").log.at(-1);
+        restore();
+        staysReadOnly(scene);
+        scene.insist(RESUME);
+        scene.settlesAt("b");
+        assert.ok(scene.at("a").has(last));
+      },
+    );
+
+    scenario(`C8, loss ${loss}: a restored ${what} pages while the standby is away`, (seed) => {
+      const scene = new DataScene(seed, loss).settlesAt("a");
+      const restore = snapshot(scene, "a", what === "host");
+      scene.host("b-1").powerOff();
+      scene.world.run(8000);
+      restore();
+      staysReadOnly(scene);
+      assert.equal(scene.group()?.notedCode, "all_down");
+    });
+  }
+
+scenario("C8: the log alone shows that a host is older by over a minute", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  scene.world.run(3000);
+  const restore = snapshot(scene, "a", true);
+  scene.world.run(65_000);
+  forgetAll(scene);
+  restore();
+  staysReadOnly(scene);
+});
+
+scenario("C8: the standby alone shows it, even if it starts a little later", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  scene.hold();
+  scene.world.run(3000);
+  const restore = snapshot(scene, "a", true);
+  scene.world.run(1000);
+  forgetAll(scene);
+  restore();
+  scene.world.run(1.5 * LEASE_MS);
+  scene.at("b").start();
+  scene.host("b-1").start();
+  staysReadOnly(scene);
+});
+
+scenario("C8: without witnesses, a reloaded agent does not forget that its database is behind", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  const restore = snapshot(scene, "a");
+  scene.world.run(4000);
+  scene.stopWitnesses();
+  restore();
+  scene.world.run(500);
+  scene.reload("a-1");
+  scene.world.run(6000);
+  assert.notEqual(scene.at("a").state, "primary");
+});
+
+scenario("C8: a restored database that starts writable is stopped, even between two readings", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  scene.hold();
+  const restore = snapshot(scene, "a");
+  scene.world.run(4000);
+  restore();
+  scene.at("a").state = "primary";
+  // Its commits wait for a standby that can no longer follow.
+  scene.at("a").holdsCommits = true;
+  scene.until("it is stopped", () => scene.at("a").state !== "primary", 1000);
+  staysReadOnly(scene);
+});
+
+scenario("C8: a database whose history is unknown is not promoted", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  scene.hold();
+  const restore = snapshot(scene, "a");
+  scene.world.run(4000);
+  scene.jobs("a").faults.set("inspect", "fails");
+  restore();
+  scene.world.run(6000);
+  assert.equal(scene.at("a").state, "standby");
+  assert.match(reportOf(scene).standing.message, /cannot be made writable: its tool failed/);
+});
+
+scenario("C8: a crash that loses less than `loss` needs no person", (seed) => {
+  const scene = new DataScene(seed, LOSS).settlesAt("a");
+  const crash = snapshot(scene, "a", true);
+  scene.world.run(700);
+  scene.host("b-1").powerOff();
+  crash();
+  scene.until("a writes again", () => scene.at("a").mayAcknowledge);
+});
+
+scenario("C8: the newer directory, once it is back, resumes by itself", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  scene.hold();
+  const restore = snapshot(scene, "a");
+  scene.world.run(1000);
+  const undo = snapshot(scene, "a");
+  restore();
+  staysReadOnly(scene);
+  undo();
+  scene.settlesAt("a");
+  assert.equal(reportOf(scene).data?.sites[0]?.unfit, null);
+});
+
+scenario(
+  "C8: one command accepts a restore, and the standby's later writes need consent of their own",
+  (seed) => {
+    const scene = new DataScene(seed, "none").settlesAt("a");
+    scene.hold();
+    assert.match(refusalOf(scene, ACCEPT), /not known to have gone back/);
+    const restore = snapshot(scene, "a");
+    scene.world.run(4000);
+    restore();
+    staysReadOnly(scene);
+    assert.match(refusalOf(scene, { ...ACCEPT, site: siteId("b") }), /is at a, not b/);
+    assert.match(refusalOf(scene, { ...ACCEPT, discard: true }), /give one/);
+    scene.insist(ACCEPT);
+    assert.deepEqual(scene.group()?.source?.synced, []);
+    scene.writesAt("a");
+    assert.ok(scene.state.history.some(({ message }) => /^ann accepts .* it lacks .* kB/.test(message)));
+    scene.until("b waits", () => scene.at("b").diverged?.isWaiting === true);
+    scene.discardAt("b");
+    scene.settlesAt("a");
+  },
+);
+
+scenario("C8: accepting one restore covers no older one", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  scene.hold();
+  const older = snapshot(scene, "a");
+  scene.world.run(1000);
+  const newer = snapshot(scene, "a");
+  scene.world.run(1000);
+  newer();
+  staysReadOnly(scene);
+  const lift = scene.deaf("a-1");
+  scene.insist(ACCEPT);
+  older();
+  scene.world.run(500);
+  lift();
+  staysReadOnly(scene);
+});
+
+/** The witnesses are restored to before a move to b, whose writes a lacks. */
+function afterMissedMove(seed: number, loss: number | "none") {
+  const scene = new DataScene(seed, loss).settlesAt("a");
+  scene.world.run(2000);
+  const backup = scene.state;
+  scene.at("a").ailments.add("broken");
+  scene.switchover("b");
+  scene.writesAt("b");
+  scene.world.run(500);
+  scene.replaceCluster(backup);
+  return scene;
+}
+
+for (const loss of ["none", 1000 * LOSS] as const)
+  scenario(`C8, loss ${loss}: restored witnesses refuse to resume at a former primary`, (seed) => {
+    const scene = afterMissedMove(seed, loss);
+    scene.world.run(8000);
+    const last = scene.at("b").log.at(-1);
+    assert.match(refusalOf(scene, RESUME), /`pointsman switchover shop --to b --despite-checks`/);
+    assert.match(reportOf(scene).data?.sites[0]?.unfit ?? "", /site b has writes that it lacks/);
+    scene.switchover("b", { despiteChecks: true });
+    scene.writesAt("b");
+    assert.ok(scene.at("b").has(last));
+  });
+
+scenario("C8: restored witnesses that have missed a move do not take silence for an answer", (seed) => {
+  const scene = afterMissedMove(seed, "none");
+  scene.host("b-1").powerOff();
+  scene.stopWitnesses()();
+  scene.world.run(8000);
+  assert.match(refusalOf(scene, RESUME), /missed a switch.*--accept-restore/);
+  scene.insist(ACCEPT);
+  scene.insist(RESUME);
+});
+
+scenario("C8: a resume that overtakes the agents' reports promotes no former primary either", (seed) => {
+  const scene = afterMissedMove(seed, 1000 * LOSS);
+  const lift = scene.apart("a-1", "b-1");
+  scene.stopWitnesses()();
+  scene.insist(RESUME);
+  scene.world.run(3 * LEASE_MS);
+  lift();
+  scene.world.run(4000);
+  staysReadOnly(scene);
+});
+
+scenario("C8: a takeover does not promote a restored primary", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  const { world } = scene;
+  const restore = snapshot(scene, "a", true);
+  world.run(4000);
+  scene.host("b-1").powerOff();
+  for (const id of ["w-b", "w-c"]) world.crash(world.process(id));
+  restore();
+  world.run(2 * LEASE_MS);
+  takeOver(world, world.process("w-a"), { to: "a", despiteChecks: true });
+  world.run(8000);
+  assert.equal(scene.at("a").state, "standby");
+  assert.match(reportOf(scene).data?.sites[0]?.unfit ?? "", /gone back in time/);
+  scene.insist(ACCEPT);
+  scene.insist(RESUME);
+  scene.writesAt("a");
+});
+
+scenario("C8: a busy group adds one entry a minute to the log, and an idle one none", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  const entriesIn = (ms: number) => {
+    const before = scene.state.appliedIndex;
+    scene.world.run(ms);
+    return scene.state.appliedIndex - before;
+  };
+  scene.world.run(20_000);
+  scene.at("a").ailments.add("idle");
+  assert.equal(entriesIn(50_000), 1);
+  scene.at("a").checkpoint();
+  assert.equal(entriesIn(70_000), 0);
+});
+
+scenario("C9: a site is not synced while an impostor has its name, and the impostor is named", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  scene.at("b").impostor = "recognised";
+  scene.untilSynced("");
+  scene.world.run(8000);
+  assert.deepEqual([scene.group()?.source?.synced, scene.at("a").waitsFor], [[], []]);
+  const { state, warnings = [] } = reportOf(scene).readiness ?? {};
+  assert.equal(state, "not_ready");
+  assert.match(warnings.find(({ code }) => code === "standby_impostor")?.message ?? "", /at copy-of-b/);
+  scene.at("b").impostor = null;
+  scene.settlesAt("a");
+});
+
+for (const loss of ["none", LOSS] as const)
+  scenario(
+    `C9, loss ${loss}: the standby's own position counts, if an impostor deceives the primary`,
+    (seed) => {
+      const scene = new DataScene(seed, loss).settlesAt("a");
+      scene.at("b").ailments.add("stalled");
+      scene.at("b").impostor = "unnoticed";
+      scene.world.run(4000);
+      assert.match(reportOf(scene).data?.sites[1]?.unfit ?? "", /less than it confirmed|further behind/);
+      scene.host("a-1").powerOff();
+      scene.stays();
+    },
+  );
+
+scenario("C9: what an impostor confirms while no witness runs is held against the standby", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  const start = scene.stopWitnesses();
+  scene.at("b").ailments.add("broken");
+  scene.at("b").impostor = "recognised";
+  scene.world.run(3000);
+  scene.host("a-1").powerOff();
+  start();
+  scene.stays();
+});
+
+for (const loss of ["none", LOSS] as const)
+  scenario(`C9, loss ${loss}: a standby that is restored after the grant needs force`, (seed) => {
+    const scene = new DataScene(seed, loss).settlesAt("a");
+    const restore = snapshot(scene, "b");
+    scene.world.run(4000);
+    scene.host("a-1").powerOff();
+    const lift = scene.deaf("b-1");
+    scene.until("b has the ticket", () => scene.group()?.ticket.site === "b");
+    restore();
+    scene.world.run(300);
+    lift();
+    scene.until("the failover ends", () => scene.group()?.plan?.status !== "running");
+    assert.match(scene.group()?.plan?.endReason ?? "", /confirmed in its name.*--despite-checks/);
+    scene.switchover("b", { despiteChecks: true });
+    scene.writesAt("b");
+    assert.notEqual(scene.group()?.plan?.loss?.behindBytes, 0);
+  });
+
+scenario("a forced failover to a synced standby does not claim a loss", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  scene.at("b").ailments.add("paused");
+  scene.world.run(1000);
+  scene.host("a-1").powerOff();
+  scene.stays();
+  scene.switchover("b", { despiteChecks: true });
+  scene.writesAt("b");
+  const { behindBytes, unseenMs } = scene.group()?.plan?.loss ?? {};
+  assert.deepEqual([behindBytes, unseenMs], [0, 0]);
+});
