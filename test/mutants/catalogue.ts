@@ -6,6 +6,7 @@ import { CONFIG } from "./catalogue/config.js";
 import { CONFIRMATION } from "./catalogue/confirmation.js";
 import { DATA } from "./catalogue/data.js";
 import { DATA_REPORTS } from "./catalogue/data-reports.js";
+import { DATA_RESTORES } from "./catalogue/data-restores.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { FAILSAFE } from "./catalogue/failsafe.js";
@@ -50,6 +51,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FAILSAFE,
   ...SERVICES,
   ...DATA,
+  ...DATA_RESTORES,
   ...DATA_REPORTS,
   ...LIVE_SERVICE,
   ...TAKEOVER,

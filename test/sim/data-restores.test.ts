@@ -119,6 +119,20 @@ scenario("C8: a restored database that starts writable is stopped, even between 
   staysReadOnly(scene);
 });
 
+scenario("C8: no standby is rebuilt from a restored database that runs without its agent", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  scene.hold();
+  const restore = snapshot(scene, "a");
+  scene.world.run(300);
+  scene.host("a-1").powerOff();
+  restore();
+  Object.assign(scene.at("a"), { state: "primary", holdsCommits: true });
+  scene.world.run(8000);
+  assert.equal(scene.at("b").diverged, undefined);
+  scene.insist(RESUME);
+  scene.writesAt("b");
+});
+
 scenario("C8: a database whose history is unknown is not promoted", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");
   scene.hold();

@@ -5,7 +5,7 @@
  * - it is promoted only under a running lease, and the host has a deadline for stopping it by then;
  * - it is promoted only if it has what it should have (promotion-check.ts);
  * - it counts as fenced only when a `stop` job has succeeded, and no deadline has been set since;
- * - it is rebuilt only from the source, while the source holds the ticket;
+ * - it is rebuilt only from the source, while the source holds the ticket and gives readings;
  * - nothing is done to it before the group has `data` and a primary.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
@@ -58,6 +58,8 @@ const PATIENCE_MS = 3000;
 const GRACE_MS = 1000;
 /** A host pauses no longer than this between two readings. Unit: ms. */
 const READ_PAUSE_MS = 250;
+/** A reading of the source describes the present for this long. Unit: ms. */
+const FRESH_MS = 1000;
 const NEW_LEADER: StepOutcome = {
   kind: "failed",
   code: "data_job_failed",
@@ -93,6 +95,8 @@ export class Database {
   /** Since when it has not been running; `isByOthers`: no job stopped it. */
   private stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
   private followed: { readonly site: SiteId; readonly atMonoMs: number } | null = null;
+  /** When its last rejoin ended, or else when it was first read. */
+  private triedAtMonoMs = 0;
   /** The attempt for which the latest `promote` or `drain` job ran; its outcome is null until it has ended. */
   private step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
   private verified: DataClaim["verified"];
@@ -248,6 +252,7 @@ export class Database {
     const ageMs = Math.max(0, monoMs - (this.readAtMonoMs ?? monoMs) - READ_PAUSE_MS);
     this.readAtMonoMs = monoMs;
     this.facts = facts;
+    if (before === UNREAD) this.triedAtMonoMs = monoMs;
     if (role !== before.role || following !== before.following || member !== before.member)
       this.context.isReportDue = true;
     const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.self.site);
@@ -304,6 +309,7 @@ export class Database {
       this.step = outcome.kind === "done" ? null : { ...this.step, outcome };
     const epoch = this.reply?.held ?? null;
     if (job.kind === "verify" && epoch !== null && !isCancelled) this.verified = { epoch, outcome };
+    if (job.kind === "rejoin") this.triedAtMonoMs = monoMs;
     if (outcome.kind !== "done") return;
     if (job.kind === "promote") this.isPromoted = true;
     if (job.kind === "promote" && !this.isSpare) this.check.onPromoted();
@@ -402,6 +408,13 @@ export class Database {
     return Math.max(reply.over + 1, reply.coming ?? 0) >= own ? reply.primary : null;
   }
 
+  /** A source without new readings may be an older copy that has started writable. */
+  private isSourceRead(monoMs: number): boolean {
+    const reading = this.reading(monoMs);
+    const sinceMonoMs = Math.max(this.triedAtMonoMs, (this.followed?.atMonoMs ?? PAST) + FRESH_MS);
+    return reading !== undefined && monoMs - reading.ageMs >= Math.min(sinceMonoMs, monoMs - FRESH_MS);
+  }
+
   private isObsolete(job: DataJob, { own, order }: DataStanding): boolean {
     if (job.kind === "rejoin") return job.from !== this.upstream(own);
     if (job.kind === "drain") return order?.key.step !== "drain";
@@ -464,7 +477,7 @@ export class Database {
     if (this.check.behind !== undefined && this.jobs.mayTry("inspect", monoMs)) return [{ kind: "inspect" }];
     const from = this.upstream(own);
     // Its site is no candidate while it is stopped, even if no other has the data. Clients must not find it read-only.
-    if (from === null)
+    if (from === null || !this.isSourceRead(monoMs))
       return facts.role === "stopped" && !isRecent && serving === null ? [{ kind: "start" }] : [];
     const isFollowing = this.followed?.site === from && monoMs - this.followed.atMonoMs < PATIENCE_MS;
     if (isFollowing || this.needsStop || data.source === undefined) return [];

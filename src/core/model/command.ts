@@ -225,6 +225,8 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "abort",
   "lease",
   "synced",
+  "reached",
+  "accept_restore",
   "rejoin",
   "panel",
   "panel_end",

@@ -56,7 +56,8 @@ function synced(state: State, group: GroupState, request: SyncRequest): Change {
     synced: request.synced,
     token: request.token,
   };
-  if (before === undefined) return withGroup(state, { ...withoutSource(withSourceReplaced(state, group)), source });
+  if (before === undefined)
+    return withGroup(state, { ...withoutSource(withSourceReplaced(state, group)), source });
   const sites = source.synced.join(", ");
   const message = `commits of ${group.id} at ${site} ${sites === "" ? "no longer wait for any other site" : `wait for ${sites}`}`;
   return withGroup(

@@ -3,7 +3,8 @@ import { DriverError } from "../../io/driver-error.js";
 
 export const DATABASE_CODES = {
   database_failed: "the database or one of its programs failed; the message has its error",
-  database_behind: "the new site's database is not keeping up, or lacks the end of the old primary's log",
+  database_behind:
+    "the new site's database is not keeping up or lacks confirmed writes, or the primary's has gone back in time",
   database_diverged: "a rejoin would discard data, and waits for `pointsman rejoin --discard`",
   database_setup: "a setting, grant, login or program is missing; the message says what to add",
 } as const;

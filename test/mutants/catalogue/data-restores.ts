@@ -1,0 +1,143 @@
+/** Family Z, continued: restored databases and impostors (docs/internals/protocol.md, C8 and C9). */
+import { agent, type Edit, health, type Mutant, model, stateMachine, witness } from "../mutant.js";
+
+const BACK = "S12 NeverGoesBack";
+const CONFIRMED = "S12 ConfirmedIsThere";
+const RECOVERS = "S12 DataRecovers";
+
+function bug(id: string, what: string, breaks: string, name: string, ...edits: Edit[]): Mutant {
+  const scenario = { file: "sim/data-restores", name };
+  return { id, what, from: "own", breaks, needs: "dataLoss", scenario, edits };
+}
+
+export const DATA_RESTORES: readonly Mutant[] = [
+  bug(
+    "Z25",
+    "C8: the source resumes without a comparison",
+    BACK,
+    "pages while the standby is away",
+    agent("database", "this.isSpare || this.check.passes(this.known)", "true"),
+  ),
+  bug(
+    "Z26",
+    "C8: the log keeps only the first record of a branch",
+    BACK,
+    "the log alone",
+    witness("source-records", "nowMs - reached.atMs >= RECORD_EVERY_MS", "false"),
+  ),
+  bug(
+    "Z27",
+    "C8: a restarted leader does not wait for the standby's report",
+    BACK,
+    "the standby alone",
+    health("data-expected", "others.some(isAwaited)", "false"),
+  ),
+  bug(
+    "Z28",
+    "C8: a shortfall within the limit resumes although a fit standby has more",
+    BACK,
+    "gives way",
+    health("data-expected", "others.filter(mayTakeOver)", "[]"),
+  ),
+  bug(
+    "Z29",
+    "C8: a reloaded agent expects nothing of its database",
+    BACK,
+    "a reloaded agent",
+    agent("note", "isPending: true", "isPending: false"),
+  ),
+  bug(
+    "Z30",
+    "C8: a restore between two readings goes unnoticed",
+    BACK,
+    "starts writable",
+    agent("database", "this.check.hasShrunk(facts)", "false"),
+  ),
+  bug(
+    "Z31",
+    "C8: an unknown history passes",
+    BACK,
+    "history is unknown",
+    agent(
+      "promotion-check",
+      'this.needsStop = role === "primary" && this.wasDown && !this.hasPassed',
+      "this.hasPassed = true",
+    ),
+  ),
+  bug(
+    "Z32",
+    "C8: every shortfall needs a person",
+    RECOVERS,
+    "needs no person",
+    model("data-history", "missing > lossBytes", "missing > 0"),
+  ),
+  bug(
+    "Z33",
+    "C8: an accepted restore covers every later one",
+    BACK,
+    "covers no older",
+    stateMachine("apply-data", 'reached: { branches, activity: ""', 'reached: { branches: [], activity: ""'),
+  ),
+  bug(
+    "Z34",
+    "C8: a standby stays synced with a restored source",
+    "S12 SyncedHasAll",
+    "one command accepts",
+    stateMachine(
+      "apply-data",
+      "epoch: lastEpoch, synced: []",
+      "epoch: lastEpoch, synced: group.source.synced",
+    ),
+  ),
+  bug(
+    "Z35",
+    "C8: restored witnesses trust their log about the source",
+    BACK,
+    "overtakes the agents",
+    model("data", "source.token === 0 ||", ""),
+  ),
+  bug(
+    "Z36",
+    "C8: restored witnesses take a silent site for one without later writes",
+    BACK,
+    "take silence",
+    health("data-expected", "!hasMissedSwitch", "true"),
+  ),
+  bug(
+    "Z37",
+    "C8: a checkpoint counts as a write",
+    RECOVERS,
+    "an idle one none",
+    witness("source-records", "activity !== reached.activity", "true"),
+  ),
+  bug(
+    "Z38",
+    "C9: a site stays synced beside its impostor",
+    CONFIRMED,
+    "the impostor is named",
+    agent("followers", "this.impersonated.set(site, monoMs)", ""),
+  ),
+  bug(
+    "Z39",
+    "C9: what an impostor has confirmed is forgotten",
+    CONFIRMED,
+    "while no witness runs",
+    agent("followers", "[...followers, ...impostors]", "followers"),
+  ),
+  bug(
+    "Z40",
+    "C9: the primary's word about a standby counts more than the standby's",
+    CONFIRMED,
+    "deceives the primary",
+    health("data-fitness", "heard?.claim.disputes === true", "false"),
+  ),
+  bug(
+    "Z41",
+    "C9: a standby is promoted without a last comparison",
+    CONFIRMED,
+    "after the grant",
+    agent("promotion-check", "!isShortOf(facts, confirmed?.position ?? 0)", "true"),
+  ),
+  bug("Z42", "C8: a standby is rebuilt from a source that nobody has checked", "S12 NothingLost", "without its agent",
+    agent("database", " || !this.isSourceRead(monoMs)", "")),
+];
