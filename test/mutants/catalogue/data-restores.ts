@@ -138,6 +138,11 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "after the grant",
     agent("promotion-check", "!isShortOf(facts, confirmed?.position ?? 0)", "true"),
   ),
-  bug("Z42", "C8: a standby is rebuilt from a source that nobody has checked", "S12 NothingLost", "without its agent",
-    agent("database", " || !this.isSourceRead(monoMs)", "")),
+  bug(
+    "Z42",
+    "C8: a standby is rebuilt from a source that nobody has checked",
+    "S12 NothingLost",
+    "without its agent",
+    agent("database", " || !this.isSourceRead(monoMs)", ""),
+  ),
 ];
