@@ -14,7 +14,7 @@ interface Owner {
 }
 
 /** For `catch`. Any other error must not pass for a missing file. */
-function nullIfMissing(error: NodeJS.ErrnoException): null {
+export function nullIfMissing(error: NodeJS.ErrnoException): null {
   if (error.code === "ENOENT") return null;
   throw error;
 }

@@ -1,6 +1,6 @@
 /** What all kinds share: readings that answer in time, and jobs that end with an outcome. */
 import type { DataJob } from "../../core/agent/data-job.js";
-import type { DataFacts } from "../../core/model/data.js";
+import type { DataFacts, Diverged } from "../../core/model/data.js";
 import type { DataHistory } from "../../core/model/data-history.js";
 import { withDeadline } from "../../io/deadline.js";
 import { oneLine } from "../../io/log/printable.js";
@@ -28,6 +28,8 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
   #progress: string | null = null;
   /** That of the last answer. */
   #member: DataFacts["member"];
+  /** The last one that could be read: a slow or failing disk must not withdraw it. */
+  #diverged: Diverged | null = null;
 
   constructor(product: string, place: DatabasePlace) {
     this.#product = product;
@@ -62,8 +64,13 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
     });
     const [answer, diverged] = await Promise.all([
       withDeadline(reading, READ_MS, null),
-      withDeadline(this.kept.last(), READ_MS, null),
+      withDeadline(
+        this.kept.last().catch(() => this.#diverged),
+        READ_MS,
+        this.#diverged,
+      ),
     ]);
+    this.#diverged = diverged;
     const isReadOnly =
       answer === null &&
       (await withDeadline(

@@ -2,9 +2,10 @@
 import { mkdir, readFile, rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { DISCARD_MAX, type Diverged } from "../../core/model/data.js";
+import { describeWaiting } from "../../core/model/data-text.js";
 import { exists, replaceFile } from "../../io/files.js";
 import type { DatabasePlace, Rejoin } from "./contract.js";
-import type { DataDirectory } from "./directory.js";
+import { type DataDirectory, nullIfMissing } from "./directory.js";
 import { DatabaseError } from "./error.js";
 import { run } from "./programs.js";
 
@@ -14,18 +15,30 @@ export function sizeText(bytes: number): string {
   return bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MB` : `${(bytes / 2 ** 30).toFixed(1)} GB`;
 }
 
+/** A file that has vanished counts as empty, but one that cannot be read is an error. */
 export async function usedBytes(paths: readonly string[], signal: AbortSignal): Promise<number> {
-  return Number.parseInt(
-    await run("du", ["sh", "-c", 'du -scB1 "$@" | tail -n 1', "sh", ...paths], { signal }),
-    10,
+  if (paths.length === 0) return 0;
+  const total = `/^du: / && !/No such file/ { why = $0 } END { print why ? why : $1; exit why || $2 != "total" }`;
+  return Number(
+    await run("du", ["sh", "-c", `du -scB1 "$@" 2>&1 | awk '${total}'`, "sh", ...paths], { signal }),
   );
 }
 
-export async function requireRoom(directory: string, bytes: number, purpose: string): Promise<void> {
+async function freeBytes(directory: string): Promise<number> {
   const { bavail, bsize } = await statfs(directory);
-  if (bavail * bsize < bytes + SPARE_BYTES)
+  return bavail * bsize;
+}
+
+/** Rejects if that is unknown. */
+export async function hasRoom(directory: string, bytes: number): Promise<boolean> {
+  if (Number.isNaN(bytes)) throw new DatabaseError(`the space that is needed in ${directory} is unknown`);
+  return (await freeBytes(directory)) >= bytes + SPARE_BYTES;
+}
+
+export async function requireRoom(directory: string, bytes: number, purpose: string): Promise<void> {
+  if (!(await hasRoom(directory, bytes)))
     throw new DatabaseError(
-      `${purpose} needs ${sizeText(bytes + SPARE_BYTES)} in ${directory}, but ${sizeText(bavail * bsize)} are free: make room there`,
+      `${purpose} needs ${sizeText(bytes + SPARE_BYTES)} in ${directory}, but ${sizeText(await freeBytes(directory))} are free: make room there`,
     );
 }
 
@@ -40,10 +53,14 @@ export class Kept {
     this.#file = join(place.stateDir, "diverged.json");
   }
 
-  last(): Promise<Diverged | null> {
-    return readFile(this.#file, "utf8")
-      .then(JSON.parse)
-      .catch(() => null);
+  /** A damaged record still shows that something was set aside. */
+  async last(): Promise<Diverged | null> {
+    const json = await readFile(this.#file, "utf8").catch(nullIfMissing);
+    try {
+      return JSON.parse(json ?? "null");
+    } catch {
+      return { id: "unknown", transactions: null, keptIn: this.directory, isWaiting: false };
+    }
   }
 
   async record(diverged: Diverged | null): Promise<void> {
@@ -53,21 +70,14 @@ export class Kept {
   }
 
   /** Records what a rejoin has found only here, and rejects if discarding it needs consent that the job lacks. */
-  async requireConsent(found: Omit<Diverged, "isWaiting">, { from, discard }: Rejoin): Promise<void> {
+  async requireConsent(found: Omit<Diverged, "isWaiting">, { discard }: Rejoin): Promise<void> {
     const { id, transactions, keptIn } = found;
     const isWaiting = (transactions ?? Infinity) > DISCARD_MAX && discard !== id;
-    await this.record({ id, transactions, keptIn, isWaiting });
-    if (!isWaiting) return;
-    const what =
-      transactions === null
-        ? `this database is unrelated to that of site ${from}, or its log does not show what only it has`
-        : `${transactions} transactions are only here, and are kept in ${keptIn}`;
+    const diverged = { id, transactions, keptIn, isWaiting };
+    await this.record(diverged);
     const { group, site } = this.#place;
-    throw new DatabaseError(
-      `${what}: to go on, run \`pointsman rejoin ${group} --site ${site} --discard\``,
-      "database_diverged",
-      false,
-    );
+    if (isWaiting)
+      throw new DatabaseError(describeWaiting(diverged, group, site), "database_diverged", false);
   }
 
   /** Has `fill` write a directory, unless one of that name is complete. Returns its path once it is durable. */

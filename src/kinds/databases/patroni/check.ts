@@ -55,10 +55,11 @@ async function checkPatroni(member: Member, { config }: PatroniConfig, sql: Sess
     (typeof answer === "string" || (await sql.holds("NOT pg_is_in_recovery()").catch(() => false)))
   )
     return `Patroni's process was not found: it must run as \`patroni ${config}\`, as the owner of \`data\``;
-  if (answer instanceof Error)
-    return /status 40[13]/.test(answer.message)
-      ? `${answer.message}: allow this host under \`restapi\` in ${config}, and reload Patroni and the agent`
-      : null;
+  if (answer instanceof Error) {
+    if (/status 40[13]/.test(answer.message))
+      return `${answer.message}: allow this host under \`restapi\` in ${config}, and reload Patroni and the agent`;
+    return isFound ? `Patroni's settings could not be checked (${answer.message}): see ${daemon.log}` : null;
+  }
   const dynamic: Dynamic = JSON.parse(answer);
   if (dynamic.postgresql?.use_slots === false)
     return "use_slots is off, so no site can follow another: run `patronictl edit-config -s postgresql.use_slots=true`";

@@ -12,6 +12,7 @@ import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
 import { compare, type Source } from "../postgresql/compare.js";
+import { removeOldData } from "../postgresql/old-data.js";
 import { createSlots } from "../postgresql/primary.js";
 import { followsSql, RECEIVED } from "../postgresql/reading.js";
 import { readSource, rejoin as rejoinServer, staleHistory } from "../postgresql/rejoin.js";
@@ -67,6 +68,7 @@ export async function rejoin(
     await cluster.patch(changes, signal);
     await daemon.start(signal);
     await awaitStream(member, source, signal);
+    await removeOldData(member);
     // So that a promotion need not wait for it.
     await setHold(member, true, signal);
     return `Patroni follows site ${job.from}${how}`;

@@ -4,11 +4,15 @@ import { join } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { exists } from "../../../io/files.js";
+import { nullIfMissing } from "../directory.js";
 import { Kept, usedBytes } from "../kept.js";
+import { OLD } from "./old-data.js";
 import { readPidFile } from "./processes.js";
+import { proveCopy } from "./proof.js";
+import { HAS_TARGET, recoveryProblems } from "./recovery.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
-import type { Settings } from "./settings.js";
+import { type Settings, slotOf } from "./settings.js";
 
 const FUNCTIONS = [
   "pg_ls_dir(text,boolean,boolean)",
@@ -25,6 +29,10 @@ const LIMITS = [
   "max_locks_per_transaction",
 ];
 const SETTINGS = "SELECT json_object_agg(name, setting) FROM pg_settings";
+const PROOF_MS = 60_000;
+const SLOW_PROOF_MS = 3000;
+/** A copy has had time to start and follow by then. */
+const OLD_DATA_MS = 3_600_000;
 
 type Add = (message: string, blocks?: boolean) => void;
 
@@ -39,15 +47,21 @@ export async function check(
     if (!faults.some((one) => one.message === message))
       faults.push({ code: "database_setup", message, blocks });
   };
-  const signal = AbortSignal.timeout(8000);
+  const unchecked =
+    (what: string) =>
+    (error: Error): void =>
+      add(`${what} could not be checked: ${error.message}`);
+  // The witnesses know from the readings which servers are down, but `agent check` has no readings.
+  const reportsDown = isSynchronous === null;
+  const signal = AbortSignal.timeout(15_000);
   try {
-    await checkFiles(server, add, signal);
+    await checkFiles(server, add);
+    await checkEntries(server, add, signal).catch(unchecked("the database's files"));
     const ask = (): Promise<Settings> => sql.run(SETTINGS).then(JSON.parse);
     const settings = await ask()
       .catch(ask)
       .catch(async (error: Error) => {
         const { name } = await server.owner();
-        // A server that is down shows in its readings.
         if (
           (await server.isListening(await readPidFile(server), signal)) &&
           (await server.postmaster()) !== null
@@ -60,13 +74,26 @@ export async function check(
           );
         else if ((await readPidFile(server)).status === "standby")
           add("hot_standby is off: add `hot_standby = on` to postgresql.conf, and restart", true);
+        else if (reportsDown && (await server.contents()) !== "empty") unchecked("the settings")(error);
         return null;
       });
     if (settings !== null) {
       checkSettings(server, settings, isSynchronous === true, add);
-      await checkCatalog(server, sql, isSynchronous === true, add).catch(() => {});
+      await checkCatalog(server, sql, isSynchronous === true, add).catch(unchecked("the roles and settings"));
     }
-    await Promise.all(server.others.map((site) => checkLogin(server, site, settings, add, signal)));
+    const checkSite = async (site: SiteId): Promise<void> => {
+      const login = await checkLogin(server, site, settings, add, signal);
+      if (login === "works") return checkCopy(server, site, add);
+      const streams = `EXISTS (SELECT FROM pg_stat_replication WHERE ${server.streamName} = '${slotOf(site)}')`;
+      if (
+        login === "unanswered" &&
+        (reportsDown || signal.aborted || (settings !== null && (await sql.holds(streams))))
+      )
+        add(
+          `the login at site ${site} could not be checked, because ${server.config.hosts[site]} does not answer: if that server is running, correct \`hosts.${site}\` or the firewall`,
+        );
+    };
+    await Promise.all(server.others.map((site) => checkSite(site).catch(unchecked(`site ${site}`))));
   } catch (error) {
     add((error as Error).message, true);
   }
@@ -77,7 +104,7 @@ async function passFileOf(server: Server): Promise<string> {
   return server.config.passFile ?? join((await server.owner()).home, ".pgpass");
 }
 
-async function checkFiles(server: Server, add: Add, signal: AbortSignal): Promise<void> {
+async function checkFiles(server: Server, add: Add): Promise<void> {
   const { name, uid } = await server.owner();
   await server.contents();
   const version = await server.version();
@@ -90,8 +117,27 @@ async function checkFiles(server: Server, add: Add, signal: AbortSignal): Promis
   const found = await stat(passFile).catch(() => null);
   if (found !== null && (found.uid !== uid || (found.mode & 0o077) !== 0))
     add(`PostgreSQL cannot use ${passFile}: run \`chown ${name} ${passFile}; chmod 600 ${passFile}\``);
+}
+
+async function checkEntries(server: Server, add: Add, signal: AbortSignal): Promise<void> {
+  if ((await server.contents()) === "database") {
+    const { name } = await server.owner();
+    const script =
+      'find "$0/" -ignore_readdir_race -maxdepth 2 -path "$0/pg_wal" -prune -o -name "pgsql_tmp*" -prune -o ! -readable -type d,f -print -quit';
+    const entry = await server.shell("listing the files", script, [], { signal });
+    if (entry !== "" && (await exists(entry)))
+      add(
+        `${name} cannot read ${entry}, so this database cannot be copied or rewound: move it away, or run \`chown -R ${name} ${entry}\``,
+      );
+    // Patroni rewrites the recovery settings at every start.
+    if (server.ownsStandbyNames && !(await server.isRestoring()))
+      for (const problem of await recoveryProblems(server, await server.isSealed())) add(problem);
+  }
+  const old = await stat(server.path(OLD)).catch(nullIfMissing);
+  if (old !== null && Date.now() - old.mtimeMs > OLD_DATA_MS)
+    add(`${server.path(OLD)} has the database that a copy replaced: delete it once this server works`);
   const { directory } = new Kept(server.place);
-  if ((await exists(directory)) && (await usedBytes([directory], signal).catch(() => 0)) > 2 ** 31)
+  if ((await exists(directory)) && (await usedBytes([directory], signal)) > 2 ** 31)
     add(`rejoins have kept more than 2 GB in ${directory}: delete what you no longer need`);
 }
 
@@ -186,6 +232,10 @@ async function checkCatalog(server: Server, sql: Session, isSynchronous: boolean
       `${name} is set on PostgreSQL's command line, where the agent cannot change it: remove it there, and restart`,
       true,
     );
+  if ((await sql.holds(`pg_is_in_recovery() AND ${HAS_TARGET}`)) && !(await server.isRestoring()))
+    add(
+      "this standby was started with a recovery target, where it will stop or promote itself: remove the recovery_target settings, and restart",
+    );
   if (!isSynchronous) return;
   const owners = `CASE WHEN setrole = 0 THEN 'ALL' ELSE setrole::regrole::text END || coalesce(' IN DATABASE ' || quote_ident(datname), '') AS text
     FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase WHERE setconfig::text ~* 'synchronous_commit=(of|local|remote_write|f|n|0)'`;
@@ -220,7 +270,7 @@ async function checkLogin(
   ours: Settings | null,
   add: Add,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<"works" | "refused" | "unanswered"> {
   const [address, { user }] = [server.address(site), server.config];
   const logIn = async (): Promise<void> => {
     await server.remote(address, async (session) => {
@@ -231,13 +281,14 @@ async function checkLogin(
           `${name} is ${ours[name]}, too low for a standby of site ${site}: add \`${name} = ${theirs[name]}\` to postgresql.conf, and restart`,
         );
     });
-    await server.remote(address, (session) => session.run("IDENTIFY_SYSTEM", signal), "replication=true");
+    await server.proveReplicationLogin(site, signal);
   };
-  // That another site is down, or was just starting, is no fault of this host.
+  // It may just have been starting.
   const error = await logIn().catch(async () =>
-    (await server.isListening(address, signal)) ? logIn().catch((again: Error) => again) : undefined,
+    (await server.isListening(address, signal)) ? logIn().catch((again: Error) => again) : null,
   );
-  if (error === undefined || signal.aborted) return;
+  if (error === undefined) return "works";
+  if (error === null || signal.aborted) return "unanswered";
   const client = /pg_hba\.conf.*?([\da-f]*[.:][\da-f.:]*[.:][\da-f]+)/.exec(error.message)?.[1];
   if (client !== undefined)
     add(
@@ -247,4 +298,25 @@ async function checkLogin(
     add(
       `${user} cannot log in at site ${site} (${error.message})${/passw/i.test(error.message) ? `: add \`*:*:*:${user}:PASSWORD\` to ${await passFileOf(server)}` : ""}`,
     );
+  return "refused";
+}
+
+async function checkCopy(server: Server, site: SiteId, add: Add): Promise<void> {
+  const startMs = performance.now();
+  let proof = server.slowProofs.get(site);
+  if (proof === undefined || startMs > proof.untilMs) {
+    const signal = AbortSignal.timeout(PROOF_MS);
+    const problem = await server
+      .remote(server.address(site), (session) => proveCopy(server, site, session, signal))
+      .then(
+        () => null,
+        (error: Error) =>
+          signal.aborted ? `its files could not be checked within ${PROOF_MS / 1000} s` : error.message,
+      );
+    const tookMs = performance.now() - startMs;
+    proof = { problem, untilMs: startMs + 30 * tookMs };
+    // A database with very many files must not be kept busy with this.
+    if (tookMs > SLOW_PROOF_MS) server.slowProofs.set(site, proof);
+  }
+  if (proof.problem !== null) add(`a rejoin from site ${site} may fail: ${proof.problem}`);
 }

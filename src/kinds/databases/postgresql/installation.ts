@@ -68,7 +68,7 @@ export class Installation extends DataDirectory {
     const bytes = await this.bytes("global/pg_control");
     if (bytes === null || bytes.length < 40)
       throw new DatabaseError(
-        `${this.path("global/pg_control")} is missing or damaged: empty the data directory to get a new copy`,
+        `${this.path("global/pg_control")} is missing or damaged: move the data directory's contents aside to get a new copy`,
       );
     const state = bytes.readUInt32LE(16);
     return {
@@ -114,7 +114,12 @@ export class Installation extends DataDirectory {
   /** The server's arguments: those of its last start, or else what finds its configuration. */
   async serverArguments(): Promise<string[]> {
     const { data } = this.config;
-    const last = (await this.#lastStart()).slice(1);
+    // The target of a restore was meant for that start alone.
+    const last = (await this.#lastStart())
+      .slice(1)
+      .filter(
+        (word, at, all) => !/^(--|-c ?)?recovery.target/i.test(word === "-c" ? `${all[at + 1]}` : word),
+      );
     // `-D` may be relative, or name a directory that has been moved or that only holds the configuration.
     const kept = last.filter((word, at) => word !== "-D" && last[at - 1] !== "-D");
     if (kept.some((word) => /config.file=/.test(word))) return kept;

@@ -4,6 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import { exists } from "../../../io/files.js";
+import { nullIfMissing } from "../directory.js";
 import { finder, killScript, ownersCommand } from "../programs.js";
 import type { Installation } from "./installation.js";
 
@@ -20,7 +21,7 @@ export const KILL_SERVER: string = killScript(SERVER, "QUIT");
  * `afterKill`: a script, which may call `end` to kill again.
  */
 export function stopCommand(data: string, afterKill = ":"): string[] {
-  const isStandby = `[ -e standby.signal ] && [ ! -e promote ] && [ $(od -An -j16 -N4 -tu4 global/pg_control) = 5 ] && ! grep -q ${PROMOTING} standby.signal`;
+  const isStandby = `[ -e standby.signal ] && [ ! -e promote ] && [ ! -e recovery.signal ] && [ $(od -An -j16 -N4 -tu4 global/pg_control) = 5 ] && ! grep -q ${PROMOTING} standby.signal`;
   return ownersCommand(
     data,
     `if ${isStandby}; then exit 0; fi; end() { ${KILL_SERVER}; }; end; ${afterKill}; if [ -e PG_VERSION ] && [ ! -e standby.signal ]; then touch standby.signal; end; sync .; fi`,
@@ -57,13 +58,13 @@ export async function readPidFile(files: Installation): Promise<PidFile> {
 /** Shared memory is PostgreSQL's own test. It needs no program, and also shows processes that /proc hides. */
 export async function isMemoryInUse(files: Installation): Promise<boolean> {
   const [key = 0, id] = (await readPidFile(files)).memory;
-  const segments = await readFile("/proc/sysvipc/shm", "utf8").catch(() => "");
+  const segments = (await readFile("/proc/sysvipc/shm", "utf8").catch(nullIfMissing)) ?? "";
   return new RegExp(`^ *${key | 0} +${id}( +\\d+){4} +[1-9]`, "m").test(segments);
 }
 
 /** Whether memory that this postmaster created is in use. It needs no file of the server. */
 export async function ownsMemory({ pid, memory: [key = 0] }: PidFile): Promise<boolean> {
-  const segments = await readFile("/proc/sysvipc/shm", "utf8").catch(() => "");
+  const segments = (await readFile("/proc/sysvipc/shm", "utf8").catch(nullIfMissing)) ?? "";
   return new RegExp(`^ *${key | 0}( +\\d+){3} +${pid} +\\d+ +[1-9]`, "m").test(segments);
 }
 

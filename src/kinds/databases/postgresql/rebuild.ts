@@ -3,28 +3,26 @@
  *
  * While the directory is neither the old nor the new one, it is marked as half rebuilt, and only a copy can follow.
  */
-import { mkdir, rm } from "node:fs/promises";
-import { join } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import { exists } from "../../../io/files.js";
 import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
-import { requireRoom, sizeText, usedBytes } from "../kept.js";
+import { hasRoom, requireRoom, sizeText } from "../kept.js";
 import { poll } from "../poll.js";
 import { killScript, run } from "../programs.js";
 import type { Source } from "./compare.js";
 import { HALF_REBUILT } from "./installation.js";
+import { eraseData, NEITHER, outsideLogBytes, removeOldData, STAGE, setDataAside } from "./old-data.js";
+import { OwnFiles } from "./own-files.js";
 import { findProcesses, removeStaleLocks } from "./processes.js";
+import { proveCopy } from "./proof.js";
+import { RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
 import { HOLD, type Settings, storeSettings } from "./settings.js";
 
-/** A copy arrives inside the data directory, which may be a mount point. Backups skip this name. */
-const STAGE = "pgsql_tmp.copy";
 const PROGRESS = "pgsql_tmp.progress";
-/** The entries that make up the database. All others, except for those of `NEITHER`, are this site's own files. */
-const DATA =
-  /^(base|global|pg_(?!log$)[a-z_]+|backup_.*|tablespace_map.*|\w+\.signal|promote|postmaster\.pid)$/;
-const NEITHER = /^(PG_VERSION|lost\+found|pgsql_tmp.*)$/;
+/** Prints a checksum that changes with any file. */
+const FINGERPRINT = "find -L . -printf '%p %s %C@\\n' 2>&1 | sha256sum";
 
 export class Rebuild {
   readonly #server: Server;
@@ -32,7 +30,7 @@ export class Rebuild {
   readonly #source: Source;
   readonly #signal: AbortSignal;
   readonly #report: (progress: string) => void;
-  readonly #ownFiles: string;
+  readonly #ownFiles: OwnFiles;
 
   constructor(
     server: Server,
@@ -46,12 +44,24 @@ export class Rebuild {
     this.#source = source;
     this.#signal = signal;
     this.#report = report;
-    this.#ownFiles = join(server.place.stateDir, "own-files.tar");
+    this.#ownFiles = new OwnFiles(server);
+  }
+
+  /** Comes first, also before a rewind: if that fails halfway, only a copy can follow. Resolves with its size. */
+  async prepare(): Promise<number> {
+    const [server, signal] = [this.#server, this.#signal];
+    const { data } = server.config;
+    const { prefix } = await server.owner();
+    await run(`creating ${data}`, [...prefix, "sh", "-ec", 'mkdir -pm 700 "$0"; chmod g-w,o= "$0"', data]);
+    // The programs of a killed agent may still be writing.
+    await poll(async () => (await findProcesses(server, "pg_rewind|tar|mv|cp|rm")).length === 0, signal);
+    await this.#removeStage();
+    return proveCopy(server, this.#from, this.#source.session, signal);
   }
 
   /** Resolves with null, or with the reason why only a copy can help. */
   async rewind(): Promise<string | null> {
-    const [server, signal, { session, timeline, conninfo }] = [this.#server, this.#signal, this.#source];
+    const [server, signal, { session, timeline }] = [this.#server, this.#signal, this.#source];
     this.#report("rewinding");
     await this.#awaitRelease();
     // pg_rewind takes the source's timeline from its last checkpoint.
@@ -62,38 +72,16 @@ export class Rebuild {
       "SELECT pg_ls_dir('pg_twophase', true, false), pg_stat_file('.', true), pg_read_binary_file('PG_VERSION')",
       signal,
     );
-    const [postgres, rewind] = [await server.program("postgres"), await server.program("pg_rewind")];
+    const rewind = await server.program("pg_rewind");
     await server.halt(0, signal);
     await removeStaleLocks(server);
-    await this.#saveOwnFiles();
-    signal.throwIfAborted();
     try {
-      // pg_rewind would do this recovery itself, but its checkpoint would recycle the log that the rewind needs.
-      const recover = [
-        postgres,
-        "--single",
-        "-D",
-        server.config.data,
-        ...(await server.serverArguments()),
-        "-c",
-        "wal_keep_size=1000TB",
-        "template1",
-      ];
-      await server.shell(
-        "recovery",
-        `trap 'touch ${SIGNAL}' EXIT; rm -f ${SIGNAL}; "$@" >/dev/null`,
-        recover,
-      );
+      const large = await this.#ownFiles.save(signal);
+      signal.throwIfAborted();
+      if (!(await server.control()).isShutDown) await this.#recover();
       await this.#mark();
-      await server.shell("pg_rewind", 'exec "$@"', [
-        rewind,
-        "-D",
-        ".",
-        "--no-ensure-shutdown",
-        "--source-server",
-        conninfo,
-      ]);
-      if ((await server.text("backup_label")) === null) return "pg_rewind saw no difference";
+      await this.#ownFiles.moveAside(large);
+      await this.#runRewind(rewind);
     } catch (error) {
       return (error as Error).message;
     }
@@ -102,45 +90,55 @@ export class Rebuild {
       (name) => /^[0-9A-F]{24}/.test(name) && Number.parseInt(name.slice(0, 8), 16) > timeline,
     );
     await server.shell("removing the abandoned log", 'cd pg_wal; rm -f "$@"', abandoned);
-    await this.#restoreOwnFiles();
+    await this.#ownFiles.restore();
     await this.#finish({});
     return null;
   }
 
-  /** The old data stays usable until the copy is whole, if there is room for both. `keep` gets its entries. */
-  async copy(keep: ((names: readonly string[]) => Promise<void>) | null): Promise<void> {
-    const [server, signal, { session, version }] = [this.#server, this.#signal, this.#source];
-    const { data } = server.config;
-    const { prefix } = await server.owner();
-    this.#report("copying");
-    const installed = await run("postgres", [...prefix, await server.program("postgres", version), "-V"]);
-    if (/\d+/.exec(installed)?.[0] !== version)
-      throw new DatabaseError(
-        `site ${this.#from} runs PostgreSQL ${version}, but this host has ${installed}: install that version, and set \`bin\``,
-        "database_setup",
-      );
-    await run(`creating ${data}`, [...prefix, "sh", "-ec", 'mkdir -pm 700 "$0"; chmod g-w,o= "$0"', data]);
-    const contents = await server.contents();
-    // The programs of a killed agent may still be writing.
-    await poll(async () => (await findProcesses(server, "pg_rewind")).length === 0, signal);
-    await this.#removeStage();
-    if (contents === "half rebuilt") await this.#restoreOwnFiles();
-    await rm(this.#ownFiles, { force: true });
+  /** pg_rewind would do this itself, but its checkpoint would recycle the log that the rewind needs. */
+  async #recover(): Promise<void> {
+    const server = this.#server;
+    // Single-user mode refuses standby.signal, so after a power cut the server may start writable.
+    await storeSettings(server, { synchronous_standby_names: HOLD });
+    await server.shell("recovery", `trap 'touch ${SIGNAL}' EXIT; rm -f ${SIGNAL}; "$@" >/dev/null`, [
+      await server.program("postgres"),
+      ...["--single", "-D", server.config.data],
+      ...(await server.serverArguments()),
+      ...["-c", "wal_keep_size=1000TB", "template1"],
+    ]);
+  }
 
-    const bytes = Number(
-      await session.run(
-        "SELECT sum(pg_database_size(oid)) FROM pg_database WHERE has_database_privilege(oid, 'CONNECT')",
-        signal,
-        0,
-      ),
-    );
-    const isTight = await requireRoom(data, bytes, "a copy").then(
-      () => false,
-      () => true,
-    );
-    if (isTight)
-      await requireRoom(data, bytes - (keep === null ? await usedBytes([`${data}/`], signal) : 0), "a copy");
-    if (isTight || contents === "half rebuilt") await this.#clear();
+  async #runRewind(program: string): Promise<void> {
+    const [server, { conninfo, version }] = [this.#server, this.#source];
+    const before = await server.shell("listing the files", FINGERPRINT);
+    try {
+      await server.shell("pg_rewind", 'exec "$1" -D . --no-ensure-shutdown --source-server "$2"', [
+        program,
+        conninfo,
+      ]);
+      if ((await server.text("backup_label")) === null)
+        throw new DatabaseError("pg_rewind saw no difference");
+    } catch (error) {
+      // Most failures come before the first write, and leave a whole database.
+      if ((await server.shell("listing the files", FINGERPRINT)) === before) {
+        await this.#ownFiles.restore();
+        await server.write("PG_VERSION", `${version}\n`);
+      }
+      throw error;
+    }
+  }
+
+  /** If there is room for both, the old data stays until the copy follows. `keep` gets its entries. */
+  async copy(bytes: number, keep: ((names: readonly string[]) => Promise<void>) | null): Promise<void> {
+    const [server, signal] = [this.#server, this.#signal];
+    const { data } = server.config;
+    this.#report("copying");
+    const contents = await server.contents();
+    await (contents === "half rebuilt" ? this.#ownFiles.restore() : this.#ownFiles.forget());
+    signal.throwIfAborted();
+    await this.#requireEmptyTablespaces();
+    if (keep !== null) await requireRoom(data, bytes, "a copy");
+    else if (!(await hasRoom(data, bytes + (await outsideLogBytes(server, signal))))) await this.#makeRoom();
     try {
       await this.#fetch();
       await server.halt(0, signal);
@@ -149,13 +147,43 @@ export class Rebuild {
         (await list(data)).includes("postgresql.conf") ||
         !(await exists(server.path(STAGE, "postgresql.conf")));
       const settings = isConfigured ? {} : await this.#ownAddress();
-      await this.#clear();
-      const move = `rm -f ${STAGE}/server.log; if [ -L pg_wal ]; then mv ${STAGE}/pg_wal/* pg_wal/; sync -f pg_wal/; fi; for f in ${STAGE}/*; do [ -e "\${f#*/}" ] || mv "$f" .; done`;
+      const versionFile = (await server.text("PG_VERSION")) ?? "";
+      await this.#mark();
+      const isWorthKeeping = keep === null && contents !== "empty";
+      await (isWorthKeeping ? setDataAside(server, versionFile) : eraseData(server));
+      const move = `rm -f ${STAGE}/server.log; if [ -d pg_wal ]; then mv ${STAGE}/pg_wal/* pg_wal/; sync -f pg_wal/; fi; for f in ${STAGE}/*; do [ -e "\${f#*/}" ] || mv "$f" .; done`;
       await server.shell("moving the copy into place", move);
       await this.#finish(settings);
     } finally {
       await this.#removeStage();
     }
+  }
+
+  /** pg_basebackup writes each tablespace to the path that it has at the source. */
+  async #requireEmptyTablespaces(): Promise<void> {
+    const select = "pg_tablespace_location(oid) AS path FROM pg_tablespace";
+    for (const { path } of await this.#source.session.rows<{ path: string }>(select, this.#signal))
+      if (path.startsWith("/") && (await list(path)).length > 0)
+        throw new DatabaseError(
+          `a copy needs the tablespace directory ${path} to be empty: stop PostgreSQL, and move aside the contents of that directory and of ${this.#server.config.data}`,
+          "database_setup",
+        );
+  }
+
+  /** First the source makes a whole backup and discards it, which also finds bad sectors and checksums. */
+  async #makeRoom(): Promise<void> {
+    const [server, signal, { conninfo, version }] = [this.#server, this.#signal, this.#source];
+    await this.#awaitRelease();
+    await server.shell(
+      "a trial backup",
+      'exec "$1" -d "$2" -w -t blackhole -X fetch -c fast --no-manifest',
+      [await server.program("pg_basebackup", version), conninfo],
+      { signal },
+    );
+    await server.halt(0, signal);
+    await this.#mark();
+    await eraseData(server);
+    await removeOldData(server);
   }
 
   async #fetch(): Promise<void> {
@@ -223,18 +251,6 @@ export class Rebuild {
     return this.#server.write("PG_VERSION", `${HALF_REBUILT} ${this.#source.version}\n`);
   }
 
-  async #clear(): Promise<void> {
-    const server = this.#server;
-    await server.halt(0, this.#signal);
-    await this.#mark();
-    const names = (await list(server.config.data)).filter((name) => DATA.test(name));
-    await server.shell(
-      "removing the old data",
-      'for f; do if [ $f = pg_wal ] && [ -L $f ]; then rm -rf pg_wal/[0-9A-F]* pg_wal/archive_status pg_wal/summaries; else rm -rf "$f"; fi; done',
-      names,
-    );
-  }
-
   async #finish(settings: Settings): Promise<void> {
     const server = this.#server;
     await storeSettings(server, {
@@ -242,48 +258,9 @@ export class Rebuild {
       ...server.upstream(this.#from),
       synchronous_standby_names: HOLD,
     });
+    await removeTargets(server);
+    await server.write(RECOVERY_SIGNAL, null);
     await server.write(SIGNAL, "");
     await server.write("PG_VERSION", `${this.#source.version}\n`);
-  }
-
-  /** pg_rewind replaces them with the source's. Entries above 64 MB can only be logs, and are given up. */
-  async #saveOwnFiles(): Promise<void> {
-    const server = this.#server;
-    const names: string[] = [];
-    for (const name of await list(server.config.data))
-      if (
-        !DATA.test(name) &&
-        !NEITHER.test(name) &&
-        (await usedBytes([server.path(name)], this.#signal)) < 2 ** 26
-      )
-        names.push(name);
-    await mkdir(server.place.stateDir, { recursive: true, mode: 0o700 });
-    const tar = [...(await server.owner()).prefix, "tar", "-cC", server.config.data, "--", ...names];
-    await run("saving the configuration", [
-      "sh",
-      "-ec",
-      'umask 077; "$@" >"$0"; sync "$0" "$(dirname "$0")"',
-      this.#ownFiles,
-      ...tar,
-    ]);
-  }
-
-  async #restoreOwnFiles(): Promise<void> {
-    if (!(await exists(this.#ownFiles))) return;
-    const { data } = this.#server.config;
-    const extract = [
-      ...(await this.#server.owner()).prefix,
-      "sh",
-      "-ec",
-      'cd "$0"; tar -xp --recursive-unlink; sync -f .',
-      data,
-    ];
-    await run("restoring the configuration", [
-      "sh",
-      "-ec",
-      '"$@" <"$0"; rm "$0"',
-      this.#ownFiles,
-      ...extract,
-    ]);
   }
 }

@@ -7,9 +7,11 @@ import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
 import { compare, type Source, type Surplus, type Verdict } from "./compare.js";
+import { removeOldData } from "./old-data.js";
 import { createSlots, dropIdleSlots } from "./primary.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
 import { Rebuild } from "./rebuild.js";
+import { guardArchive, HAS_TARGET, RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { DETACHED, HOLD, slotOf, storeSettings } from "./settings.js";
@@ -38,7 +40,7 @@ export function rejoin(
 
     const kept = new Kept(server.place);
     const last = await kept.last();
-    let keep: Parameters<Rebuild["copy"]>[0] = null;
+    let keep: Parameters<Rebuild["copy"]>[1] = null;
     if (surplus !== undefined) {
       const { id } = surplus;
       // The server may have recycled the log since it was counted and kept.
@@ -56,12 +58,18 @@ export function rejoin(
     } else if (last?.isWaiting) await kept.record(null);
 
     await createSlots(session, [server.place.site], signal);
-    const rebuild = new Rebuild(server, from, source, signal, report);
-    const failure = way === "rewind" ? await rebuild.rewind() : null;
-    if (way === "copy" || failure !== null) await rebuild.copy(keep);
-    if (way !== "follow") report("replaying the log");
+    let failure: string | null = null;
+    if (way !== "follow") {
+      const rebuild = new Rebuild(server, from, source, signal, report);
+      const bytes = await rebuild.prepare().catch(startAndFail);
+      if (way === "rewind") failure = await rebuild.rewind();
+      if (way === "copy" || failure !== null) await rebuild.copy(bytes, keep);
+      report("replaying the log");
+    }
     const slot = await server.sql.run("SHOW primary_slot_name", signal).catch(() => "");
     await follow(server, from, source, signal);
+    await removeOldData(server);
+    server.hasOldData = false;
     if (!/^(pointsman_|$)/.test(slot))
       return `PostgreSQL follows site ${from}, and no longer uses slot ${slot}: drop it there, or it holds back log`;
     return `PostgreSQL follows site ${from}${way === "follow" ? "" : failure === null ? `, after a ${way}` : `, after a copy (${failure})`}`;
@@ -117,6 +125,8 @@ export async function readSource(
 async function judge(server: Server, source: Source, signal: AbortSignal): Promise<Verdict> {
   // Not cleanly: a checkpoint would recycle the log that is to be counted.
   await server.stop(0, signal);
+  // Another site is the source, so a restore here can only end as its standby.
+  await server.write(RECOVERY_SIGNAL, null);
   const verdict = await compare(server, source, signal);
   if (verdict.way === "follow") return verdict;
   if ((await server.role(signal)) === null) {
@@ -148,6 +158,10 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
     await server.halt(0, signal);
     await server.shell("removing a history file", 'rm "$@"', stale);
   }
+  const hadTarget = await removeTargets(server);
+  if ((await server.role(signal)) === null ? hadTarget : await sql.holds(HAS_TARGET, signal))
+    await server.halt(0, signal);
+  await guardArchive(server, false);
   // Commits are held from now on, so that a promotion need not wait for that.
   const settings = { ...server.upstream(from), synchronous_standby_names: HOLD };
   await server.write(SIGNAL, "");
@@ -174,13 +188,9 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
     const now = await sql.run(`SELECT ${RECEIVED}, pg_last_wal_replay_lsn()`, signal);
     if (now !== position) [position, movedAtMs] = [now, performance.now()];
     if (performance.now() - movedAtMs < STALL_MS) continue;
-    await server.remote(
-      server.address(from),
-      (session) => session.run("IDENTIFY_SYSTEM", signal),
-      "replication=true",
-    );
+    await server.proveReplicationLogin(from, signal);
     throw new DatabaseError(
-      `PostgreSQL does not stream from site ${from}: see its log, or empty ${server.config.data} to get a new copy`,
+      `PostgreSQL does not stream from site ${from}: see its log, or stop it and move the contents of ${server.config.data} aside to get a new copy`,
     );
   }
   await dropIdleSlots(server, signal);

@@ -15,6 +15,7 @@ import { addressOf, otherSites } from "../hosts.js";
 import { poll } from "../poll.js";
 import { detached, run, stopUnit } from "../programs.js";
 import { Installation } from "./installation.js";
+import { OLD } from "./old-data.js";
 import {
   findProcesses,
   isMemoryInUse,
@@ -26,6 +27,7 @@ import {
   readPidFile,
   removeStaleLocks,
 } from "./processes.js";
+import { guardArchive, RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
 import { Session } from "./session.js";
 import { DETACHED, quoted, type Settings, slotOf, storeSettings } from "./settings.js";
 
@@ -48,6 +50,10 @@ export class Server extends Installation {
   readonly ownsStandbyNames: boolean = true;
   /** The checkpointer is known to have told the backends that commits wait. */
   isWaitProven = false;
+  /** The database that a copy has replaced is still there. */
+  hasOldData = false;
+  /** What the check has found about copying each site, where that took too long to repeat every time. */
+  readonly slowProofs: Map<SiteId, { readonly problem: string | null; readonly untilMs: number }> = new Map();
   /** Identifies the last server that ran here, even if its directory is then moved or unreadable. */
   #lastSeen: PidFile | null = null;
   #unitStopped: Promise<unknown> = Promise.resolve();
@@ -68,6 +74,7 @@ export class Server extends Installation {
         );
       // The memory's key is the directory's inode, so a copied pid file does not count.
       if (((file.memory[0] ?? 0) | 0) === ((await stat(this.config.data)).ino | 0)) this.#lastSeen = file;
+      this.hasOldData = await exists(this.path(OLD));
       return {
         conninfo: `host=${quoted(host)} port=${port} dbname=postgres connect_timeout=3`,
         // A stale pid file may lead to another server. \gset fails unless there is one row.
@@ -98,6 +105,8 @@ export class Server extends Installation {
 
   /** The site that a standby with this primary_conninfo follows. */
   followed(conninfo: string): SiteId | undefined {
+    // An interrupted rejoin must be repeated, or the old data would stay for ever.
+    if (this.hasOldData) return undefined;
     return this.others.find((site) => this.upstream(site)["primary_conninfo"] === conninfo);
   }
 
@@ -118,6 +127,14 @@ export class Server extends Installation {
       conninfo: `${this.conninfo(address)} ${more}`,
     }));
     return work(session).finally(() => session.end());
+  }
+
+  async proveReplicationLogin(site: SiteId, signal: AbortSignal): Promise<void> {
+    await this.remote(
+      this.address(site),
+      (session) => session.run("IDENTIFY_SYSTEM", signal),
+      "replication=true",
+    );
   }
 
   /** Whether a server there accepts connections, whatever it thinks of our login. */
@@ -174,21 +191,52 @@ export class Server extends Installation {
 
   /** Whether this server wrote the end of its log itself. */
   async wasPrimary(): Promise<boolean> {
+    if (await this.isRestoring()) return false;
     return (
       !(await this.control()).isInRecovery ||
-      ((await this.text(SIGNAL)) === this.#label && (await this.text("backup_label")) === null)
+      ((await this.isSealed()) && (await this.text("backup_label")) === null)
     );
+  }
+
+  /** Whether the user has prepared or begun a recovery from a backup, which may end with a promotion. */
+  async isRestoring(): Promise<boolean> {
+    if ((await this.text(RECOVERY_SIGNAL)) === null) return false;
+    // Some releases leave that file behind if standby.signal was there too.
+    const isOpen = (await readPidFile(this)).status === "ready" && (await this.postmaster()) !== null;
+    return !isOpen || (await this.control()).isInRecovery;
+  }
+
+  async #refuseIfRestoring(): Promise<void> {
+    if (await this.isRestoring())
+      throw new DatabaseError(
+        `${this.path(RECOVERY_SIGNAL)} shows an unfinished restore: start PostgreSQL yourself to finish it, or remove that file`,
+      );
+  }
+
+  /** Whether the agent has made it a primary, and no rejoin has compared its log since. */
+  async isSealed(): Promise<boolean> {
+    return (await this.text(SIGNAL)) === this.#label;
   }
 
   async isPromoting(): Promise<boolean> {
     return (await this.text(SIGNAL)) === PROMOTING || (await this.text("promote")) !== null;
   }
 
-  /** Makes the next start read-only. A former primary must not stream before its log has been compared. */
+  /** Makes the next start read-only. A former primary must read no other log before its own has been compared. */
   async seal(isPrimary?: boolean): Promise<void> {
     const wasPrimary = isPrimary ?? (await this.wasPrimary());
     if (wasPrimary) await storeSettings(this, DETACHED);
     await this.write(SIGNAL, wasPrimary ? this.#label : "");
+    // This must not fail a fence or a promotion. The check reports what is left, and `launch` insists on it.
+    await this.#disarm(isPrimary === true).catch(() => {});
+  }
+
+  async #disarm(isRunning: boolean): Promise<void> {
+    if (await this.isRestoring()) return;
+    await this.write(RECOVERY_SIGNAL, null);
+    await removeTargets(this);
+    if ((await this.isSealed()) && (await guardArchive(this, true)) && isRunning)
+      await this.sql.run("SELECT pg_reload_conf()");
   }
 
   async requireDatabase(): Promise<void> {
@@ -225,6 +273,7 @@ export class Server extends Installation {
   async startReadOnly(signal: AbortSignal, timeoutMs = START_MS): Promise<void> {
     await this.requireDatabase();
     if ((await this.settle(signal, timeoutMs)) !== null) return;
+    await this.#refuseIfRestoring();
     await this.seal();
     await this.launch(signal, timeoutMs);
   }
@@ -232,6 +281,8 @@ export class Server extends Installation {
   /** Starts the stopped server as its files say, and waits until it answers. */
   async launch(signal: AbortSignal, timeoutMs = Infinity): Promise<void> {
     await this.#unitStopped;
+    await this.#refuseIfRestoring();
+    await this.#disarm(false);
     await removeStaleLocks(this);
     let ended: string | null = null;
     // The starter only looks every 100 ms, so it is not waited for.
@@ -327,7 +378,8 @@ export class Server extends Installation {
   async stop(graceMs: number, signal: AbortSignal): Promise<string> {
     const contents = await this.contents().catch(() => null);
     // A damaged directory must not keep a server from being stopped.
-    if (await this.staysReadOnly().catch(() => false)) return "PostgreSQL is read-only";
+    const isRestoring = await this.isRestoring().catch(() => true);
+    if (!isRestoring && (await this.staysReadOnly().catch(() => false))) return "PostgreSQL is read-only";
     await this.halt(graceMs, signal).catch((error: Error) => {
       // No script runs in a directory that is missing, unmounted or on a failed disk.
       if (contents !== "empty" && (contents !== null || this.#lastSeen === null)) throw error;
@@ -335,7 +387,10 @@ export class Server extends Installation {
     });
     if (contents === "empty") return "there is no database";
     // Without pg_control it cannot start at all.
-    if (contents === "database" && (await exists(this.path("global/pg_control")))) await this.seal();
+    if (contents === "database" && (await exists(this.path("global/pg_control")))) {
+      if (!isRestoring) await this.write(RECOVERY_SIGNAL, null);
+      await this.seal();
+    }
     return "PostgreSQL is stopped";
   }
 

@@ -49,7 +49,9 @@ export class Session {
   }
 
   async row<Row>(select: string, signal?: AbortSignal): Promise<Row> {
-    return (await this.rows<Row>(select, signal))[0] as Row;
+    const [row] = await this.rows<Row>(select, signal);
+    if (row === undefined) throw new DatabaseError(`${this.#name}: the answer is empty`);
+    return row;
   }
 
   async holds(condition: string, signal?: AbortSignal): Promise<boolean> {

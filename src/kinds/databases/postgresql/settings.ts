@@ -4,7 +4,7 @@ import type { Installation } from "./installation.js";
 
 export type Settings = Readonly<Record<string, string>>;
 
-const SETTINGS_FILE = "postgresql.auto.conf";
+export const SETTINGS_FILE = "postgresql.auto.conf";
 /** No standby has this name, so every commit waits. */
 export const HOLD = "pointsman_holds_commits";
 export const DETACHED: Settings = { primary_conninfo: "", primary_slot_name: "" };
@@ -27,14 +27,22 @@ export function quoted(value: string): string {
   return `'${value.replaceAll(/['\\]/g, "\\$&")}'`;
 }
 
-/** A line that the user wrote stays as a comment. */
-export async function storeSettings(files: Installation, settings: Settings): Promise<void> {
-  const added = new Set(Object.entries(settings).map(([name, value]) => `${name} = ${quoted(value)}`));
-  const lines = ((await files.text(SETTINGS_FILE)) ?? "").split("\n").flatMap((line) => {
+/** Null removes a setting. A line that the user wrote stays as a comment. */
+export async function storeSettings(
+  files: Installation,
+  settings: Readonly<Record<string, string | null>>,
+  quote: (value: string) => string = quoted,
+): Promise<void> {
+  const added = new Set(
+    Object.entries(settings).flatMap(([name, value]) => (value === null ? [] : `${name} = ${quote(value)}`)),
+  );
+  const before = ((await files.text(SETTINGS_FILE)) ?? "").split("\n");
+  const lines = before.flatMap((line) => {
     if (line === "") return [];
     if (added.delete(line) || !Object.hasOwn(settings, /^\s*([\w.]*)/.exec(line)?.[1]?.toLowerCase() ?? ""))
       return [line];
-    return /pointsman_|= ''$/.test(line) ? [] : [`# replaced by Pointsman: ${line}`];
+    const comment = `# replaced by Pointsman: ${line}`;
+    return /pointsman_|= ''$/.test(line) || before.includes(comment) ? [] : [comment];
   });
   await files.write(SETTINGS_FILE, `${[...lines, ...added].join("\n")}\n`);
 }

@@ -1,0 +1,83 @@
+/**
+ * Keeps the user's recovery settings from acting in a read-only start, which may come at boot, before the agent's.
+ *
+ * A target that a restore has left behind would promote a standby. A shared archive would lead a former primary onto
+ * the other site's timeline, and so destroy the log that only it has.
+ */
+import { type Line, readConfiguration } from "./config-files.js";
+import type { Installation } from "./installation.js";
+import { storeSettings } from "./settings.js";
+
+/** Only the user creates it. While it exists, the recovery settings are deliberate. */
+export const RECOVERY_SIGNAL = "recovery.signal";
+/** SQL: the running server was started with a target, which only a restart removes. */
+export const HAS_TARGET = `EXISTS (SELECT FROM pg_settings
+  WHERE name ~ '^recovery_target(_lsn|_name|_time|_timeline|_xid)?$' AND setting <> boot_val)`;
+/** The other `recovery_target*` settings are empty by default. */
+const DEFAULTS: Readonly<Record<string, string>> = {
+  recovery_target_action: "pause",
+  recovery_target_inclusive: "on",
+  recovery_target_timeline: "latest",
+};
+
+/** Backups skip this name. */
+const NO_ARCHIVE = "pgsql_tmp.no-archive";
+/**
+ * Goes before a primary's restore_command. Emptying that command instead would break every restore of its backups,
+ * and hide from a promotion which timelines are taken.
+ */
+const GUARD = `[ -e ${NO_ARCHIVE} ] && [ ! -e ${RECOVERY_SIGNAL} ] && grep -qs ^Pointsman standby.signal && exit 1`;
+/** The first word says which file the user's command belongs in. */
+const GUARDED = /^: pointsman_(main|auto); .*? && exit 1; (.*)/;
+
+function targets(lines: ReadonlyMap<string, Line>): Line[] {
+  return [...lines.values()].filter(
+    ({ name, value }) => name.startsWith("recovery_target") && value !== (DEFAULTS[name] ?? ""),
+  );
+}
+
+/** Resolves with whether there were any. Only what is set is overridden, so that a later restore can set a target. */
+export async function removeTargets(files: Installation): Promise<boolean> {
+  const { main, auto } = await readConfiguration(files);
+  const found = targets(new Map([...main, ...auto]));
+  if (found.length === 0) return false;
+  await storeSettings(files, {
+    ...Object.fromEntries(found.map(({ name }) => [name, null])),
+    ...Object.fromEntries(targets(main).map(({ name }) => [name, DEFAULTS[name] ?? ""])),
+  });
+  return true;
+}
+
+/** Adds or removes the guard. Resolves with whether a running server must reload. */
+export async function guardArchive(files: Installation, isGuarded: boolean): Promise<boolean> {
+  const { main, auto } = await readConfiguration(files);
+  const stored = auto.get("restore_command")?.value ?? null;
+  const [, origin, inner = stored] = GUARDED.exec(stored ?? "") ?? [];
+  const own = origin === "main" ? null : inner;
+  const command = own ?? main.get("restore_command")?.value ?? "";
+  const isNeeded = isGuarded && command !== "";
+  const wanted = isNeeded ? `: pointsman_${own === null ? "main" : "auto"}; ${GUARD}; ${command}` : own;
+  await files.write(NO_ARCHIVE, isNeeded ? "" : null);
+  if (wanted !== stored) await storeSettings(files, { restore_command: wanted }, (value) => `'${value}'`);
+  return wanted !== stored;
+}
+
+/** What the agent could not put right, or has not yet, each with its remedy. */
+export async function recoveryProblems(files: Installation, needsGuard: boolean): Promise<string[]> {
+  const { main, auto } = await readConfiguration(files);
+  const problems = [...targets(main), ...targets(auto)].map(
+    ({ file, name }) =>
+      `${file} sets ${name}, which can stop or promote a standby: remove that line, and run \`ALTER SYSTEM RESET ${name}\``,
+  );
+  const command = (auto.get("restore_command") ?? main.get("restore_command"))?.value ?? "";
+  const [, origin, inner] = GUARDED.exec(command) ?? [];
+  if (needsGuard && command !== "" && origin === undefined)
+    problems.push(
+      "restore_command was set after this server's promotion, so after a crash it could replay another site's log over its last writes: reload the agent",
+    );
+  // ALTER SYSTEM rewrites the escapes.
+  const plain = (value = ""): string => value.replaceAll(/['\\]/g, "");
+  if (needsGuard && origin === "main" && plain(inner) !== plain(main.get("restore_command")?.value))
+    problems.push("restore_command has changed, but the agent's copy of it still applies: reload the agent");
+  return problems;
+}
