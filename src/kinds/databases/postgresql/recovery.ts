@@ -6,6 +6,7 @@
  */
 import { type Line, readConfiguration } from "./config-files.js";
 import type { Installation } from "./installation.js";
+import { PROMOTING } from "./processes.js";
 import { storeSettings } from "./settings.js";
 
 /** Only the user creates it. While it exists, the recovery settings are deliberate. */
@@ -22,11 +23,10 @@ const DEFAULTS: Readonly<Record<string, string>> = {
 
 /** Backups skip this name. */
 const NO_ARCHIVE = "pgsql_tmp.no-archive";
-/**
- * Goes before a primary's restore_command. Emptying that command instead would break every restore of its backups,
- * and hide from a promotion which timelines are taken.
- */
-const GUARD = `[ -e ${NO_ARCHIVE} ] && [ ! -e ${RECOVERY_SIGNAL} ] && grep -qs ^Pointsman standby.signal && exit 1`;
+/** A promotion must learn from the archive which timelines are taken. */
+const ASKS_TIMELINE = `grep -q ^${PROMOTING} standby.signal && [ %p = pg_wal/RECOVERYHISTORY ] && [ ! -e pg_wal/%f ]`;
+/** Goes before a primary's restore_command. Emptying that command instead would break every restore of its backups. */
+const GUARD = `[ -e ${NO_ARCHIVE} ] && [ -s standby.signal ] && [ ! -e ${RECOVERY_SIGNAL} ] && ! { ${ASKS_TIMELINE}; } && exit 1`;
 /** The first word says which file the user's command belongs in. */
 const GUARDED = /^: pointsman_(main|auto); .*? && exit 1; (.*)/;
 

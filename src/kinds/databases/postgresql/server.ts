@@ -110,18 +110,6 @@ export class Server extends Installation {
     return this.others.find((site) => this.upstream(site)["primary_conninfo"] === conninfo);
   }
 
-  /** Whether a rejoin has pointed that server at this site. */
-  async isFollowedBy(standby: Session, signal: AbortSignal): Promise<boolean> {
-    const { host, port } = this.address(this.place.site);
-    const settings = await standby.run(
-      "SELECT encode(pg_read_binary_file('postgresql.auto.conf'), 'escape')",
-      signal,
-    );
-    return settings
-      .split("\n")
-      .some((line) => line.startsWith(`primary_conninfo = 'host=${host} port=${port} `));
-  }
-
   async remote<T>(address: HostPort, work: (session: Session) => Promise<T>, more = ""): Promise<T> {
     const session = new Session(`PostgreSQL at ${address.host} port ${address.port}`, this, async () => ({
       conninfo: `${this.conninfo(address)} ${more}`,

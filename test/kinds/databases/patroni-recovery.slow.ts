@@ -1,0 +1,45 @@
+/** Patroni's former primary, with a shared WAL archive and the settings that a restore has left. */
+import assert from "node:assert/strict";
+import { appendFileSync, existsSync, readFileSync } from "node:fs";
+import { test } from "node:test";
+import { skipWithout } from "../../support/programs.js";
+import { BIN, rejoinJob, startNodes } from "./patroni.fixture.js";
+import { asPostgres, BINS, skipWithoutServer } from "./postgresql.fixture.js";
+
+const skip = skipWithoutServer(BINS[15]) || skipWithout(`${BIN}/patroni`) || skipWithout("etcd");
+
+test("a former primary that boots before its agent is still counted", { skip }, async (t) => {
+  const { a, b } = await startNodes(t, ["a", "b"], {
+    postgresql: {
+      parameters: {
+        archive_mode: "on",
+        archive_command: "cp %p ../archive/new-$$ && mv ../archive/new-$$ ../archive/%f",
+      },
+      recovery_conf: { restore_command: "cp ../archive/%f %p" },
+    },
+  });
+  await asPostgres("mkdir", `${a.data}/../archive`);
+  await a.lead();
+  await b.join(a);
+  await b.lead();
+  await a.insert(18);
+  await a.kill();
+  await b.insert(3);
+  const segment = await b.sql("SELECT pg_walfile_name(pg_switch_wal() - 1)");
+  await b.eventually("has archived", async () => existsSync(`${b.data}/../archive/${segment}`));
+
+  const logged = (): string => readFileSync(`${a.data}.log`, "utf8");
+  const before = logged().length;
+  await a.boot();
+  await a.eventually("has tried to start", async () => /not a child|ready to accept/.test(logged().slice(before)));
+  const { code, message } = await a.attempt(rejoinJob(b));
+  assert.equal(code, "database_diverged", `${message}\n${logged().slice(before)}`);
+  const { diverged } = await a.database.read();
+  assert.equal(diverged?.transactions, 18, logged().slice(before));
+
+  const target = `recovery_target_time = '${await b.sql("SELECT now()")}'`;
+  appendFileSync(`${a.data}/postgresql.auto.conf`, `${target}\nrecovery_target_action = promote\n`);
+  await b.insert(1);
+  await a.join(b, diverged.id);
+  assert.doesNotMatch(readFileSync(`${a.data}/server.log`, "utf8"), /recovery stopping/);
+});
