@@ -31,7 +31,9 @@ test("a former primary that boots before its agent is still counted", { skip }, 
   const logged = (): string => readFileSync(`${a.data}.log`, "utf8");
   const before = logged().length;
   await a.boot();
-  await a.eventually("has tried to start", async () => /not a child|ready to accept/.test(logged().slice(before)));
+  await a.eventually("has tried to start", async () =>
+    /not a child|ready to accept/.test(logged().slice(before)),
+  );
   const { code, message } = await a.attempt(rejoinJob(b));
   assert.equal(code, "database_diverged", `${message}\n${logged().slice(before)}`);
   const { diverged } = await a.database.read();

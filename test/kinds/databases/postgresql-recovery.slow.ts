@@ -106,21 +106,27 @@ alone("a restore_command that changes on a primary is reported until it is guard
   }
 });
 
-alone("an accepted snapshot is not rolled forward from the archive, and takes a free timeline", async ({ a, b }) => {
-  await useArchive(a, "postgresql.conf");
-  await a.lead();
-  await b.join(a);
-  await b.lead();
-  await archiveAll(b);
-  await a.insert(2);
-  await a.must(STOP);
-  await asPostgres("cp", "-a", a.data, `${a.data}-snapshot`);
-  await a.must(RESUME);
-  await a.insert(5);
-  const { branches } = await until("its history is known", async () => (await a.database.read()).history);
-  await archiveAll(a);
-  await a.must(STOP);
-  await asPostgres("sh", "-ec", 'rm -r "$0"; mv "$0-snapshot" "$0"', a.data);
-  await a.must({ ...RESUME, abandons: branches });
-  assert.equal(await a.sql("SELECT count(*), left(pg_walfile_name(pg_current_wal_lsn()), 8) FROM t"), "2|00000003");
-});
+alone(
+  "an accepted snapshot is not rolled forward from the archive, and takes a free timeline",
+  async ({ a, b }) => {
+    await useArchive(a, "postgresql.conf");
+    await a.lead();
+    await b.join(a);
+    await b.lead();
+    await archiveAll(b);
+    await a.insert(2);
+    await a.must(STOP);
+    await asPostgres("cp", "-a", a.data, `${a.data}-snapshot`);
+    await a.must(RESUME);
+    await a.insert(5);
+    const { branches } = await until("its history is known", async () => (await a.database.read()).history);
+    await archiveAll(a);
+    await a.must(STOP);
+    await asPostgres("sh", "-ec", 'rm -r "$0"; mv "$0-snapshot" "$0"', a.data);
+    await a.must({ ...RESUME, abandons: branches });
+    assert.equal(
+      await a.sql("SELECT count(*), left(pg_walfile_name(pg_current_wal_lsn()), 8) FROM t"),
+      "2|00000003",
+    );
+  },
+);

@@ -40,7 +40,7 @@ export async function proveCopy(
   await server.program("pg_basebackup", version);
   await server.proveReplicationLogin(from, signal);
   const size = await source.run(WALK, signal, 0).catch((error: Error) => {
-    if (!error.message.includes("./")) throw error;
+    if (!/could not (open|stat|read)/.test(error.message)) throw error;
     throw new DatabaseError(
       `site ${from} cannot be copied (${error.message}): move that entry out of its data directory, or \`chown\` it to the directory's owner`,
       "database_setup",
