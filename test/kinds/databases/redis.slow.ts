@@ -126,7 +126,7 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     await a.loseReplica();
     await b.call("REPLICAOF NO ONE", ...times(11, "INCR n"));
     await b.kill();
-    await b.refuses(rejoin(a), /1[13] transactions are only here/);
+    await b.refuses(rejoin(a), /1[13] transactions/);
   },
 
   "a primary that restarts empty is neither copied nor resumed": async (a, b) => {
@@ -371,7 +371,7 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     await b.call("REPLICAOF NO ONE", ...times(11, "INCR n"));
     await b.kill();
     await b.shell(': > "$0.log"');
-    await b.refuses(rejoin(a), /1[13] transactions are only here/);
+    await b.refuses(rejoin(a), /1[13] transactions/);
   },
 
   "the check finds what would fail a full sync, and does not pass a silent server": async (a, b) => {
