@@ -243,12 +243,15 @@ scenario("C8: restored witnesses that have missed a move do not take silence for
 
 scenario("C8: a resume that overtakes the agents' reports promotes no former primary either", (seed) => {
   const scene = afterMissedMove(seed, 1000 * LOSS);
-  const lift = scene.apart("a-1", "b-1");
+  const lifts = [scene.apart("a-1"), scene.apart("b-1")];
   scene.stopWitnesses()();
   scene.insist(RESUME);
   scene.world.run(3 * LEASE_MS);
-  lift();
-  scene.world.run(4000);
+  for (const lift of lifts) {
+    lift();
+    scene.world.run(8000);
+    assert.equal(scene.at("a").state, "standby");
+  }
   staysReadOnly(scene);
 });
 
@@ -328,7 +331,7 @@ for (const loss of ["none", LOSS] as const)
     const restore = snapshot(scene, "b");
     scene.world.run(4000);
     scene.host("a-1").powerOff();
-    const lift = scene.deaf("b-1");
+    const lift = scene.intercept(({ kind }) => kind === "reply" && scene.group()?.ticket.site === "b");
     scene.until("b has the ticket", () => scene.group()?.ticket.site === "b");
     restore();
     scene.world.run(300);

@@ -16,6 +16,7 @@ import {
   type DataReply,
   mayBeWritable,
   type SourceReading,
+  STANDBY_IMPOSTOR,
 } from "../model/data.js";
 import { newestOf } from "../model/data-history.js";
 import { describeBehind, describeImpostor, describeWaiting } from "../model/data-text.js";
@@ -172,7 +173,7 @@ export class Database {
       );
     if (diverged?.isWaiting === true) return found("rejoin_waits", describeWaiting(diverged, group, site));
     if (impostors.length > 0)
-      return impostors.flatMap((one) => found("standby_impostor", describeImpostor(one)));
+      return impostors.flatMap((one) => found(STANDBY_IMPOSTOR, describeImpostor(one)));
     return (["stop", "rejoin", "sync", "start"] as const).flatMap((kind) => {
       const failure = this.jobs.failureOf(kind);
       return failure === undefined
@@ -196,7 +197,8 @@ export class Database {
         ...(reading && { reading }),
         ...(request && { request }),
         ...(rejoinFailure && { rejoinFailure }),
-        ...(behind && source && { behind: { ...behind, epoch: source.epoch } }),
+        ...(behind &&
+          source && { behind: { branches: behind.branches, why: behind.why, epoch: source.epoch } }),
         ...(this.confirmations.areDisputed && { disputes: true }),
         ...(verified && { verified }),
       },

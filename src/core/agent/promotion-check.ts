@@ -14,7 +14,7 @@ import {
   NOTHING_EXPECTED,
   type SourceReading,
 } from "../model/data.js";
-import { type Branch, longest, newestOf, shortfall, whyBehind } from "../model/data-history.js";
+import { type Branch, judgeHistory, longest, newestOf, shortfall } from "../model/data-history.js";
 import { describeBehind, forceCommand } from "../model/data-text.js";
 import type { StepOutcome } from "../model/state.js";
 import { isShortOf } from "./confirmations.js";
@@ -87,9 +87,9 @@ export class PromotionCheck {
   passes(known: Known): boolean {
     if (this.hasPassed) return true;
     if (!this.isSource(known)) return this.hasConfirmed(known);
-    const { reached, elsewhere } = expectedOf(known);
+    const { reached, elsewhere, doubt } = expectedOf(known);
     const own = known.facts.history?.branches ?? [];
-    return !this.isPending(known) && shortfall(own, longest(reached, elsewhere)) === 0;
+    return doubt === undefined && !this.isPending(known) && shortfall(own, longest(reached, elsewhere)) === 0;
   }
 
   /** The job whose reading decides; null: it is too early. */
@@ -126,11 +126,10 @@ export class PromotionCheck {
       return outcome.kind === "done" ? failure("its history is not known", true) : outcome;
     }
     // The standbys of a running primary may have overtaken this reading.
-    const why = whyBehind(history, expectedOf(role === "primary" ? asked : now));
-    this.hasPassed = why === null;
-    this.needsStop = role === "primary" && why !== null;
-    this.behind = why === null ? undefined : { branches: newestOf(history), why };
-    return why === null ? outcome : failure(describeBehind({ why }, group, site), false);
+    this.behind = judgeHistory(history, expectedOf(role === "primary" ? asked : now));
+    this.hasPassed = this.behind === undefined;
+    this.needsStop = role === "primary" && !this.hasPassed;
+    return this.behind === undefined ? outcome : failure(describeBehind(this.behind, group, site), false);
   }
 
   /** What the source gives up if it is promoted now. */
@@ -148,7 +147,8 @@ export class PromotionCheck {
 
   private isPending({ data, facts }: Known): boolean {
     const hasKeptRunning = facts.role === "primary" && !this.wasDown;
-    return data?.expected?.isPending === true && !this.hasWatched && !hasKeptRunning;
+    const knowsEnough = this.hasWatched && data?.source?.token !== 0;
+    return data?.expected?.isPending === true && !knowsEnough && !hasKeptRunning;
   }
 
   private hasConfirmed({ data, facts }: Known): boolean {

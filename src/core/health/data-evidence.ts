@@ -11,8 +11,8 @@ export interface HeardData {
   readonly ageMs: number;
   /** The time since its agent was first heard. */
   readonly knownMs: number;
-  /** The highest epoch that its agent has seen. */
-  readonly seen: Epoch;
+  /** The highest epoch that its agent had seen then, and has seen now. A resume overwrites the agent's own. */
+  readonly seen: readonly [Epoch, Epoch];
   /** What it had when it last streamed from the present source. */
   readonly followed: readonly Branch[];
 }

@@ -1,8 +1,8 @@
 /** What the source's database must contain, from all that one witness knows (docs/internals/protocol.md, C8). */
 import type { SiteId } from "../base/ids.js";
 import { type Behind, type Expected, hasAllWrites, isSourceInDoubt } from "../model/data.js";
-import { type Branch, longest, newestOf, shortfall, whyBehind } from "../model/data-history.js";
-import { runningPlan } from "../model/group.js";
+import { type Branch, judgeHistory, longest, newestOf, shortfall } from "../model/data-history.js";
+import { grantEpoch, runningPlan } from "../model/group.js";
 import { confirmedAt, type DataEvidence, heardAt } from "./data-evidence.js";
 
 /** With these reasons for staying, a source that waited for a failover would wait for a person. */
@@ -16,10 +16,12 @@ export function expectedOf(evidence: DataEvidence, isFit: (site: SiteId) => bool
   const mayTakeOver = (site: SiteId): boolean =>
     isReporting(evidence, site) && !NO_FAILOVER.includes(state.notedCode) && isFit(site);
   const received = (site: SiteId): readonly Branch[] => receivedBy(evidence, site);
+  const sourceKnownMs = (state.source && heardAt(evidence, state.source.site)?.knownMs) ?? evidence.awakeMs;
   const isAwaited = (site: SiteId): boolean =>
     (isInDoubt || hasFollowed(evidence, site)) &&
     !isKnown(evidence, site) &&
-    (heardAt(evidence, site)?.knownMs ?? evidence.awakeMs) < 2 * leaseMs;
+    (heardAt(evidence, site)?.knownMs ?? sourceKnownMs) < 2 * leaseMs;
+  const doubt = isInDoubt ? whyUnproven(evidence) : undefined;
   const isForced = runningPlan(state)?.acceptsLoss === true;
   return {
     reached: longest(state.reached?.branches ?? [], reading?.branches ?? [], ...others.map(received)),
@@ -28,6 +30,7 @@ export function expectedOf(evidence: DataEvidence, isFit: (site: SiteId) => bool
       : longest(...others.filter(mayTakeOver).map(received)),
     lossBytes: limits.lossBytes ?? 0,
     confirmed: isForced ? [] : others.map((site) => ({ site, position: leastAt(evidence, site) })),
+    ...(doubt && { doubt }),
     ...(others.some(isAwaited) && { isPending: true }),
     ...(state.reached?.abandons && { abandons: state.reached.abandons }),
   };
@@ -46,18 +49,26 @@ export function behindOf(evidence: DataEvidence): Behind | undefined {
   const [others, branches] = [otherSites(evidence), newestOf(history)];
   const newer = others.find((site) => shortfall(history.branches, laterAt(evidence, site)) > 0);
   if (newer !== undefined) return { branches, newer, why: `site ${newer} has writes that it lacks` };
-  const why = whyBehind(
-    history,
-    expectedOf(evidence, () => false),
+  return (
+    judgeHistory(
+      history,
+      expectedOf(evidence, () => false),
+    ) ?? behind
   );
-  if (why !== null) return { branches, why };
-  const unknown = others.find((site) => !isKnown(evidence, site));
-  const hasMissedSwitch = [...evidence.sites.keys()].some(
-    (site) => (heardAt(evidence, site)?.seen ?? 0) > state.ticket.epoch,
+}
+
+/** A silent site is no reason to stay down, unless the data may have moved there. */
+function whyUnproven(evidence: DataEvidence): string | undefined {
+  const { ticket } = evidence.state;
+  const isMissed = (seen: number): boolean =>
+    ticket.unconfirmed === true ? seen > ticket.epoch : seen > grantEpoch(ticket) && seen < ticket.epoch;
+  const hasMissedSwitch = [...evidence.sites.keys()].some((site) =>
+    heardAt(evidence, site)?.seen.some(isMissed),
   );
-  if (unknown === undefined || !hasMissedSwitch || state.ticket.unconfirmed !== true) return behind;
-  const doubt = `the witnesses have missed a switch, and the database at ${unknown} does not show whether it has later writes`;
-  return { branches, why: doubt, isUnproven: true };
+  const unknown = otherSites(evidence).find((site) => !isKnown(evidence, site));
+  return unknown === undefined || !hasMissedSwitch
+    ? undefined
+    : `the witnesses have missed a switch, and the database at ${unknown} does not show whether it has later writes`;
 }
 
 /** The position that a standby must show before its promotion: what it has confirmed, as far as `loss` demands that. */

@@ -51,7 +51,7 @@ interface Surroundings {
 interface Heard extends Pick<AgentReport, "agent" | "incarnation" | "seq"> {
   readonly atMonoMs: number;
   readonly firstAtMonoMs: number;
-  readonly seen: Epoch;
+  readonly seen: HeardData["seen"];
   readonly claim: DataClaim | undefined;
   /** What it had when it last streamed from the source of that epoch. */
   readonly followed: { readonly epoch: Epoch; readonly branches: readonly Branch[] } | undefined;
@@ -114,7 +114,7 @@ export class DataWatch {
         seq,
         atMonoMs: monoMs,
         firstAtMonoMs: last?.firstAtMonoMs ?? monoMs,
-        seen,
+        seen: [last?.seen[0] ?? seen, seen],
         followed: isFollowing
           ? { epoch: source.epoch, branches: newestOf(data.facts.history) }
           : last?.followed,

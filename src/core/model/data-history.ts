@@ -3,6 +3,7 @@
  *
  * A position alone cannot show that: a restored server may begin another branch, and pass the old position there.
  */
+import type { Behind } from "./data.js";
 import { formatBytes } from "./data-text.js";
 
 /** A driver reports at most this many branches, the newest ones. */
@@ -52,10 +53,18 @@ export interface HistoryLimits {
   readonly lossBytes: number;
   /** What a move to another site would keep, so that none of it need be lost. */
   readonly elsewhere: readonly Branch[];
+  /** Why no history can be shown to be the newest. */
+  readonly doubt?: string;
 }
 
-/** Why the source may not resume with this history; null: it may. */
-export function whyBehind(
+/** Undefined: the source may resume with this history. */
+export function judgeHistory(history: DataHistory, limits: HistoryLimits): Behind | undefined {
+  const [branches, why] = [newestOf(history), whyBehind(history, limits)];
+  if (why !== null) return { branches, why };
+  return limits.doubt === undefined ? undefined : { branches, why: limits.doubt, isUnproven: true };
+}
+
+function whyBehind(
   { branches, isCounted }: DataHistory,
   { reached, lossBytes, elsewhere }: HistoryLimits,
 ): string | null {

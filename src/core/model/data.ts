@@ -14,6 +14,8 @@ import type { GroupState, StepOutcome } from "./state.js";
 export const DATA_TARGET = "database state";
 /** The code of an agent's fault while its rejoin needs an operator. */
 export const REJOIN_WAITS = "rejoin_waits";
+/** The code of the primary's fault while another server streams under a standby's name. */
+export const STANDBY_IMPOSTOR = "standby_impostor";
 /** The log version that brought `reached` and `accept_restore`. */
 export const REACHED_VERSION = 13;
 /** A rejoin discards up to this many transactions without asking. */

@@ -1,6 +1,6 @@
 /** The part of readiness about databases that are not standbys yet. */
 import { targetKey } from "../model/config.js";
-import { DATA_TARGET, REJOIN_WAITS } from "../model/data.js";
+import { DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../model/data.js";
 import { agentsAt, agentTarget } from "../model/lease.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
 import type { Obstacle } from "../model/readiness.js";
@@ -16,7 +16,7 @@ export function expectedRejoin(input: PolicyInput, faults: readonly Obstacle[]):
   const { group, state, verdicts, nowMs } = input;
   const endedAtMs = state.plan?.endedAtMs ?? null;
   if (group.data === undefined || endedAtMs === null || nowMs - endedAtMs > REJOIN_MS) return null;
-  if (faults.some(({ code }) => code === REJOIN_WAITS)) return null;
+  if (faults.some(({ code }) => code === REJOIN_WAITS || code === STANDBY_IMPOSTOR)) return null;
   const rejoining = verdicts.find(({ site, targets }) => {
     if (site === state.ticket.site || state.failedSites.includes(site) || isUnderMaintenance(input, site))
       return false;

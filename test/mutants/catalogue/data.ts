@@ -71,7 +71,7 @@ export const DATA: readonly Mutant[] = [
     "C4: a new primary does not hold its commits",
     SYNCED,
     "succeeded unseen",
-    agent("database", "holdCommits: !this.isSource, isOrdered", "holdCommits: false, isOrdered"),
+    agent("database", "...job, isOrdered", "...job, holdCommits: false, isOrdered"),
   ),
   bug(
     "Z9",
@@ -148,7 +148,7 @@ export const DATA: readonly Mutant[] = [
     "C6.5: a restore keeps the synced sites",
     SYNCED,
     "vouches for no standby",
-    stateMachine("restore", "synced: [], token: 0", "token: 0"),
+    stateMachine("apply-data", "...source, synced: [], token: 0", "...source, token: 0"),
   ),
   bug(
     "Z20",
@@ -162,7 +162,7 @@ export const DATA: readonly Mutant[] = [
     "C7: any promotion undoes a drain",
     LOST,
     "has not heard of the drain",
-    agent("database", "holdCommits: !this.isSource }]", "holdCommits: !this.isSource, isOrdered: true }]"),
+    agent("database", "holdCommits: !this.isSource,", "holdCommits: !this.isSource, isOrdered: true,"),
   ),
   bug(
     "Z22",
@@ -170,7 +170,7 @@ export const DATA: readonly Mutant[] = [
     ONE,
     "right to be elected",
     agent("database", "return !this.needsStop;", 'return !this.needsStop || this.facts.role === "standby";'),
-    agent("database", "if (this.isStopDue(", 'if (this.facts.role !== "standby" && this.isStopDue('),
+    agent("database", "|| this.isStopDue(", '|| this.facts.role !== "standby" && this.isStopDue('),
   ),
   bug(
     "Z23",

@@ -300,7 +300,7 @@ export const FAILSAFE: readonly Mutant[] = [
     scenario: fence("remembers the floor"),
     edits: [
       agent("promises", "note?.floor ?? NO_FLOOR", "NO_FLOOR"),
-      agent("agent", "{ ...reply, renewed: null,", "{ ...reply, floor: undefined, renewed: null,"),
+      agent("note", "{ ...reply, renewed: null,", "{ ...reply, floor: undefined, renewed: null,"),
       agent("agent", "this.heardIndex = note?.heardIndex ?? this.heardIndex;", ""),
     ],
   },
@@ -496,7 +496,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "the note lacks the panel",
     ...OUTAGE,
     scenario: serving("planned restarts"),
-    edits: [agent("agent", "{ ...reply, renewed: null,", "{ ...reply, panel: undefined, renewed: null,")],
+    edits: [agent("note", "{ ...reply, renewed: null,", "{ ...reply, panel: undefined, renewed: null,")],
   },
   {
     id: "S57",
@@ -510,7 +510,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "the note lacks the leader's leave to serve",
     ...OUTAGE,
     scenario: serving("and then resumes"),
-    edits: [agent("agent", "{ ...reply, renewed: null,", "{ ...reply, serve: false, renewed: null,")],
+    edits: [agent("note", "{ ...reply, renewed: null,", "{ ...reply, serve: false, renewed: null,")],
   },
   {
     id: "S59",

@@ -36,7 +36,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "`resume` does not skip the epochs that an agent has seen",
     REMEDY,
     "higher epoch",
-    stateMachine("apply-group", "= withEpochsSkipped(group);", "= group;"),
+    stateMachine("apply-group", "= withEpochsSkipped(state, group);", "= group;"),
   ],
   [
     "a fence does not wait for a stray",

@@ -105,6 +105,7 @@ export const dataReply: MessageCodec<DataReply> = message<DataReply>({
       reached: branches,
       lossBytes: count,
       elsewhere: branches,
+      doubt: optional(text),
       confirmed: followers,
       isPending: optional(flag),
       abandons: missingIfEmpty(branches),
