@@ -126,6 +126,15 @@ for (const [version, bin] of Object.entries(BINS)) {
       assert.match((await a.attempt({ kind: "inspect" })).message, /cannot be read/);
     });
 
+    await t.test("an unreadable segment does not pass for the end of the log", async () => {
+      await whileStopped(a, RESTORE);
+      await a.must(RESUME);
+      const middle = await a.sql("SELECT pg_walfile_name(pg_switch_wal() + 1048576)");
+      await a.sql("INSERT INTO t SELECT generate_series(1, 30000)");
+      await whileStopped(a, `chmod 0 "$0/pg_wal/${middle}"`);
+      assert.match((await a.attempt({ kind: "inspect" })).message, /Permission denied/);
+    });
+
     await t.test("a new database", async () => {
       await whileStopped(a, 'rm -r "$0"');
       await preparePrimary(bin, a.data, Number(a.port));

@@ -1,11 +1,13 @@
 /** Watches Patroni and the site's other members in the background, so that a dead one never delays a reading. */
 import type { HostPort } from "../../../io/net/host-port.js";
-import { RECEIVED } from "../postgresql/reading.js";
+import { isRefusal, RECEIVED } from "../postgresql/streams.js";
 import { Session } from "../postgresql/session.js";
 import type { View } from "./cluster.js";
 import type { Member } from "./member.js";
 
 const PEER_MS = 1500;
+/** The position of a running peer that does not tell: it may have more log than any other. */
+const UNKNOWN = Number.MAX_VALUE;
 
 class Latest<T> {
   value: T | null = null;
@@ -45,13 +47,13 @@ export class Survey {
       return {
         address,
         session,
-        position: new Latest(() => session.run(sql, undefined, PEER_MS).then(Number)),
+        position: new Latest(() => session.run(sql, undefined, PEER_MS).then(Number, (error: Error) => (isRefusal(error) ? UNKNOWN : null))),
       };
     });
   }
 
   get hasWritablePeer(): boolean {
-    return this.peerBeyond(Number.MAX_VALUE) !== undefined;
+    return this.peerBeyond(UNKNOWN) !== undefined;
   }
 
   peerBeyond(position: number): HostPort | undefined {

@@ -63,6 +63,11 @@ interface Inquiry {
 
 type Judged = Pick<DataFacts, "impostors"> & { readonly followers: readonly Follower[] };
 
+/** Whether a session failed although the server runs. Its own messages begin with a severity, in any language. */
+export function isRefusal({ message }: Error): boolean {
+  return /^\S+$/.test(message.split(": ")[1] ?? "");
+}
+
 export class Streams {
   readonly #server: Server;
   readonly #serversAt: (site: SiteId) => readonly HostPort[];
@@ -170,10 +175,8 @@ export class Streams {
       const text = await this.#server.remote(address, (session) => session.run(sql, undefined, ANSWER_MS));
       return text === "t" ? "yes" : "no";
     } catch (error) {
-      const { message } = error as Error;
-      // A server's own message begins with its severity, in any language.
-      if (/ port \d+: \S+: /.test(message)) return "refuses logins";
-      return message.includes("Connection refused") ? "no" : "unreachable";
+      if (isRefusal(error as Error)) return "refuses logins";
+      return (error as Error).message.includes("Connection refused") ? "no" : "unreachable";
     }
   }
 }

@@ -153,14 +153,16 @@ export class Log {
       this.#name(timeline, from),
       this.#name(timeline, limit - 1),
     ];
-    // It exits with 1 at the end of the log, so only a higher status is a failure.
+    // It exits with 1 at the end of the log, and also if it cannot read a file.
     const text = await this.#files.shell(
       "pg_waldump",
-      `{ "$@" || [ $? = 1 ] || kill $$; } | awk '${SUMMARY}'`,
+      `exec 3>&1; { LC_ALL=C "$@" 2>&3 || [ $? = 1 ] || kill $$; } | awk '${SUMMARY}'`,
       args,
       { signal: this.#signal },
     );
-    const [, commits, length, lsn] = /^(\d+) .*?\d+\/ *(\d+),.*?lsn: (\w+\/\w+)/.exec(text) ?? [];
+    const failure = /could not (open|read|locate|find) (from )?file.*/.exec(text)?.[0];
+    if (failure !== undefined && !/read \d+ of/.test(failure)) throw new DatabaseError(`pg_waldump ${failure}`);
+    const [, commits, length, lsn] = /^(\d+) .*?\d+\/ *(\d+),.*?lsn: (\w+\/\w+)/m.exec(text) ?? [];
     if (lsn === undefined) return null;
     const last = parseLsn(lsn);
     return {
@@ -255,7 +257,7 @@ export class Log {
     if (!this.#segments.has(name)) return null;
     const length = end - this.#start(end - 1);
     const [ours, theirs] = await Promise.all([
-      this.#files.shell("reading the log", `head -c ${length} pg_wal/${name} | sha256sum`, [], {
+      this.#files.shell("reading the log", `{ head -c ${length} pg_wal/${name} || kill $$; } | sha256sum`, [], {
         signal: this.#signal,
       }),
       other.run(
