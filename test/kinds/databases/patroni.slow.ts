@@ -148,7 +148,10 @@ test("two members at a site, in synchronous mode", options, async (t) => {
     await b.insert(1);
     await a2.must({ kind: "start" });
     await asPostgres("sed", "-i", "s/scram-sha-256/reject/", `${a2.data}/pg_hba.conf`);
-    await a2.sql("SELECT pg_reload_conf()", "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'copier'");
+    await a2.sql(
+      "SELECT pg_reload_conf()",
+      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'copier'",
+    );
     assert.match((await a1.attempt(rejoinJob(b))).message, /may have more log/);
     await asPostgres("sed", "-i", "s/reject/scram-sha-256/", `${a2.data}/pg_hba.conf`);
     await a2.kill();

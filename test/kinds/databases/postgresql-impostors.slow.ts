@@ -1,7 +1,7 @@
 /** Only the managed standby counts as a follower, wherever it connects from. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { appendFileSync } from "node:fs";
+import { appendFileSync, readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -103,10 +103,12 @@ for (const [version, bin] of Object.entries(BINS)) {
 
     await t.test("while the standby is unreachable", async (t) => {
       await b.pgCtl("start");
+      await until("its receiver has given up", () => readFileSync(`${b.data}/server.log`, "utf8").includes("is active for PID"));
       process.kill(b.pid, "SIGSTOP");
       t.after(() => process.kill(b.pid, "SIGCONT"));
       await startClone();
       await reads(a, hasOnlyImpostor);
+      await clone.equals(a);
     });
 
     await t.test("while the standby waits for its slot, also for a restarted agent", async () => {

@@ -9,7 +9,7 @@ import { createSlots, drain as drainServer, NAMES, proveWait } from "../postgres
 import { PROMOTING } from "../postgresql/processes.js";
 import { SIGNAL } from "../postgresql/server.js";
 import { HOLD, slotOf } from "../postgresql/settings.js";
-import type { Streams } from "../postgresql/streams.js";
+import { RECEIVED, type Streams } from "../postgresql/streams.js";
 import { asksAgent, type Dynamic, PAUSED, promotesAlone } from "./cluster.js";
 import { ASK_SECONDS } from "./daemon.js";
 import type { Member } from "./member.js";
@@ -136,6 +136,8 @@ async function awaitElection(
       throw new DatabaseError(
         isPaused ? PAUSED : `Patroni has promoted no member within ${seconds} s: see ${daemon.log}`,
       );
+    const isUnelected = lock === "free" && role !== null && !isPaused && performance.now() - startMs > STUCK_MS;
+    if (isUnelected && job.abandons !== undefined) await nominate(member, survey, signal);
     if (lock !== "ours" || role === null || isPaused || (await member.isPromoting()))
       busyAtMs = performance.now();
     // Patroni 3.0 takes a primary that was restarted read-only behind its back for promoted.
@@ -143,6 +145,14 @@ async function awaitElection(
     return false;
   };
   await poll(isElected, signal);
+}
+
+/** Patroni remembers how far its last leader was, and does not elect a restored one by itself. */
+async function nominate(member: Member, survey: Survey, signal: AbortSignal): Promise<void> {
+  if (member.peers.length > 0 && !(await member.hasLed())) return;
+  if (survey.peerBeyond(Number(await member.sql.run(`SELECT ${RECEIVED}`, signal))) !== undefined) return;
+  // The answer comes only after the promotion, which waits for this job.
+  await member.cluster.ask("POST", "/failover", { candidate: member.file.name }).catch(() => {});
 }
 
 /** Answers the `pre_promote` with that pid. */

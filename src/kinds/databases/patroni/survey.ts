@@ -1,7 +1,7 @@
 /** Watches Patroni and the site's other members in the background, so that a dead one never delays a reading. */
 import type { HostPort } from "../../../io/net/host-port.js";
-import { isRefusal, RECEIVED } from "../postgresql/streams.js";
 import { Session } from "../postgresql/session.js";
+import { isRefusal, RECEIVED } from "../postgresql/streams.js";
 import type { View } from "./cluster.js";
 import type { Member } from "./member.js";
 
@@ -47,7 +47,11 @@ export class Survey {
       return {
         address,
         session,
-        position: new Latest(() => session.run(sql, undefined, PEER_MS).then(Number, (error: Error) => (isRefusal(error) ? UNKNOWN : null))),
+        position: new Latest(() =>
+          session
+            .run(sql, undefined, PEER_MS)
+            .then(Number, (error: Error) => (isRefusal(error) ? UNKNOWN : null)),
+        ),
       };
     });
   }

@@ -161,7 +161,8 @@ export class Log {
       { signal: this.#signal },
     );
     const failure = /could not (open|read|locate|find) (from )?file.*/.exec(text)?.[0];
-    if (failure !== undefined && !/read \d+ of/.test(failure)) throw new DatabaseError(`pg_waldump ${failure}`);
+    if (failure !== undefined && !/read \d+ of/.test(failure))
+      throw new DatabaseError(`pg_waldump ${failure}`);
     const [, commits, length, lsn] = /^(\d+) .*?\d+\/ *(\d+),.*?lsn: (\w+\/\w+)/m.exec(text) ?? [];
     if (lsn === undefined) return null;
     const last = parseLsn(lsn);
@@ -257,9 +258,14 @@ export class Log {
     if (!this.#segments.has(name)) return null;
     const length = end - this.#start(end - 1);
     const [ours, theirs] = await Promise.all([
-      this.#files.shell("reading the log", `{ head -c ${length} pg_wal/${name} || kill $$; } | sha256sum`, [], {
-        signal: this.#signal,
-      }),
+      this.#files.shell(
+        "reading the log",
+        `{ head -c ${length} pg_wal/${name} || kill $$; } | sha256sum`,
+        [],
+        {
+          signal: this.#signal,
+        },
+      ),
       other.run(
         `SELECT encode(sha256(pg_read_binary_file('pg_wal/${this.segment(history, end - 1)}', 0, ${length}, true)), 'hex')`,
         this.#signal,
