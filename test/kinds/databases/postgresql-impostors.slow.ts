@@ -103,7 +103,9 @@ for (const [version, bin] of Object.entries(BINS)) {
 
     await t.test("while the standby is unreachable", async (t) => {
       await b.pgCtl("start");
-      await until("its receiver has given up", () => readFileSync(`${b.data}/server.log`, "utf8").includes("is active for PID"));
+      await until("its receiver has given up", () =>
+        readFileSync(`${b.data}/server.log`, "utf8").includes("is active for PID"),
+      );
       process.kill(b.pid, "SIGSTOP");
       t.after(() => process.kill(b.pid, "SIGCONT"));
       await startClone();

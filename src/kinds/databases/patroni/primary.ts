@@ -136,7 +136,8 @@ async function awaitElection(
       throw new DatabaseError(
         isPaused ? PAUSED : `Patroni has promoted no member within ${seconds} s: see ${daemon.log}`,
       );
-    const isUnelected = lock === "free" && role !== null && !isPaused && performance.now() - startMs > STUCK_MS;
+    const isUnelected =
+      lock === "free" && role !== null && !isPaused && performance.now() - startMs > STUCK_MS;
     if (isUnelected && job.abandons !== undefined) await nominate(member, survey, signal);
     if (lock !== "ours" || role === null || isPaused || (await member.isPromoting()))
       busyAtMs = performance.now();
