@@ -86,16 +86,31 @@ paired("a backup from a source's time as a replica does not count what it skips"
   const abandons = await b.branches();
   await b.restore(backup);
   await b.start();
-  await b.reads(({ following }) => following === a.id);
+  await b.reads(({ problem }) => problem?.includes("its own time"));
   await sleep(1500);
   assert.equal(await b.rows(), 0);
   assert.ok(shortfall(await b.branches(), abandons) >= 12);
   assert.ok((await b.lacks(abandons)) >= 12);
-  await b.reads(({ following }) => following === undefined);
   await b.must({ ...RESUME, abandons });
   await b.insert(20);
   assert.equal((await a.waitsForConsent(b)).transactions, 12);
   assert.equal(await a.rows(), 12);
+});
+
+paired("a restored replica that skips its own transactions is unfit, and rebuilt", async ({ a, b }) => {
+  const backup = await b.backUp();
+  await a.must({ kind: "stop", graceMs: 1000 });
+  await b.lead();
+  await b.insert(3);
+  await a.join(b);
+  await b.restore(backup);
+  await b.reads(({ role }) => role === "stopped");
+  await a.lead();
+  await a.insert(1);
+  await b.start();
+  await until("it has only the last row", async () => (await b.rows()) === 1);
+  await b.reads(({ problem, following }) => problem?.includes("its own time") && following === undefined);
+  await b.join(a, (await b.waitsForConsent(a)).id);
 });
 
 paired("after an accepted restore, a replica that was away is found diverged", async ({ a, b }) => {

@@ -2,7 +2,8 @@
 import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { DatabaseError } from "../error.js";
-import { missingGrants, requireCopyable } from "./copy.js";
+import { addressOf } from "../hosts.js";
+import { missingGrants, requireCopyable, requireSpace } from "./proof.js";
 import { requireOneChannel } from "./replica.js";
 import { isOn, type Server } from "./server.js";
 import { codeOf, isRefusal, type Row, type Session } from "./session.js";
@@ -22,6 +23,8 @@ const HAZARDS = [
 ] as const;
 /** MySQL's limit for replication. */
 const PASSWORD_BYTES_MAX = 32;
+/** Listing the tables of a large schema is slow. */
+const CHECK_MS = 60_000;
 
 type Add = (message: string, blocks?: boolean) => void;
 
@@ -37,23 +40,41 @@ export function requireDistinct(ours: State, theirs: State, site: SiteId): void 
   );
 }
 
-export async function check(server: Server): Promise<HostFault[]> {
+export async function check(server: Server, reportsDown: boolean): Promise<HostFault[]> {
   const faults: HostFault[] = [];
   const add: Add = (message, blocks = false) => void faults.push({ code: "database_setup", message, blocks });
   const { config, dialect } = server;
-  // A server that is down shows in its readings.
-  const explain =
-    (grant: string, blocks: boolean) =>
-    (error: Error): null => {
-      if (error instanceof DatabaseError) add(error.message, blocks);
-      else if (isRefusal(error) && /denied|not allowed|blocked/.test(error.message))
+  const signal = AbortSignal.timeout(CHECK_MS);
+  /** Null: it did not finish. `isUp`: the server is known to run, even if it does not answer. */
+  const attempt = async <T>(
+    site: SiteId,
+    isUp: boolean,
+    look: (session: Session) => Promise<T>,
+  ): Promise<T | null> => {
+    const isOwn = site === server.place.site;
+    const session = server.session(isOwn ? undefined : addressOf(config, site));
+    let hasAnswered = false;
+    try {
+      await session.run("DO 0", signal);
+      hasAnswered = true;
+      return await look(session);
+    } catch (error) {
+      const { message } = error as Error;
+      const unchecked = `the server at site ${site} could not be checked`;
+      const grant = isOwn ? "ALL" : dialect.grants.join(", ");
+      if (signal.aborted) add(`${unchecked} within ${CHECK_MS / 1000} s: see SHOW PROCESSLIST there`);
+      else if (error instanceof DatabaseError) add(message, isOwn);
+      else if (isRefusal(error) && /denied|not allowed|blocked/.test(message))
         add(
-          `${error.message}: it needs the password in ${config.secretFile}, and \`GRANT ${grant} ON *.*\``,
-          blocks,
+          `${message}: it needs the password in ${config.secretFile}, and \`GRANT ${grant} ON *.*\``,
+          isOwn,
         );
+      else if (reportsDown || isUp || hasAnswered || isRefusal(error)) add(`${unchecked}: ${message}`);
       return null;
-    };
-  const [session, signal] = [server.session(), AbortSignal.timeout(8000)];
+    } finally {
+      session.end();
+    }
+  };
   try {
     if (Buffer.byteLength(await server.password()) > PASSWORD_BYTES_MAX)
       add(
@@ -62,24 +83,24 @@ export async function check(server: Server): Promise<HostFault[]> {
     await server.requireReadOnlyStart().catch((error: Error) => add(error.message, true));
     const hasDatabase = (await server.contents()) === "database";
     const ours = hasDatabase
-      ? await checkOwn(server, session, add, signal).catch(explain("ALL", true))
+      ? await attempt(server.place.site, false, (session) => checkOwn(server, session, add, signal))
       : null;
     const checkSite = async (site: SiteId, remote: Session): Promise<void> => {
       const theirs = await readState(server, remote, signal);
       if (ours !== null) requireDistinct(ours, theirs, site);
-      await requireCopyable(server, site, remote, signal);
+      const bytes = await requireCopyable(server, site, remote, signal);
+      if (hasDatabase) await requireSpace(server, bytes, signal);
     };
+    const isLinked = (site: SiteId): boolean =>
+      ours?.upstream
+        ? ours.upstream.site === site && ours.upstream.isReceiving
+        : (ours?.replicas.length ?? 0) >= server.others.length;
     await Promise.all(
-      server.others.map((site) =>
-        server
-          .remote(site, (remote) => checkSite(site, remote))
-          .catch(explain(dialect.grants.join(", "), false)),
-      ),
+      server.others.map((site) => attempt(site, isLinked(site), (remote) => checkSite(site, remote))),
     );
   } catch (error) {
     add((error as Error).message, true);
   }
-  session.end();
   return faults.sort((one, other) => Number(other.blocks) - Number(one.blocks));
 }
 
@@ -136,7 +157,7 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
   if ((await missingGrants(session, ["SUPER", "RELOAD", "PROCESS", "DROP", "SHUTDOWN"], signal)) !== "")
     add(`the agent lacks privileges: run \`GRANT ALL ON *.* TO ${server.config.user}@localhost\``);
   for (const [query, message] of [...dialect.hazards, ...HAZARDS]) {
-    const names = await session.column(`${query} LIMIT 5`, signal);
+    const names = await session.column(`${query} LIMIT 5`, signal, 0);
     if (names.length > 0) add(`${message} ${names.join(", ")}`);
   }
   return state;

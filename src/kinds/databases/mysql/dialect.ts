@@ -47,8 +47,12 @@ export interface Dialect extends Product {
   initialize(server: Server, file: string): Promise<string[]>;
   /** The plugin that `copy` needs at both ends. */
   readonly plugin?: string;
-  /** Whether `copy` also replaces existing data. */
+  /** Whether `copy` also replaces existing data. It then marks the directory itself. */
   readonly copiesInPlace: boolean;
+  /** Rejects unless the programs of `copy` can log in, and work with that server. */
+  proveTools(server: Server, from: SiteId, source: Session, signal: AbortSignal): Promise<void>;
+  /** Reads all that `copy` would, and stores nothing. */
+  readAll?(server: Server, from: SiteId, signal: AbortSignal): Promise<void>;
   /** Rejects if `copy` would fail, or alter a value. It reads whole tables, which is too much for a check. */
   requireExactCopy?(server: Server, from: SiteId, source: Session, signal: AbortSignal): Promise<void>;
   /** Fills the running server from that site. */

@@ -13,12 +13,16 @@ import { Reader } from "./reading.js";
 import { Rejoining } from "./rejoin.js";
 import { MARK, type MysqlConfig, Server } from "./server.js";
 
+/** A check that takes longer is repeated less often, so that it does not keep a large schema busy. */
+const SLOW_CHECK_MS = 8000;
+
 export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements Database {
   readonly whyAsynchronous: string;
   readonly stopCommand: readonly string[];
   readonly writablePaths: readonly string[];
   readonly #server: Server;
   readonly #reader: Reader;
+  #passedUntilMs = 0;
 
   constructor(config: MysqlConfig<Kind>, place: DatabasePlace) {
     const dialect = config.kind === "mysql" ? MYSQL : MARIADB;
@@ -67,8 +71,14 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     }
   }
 
-  check(): Promise<readonly HostFault[]> {
-    return check(this.#server);
+  async check(isSynchronous: boolean | null): Promise<readonly HostFault[]> {
+    const startMs = performance.now();
+    if (startMs < this.#passedUntilMs) return [];
+    // The witnesses know from the readings which servers are down, but `agent check` has no readings.
+    const faults = await check(this.#server, isSynchronous === null);
+    const tookMs = performance.now() - startMs;
+    if (faults.length === 0 && tookMs > SLOW_CHECK_MS) this.#passedUntilMs = startMs + 10 * tookMs;
+    return faults;
   }
 
   async close(): Promise<void> {

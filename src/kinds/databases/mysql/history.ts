@@ -4,10 +4,22 @@ import { count, countByOrigin, impliedBy, latest } from "./gtids.js";
 import type { Mark } from "./server.js";
 import type { State } from "./state.js";
 
-export function historyOf({ origin, executed, upstream, isWritable }: State, mark: Mark): DataHistory {
+function lengthsOf({ executed, upstream }: State, source: Mark["source"]): Map<string, number> {
+  return countByOrigin(
+    [executed, upstream?.received ?? "", impliedBy(executed, source?.executed ?? "")].join(),
+  );
+}
+
+/** Whether a replica lacks transactions that it once wrote itself, as after a restore. Replication skips those. */
+export function lacksOwn(replica: State, { source }: Mark, theirs: State): boolean {
+  const written = countByOrigin(theirs.executed).get(replica.origin) ?? 0;
+  return written > (lengthsOf(replica, source).get(replica.origin) ?? 0);
+}
+
+export function historyOf(state: State, mark: Mark): DataHistory {
+  const { origin, upstream, isWritable } = state;
   const source = mark.source ?? mark.predecessor;
-  const inherited = impliedBy(executed, source?.executed ?? "");
-  const lengths = countByOrigin([executed, upstream?.received ?? "", inherited].join());
+  const lengths = lengthsOf(state, source);
   const own = mark.restore?.serverId ?? origin;
   const isReplica = upstream !== null && !isWritable;
   if (!isReplica && !lengths.has(own)) lengths.set(own, 0);

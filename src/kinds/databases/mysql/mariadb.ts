@@ -8,17 +8,24 @@ import { addressOf } from "../hosts.js";
 import { usedBytes } from "../kept.js";
 import type { Dialect, Surplus } from "./dialect.js";
 import { count, latest } from "./gtids.js";
+import { removeOld } from "./old-data.js";
 import type { Server } from "./server.js";
 import { quote } from "./session.js";
 
-const PASSES_READ_ONLY =
-  "SELECT CONCAT(user, '@', host) FROM mysql.global_priv WHERE CAST(JSON_VALUE(priv, '$.access') AS UNSIGNED) & 1 << 33";
+/** The server adds the privilege to grants of SUPER from before 10.5.2. Its own list shows that, but lacks roles. */
+const PASSES_READ_ONLY = `SELECT CONCAT(user, '@', host) FROM mysql.global_priv WHERE (
+  BINARY CONCAT("'", user, "'@'", host, "'") IN (SELECT BINARY grantee FROM information_schema.user_privileges WHERE privilege_type = 'READ_ONLY ADMIN')
+  OR CAST(JSON_VALUE(priv, '$.access') AS UNSIGNED) & 1 << IF(JSON_VALUE(priv, '$.version_id') >= 100502, 33, 15))`;
 const DUMP =
-  "--all-databases --single-transaction --flush-privileges --routines --events --hex-blob --default-character-set=utf8mb4 --dump-history --max-allowed-packet=1G --ignore-table=mysql.gtid_slave_pos";
+  "--single-transaction --flush-privileges --routines --events --hex-blob --default-character-set=utf8mb4 --dump-history --max-allowed-packet=1G --ignore-table=mysql.gtid_slave_pos";
+const ALL = "--all-databases";
+const DISCARD = ["wc", "-c"];
 /** A dump has six digits of a FLOAT, and text in UTF-8. With the binary character set it would damage ENUM and UUID. */
 const INEXACT = `SELECT table_schema, table_name, column_name, character_set_name FROM information_schema.columns
   WHERE (data_type = 'float' AND numeric_scale IS NULL OR character_set_name NOT RLIKE '^(utf|latin1|binary)')
   AND table_schema NOT IN ('sys', 'information_schema', 'performance_schema')`;
+/** Since 11.4, a client would otherwise refuse a server without TLS, even on its socket. */
+const CLIENT = ["--no-defaults", "--skip-ssl-verify-server-cert"];
 const SCAN_MS = 3_600_000;
 /** A flashback is built in memory. */
 const FLASHBACK_BYTES_MAX = 256 * 2 ** 20;
@@ -114,9 +121,20 @@ export const MARIADB: Dialect = {
     return { serverId: `${randomInt(2 ** 30, 2 ** 31)}` };
   },
 
+  async proveTools(server, from, _source, signal) {
+    await server.program("mariadb-install-db");
+    if ((await server.contents()) !== "database") return;
+    await pipe(server, await dump(server, from, "--no-data", "mysql", "db"), DISCARD, signal);
+    if (await server.isRunning()) await proveLogin(server, signal);
+  },
+
+  async readAll(server, from, signal) {
+    await pipe(server, await dump(server, from, ALL), DISCARD, signal);
+  },
+
   async requireExactCopy(server, from, source, signal) {
     // An invalid view, for example, ends a dump.
-    await pipe(server, await dump(server, from, "--no-data"), ["sed", "d"], signal);
+    await pipe(server, await dump(server, from, ALL, "--no-data"), DISCARD, signal);
     const [columns = []] = await source.run(INEXACT, signal, SCAN_MS);
     for (const row of columns) {
       const [schema, table, column] = Object.values(row).map((name) => `\`${name?.replaceAll("`", "``")}\``);
@@ -137,7 +155,7 @@ export const MARIADB: Dialect = {
     // The dump crashes if the source's current log has an event that exceeds max_allowed_packet.
     await server.remote(from, (source) => source.run("FLUSH LOCAL BINARY LOGS", signal));
     await server.sql.run("RESET MASTER", signal, 0);
-    await load(server, await dump(server, from, "--master-data", "--gtid"), signal);
+    await load(server, await dump(server, from, ALL, "--master-data", "--gtid"), signal);
     // Assigning one of these variables to the other deadlocks the server.
     const [gtids] = await server.sql.column("SELECT @@gtid_slave_pos", signal);
     await server.sql.run(`SET GLOBAL gtid_binlog_state = '${gtids}'`, signal, 0);
@@ -146,8 +164,10 @@ export const MARIADB: Dialect = {
   async undo(server, surplus, signal) {
     const binlog = [await server.program("mariadb-binlog"), "--no-defaults"];
     const { offset, fork } = await requireReversible(server, binlog, surplus, signal);
+    await proveLogin(server, signal);
     await server.closeClients(signal);
-    await server.setMark({ role: "rebuilding" });
+    await removeOld(server);
+    await server.setMark({ role: "rebuilding", hasOldFiles: true });
     for (const [at, file] of [...surplus.files.entries()].reverse())
       await load(server, [
         ...binlog,
@@ -171,7 +191,7 @@ function setPosition(executed: string): string {
 async function dump(server: Server, from: SiteId, ...options: string[]): Promise<string[]> {
   const { host, port } = addressOf(server.config, from);
   const login = [`--host=${host}`, `--port=${port}`, "--protocol=tcp", `--user=${server.config.user}`];
-  return [await server.program("mariadb-dump"), "--no-defaults", ...login, ...DUMP.split(" "), ...options];
+  return [await server.program("mariadb-dump"), ...CLIENT, ...login, ...DUMP.split(" "), ...options];
 }
 
 /** Pipes one command into another, and fails if either does. */
@@ -191,22 +211,29 @@ async function pipe(
   );
 }
 
-/** Runs the SQL that `command` prints, without logging it. */
-async function load(server: Server, command: readonly string[], signal?: AbortSignal): Promise<void> {
-  const client = [
+async function client(server: Server): Promise<string[]> {
+  return [
     ...[
       await server.program("mariadb"),
-      "--no-defaults",
+      ...CLIENT,
       `--socket=${await server.socket()}`,
       `--user=${server.config.user}`,
     ],
     ...["--binary-mode", "--comments", "--max-allowed-packet=1G", "--skip-print-query-on-error"],
     "--init-command=SET sql_log_bin = 0, max_statement_time = 0, autocommit = 1",
   ];
+}
+
+async function proveLogin(server: Server, signal: AbortSignal): Promise<void> {
+  await pipe(server, [...(await client(server)), "--execute=DO 0"], DISCARD, signal);
+}
+
+/** Runs the SQL that `command` prints, without logging it. */
+async function load(server: Server, command: readonly string[], signal?: AbortSignal): Promise<void> {
   // A row is longer as SQL than the server may accept.
   const [limit] = await server.sql.column("SELECT @@global.max_allowed_packet", signal);
   await server.sql.run(`SET GLOBAL max_allowed_packet = ${2 ** 30}`, signal);
-  await pipe(server, command, client, signal);
+  await pipe(server, command, await client(server), signal);
   await server.sql.run(`SET GLOBAL max_allowed_packet = ${limit}`, signal);
 }
 

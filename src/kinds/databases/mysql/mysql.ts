@@ -2,10 +2,15 @@
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { poll } from "../poll.js";
+import { run } from "../programs.js";
 import type { Dialect } from "./dialect.js";
 import { codeOf, isRefusal, quote } from "./session.js";
 
 const SHUTDOWN_MS = 60_000;
+const PACKET_BYTES_MIN = 2 * 2 ** 20;
+const DROPPED =
+  "SELECT begin_time FROM performance_schema.clone_progress WHERE stage = 'DROP DATA' AND state <> 'Not Started'";
+const COMPLETED = "SELECT end_time FROM performance_schema.clone_status WHERE state = 'Completed'";
 
 export const MYSQL: Dialect = {
   name: "MySQL",
@@ -57,21 +62,47 @@ export const MYSQL: Dialect = {
     return {};
   },
 
+  async proveTools(server, _from, source, signal) {
+    const [[{ version = "", packet } = {}] = []] = await source.run(
+      "SELECT @@version version, @@global.max_allowed_packet packet",
+      signal,
+    );
+    const own = await run(
+      "mysqld",
+      [...(await server.owner()).prefix, await server.program("mysqld"), "--no-defaults", "--version"],
+      { signal },
+    );
+    const series = /Ver (\d+\.\d+)/.exec(own)?.[1];
+    if (!version.startsWith(`${series}.`))
+      throw new DatabaseError(`it runs MySQL ${version} and this host has ${series}: use one release series`);
+    if (Number(packet) < PACKET_BYTES_MIN)
+      throw new DatabaseError(`its max_allowed_packet is ${packet}: raise it to 2M or more`);
+  },
+
   async copy(server, from, signal) {
     const { sql, config } = server;
     const { host, port } = addressOf(config, from);
     const [pid = 0] = await server.pids();
     await server.closeClients(signal);
+    const mark = await server.mark();
+    // The server still lists its previous clone.
+    const earlier = await sql.column(`${DROPPED} UNION ${COMPLETED}`, signal);
+    const hasNow = async (query: string): Promise<boolean> =>
+      (await sql.column(query, signal)).some((time) => !earlier.includes(time));
+    await server.setMark({ role: "rebuilding" });
     const clone = `STOP REPLICA; SET GLOBAL clone_valid_donor_list = ${quote(`${host}:${port}`)}, GLOBAL super_read_only = OFF;
       CLONE INSTANCE FROM ${quote(config.user)}@${quote(host)}:${port} IDENTIFIED BY ${quote(await server.password())}`;
     // A clone ends with a shutdown. Only a supervised server comes back by itself.
-    await sql.run(clone, signal, 0).catch((error: Error) => {
-      if (isRefusal(error) && !/RESTART_SERVER_FAILED|SERVER_SHUTDOWN/.test(codeOf(error))) throw error;
+    await sql.run(clone, signal, 0).catch(async (error: Error) => {
+      if (!isRefusal(error) || /RESTART_SERVER_FAILED|SERVER_SHUTDOWN/.test(codeOf(error))) return;
+      // The plugin checks both servers before it drops anything. The next attempt must not erase what it has spared.
+      if (!(await hasNow(DROPPED).catch(() => true))) await server.setMark(mark);
+      throw error;
     });
     if (!(await poll(async () => !(await server.pids()).includes(pid), signal, SHUTDOWN_MS)))
       throw new DatabaseError("MySQL did not restart after the clone: see its error log");
     await server.boot(signal);
-    const [outcome] = await sql.column("SELECT state FROM performance_schema.clone_status", signal);
-    if (outcome !== "Completed") throw new DatabaseError("the clone did not complete: see MySQL's error log");
+    if (!(await hasNow(COMPLETED)))
+      throw new DatabaseError("the clone did not complete: see MySQL's error log");
   },
 };

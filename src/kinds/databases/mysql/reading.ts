@@ -5,9 +5,10 @@ import { withDeadline } from "../../../io/deadline.js";
 import { silent } from "../driver.js";
 import { addressOf } from "../hosts.js";
 import { isWithin } from "./gtids.js";
-import { activityOf, historyOf } from "./history.js";
+import { activityOf, historyOf, lacksOwn } from "./history.js";
+import { hasOld } from "./old-data.js";
 import { followedSite } from "./replica.js";
-import type { Mark, Server } from "./server.js";
+import { type Mark, OLD, type Server } from "./server.js";
 import { codeOf, type Session } from "./session.js";
 import { FILE_BYTES, isStreaming, positionOf, readState, type State } from "./state.js";
 
@@ -50,7 +51,11 @@ export class Reader {
   async read(): Promise<DataFacts> {
     const server = this.#server;
     const mark = await server.mark();
-    if (mark.role === "rebuilding") return silent("stopped", "a flashback or copy has not finished");
+    if (mark.role === "rebuilding") {
+      const isKept = !mark.hasOldFiles && (await hasOld(server));
+      const where = isKept ? `; the old database is in ${server.path(OLD)}` : "";
+      return silent("stopped", `a flashback or copy has not finished${where}`);
+    }
     const ask = (): Promise<State> => server.state(undefined, this.#session);
     const state = await ask()
       .catch(ask)
@@ -75,8 +80,12 @@ export class Reader {
         holdsCommits: !isWritable,
       };
     }
-    for (const peer of this.#peers) peer.state = null;
-    const [following, problem] = [followedSite(state, mark), problemOf(state, mark)];
+    const hasGap = await this.#hasGap(state, mark);
+    // A rejoin that has yet to remove the old database must be repeated.
+    const following = hasGap || (await hasOld(server)) ? undefined : followedSite(state, mark);
+    const problem = hasGap
+      ? "it lacks transactions from its own time as the primary"
+      : problemOf(state, mark);
     return {
       role: "standby",
       timeline: (upstream ?? mark.source)?.site ?? "none",
@@ -105,6 +114,16 @@ export class Reader {
       .filter(({ Log_name }) => positionOf(Log_name) >= from && positionOf(Log_name) < to)
       .reduce((sum, { File_size }) => sum + FILE_BYTES - Number(File_size), 0);
     return [{ site, position: Math.max(0, position + unused) }];
+  }
+
+  /** The source is asked once after each start of this server, which may have been restored meanwhile. */
+  async #hasGap(own: State, mark: Mark): Promise<boolean> {
+    const source = this.#peers.find(({ site }) => site === mark.source?.site);
+    for (const peer of this.#peers) if (peer !== source || peer.state?.upstream) peer.state = null;
+    if (source === undefined) return false;
+    if (source.state === null && !source.isAsked && own.upstream?.isReceiving)
+      await withDeadline(this.#ask(source), ASK_MS, null);
+    return source.state !== null && lacksOwn(own, mark, source.state);
   }
 
   async #ask(peer: Peer): Promise<void> {
@@ -136,6 +155,7 @@ export class Reader {
 
   async #withoutAnswer(error: Error, { role }: Mark): Promise<DataFacts> {
     const server = this.#server;
+    for (const peer of this.#peers) peer.state = null;
     if ((await server.contents()) === "empty") return silent("empty", `${server.path()} is empty`);
     const startsWritable = !(await server.startsReadOnly());
     if (!(await server.isRunning()))

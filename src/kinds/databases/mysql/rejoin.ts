@@ -11,6 +11,8 @@ import { requireDistinct } from "./check.js";
 import { copy } from "./copy.js";
 import type { Surplus } from "./dialect.js";
 import { count, isComparable, isWithin, surplus } from "./gtids.js";
+import { lacksOwn } from "./history.js";
+import { removeOld } from "./old-data.js";
 import {
   applyAll,
   follow,
@@ -49,6 +51,7 @@ export class Rejoining {
 
   async run(): Promise<string> {
     const how = await this.#join();
+    await removeOld(this.#server);
     if ((await this.#kept.last())?.isWaiting) await this.#kept.record(null);
     return `${this.#server.dialect.name} follows site ${this.#job.from}${how}`;
   }
@@ -66,7 +69,8 @@ export class Rejoining {
     requireOneChannel(before);
     await server.stop(0, signal);
     const [{ upstream }, mark] = [await server.start(signal), await server.mark()];
-    if (followedSite(before, mark) === from) return "";
+    const hasGap = mark.source?.site === from && lacksOwn(before, mark, theirs);
+    if (!hasGap && followedSite(before, mark) === from) return "";
     // What it has received from an earlier source may exist nowhere else.
     if (upstream !== null && !isWithin(upstream.received, (await this.#readSource()).executed))
       await applyAll(server, signal);
@@ -77,7 +81,7 @@ export class Rejoining {
     const status = upstream?.status ?? {};
     const isNewReplica =
       executed === "" && (upstream?.site === from || status["Source_Server_Id"] === theirs.id);
-    const isRelated = isNewReplica || isComparable(executed, known, origin);
+    const isRelated = !hasGap && (isNewReplica || isComparable(executed, known, origin));
     if (isRelated && isWithin(executed, known)) {
       const isPaused =
         !upstream?.isApplying && status["Replica_IO_Running"] !== "No" && status["Last_SQL_Errno"] === "0";

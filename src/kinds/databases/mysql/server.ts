@@ -1,5 +1,6 @@
 /** This host's server: its files and connections, and how it is started and kept from writing. */
 import { realpath } from "node:fs/promises";
+import { relative, resolve } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { Branch } from "../../../core/model/data-history.js";
 import { withDeadline } from "../../../io/deadline.js";
@@ -28,10 +29,14 @@ export interface MysqlConfig<Kind = string> extends ServerConfig {
 
 /** The agent's note in the data directory. */
 export const MARK = ".pointsman";
+/** MySQL does not look for tablespaces in a hidden directory. */
+export const OLD = ".pointsman-old";
 
 export interface Mark {
   /** `replica`: read-only, and not about to be opened. `held`: promoted, but still read-only. */
   readonly role?: "replica" | "held" | "primary" | "rebuilding";
+  /** While `rebuilding`: the files are those of the old database, not of a copy. */
+  readonly hasOldFiles?: boolean;
   /** The source, at a time when it had everything that this server had. */
   readonly source?: { readonly site: SiteId; readonly origin: string; readonly executed: string };
   /** How far it had got in that source's log when it was detached. */
@@ -45,7 +50,11 @@ export interface Mark {
 }
 
 /** Files in the data directory that belong to the host, and outlast a copy. */
-const HOST_FILES = /^(\.|lost\+found$|mysqld-auto\.cnf$|server\.log$)|\.(pem|flag|err)$/;
+const HOST_FILES = /^(\.|lost\+found$|mysqld-auto\.cnf$)|\.(pem|flag)$/;
+/** Logs for people, also rotated ones. They outlast a copy too: they say why the server failed. */
+const LOG_FILES = /^(?!tc\.log|ddl[_.]|undo_).*\.(log|err)([.-](\d+|old|gz|xz|zst))*$/;
+const LOG_OPTIONS =
+  /^(log_error|(general_log|slow_query_log|log_slow_query|audit_log)_file|server_audit_file_path)$/;
 
 export function isOn(value = ""): boolean {
   return /^(1|on|true)$/i.test(value);
@@ -162,14 +171,22 @@ export class Server extends Service {
   }
 
   async dataFiles(): Promise<string[]> {
-    return (await list(this.path())).filter((name) => !HOST_FILES.test(name));
+    const names = await this.#entries();
+    if (names.length === 0) return [];
+    const logs = Object.entries(await this.options())
+      .filter(([key]) => LOG_OPTIONS.test(key))
+      .map(([, path = ""]) => relative(this.path(), resolve(this.path(), path)).split("/")[0]);
+    return names.filter((name) => name === "mysql" || !logs.includes(name));
+  }
+
+  async #entries(): Promise<string[]> {
+    return (await list(this.path())).filter((name) => !HOST_FILES.test(name) && !LOG_FILES.test(name));
   }
 
   async contents(): Promise<"database" | "empty" | "half rebuilt"> {
     if ((await this.mark()).role === "rebuilding") return "half rebuilt";
-    const names = await this.dataFiles();
-    if (names.length === 0) return "empty";
-    if (names.includes("mysql")) return "database";
+    if ((await this.#entries()).includes("mysql")) return "database";
+    if ((await this.dataFiles()).length === 0) return "empty";
     throw new DatabaseError(
       `\`data\` is ${this.path()}, which has files but no database: correct it, or empty it`,
       "database_setup",
