@@ -159,7 +159,7 @@ alone(
     CREATE USER recent; GRANT SUPER ON *.* TO recent; FLUSH PRIVILEGES; SET GLOBAL read_only = ON`);
     const client = await a.connect("elder");
     await client.query("INSERT INTO shop.numbers VALUES (1)").finally(() => client.destroy());
-    assert.match(await a.faults(), /READ_ONLY ADMIN.* for elders@, elder@%$/);
+    assert.match(await a.faults(), /READ_ONLY ADMIN.* for (elders@, elder@%|elder@%, elders@)$/);
   },
   ["mariadb"],
 );
