@@ -198,8 +198,12 @@ test(
     await a.insert(100);
     assert.equal((await b.attempt(rejoinJob(a))).code, "database_diverged");
     const { diverged } = await b.database.read();
-    assert.equal(diverged?.transactions, 12);
+    assert.ok(diverged?.isWaiting);
+    assert.equal(await b.sql("SELECT count(*) FROM t"), "12");
     await b.join(a, diverged.id);
+    // Patroni's crash recovery has written before the fork, so nothing is counted, and everything is kept.
+    const keptIn = (await b.database.read()).diverged?.keptIn ?? "";
+    assert.ok(keptIn !== b.data && readdirSync(keptIn).includes("base"));
   },
 );
 
