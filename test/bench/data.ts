@@ -7,11 +7,13 @@
  *   --version NAME  debian (default), newest, or the directory with the server's programs
  *   --rounds N      instead of the cases: so many random faults on one deployment, with `loss: none` or else 1MB
  *   --seed N        chooses those faults (default 1)
+ *   --root DIR      deploy another built checkout, or a release such as 0.3.0
  *   --bail          stop at the first case that fails
  *
  * After each case, no acknowledged row may be missing, except after an asynchronous failover whose report and rejoin
  * account for it. Two databases never acknowledge writes at once, and both end equal. The only repair is
- * `rejoin --discard`. Outages are printed and not judged.
+ * `rejoin --discard`, except under restore/ and hazard/, which play an administrator's mishaps and their remedies.
+ * Outages are printed and not judged.
  * The last line is one JSON object. Exit code 1: a case failed. POINTSMAN_E2E_KEEP names a folder for the logs.
  */
 import { existsSync } from "node:fs";
@@ -26,6 +28,8 @@ import { POSTGRESQL } from "../e2e/data/postgresql.js";
 import { REDIS, VALKEY } from "../e2e/data/redis.js";
 import { DataScene } from "../e2e/data/scene.js";
 import { netnsAvailable } from "../support/netns.js";
+import { commandIn, THIS } from "../upgrade/packages.js";
+import { installReleased, RELEASES } from "../upgrade/released.js";
 import { raisePriority } from "./priority.js";
 
 const KINDS = [POSTGRESQL, PATRONI, MYSQL, MARIADB, REDIS, VALKEY];
@@ -35,6 +39,7 @@ const values = readOptions(import.meta.url, {
   cases: { type: "string", default: "" },
   version: { type: "string" },
   rounds: { type: "string" },
+  root: { type: "string", default: THIS },
   bail: { type: "boolean" },
   seed: { type: "string", default: "1" },
 });
@@ -64,6 +69,14 @@ function chosenCases(): Case[] {
   return all.filter(({ name }) => words.some((word) => name.startsWith(word)));
 }
 
+function chosenRoot(): string {
+  const release = Object.values(RELEASES).find(({ version }) => version === values.root);
+  if (release !== undefined) return installReleased(release).root;
+  if (!existsSync(commandIn(values.root)))
+    refuse(`${values.root} is no built checkout: run npm ci and npm run build there`);
+  return resolve(values.root);
+}
+
 function say(line: string): void {
   console.error(`${new Date().toISOString().slice(11, 19)}  ${line}`);
 }
@@ -79,6 +92,7 @@ if (!existsSync(bin))
 const chosen = chosenCases();
 const obstacle = netnsAvailable();
 if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
+const root = chosenRoot();
 raisePriority();
 
 const inapplicable = inapplicableTo(kind);
@@ -87,7 +101,7 @@ const cases: Record<string, Played> = {};
 const broken: string[] = [];
 let scene: DataScene | null = null;
 for (const [at, { name, setup, act, leader }] of chosen.entries()) {
-  scene ??= await DataScene.create(kind, bin, setup);
+  scene ??= await DataScene.create(kind, bin, setup, root);
   try {
     cases[name] = await play(scene, act, leader);
     say(`${name}: ${JSON.stringify(cases[name])}`);
@@ -101,7 +115,7 @@ for (const [at, { name, setup, act, leader }] of chosen.entries()) {
   scene = null;
   if (values.rounds !== undefined || (values.bail && broken.length > 0)) break;
 }
-console.log(JSON.stringify({ kind: kind.name, bin, cases, inapplicable, broken }));
+console.log(JSON.stringify({ kind: kind.name, bin, root, cases, inapplicable, broken }));
 process.exitCode = broken.length > 0 ? 1 : 0;
 // A broken case may have left a timer or a connection behind.
 setTimeout(() => process.exit(), 2000).unref();

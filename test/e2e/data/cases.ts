@@ -10,8 +10,10 @@ import * as acts from "./acts.js";
 import { cutOff, HOOK } from "./faults.js";
 import type { Kind } from "./kind.js";
 import type { Act, Roles } from "./play.js";
+import * as restores from "./restore-acts.js";
 import { dataAt, type Servers, type Setup } from "./scene.js";
 import * as standbys from "./standby-acts.js";
+import { idle, witnessesRestored } from "./witness-acts.js";
 
 export interface Case {
   readonly name: string;
@@ -21,7 +23,7 @@ export interface Case {
   readonly leader: Place | null;
 }
 
-const SYNC: Setup = { lossBytes: null };
+export const SYNC: Setup = { lossBytes: null };
 export const ASYNC: Setup = { lossBytes: 1 << 20 };
 const HOOKS: Setup = {
   ...ASYNC,
@@ -146,6 +148,20 @@ const ASYNC_CASES: readonly Case[] = [
   }),
 ];
 
+const RESTORES: Record<string, Act> = {
+  "directory-standby-well": restores.standbyWell("directory"),
+  "directory-standby-refusing": restores.standbyRefusing("directory"),
+  "directory-standby-away": restores.directoryWithStandbyAway,
+  "host-standby-well": restores.standbyWell("host"),
+  "host-standby-refusing": restores.standbyRefusing("host"),
+  "host-standby-away": restores.hostWithStandbyAway("running"),
+  "host-witnesses-restarted": restores.hostWithStandbyAway("restarted"),
+  "accepted-standby-well": restores.accepted("well"),
+  "accepted-standby-away": restores.accepted("away"),
+  // The last on its deployment, because it replaces the cluster.
+  "witnesses-from-backup": witnessesRestored,
+};
+
 function strictest({ whyAsynchronous }: Kind): Setup {
   return whyAsynchronous === undefined ? SYNC : ASYNC;
 }
@@ -162,7 +178,14 @@ export function inapplicableTo({ whyAsynchronous, inapplicable }: Kind): Record<
 export function casesOf(kind: Kind): Case[] {
   const setup = strictest(kind);
   const strict = setup === SYNC ? SYNC_CASES : on("async", ASYNC, STRICTEST_MODE);
-  const all = [...firstStarts(setup), ...strict, ...ASYNC_CASES, ...(kind.cases ?? [])];
+  const all = [
+    ...firstStarts(setup),
+    ...strict,
+    ...ASYNC_CASES,
+    ...(kind.cases ?? []),
+    ...on("idle", setup, { "log-stays": idle }),
+    ...on("restore", setup, RESTORES),
+  ];
   // Each setup is deployed once.
   const placeOf = (one: Case): number => all.findIndex((first) => first.setup === one.setup);
   return all

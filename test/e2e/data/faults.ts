@@ -49,6 +49,13 @@ export async function powerOff(scene: DataScene, site: HostName, host = scene.on
   await host.run(["sh", "-ec", script]);
 }
 
+/** Stops the database cleanly, behind its agent's back. */
+export async function stopDatabase({ on, servers }: DataScene, site: HostName): Promise<void> {
+  const pids = on.host(site).processes(servers[site].program);
+  await servers[site].shutDown();
+  await until(`the database at ${site} ends`, () => !pids.some((pid) => existsSync(`/proc/${pid}`)));
+}
+
 /** The database starts first, and runs for `aheadMs` without its agent. */
 export async function boot(scene: DataScene, site: HostName, aheadMs = 0): Promise<void> {
   await scene.servers[site].start();

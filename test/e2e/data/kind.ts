@@ -51,6 +51,10 @@ export type Defect = "paused" | "slow" | "unpromotable";
 export interface Server {
   /** The value of `database` in the agent's file. */
   readonly settings: object;
+  /** The folder on its host with all its files. The data directory is `data` in it. */
+  readonly home: string;
+  /** The name of its processes. */
+  readonly program: string;
   readonly log: string;
   /** That of a program that manages the server. */
   readonly otherLog?: string;
@@ -60,6 +64,8 @@ export interface Server {
   copy(from: HostName): Promise<void>;
   /** Starts it as the host's boot would. */
   start(): Promise<void>;
+  /** Asks it to shut down cleanly, if it runs. */
+  shutDown(): Promise<void>;
   /** kill -9 of all its processes. */
   kill(): void;
   /** Ends it, and frees what it holds outside its directory. */
@@ -76,6 +82,8 @@ export interface Server {
   dropStandby(): Promise<void>;
   /** Gives a standby the defect, and returns the repair. */
   impair(defect: Defect): Promise<() => Promise<void>>;
+  /** Makes a standby refuse new logins from the other site, and returns the repair. */
+  refuseLogins(): Promise<() => Promise<void>>;
   /** Commits one transaction of at least this size, apart from the writers' rows. */
   fill(bytes: number): Promise<void>;
   /** Resolves when it is next in the middle of that. */

@@ -5,6 +5,7 @@ import { basename } from "node:path";
 import { until } from "../../support/until.js";
 import type { HostName } from "../tickets/network.js";
 import type { Activity, Contents, Defect, Kind, Server, ServerPlace } from "./kind.js";
+import { MARIADB_HAZARDS } from "./mariadb-hazards.js";
 import { PORT } from "./mysql-client.js";
 import { Instance, PASSWORD, PRODUCTS, type ProductName } from "./mysql-instance.js";
 
@@ -12,8 +13,9 @@ const HOME = "/var/lib/mysql";
 
 class Mysql extends Instance implements Server {
   readonly settings: object;
+  readonly home = HOME;
+  readonly program: string;
   private readonly place: ServerPlace;
-  private readonly program: string;
 
   constructor(kind: ProductName, place: ServerPlace) {
     const { host, site, bin, addresses } = place;
@@ -29,6 +31,10 @@ class Mysql extends Instance implements Server {
   async copy(from: HostName): Promise<void> {
     await this.install();
     await this.replicate(this.place.addresses[from], PORT);
+  }
+
+  async shutDown(): Promise<void> {
+    this.place.host.kill(this.program, "SIGTERM");
   }
 
   kill(): void {
@@ -67,6 +73,11 @@ class Mysql extends Instance implements Server {
         return () => change("GRANT RELOAD ON *.* TO pointsman@localhost");
       }
     }
+  }
+
+  async refuseLogins(): Promise<() => Promise<void>> {
+    await this.secretly("ALTER USER pointsman@'%' ACCOUNT LOCK");
+    return () => this.secretly("ALTER USER pointsman@'%' ACCOUNT UNLOCK");
   }
 
   async during(activity: Activity): Promise<void> {
@@ -129,4 +140,4 @@ function kindOf(name: ProductName, rowBytes: number): Kind {
 
 // The events for the GTID, the BEGIN or the statement, the table, the row and the commit.
 export const MYSQL = kindOf("mysql", 77 + 68 + 53 + 44 + 31);
-export const MARIADB = kindOf("mariadb", 42 + 58 + 50 + 42 + 31);
+export const MARIADB: Kind = { ...kindOf("mariadb", 42 + 58 + 50 + 42 + 31), cases: MARIADB_HAZARDS };

@@ -124,6 +124,13 @@ export class PatroniMember extends Postgresql {
     await until("Patroni starts PostgreSQL", () => this.sql("SELECT 1"), { everyMs: 100, timeoutMs: 60_000 });
   }
 
+  override async shutDown(): Promise<void> {
+    const { host } = this.place;
+    host.kill("patroni", "SIGTERM");
+    await until("Patroni ends", () => host.processes("patroni").length === 0);
+    await super.shutDown();
+  }
+
   override kill(): void {
     this.place.host.kill("patroni");
     super.kill();

@@ -14,7 +14,7 @@ interface Result {
   error?: string;
 }
 
-interface Connection {
+export interface Connection {
   query(sql: string): Promise<Result>;
   close(): void;
 }

@@ -14,7 +14,8 @@ import { join } from "node:path";
 import { until } from "../../support/until.js";
 import type { HostName } from "../tickets/network.js";
 import type { Activity, Contents, Defect, Kind, Server, ServerPlace } from "./kind.js";
-import { open, PORT } from "./postgresql-client.js";
+import { type Connection, open, PORT } from "./postgresql-client.js";
+import { POSTGRESQL_HAZARDS } from "./postgresql-hazards.js";
 
 export const HOME = "/var/lib/postgresql";
 export const DATA = `${HOME}/data`;
@@ -61,7 +62,9 @@ CREATE FUNCTION site() RETURNS text SECURITY DEFINER RETURN pg_read_file('${HOME
 export class Postgresql implements Server {
   readonly settings: object;
   readonly log: string;
-  protected readonly place: ServerPlace;
+  readonly home = HOME;
+  readonly program = "postgres";
+  readonly place: ServerPlace;
 
   constructor(place: ServerPlace) {
     const { host, site, bin, addresses } = place;
@@ -77,9 +80,9 @@ export class Postgresql implements Server {
     execFileSync("chown", ["-R", "postgres:", home, sockets]);
   }
 
-  async create(): Promise<void> {
+  async create(settings = ""): Promise<void> {
     await this.run("initdb", "--no-sync", "--no-locale");
-    appendFileSync(this.file("postgresql.conf"), REQUIRED.settings + OWN.settings);
+    appendFileSync(this.file("postgresql.conf"), REQUIRED.settings + OWN.settings + settings);
     writeFileSync(this.file("pg_hba.conf"), REQUIRED.access + OWN.access);
     await this.start();
     await this.sql(REQUIRED.sql + OWN.sql);
@@ -102,6 +105,10 @@ export class Postgresql implements Server {
 
   start(): Promise<void> {
     return this.run("pg_ctl", "start", "-l", `${HOME}/server.log`);
+  }
+
+  async shutDown(): Promise<void> {
+    if (this.place.host.processes(this.program).length > 0) await this.run("pg_ctl", "stop");
   }
 
   kill(): void {
@@ -160,6 +167,19 @@ export class Postgresql implements Server {
     }
   }
 
+  /** Readers take every connection, and one of the superusers', so that none comes free when another client leaves. */
+  async refuseLogins(): Promise<() => Promise<void>> {
+    const { managementAddress } = this.place;
+    const readers: Connection[] = [];
+    await assert.rejects(async () => {
+      for (;;) readers.push(await open(managementAddress, "app"));
+    }, /connection slots are reserved/);
+    readers.push(await open(managementAddress, "postgres"));
+    return async () => {
+      for (const reader of readers) reader.close();
+    };
+  }
+
   async fill(bytes: number): Promise<void> {
     const rows = `SELECT repeat(md5(random()::text), 32) FROM generate_series(0, ${bytes >> 10})`;
     await this.sql(`SET synchronous_commit = local; INSERT INTO filling ${rows}`);
@@ -197,11 +217,11 @@ export class Postgresql implements Server {
     ) as Contents;
   }
 
-  private file(name: string): string {
+  file(name: string): string {
     return this.place.host.outside(join(DATA, name));
   }
 
-  private run(program: string, ...words: string[]): Promise<void> {
+  run(program: string, ...words: string[]): Promise<void> {
     const asOwner = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"];
     return this.place.host.run([...asOwner, join(this.place.bin, program), "-D", DATA, ...words]);
   }
@@ -211,7 +231,7 @@ export class Postgresql implements Server {
     await this.sql("SELECT pg_reload_conf()");
   }
 
-  protected async sql(text: string): Promise<string> {
+  async sql(text: string): Promise<string> {
     const { query, close } = await open(this.place.managementAddress, "postgres");
     const timer = setTimeout(close, 30_000);
     try {
@@ -232,5 +252,6 @@ export const POSTGRESQL: Kind = {
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
+  cases: POSTGRESQL_HAZARDS,
   server: (place) => new Postgresql(place),
 };

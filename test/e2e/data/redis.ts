@@ -47,8 +47,9 @@ const SIGNS: Record<Activity, RegExp> = {
 class Redis implements Server {
   readonly settings: object;
   readonly log: string;
+  readonly home = HOME;
+  readonly program: string;
   private readonly place: ServerPlace;
-  private readonly program: string;
 
   constructor(kind: string, place: ServerPlace) {
     const { host, site, bin, addresses } = place;
@@ -81,6 +82,10 @@ class Redis implements Server {
     const asOwner = ["setpriv", "--reuid=redis", "--regid=redis", "--init-groups"];
     await host.run([...asOwner, join(bin, this.program), CONFIG, "--daemonize", "yes", ...words]);
     await until("the database answers", () => this.call("PING"));
+  }
+
+  async shutDown(): Promise<void> {
+    this.place.host.kill(this.program, "SIGTERM");
   }
 
   kill(): void {
@@ -122,6 +127,15 @@ class Redis implements Server {
     assert.equal(defect, "unpromotable");
     await this.call("ACL", "SETUSER", "pointsman", "-replicaof");
     return () => this.call("ACL", "SETUSER", "pointsman", "+@all");
+  }
+
+  async refuseLogins(): Promise<() => Promise<void>> {
+    const client = await open(this.place.managementAddress);
+    const [, before] = (await client.call("CONFIG", "GET", "maxclients")) as [string, string];
+    await client.call("CONFIG", "SET", "maxclients", 1);
+    return async () => {
+      await client.call("CONFIG", "SET", "maxclients", before).finally(() => client.disconnect());
+    };
   }
 
   async fill(bytes: number): Promise<void> {

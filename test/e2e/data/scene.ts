@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseDocument } from "yaml";
 import { siteId } from "../../../src/core/base/ids.js";
-import type { AdminResponse, GroupReport } from "../../../src/core/model/admin.js";
+import type { AdminRequest, AdminResponse, GroupReport } from "../../../src/core/model/admin.js";
 import type { SiteData } from "../../../src/core/model/data.js";
 import { LEASE_DEFAULTS } from "../../../src/core/model/lease.js";
 import type { AuditRecord } from "../../../src/core/model/state.js";
@@ -55,7 +55,8 @@ export class DataScene {
     this.writers = new Writers(on.network, kind.client);
   }
 
-  static async create(kind: Kind, bin: string, setup: Setup): Promise<DataScene> {
+  /** `root`: the built checkout or package that is deployed. */
+  static async create(kind: Kind, bin: string, setup: Setup, root = THIS): Promise<DataScene> {
     const servers = {} as Record<HostName, Server>;
     const setUp = async (on: Deployment): Promise<void> => {
       const { lab } = on.network;
@@ -74,7 +75,7 @@ export class DataScene {
     };
     const data = { loss: setup.lossBytes === null ? "none" : `${setup.lossBytes >> 20}MB` };
     const on = await Deployment.create({
-      root: THIS,
+      root,
       delayMs: 10,
       others: setup.others,
       service: { port: kind.port, setUp },
@@ -124,6 +125,33 @@ export class DataScene {
     const { exit, stdout, stderr } = await this.on.command("c", words);
     assert.equal(exit, 0, `pointsman ${words.join(" ")}: ${stdout}${stderr}`);
     return stdout;
+  }
+
+  /** Quicker than the command. The request must be accepted. */
+  async order(request: AdminRequest): Promise<void> {
+    const answer = await this.on.ask("c", request);
+    assert.equal(answer.kind, "accepted", JSON.stringify(answer));
+  }
+
+  /** What `pointsman agent check` prints at both hosts. */
+  async checkAgents(): Promise<string> {
+    const ended = await Promise.all(HOSTS.map((site) => this.on.host(site).type("pointsman agent check")));
+    return ended.map(({ output }) => output.replace(/\s+/g, " ")).join("\n");
+  }
+
+  /** The switches so far must have lost no row, whatever `loss` allows. */
+  async allowNoLoss(): Promise<void> {
+    this.judgedIndex = (await this.on.status("c")).raft.applied;
+  }
+
+  /** Waits until an old primary follows, waits for consent, or has failed to rejoin. */
+  rejoinTried(site: HostName): Promise<SiteData> {
+    return this.see(`${site} has tried to rejoin`, (report) => {
+      const data = dataAt(report, site);
+      return (
+        Boolean(data?.rejoinFailure ?? data?.facts?.following ?? data?.facts?.diverged?.isWaiting) && data
+      );
+    });
   }
 
   requestMove(to: HostName, despiteChecks = false): Promise<AdminResponse> {

@@ -1,7 +1,9 @@
 /** Standbys that must not take over, and rejoins that go wrong. */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DATA_TARGET, DISCARD_MAX } from "../../../src/core/model/data.js";
+import { GROUP } from "../tickets/scene.js";
 import { switchover } from "./acts.js";
 import { boot, breakReplication, powerOff, startPointsman } from "./faults.js";
 import type { Act, Roles } from "./play.js";
@@ -56,7 +58,7 @@ export const withinLoss: Act = async (scene, { primary, standby }) => {
 };
 
 /** Causes the fault while the standby has every acknowledged row, as it always has with `loss: none`. */
-async function whenCaughtUp({ setup, writers }: DataScene, fault: () => Promise<void>): Promise<void> {
+export async function whenCaughtUp({ setup, writers }: DataScene, fault: () => Promise<void>): Promise<void> {
   if (setup.lossBytes === null) return fault();
   writers.run([]);
   await sleep(500);
@@ -64,17 +66,45 @@ async function whenCaughtUp({ setup, writers }: DataScene, fault: () => Promise<
   writers.run();
 }
 
-/** The old primary is ahead by too little to ask, so it is rewound right after the promotion. */
-export const rejoinAtOnce: Act = async (scene, { primary, standby }) => {
+/** Kills the primary when it is ahead by too little to ask. Returns the repair of the replication. */
+async function killAhead(scene: DataScene, { primary, standby }: Roles): Promise<() => void> {
   let repair = (): void => {};
   await whenCaughtUp(scene, async () => {
     repair = breakReplication(scene, standby);
     await scene.servers[primary].fill(1);
     scene.servers[primary].kill();
   });
-  await Promise.all([scene.servers[primary].during("rewind"), scene.writers.served(standby)]);
+  return repair;
+}
+
+/** The old primary is rewound right after the promotion. */
+export const rejoinAtOnce: Act = async (scene, roles) => {
+  const repair = await killAhead(scene, roles);
+  await Promise.all([scene.servers[roles.primary].during("rewind"), scene.writers.served(roles.standby)]);
   repair();
 };
+
+interface Obstacle {
+  /** The old primary's file with the writers' rows. */
+  readonly table: string;
+  /** What a check must say while both sites are well. */
+  readonly warning: RegExp;
+  repair(): Promise<void>;
+}
+
+/** Fails over while something prevents every rewind and copy. The old primary must keep its data. */
+export async function rebuildFails(scene: DataScene, roles: Roles, obstacle: Obstacle): Promise<void> {
+  const found = await scene.checkAgents();
+  const repair = await killAhead(scene, roles);
+  await scene.writers.served(roles.standby);
+  repair();
+  const { rejoinFailure = "" } = await scene.rejoinTried(roles.primary);
+  assert.ok(existsSync(obstacle.table), `the old primary is erased, and not rebuilt: ${rejoinFailure}`);
+  assert.match(rejoinFailure, obstacle.warning);
+  assert.match(found, obstacle.warning);
+  await obstacle.repair();
+  await scene.pointsman("rejoin", GROUP, "--site", roles.primary);
+}
 
 /** Somebody promotes the standby behind its agent's back, writes to it, and makes it a standby again. */
 async function diverge(scene: DataScene, { primary, standby }: Roles): Promise<void> {

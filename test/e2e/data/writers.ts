@@ -39,6 +39,16 @@ export class Writers {
     return this.acks.findLast((ack) => ack.writer === writer && ack.site === site && ack.sentMs > afterMs);
   }
 
+  /** Waits until either site acknowledges a new row from outside, and returns that site. */
+  servedAnywhere(): Promise<HostName> {
+    const fromMs = clockMs();
+    return until(
+      "a site acknowledges a write from outside",
+      () => HOSTS.find((site) => this.latest("outside", site, fromMs)),
+      { timeoutMs: 60_000 },
+    );
+  }
+
   /** Waits until that site acknowledges a new row from outside. */
   async served(site: HostName): Promise<void> {
     const fromMs = clockMs();
