@@ -13,7 +13,7 @@ import type { Act, Roles } from "./play.js";
 import * as restores from "./restore-acts.js";
 import { dataAt, type Servers, type Setup } from "./scene.js";
 import * as standbys from "./standby-acts.js";
-import { idle, witnessesRestored } from "./witness-acts.js";
+import { witnessesRestored } from "./witness-acts.js";
 
 export interface Case {
   readonly name: string;
@@ -183,7 +183,7 @@ export function casesOf(kind: Kind): Case[] {
     ...strict,
     ...ASYNC_CASES,
     ...(kind.cases ?? []),
-    ...on("idle", setup, { "log-stays": idle }),
+    ...on("idle", setup, { "until-blackout": restores.idleUntilBlackout }),
     ...on("restore", setup, RESTORES),
   ];
   // Each setup is deployed once.

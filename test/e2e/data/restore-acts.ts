@@ -9,11 +9,15 @@ import { GROUP } from "../tickets/scene.js";
 import { clockMs } from "../tickets/watched.js";
 import { LEASE_MS } from "./acts.js";
 import { boot, powerOff, stopDatabase } from "./faults.js";
-import type { Act, Roles } from "./play.js";
+import type { Act } from "./play.js";
 import { assertServesAll, assertSetAside, missingAt, written } from "./rows.js";
 import { type DataScene, dataAt } from "./scene.js";
 import { type Extent, snapshot } from "./snapshot.js";
 import { whenCaughtUp } from "./standby-acts.js";
+import { assertLogRests } from "./witness-acts.js";
+
+/** By then the leader has recorded the last position of a primary that has stopped. */
+const LAST_RECORD_MS = 6000;
 
 /** An administrator's restore of the primary, step by step. */
 class Restore {
@@ -141,23 +145,35 @@ export const directoryWithStandbyAway: Act = async (scene, { primary, standby })
 
 /** Both hosts lose their memory, so only the third witness knows of the later rows, or else only the log. */
 export function hostWithStandbyAway(witnesses: "running" | "restarted"): Act {
-  return async (scene, roles) => {
-    const restore = await Restore.prepare(scene, roles.primary, "host");
-    if (witnesses === "restarted") await recorded(scene, roles);
+  return async (scene, { primary, standby }) => {
+    const restore = await Restore.prepare(scene, primary, "host");
     await restore.stop();
-    await powerOff(scene, roles.standby);
+    if (witnesses === "restarted") await sleep(LAST_RECORD_MS);
+    await powerOff(scene, standby);
     if (witnesses === "restarted") await scene.on.witness("c").crash();
     await restore.start();
     await resume(scene);
-    await restore.pages();
-    await boot(scene, roles.standby);
-    if (scene.setup.lossBytes !== null) await forceIfUnfit(scene, roles.standby);
-    await restore.failsOver(roles.standby);
+    await waitsForStandby(scene, restore, standby);
   };
 }
 
-async function recorded(_scene: DataScene, _roles: Roles): Promise<void> {
-  await sleep(65_000);
+/** The log stops growing, yet it has the last write: nothing else is left when every host loses power at once. */
+export const idleUntilBlackout: Act = async (scene, { primary, standby }) => {
+  const restore = await Restore.prepare(scene, primary, "host");
+  await resume(scene);
+  await scene.settle();
+  await assertLogRests(scene);
+  await Promise.all([scene.on.witness("c").crash(), powerOff(scene, primary), powerOff(scene, standby)]);
+  scene.writers.run();
+  await restore.start();
+  await waitsForStandby(scene, restore, standby);
+};
+
+async function waitsForStandby(scene: DataScene, restore: Restore, standby: HostName): Promise<void> {
+  await restore.pages();
+  await boot(scene, standby);
+  if (scene.setup.lossBytes !== null) await forceIfUnfit(scene, standby);
+  await restore.failsOver(standby);
 }
 
 /** An asynchronous standby that has restarted may be unable to show its lag. */

@@ -19,7 +19,8 @@ const QUIET_MS = 65_000;
 /** The entries that may still follow the last write. */
 const TRAILING_MAX = 2;
 
-export const idle: Act = async ({ on, writers }) => {
+/** Pauses the writers, and waits until the log has stopped growing. */
+export async function assertLogRests({ on, writers }: DataScene): Promise<void> {
   writers.run([]);
   const length = async (): Promise<number> => (await on.status("c")).raft.applied;
   const first = await length();
@@ -31,7 +32,7 @@ export const idle: Act = async ({ on, writers }) => {
     );
     if (now > last) [last, sinceMs] = [now, clockMs()];
   }
-};
+}
 
 /** The backup is from before a failover. The cluster has another name afterwards. */
 export const witnessesRestored: Act = async (scene, { primary: outdated, standby: newest }) => {
