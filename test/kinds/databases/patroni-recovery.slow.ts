@@ -32,12 +32,13 @@ test("a former primary that boots before its agent is still counted", { skip }, 
   const before = logged().length;
   await a.boot();
   await a.eventually("has tried to start", async () =>
-    /not a child|ready to accept/.test(logged().slice(before)),
+    /not a child|restored log file "00000002\w/.test(logged().slice(before)),
   );
   const { code, message } = await a.attempt(rejoinJob(b));
   assert.equal(code, "database_diverged", `${message}\n${logged().slice(before)}`);
   const { diverged } = await a.database.read();
   assert.equal(diverged?.transactions, 18, logged().slice(before));
+  assert.equal(await a.sql("SELECT count(*) FROM t"), "18");
 
   const target = `recovery_target_time = '${await b.sql("SELECT now()")}'`;
   appendFileSync(`${a.data}/postgresql.auto.conf`, `${target}\nrecovery_target_action = promote\n`);

@@ -111,7 +111,7 @@ async function checkFiles(server: Server, add: Add): Promise<void> {
   if (version !== "" && Number(version) < 15)
     throw new Error(`the database has version ${version}: upgrade it to PostgreSQL 15 or later`);
   for (const program of ["psql", "pg_ctl", "pg_isready"]) await server.program(program);
-  for (const program of ["pg_waldump", "pg_rewind", "pg_basebackup"])
+  for (const program of ["pg_controldata", "pg_waldump", "pg_rewind", "pg_basebackup"])
     await server.program(program).catch((error: Error) => add(error.message));
   const passFile = await passFileOf(server);
   const found = await stat(passFile).catch(() => null);

@@ -7,6 +7,7 @@ import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
 import { compare, type Source, type Surplus, type Verdict } from "./compare.js";
+import { removeForeignLog } from "./foreign-log.js";
 import { removeOldData } from "./old-data.js";
 import { createSlots, dropIdleSlots } from "./primary.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
@@ -127,6 +128,7 @@ async function judge(server: Server, source: Source, signal: AbortSignal): Promi
   await server.stop(0, signal);
   // Another site is the source, so a restore here can only end as its standby.
   await server.write(RECOVERY_SIGNAL, null);
+  await removeForeignLog(server, signal);
   const verdict = await compare(server, source, signal);
   if (verdict.way === "follow") return verdict;
   if ((await server.role(signal)) === null) {

@@ -29,7 +29,7 @@ import {
 } from "./processes.js";
 import { guardArchive, RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
 import { Session } from "./session.js";
-import { DETACHED, quoted, type Settings, slotOf, storeSettings } from "./settings.js";
+import { DETACHED, quoted, SETTINGS_FILE, type Settings, slotOf, storeSettings } from "./settings.js";
 
 export const SIGNAL = "standby.signal";
 const LOG = "server.log";
@@ -152,11 +152,13 @@ export class Server extends Installation {
 
   /** Stores the settings, and waits until the running server has loaded them. */
   async apply(settings: Settings, signal: AbortSignal): Promise<void> {
+    const before = await this.text(SETTINGS_FILE);
     await storeSettings(this, settings);
     const isLoaded = Object.entries(settings)
       .map(([name, value]) => `current_setting('${name}') = E${quoted(value)}`)
       .join(" AND ");
-    if (await this.sql.holds(isLoaded, signal)) return;
+    // An earlier reload may have shown the new file to this backend, but the old one to the checkpointer.
+    if (before === (await this.text(SETTINGS_FILE)) && (await this.sql.holds(isLoaded, signal))) return;
     await this.sql.run("SELECT pg_reload_conf()", signal);
     if (!(await poll(() => this.sql.holds(isLoaded, signal), signal, 5000)))
       throw new DatabaseError(
@@ -223,8 +225,10 @@ export class Server extends Installation {
     if (await this.isRestoring()) return;
     await this.write(RECOVERY_SIGNAL, null);
     await removeTargets(this);
-    if ((await this.isSealed()) && (await guardArchive(this, true)) && isRunning)
-      await this.sql.run("SELECT pg_reload_conf()");
+    if ((await this.isSealed()) && (await guardArchive(this, true)) && isRunning) {
+      const { at } = await this.sql.row<{ at: string }>("pg_conf_load_time() AS at, pg_reload_conf()");
+      await poll(() => this.sql.holds(`pg_conf_load_time() <> '${at}'`), AbortSignal.timeout(1000));
+    }
   }
 
   async requireDatabase(): Promise<void> {
