@@ -89,7 +89,8 @@ export async function follow(
     `DELAY = ${state.upstream?.status["SQL_Delay"] ?? 0}`,
     "CONNECT_RETRY = 1",
     "HEARTBEAT_PERIOD = 1",
-    ...(isEncrypted ? ["SSL = 1"] : []),
+    // Since 11.4, MariaDB requires TLS by default.
+    `SSL = ${Number(isEncrypted)}`,
   ];
   const mark: Mark = { role: "replica", source: { site, origin: source.origin, executed: source.executed } };
   await server.setMark(mark);
