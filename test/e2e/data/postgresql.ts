@@ -108,6 +108,8 @@ export class Postgresql implements Server {
   }
 
   async shutDown(): Promise<void> {
+    // A process of the server may outlast its pid file.
+    if (!readdirSync(this.file("")).includes("postmaster.pid")) return;
     if (this.place.host.processes(this.program).length > 0) await this.run("pg_ctl", "stop");
   }
 
