@@ -1,12 +1,15 @@
 /** Predicts what policy would do if the primary, or the running plan, failed now. */
 import type { SiteId } from "../base/ids.js";
+import { targetKey } from "../model/config.js";
 import { workingMode } from "../model/group.js";
+import { agentsAt, agentTarget } from "../model/lease.js";
 import type { TargetVerdict } from "../model/observation.js";
 import { failoverHoldDownLeftMs } from "./after-planned-move.js";
 import {
   firstCandidate,
   type PolicyInput,
   unseenWithout,
+  verdictOn,
   whyNotCandidate,
   whyNotUp,
   whyUnable,
@@ -72,7 +75,10 @@ function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, notic
     to,
     hindrance: { code, message, passes },
   });
-  if (to === null) return hindered("no_candidate", passed.join("; ") || "there is no other site", false);
+  if (to === null) {
+    const why = passed.join("; ") || "there is no other site";
+    return hindered("no_candidate", why + remedyForSilence(own, primary), false);
+  }
   const ungated = whyUngated(now);
   if (ungated !== null) return hindered("agents_missing", ungated, false);
   // This can last for a day, so it is not reported as something that passes.
@@ -81,6 +87,21 @@ function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, notic
   if (leftMs > 0)
     return hindered("hold_down", `the hold-down after the last switch ends in ${duration(leftMs)}`, true);
   return hindered("no_candidate", `site ${to} ${whyNotUp(now, to, group.stabilityMs)}`, true);
+}
+
+/** For standbys that lack only agents. A takeover or a restore can list one again whose host is long gone. */
+function remedyForSilence(input: PolicyInput, primary: SiteId): string {
+  const { group } = input;
+  const agents = otherSites(input, primary).flatMap((site) => {
+    const down = verdictOn(input, site).targets.filter((one) => one.required && one.verdict === "down");
+    const silent = agentsAt(group, site).filter((agent) =>
+      down.some((one) => one.target === targetKey(group.id, site, agentTarget(agent)) && !one.answer),
+    );
+    return silent.length === down.length ? silent : [];
+  });
+  if (agents.length === 0) return "";
+  const [noun, them] = agents.length === 1 ? ["agent", "it"] : ["agents", "them"];
+  return `; start ${noun} ${agents.join(", ")} or take ${them} out of the configuration`;
 }
 
 /** Whether policy would at once move the group and its partners elsewhere if their running plan to `to` failed. */
