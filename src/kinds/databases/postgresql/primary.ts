@@ -5,6 +5,7 @@ import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "./history.js";
 import { isMemoryInUse, PROMOTING } from "./processes.js";
+import { guardArchive } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import {
@@ -69,7 +70,7 @@ async function isNextTimelineFree(server: Server, signal: AbortSignal): Promise<
   return isFreeEverywhere;
 }
 
-/** Starts it read-only, unless it writes a timeline above `last`. If it accepts no connection, it is promoted at once. */
+/** Starts it read-only, unless it writes a timeline above `last`. One that accepts no connection is promoted. */
 async function prepareFork(
   server: Server,
   last: number,
@@ -270,6 +271,7 @@ export async function release(server: Server, signal: AbortSignal): Promise<stri
   const settings = { synchronous_standby_names: "" };
   await (role === null ? storeSettings(server, settings) : server.apply(settings, signal));
   if (role !== "primary") return "PostgreSQL stays read-only";
+  if (await guardArchive(server, false)) await server.sql.run("SELECT pg_reload_conf()", signal);
   await server.write(SIGNAL, null);
   return "commits wait for no other site, and PostgreSQL starts writable";
 }
