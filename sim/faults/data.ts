@@ -24,6 +24,7 @@ export function backUp(host: Host, database: Database, isWholeHost: boolean): ()
     database.kill();
     Object.assign(database, { log: [...log], upstream, waitsFor, holdsCommits, isHalfBuilt });
     database.setBack();
+    database.isRestored = true;
     if (!isWholeHost) return;
     host.powerOff();
     host.memory = memory;

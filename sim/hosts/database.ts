@@ -67,7 +67,9 @@ export class Database {
   wipes = 0;
   /** When it was last restored, or an impostor last confirmed in its name. */
   setbackAtMs = PAST;
-  /** A copy of this standby confirms everything in its name. `unnoticed`: the primary's driver takes it for this one. */
+  /** Since its restore, it has neither been promoted nor followed a primary. */
+  isRestored = false;
+  /** A copy of this standby confirms everything in its name. `unnoticed`: the primary takes it for this one. */
   impostor: "recognised" | "unnoticed" | null = null;
   onAcknowledged: (write: Write) => void = () => undefined;
   onDiscarded: (writes: readonly Write[]) => void = () => undefined;
@@ -263,6 +265,7 @@ export class Database {
     this.state = "primary";
     this.promotesAtMs = null;
     this.upstream = null;
+    this.isRestored = false;
     this.diverged = undefined;
     this.#append(`${this.site}${this.machine.agenda.nowMs}`);
   }
@@ -314,6 +317,7 @@ export class Database {
     send(from, this, () => {
       this.log.push(...from.log.slice(this.log.length, length));
       this.#receivedAtMs = agenda.nowMs;
+      this.isRestored &&= from.state !== "primary";
       send(this, from, () => {
         const known = from.#confirmed.get(this.site)?.length ?? 0;
         from.#confirmed.set(this.site, { length: Math.max(known, length), atMs: agenda.nowMs });
