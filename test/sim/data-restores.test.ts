@@ -1,4 +1,4 @@
-/** Databases that go back in time, and servers that confirm in another's name (docs/internals/protocol.md, C8 and C9). */
+/** Databases that go back in time, and impostors (docs/internals/protocol.md, C8 and C9). */
 import assert from "node:assert/strict";
 import { backUp } from "../../sim/faults/data.js";
 import { takeOver } from "../../sim/world/takeover-command.js";

@@ -70,7 +70,7 @@ function whyBehind(
 ): string | null {
   const missing = shortfall(branches, reached);
   if (missing === Number.POSITIVE_INFINITY) return "it is new, or much older than it was";
-  if (isCounted === true && missing > 0) return `it lacks ${missing} of the transactions that it had`;
+  if (isCounted === true && missing > 0) return `it lacks up to ${missing} of the transactions that it had`;
   if (missing > lossBytes) return `it lacks ${formatBytes(missing)} of the log that it had`;
   return shortfall(branches, elsewhere) > 0 ? "another site has writes that it lacks" : null;
 }

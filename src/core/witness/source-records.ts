@@ -10,9 +10,9 @@ import { lookup } from "../model/group.js";
 import type { WitnessContext } from "./witness-context.js";
 
 /** Minimum time between two records of the same branch. Unit: ms. */
-export const RECORD_EVERY_MS = 60_000;
+const RECORD_EVERY_MS = 60_000;
 /** Time for a write that has changed `activity` to show in the history too. Unit: ms. */
-export const SETTLE_MS = 2000;
+const SETTLE_MS = 2000;
 
 export class SourceRecords {
   private readonly context: Pick<WitnessContext, "state" | "moment" | "propose" | "isProposed">;

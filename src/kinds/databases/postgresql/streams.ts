@@ -2,7 +2,7 @@
  * Tells a site's managed standby from a server that only uses its name or slot, such as a clone of it.
  *
  * Addresses cannot show that, because of NAT. So the server that `hosts` names is asked whether it has what the stream
- * has confirmed, until it has shown that for log which is newer than the stream. Only without an answer does the address
+ * has confirmed, until it has shown that for log newer than the stream. Only without an answer does the address
  * decide.
  */
 import { lookup } from "node:dns/promises";
