@@ -168,7 +168,8 @@ test("a handover cancels a long rejoin, and waits for its end", options, async (
   });
   const source = { site: siteId("b"), epoch: epoch(1), synced: [], token: 1 };
   const data = { isSynchronous: false, isLeaving: false, isOnHold: false, source };
-  const groups = [
+  const reading = { epoch: source.epoch, incarnation: 2, timeline: "1", position: 0, followers: [] };
+  const groupsAt = (seq: number) => [
     {
       group: "shop",
       held: null,
@@ -178,7 +179,7 @@ test("a handover cancels a long rejoin, and waits for its end", options, async (
       coming: null,
       primary: source.site,
       orders: [],
-      data,
+      data: { ...data, reading: { ...reading, seq, ageMs: 0, unreadMs: 0 } },
     },
   ];
   const obey = async (): Promise<null> => null;
@@ -201,7 +202,14 @@ test("a handover cancels a long rejoin, and waits for its end", options, async (
       report: ({ agent, incarnation, seq }) =>
         runtime.post({
           kind: "reply",
-          reply: { agent, incarnation, seq, index: logIndex(1), terms: LEASE_DEFAULTS.wan, groups },
+          reply: {
+            agent,
+            incarnation,
+            seq,
+            index: logIndex(1),
+            terms: LEASE_DEFAULTS.wan,
+            groups: groupsAt(seq),
+          },
         }),
       halt: (code) => seen.push(`halt ${code}`),
     },
