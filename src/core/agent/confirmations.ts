@@ -4,7 +4,7 @@
  */
 import type { DataFacts } from "../model/data.js";
 
-/** A promoted server may count anew; and where transactions are counted, the source converts a standby's position. */
+/** Positions cannot be compared after a promotion, which may reset them, or for a kind that counts transactions. */
 export function isShortOf({ role, position, history }: DataFacts, confirmed: number): boolean {
   return role !== "primary" && history?.isCounted !== true && position < confirmed;
 }
