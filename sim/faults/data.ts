@@ -86,8 +86,9 @@ export const DATA: Family<Extract<FaultKind, `data_${string}` | "reboot">> = {
       site: dice.pick(sites),
       isWholeHost: dice.chance(0.5),
       isRestarted: dice.chance(0.7),
+      isOutgrown: dice.chance(0.5),
     }),
-    begin: (context, { site, isWholeHost, isRestarted }) => {
+    begin: (context, { site, isWholeHost, isRestarted, isOutgrown }) => {
       const jobs = jobsAt(context, site);
       const { database } = jobs;
       const host = context.hosts.all.find(({ databases }) => databases.get(GROUP) === jobs);
@@ -97,7 +98,10 @@ export const DATA: Family<Extract<FaultKind, `data_${string}` | "reboot">> = {
       return () => {
         // Nobody swaps a directory in the instant between a check and the promotion.
         if (!isManaged() || !jobs.isLeader || host.isScrapped || (jobs.isBusy && !isWholeHost)) return;
+        const end = database.state === "primary" ? database.log.at(-1) : undefined;
         restore();
+        if (isOutgrown && end !== undefined && end.timeline === database.log.at(-1)?.timeline)
+          while (database.log.length <= end.number + 1) database.checkpoint();
         if (isRestarted) database.start();
       };
     },

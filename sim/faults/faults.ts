@@ -152,6 +152,8 @@ export interface FaultParams {
     readonly site: string;
     readonly isWholeHost: boolean;
     readonly isRestarted: boolean;
+    /** A primary's copy is written to behind the agent's back, until its log is longer than the original's. */
+    readonly isOutgrown?: boolean;
   };
   /** A copy of the site's standby confirms in its name. `cutsStream`: the real one receives nothing meanwhile. */
   readonly data_impostor: {

@@ -47,6 +47,14 @@ export class DatabaseJobs {
     return { ...this.database.read(), ...(this.isRebuilding && { progress: "rebuilding" }) };
   }
 
+  /** The reading that goes with a job's outcome. */
+  readAfter(job: DataJob): DataFacts {
+    const facts = this.read();
+    if (job.kind !== "inspect" || facts.history === undefined) return facts;
+    const isRewritten = (job.expected ?? []).some((branch) => this.database.hasRewritten(branch));
+    return { ...facts, history: { ...facts.history, isRewritten } };
+  }
+
   run(run: number, job: DataJob, done: Run["done"]): void {
     if (this.#runs.length > 0 && job.kind !== "stop") throw new Error(`${job.kind} beside another job`);
     if (this.database.leftMs === Number.POSITIVE_INFINITY) this.database.leftMs = Number.NEGATIVE_INFINITY;

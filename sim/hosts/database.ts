@@ -4,7 +4,7 @@
  */
 import type { SiteId } from "../../src/core/base/ids.js";
 import { DATA_STOP_MS, type DataFacts, type Diverged, type Follower } from "../../src/core/model/data.js";
-import { BRANCHES_MAX, type Branch } from "../../src/core/model/data-history.js";
+import { BRANCHES_MAX, type Branch, withFingerprint } from "../../src/core/model/data-history.js";
 import type { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import type { MachineClock } from "../world/clock.js";
@@ -45,6 +45,10 @@ export interface DatabaseMachine {
 }
 
 const FIRST: Write = { number: 0, timeline: "1", begin: 0, atMs: 0 };
+
+function fingerprintOf({ number, atMs }: Write): string {
+  return `${number} ${atMs}`;
+}
 
 export class Database {
   readonly site: SiteId;
@@ -166,6 +170,7 @@ export class Database {
     const unnoticed = copies("unnoticed");
     return {
       ...facts,
+      history: withFingerprint(facts.history, fingerprintOf(log.at(-1) ?? FIRST)),
       followers: [
         ...followers.filter(({ site }) => !unnoticed.some((one) => one.site === site)),
         ...unnoticed,
@@ -186,6 +191,12 @@ export class Database {
     for (let last = this.log.at(-1); last && branches.length < BRANCHES_MAX; last = this.log[last.begin - 1])
       branches.unshift({ id: last.timeline, length: (last.number + 1 - last.begin) * WRITE_BYTES });
     return branches;
+  }
+
+  /** Whether it has another write in the place of that branch's fingerprint. */
+  hasRewritten({ id, fingerprint = "" }: Branch): boolean {
+    const write = this.log[Number.parseInt(fingerprint, 10)];
+    return write?.timeline === id && fingerprintOf(write) !== fingerprint;
   }
 
   /** Adds to the log without any client. */

@@ -563,7 +563,7 @@ export class Host {
     if (effect.kind === "data_deadline") jobs.database.leftMs = effect.untilMonoMs - this.#monoMs;
     else
       jobs.run(effect.run, effect.job, (outcome) => {
-        const facts = jobs.read();
+        const facts = jobs.readAfter(effect.job);
         this.#when(() => this.#input(incarnation, { kind: "data_done", run: effect.run, outcome, facts }));
       });
   }

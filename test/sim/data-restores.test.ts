@@ -119,6 +119,41 @@ scenario("C8: a restored database that starts writable is stopped, even between 
   staysReadOnly(scene);
 });
 
+for (const remedy of [RESUME, ACCEPT])
+  scenario(
+    `C8: an older copy that has outgrown the original stays read-only, until ${remedy.kind}`,
+    (seed) => {
+      const scene = new DataScene(seed, "none").settlesAt("a");
+      scene.hold();
+      const restore = snapshot(scene, "a");
+      scene.world.run(4000);
+      const { length } = scene.at("a").log;
+      restore();
+      while (scene.at("a").log.length <= length) scene.at("a").checkpoint();
+      staysReadOnly(scene);
+      assert.match(reportOf(scene).standing.message, /other writes in place of/);
+      scene.insist(remedy);
+      scene.writesAt(remedy === ACCEPT ? "a" : "b");
+    },
+  );
+
+scenario("C8: an unanswered reading while the older copy starts leaves the standby fit", (seed) => {
+  const scene = new DataScene(seed, LOSS).settlesAt("a");
+  scene.world.outside.whileStopped = () => null;
+  scene.hold();
+  const restore = snapshot(scene, "a");
+  scene.world.run(300);
+  scene.at("a").shutDown();
+  scene.world.run(6000);
+  restore();
+  scene.at("a").ailments.add("unreadable");
+  scene.world.run(400);
+  scene.at("a").ailments.delete("unreadable");
+  staysReadOnly(scene);
+  scene.insist(RESUME);
+  scene.settlesAt("b");
+});
+
 scenario("C8: no standby is rebuilt from a restored database that runs without its agent", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");
   scene.hold();

@@ -15,9 +15,9 @@ import type { Branch } from "../model/data-history.js";
 export type DataJob =
   /**
    * Find the `history` that it would have if it were promoted now, and fail if that is unknown. It may be started
-   * read-only for this, but is never made writable.
+   * read-only for this, but is never made writable. The fingerprints in `expected` are compared with its log.
    */
-  | { readonly kind: "inspect" }
+  | { readonly kind: "inspect"; readonly expected?: readonly Branch[] }
   /**
    * Make it writable, starting it if need be, and make every later start read-only. `holdCommits`: unless it is
    * writable already, it acknowledges nothing until the next `sync`. Otherwise commits wait for the same sites as when

@@ -32,6 +32,7 @@ import type { HolderContext } from "./holder-context.js";
 import type { NotedReply } from "./note.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
 import { SyncedSites } from "./synced-sites.js";
+import { PATIENCE_MS, Upstream } from "./upstream.js";
 
 /** What the rest of the agent knows about the group. */
 export interface DataStanding {
@@ -53,14 +54,10 @@ interface Identity {
 const PAST = Number.NEGATIVE_INFINITY;
 const UNMANAGED = Number.POSITIVE_INFINITY;
 const UNREAD: DataFacts = { role: "unknown", timeline: "", position: 0, problem: "it has not been read yet" };
-/** Time for a restart, a reconnection or a failover to happen before the agent steps in. Unit: ms. */
-const PATIENCE_MS = 3000;
 /** Maximum time for a clean stop when the ticket is revoked. Unit: ms. */
 const GRACE_MS = 1000;
 /** A host pauses no longer than this between two readings. Unit: ms. */
 const READ_PAUSE_MS = 250;
-/** A reading of the source describes the present for this long. Unit: ms. */
-const FRESH_MS = 1000;
 const NEW_LEADER: StepOutcome = {
   kind: "failed",
   code: "data_job_failed",
@@ -75,6 +72,7 @@ export class Database {
   private readonly jobs: DataJobs;
   private readonly synced: SyncedSites;
   private readonly check: PromotionCheck;
+  private readonly upstream: Upstream;
   private readonly confirmations = new Confirmations();
   private readonly last = new LastReading();
   private reply: NotedReply | null = null;
@@ -95,9 +93,6 @@ export class Database {
   private spareIn: Epoch | null = null;
   /** Since when it has not been running; `isByOthers`: no job stopped it. */
   private stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
-  private followed: { readonly site: SiteId; readonly atMonoMs: number } | null = null;
-  /** When its last rejoin ended, or else when it was first read. */
-  private triedAtMonoMs = 0;
   /** The attempt for which the latest `promote` or `drain` job ran; its outcome is null until it has ended. */
   private step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
   private verified: DataClaim["verified"];
@@ -110,6 +105,7 @@ export class Database {
     this.jobs = new DataJobs(self.group, context);
     this.synced = new SyncedSites(self.site, self.incarnation);
     this.check = new PromotionCheck(self.group, self.site, untilMonoMs === UNMANAGED);
+    this.upstream = new Upstream(self.site);
   }
 
   private get known(): Known {
@@ -254,7 +250,7 @@ export class Database {
     const ageMs = Math.max(0, monoMs - (this.readAtMonoMs ?? monoMs) - READ_PAUSE_MS);
     this.readAtMonoMs = monoMs;
     this.facts = facts;
-    if (before === UNREAD) this.triedAtMonoMs = monoMs;
+    if (before === UNREAD) this.upstream.triedAtMonoMs = monoMs;
     if (role !== before.role || following !== before.following || member !== before.member)
       this.context.isReportDue = true;
     const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.self.site);
@@ -265,16 +261,19 @@ export class Database {
     this.stopped = isRunning ? null : (this.stopped ?? { atMonoMs: monoMs, isByOthers });
     if (isRunning) this.jobs.forget("start");
     if (following !== undefined) {
-      this.followed = { site: following, atMonoMs: monoMs };
+      this.upstream.onFollowing(following, monoMs);
       if (following === this.data?.source?.site) this.jobs.forget("rejoin");
     }
     const wasSpare = this.isSpare;
     this.isSpare = member === "spare" && role !== "primary";
     if (this.isSpare !== wasSpare) this.endPrimary();
     if (this.isSpare) return this.jobs.forget("start", "rejoin");
-    if (role !== "primary") return this.endPrimary();
+    if (role !== "primary") {
+      this.last.onReadOnly(monoMs - ageMs);
+      return this.endPrimary();
+    }
     if (this.check.hasShrunk(facts)) this.endPrimary();
-    this.followed = null;
+    this.upstream.onPrimary();
     if (this.untilMonoMs !== UNMANAGED) this.needsStop = true;
     this.followers ??= new Followers(monoMs);
     this.followers.onRead(facts, monoMs);
@@ -311,13 +310,13 @@ export class Database {
       this.step = outcome.kind === "done" ? null : { ...this.step, outcome };
     const epoch = this.reply?.held ?? null;
     if (job.kind === "verify" && epoch !== null && !isCancelled) this.verified = { epoch, outcome };
-    if (job.kind === "rejoin") this.triedAtMonoMs = monoMs;
+    if (job.kind === "rejoin") this.upstream.triedAtMonoMs = monoMs;
     if (outcome.kind !== "done") return;
     if (job.kind === "promote") this.isPromoted = true;
     if (job.kind === "promote" && !this.isSpare) this.check.onPromoted();
     if (job.kind === "sync") this.synced.onSyncDone(facts);
     if (job.kind === "stop") this.needsStop = false;
-    if (job.kind === "rejoin") this.followed = { site: job.from, atMonoMs: monoMs };
+    if (job.kind === "rejoin") this.upstream.onFollowing(job.from, monoMs);
     if (job.kind === "release") this.setDeadline(UNMANAGED);
   }
 
@@ -402,23 +401,8 @@ export class Database {
     return data.source === undefined ? this.facts.role === "primary" : this.isSource;
   }
 
-  /** The site that it should follow now; null: none. */
-  private upstream(own: Epoch): SiteId | null {
-    const { reply } = this;
-    if (reply === null || this.isSource || reply.primary !== this.data?.source?.site) return null;
-    // A deposed leader may name a source that this host has since replaced.
-    return Math.max(reply.over + 1, reply.coming ?? 0) >= own ? reply.primary : null;
-  }
-
-  /** A source without new readings may be an older copy that has started writable. */
-  private isSourceRead(monoMs: number): boolean {
-    const reading = this.reading(monoMs);
-    const sinceMonoMs = Math.max(this.triedAtMonoMs, (this.followed?.atMonoMs ?? PAST) + FRESH_MS);
-    return reading !== undefined && monoMs - reading.ageMs >= Math.min(sinceMonoMs, monoMs - FRESH_MS);
-  }
-
   private isObsolete(job: DataJob, { own, order }: DataStanding): boolean {
-    if (job.kind === "rejoin") return job.from !== this.upstream(own);
+    if (job.kind === "rejoin") return job.from !== this.upstream.wanted(this.reply, own);
     if (job.kind === "drain") return order?.key.step !== "drain";
     if (job.kind === "verify") return this.isAnyLost(this.facts.waitsFor);
     return job.kind === "sync" && this.isAnyLost(job.sites);
@@ -476,13 +460,13 @@ export class Database {
     }
     if (this.isSpare) return [];
     // The directory may have been replaced again, or a standby lost.
-    if (this.check.behind !== undefined && this.jobs.mayTry("inspect", monoMs)) return [{ kind: "inspect" }];
-    const from = this.upstream(own);
+    if (this.check.behind !== undefined && this.jobs.mayTry("inspect", monoMs))
+      return [this.check.inspection(this.known)];
+    const from = this.upstream.wanted(this.reply, own);
     // Its site is no candidate while it is stopped, even if no other has the data. Clients must not find it read-only.
-    if (from === null || !this.isSourceRead(monoMs))
+    if (from === null || !this.upstream.isSourceRead(this.reading(monoMs), monoMs))
       return facts.role === "stopped" && !isRecent && serving === null ? [{ kind: "start" }] : [];
-    const isFollowing = this.followed?.site === from && monoMs - this.followed.atMonoMs < PATIENCE_MS;
-    if (isFollowing || this.needsStop || data.source === undefined) return [];
+    if (this.upstream.isFollowing(from, monoMs) || this.needsStop || data.source === undefined) return [];
     return [{ kind: "rejoin", from, epoch: data.source.epoch, discard: data.rejoin?.discard ?? null }];
   }
 

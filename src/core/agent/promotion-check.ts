@@ -88,6 +88,9 @@ export class PromotionCheck {
     if (this.hasPassed) return true;
     if (!this.isSource(known)) return this.hasConfirmed(known);
     const { reached, elsewhere, doubt } = expectedOf(known);
+    // Only the job compares fingerprints. A successor has been a standby, and its election must not wait for a job.
+    const mayBeRewritten = this.wasDown && (this.hasWatched || !known.isSuccessor);
+    if (mayBeRewritten && reached.some(({ fingerprint }) => fingerprint !== undefined)) return false;
     const own = known.facts.history?.branches ?? [];
     return doubt === undefined && !this.isPending(known) && shortfall(own, longest(reached, elsewhere)) === 0;
   }
@@ -95,7 +98,11 @@ export class PromotionCheck {
   /** The job whose reading decides; null: it is too early. */
   jobFor(known: Known): DataJob | null {
     if (!this.isSource(known)) return { kind: "start" };
-    return this.isPending(known) ? null : { kind: "inspect" };
+    return this.isPending(known) ? null : this.inspection(known);
+  }
+
+  inspection(known: Known): DataJob {
+    return { kind: "inspect", expected: expectedOf(known).reached };
   }
 
   onBegun(known: Known): void {

@@ -20,6 +20,7 @@ import {
   type DataStatus,
   type Expected,
   hasAllWrites,
+  hasDrained,
   mayBeWritable,
   type SourceReading,
 } from "../model/data.js";
@@ -276,13 +277,11 @@ export class DataWatch {
     const source = evidence?.state.source;
     if (evidence === null || source === undefined || source.site === plan.to) return null;
     const outcomeOf = (name: string) => plan.steps.find(({ step }) => step === name)?.outcome;
-    const isDrained =
-      outcomeOf("drain")?.kind === "done" && plan.from === source.site && plan.leavesDownSite !== true;
     const isSynced = hasAllWrites(evidence.state, plan.to);
     const isWhole =
       plan.acceptsLoss === true
         ? isSynced && showsAllConfirmed(evidence, plan.to)
-        : isSynced || (isDrained && !lacksLastReading(evidence, plan.to));
+        : isSynced || (hasDrained(plan, source) && !lacksLastReading(evidence, plan.to));
     if (isWhole)
       return {
         loss: { behindBytes: 0, unseenMs: 0 },

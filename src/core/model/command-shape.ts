@@ -79,7 +79,7 @@ export const floor = shape<Floor>({ epoch: count, index: count });
 export const panelMembers = list(shape<PanelMember>({ agent: text, token: count, address: optional(text) }));
 
 export const lossEstimate = { behindBytes: orNull(count), unseenMs: orNull(amount) };
-const branches = list(shape<Branch>({ id: text, length: count }));
+const branches = list(shape<Branch>({ id: text, length: count, fingerprint: optional(text) }));
 
 const decide = {
   group: text,

@@ -17,6 +17,11 @@ export interface Branch {
   readonly id: string;
   /** How much of the branch this server has. */
   readonly length: number;
+  /**
+   * Identifies a primary's last write, in its driver's own format. An older copy that somebody starts writable continues
+   * the same branch, and may pass its former length with other writes.
+   */
+  readonly fingerprint?: string;
 }
 
 /** A restart, a promotion, or a crash that loses no write never shortens or renames a branch. */
@@ -25,6 +30,15 @@ export interface DataHistory {
   readonly branches: readonly Branch[];
   /** True: lengths are numbers of transactions. Absent: bytes. */
   readonly isCounted?: boolean;
+  /** Only from an `inspect` job: it has another write where one of the job's fingerprints was taken. */
+  readonly isRewritten?: boolean;
+}
+
+/** Adds a primary's fingerprint, if it has one, to the branch that it writes. */
+export function withFingerprint(history: DataHistory, fingerprint: string | null): DataHistory {
+  const last = history.branches.at(-1);
+  if (last === undefined || fingerprint === null) return history;
+  return { ...history, branches: history.branches.with(-1, { ...last, fingerprint }) };
 }
 
 /** The branches by which a later reading is judged. */
@@ -39,11 +53,14 @@ export function shortfall(own: readonly Branch[], expected: readonly Branch[]): 
   return expected.reduce((sum, { id, length }) => sum + Math.max(0, length - (lengths.get(id) ?? 0)), 0);
 }
 
-/** Each branch once, with its greatest length. */
+/** Each branch once, with its greatest length and its latest fingerprint. */
 export function longest(...lists: readonly (readonly Branch[])[]): readonly Branch[] {
-  const lengths = new Map<string, number>();
-  for (const { id, length } of lists.flat()) lengths.set(id, Math.max(length, lengths.get(id) ?? 0));
-  return [...lengths].map(([id, length]) => ({ id, length })).slice(-BRANCHES_MAX);
+  const merged = new Map<string, Branch>();
+  for (const branch of lists.flat()) {
+    const known = merged.get(branch.id) ?? branch;
+    merged.set(branch.id, known.length > branch.length ? { ...branch, ...known } : { ...known, ...branch });
+  }
+  return [...merged.values()].slice(-BRANCHES_MAX);
 }
 
 /** What the source is compared with. */
@@ -65,12 +82,13 @@ export function judgeHistory(history: DataHistory, limits: HistoryLimits): Behin
 }
 
 function whyBehind(
-  { branches, isCounted }: DataHistory,
+  { branches, isCounted, isRewritten }: DataHistory,
   { reached, lossBytes, elsewhere }: HistoryLimits,
 ): string | null {
   const missing = shortfall(branches, reached);
   if (missing === Number.POSITIVE_INFINITY) return "it is new, or much older than it was";
   if (isCounted === true && missing > 0) return `it lacks up to ${missing} of the transactions that it had`;
   if (missing > lossBytes) return `it lacks ${formatBytes(missing)} of the log that it had`;
+  if (isRewritten === true) return "it has other writes in place of some that it had";
   return shortfall(branches, elsewhere) > 0 ? "another site has writes that it lacks" : null;
 }

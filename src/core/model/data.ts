@@ -8,7 +8,7 @@
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { GroupConfig } from "./config.js";
 import type { Branch, DataHistory, HistoryLimits } from "./data-history.js";
-import type { GroupState, StepOutcome } from "./state.js";
+import type { GroupState, Plan, StepOutcome } from "./state.js";
 
 /** The name under which witnesses judge whether a site's data is fit, as a check for promotion. */
 export const DATA_TARGET = "database state";
@@ -274,6 +274,12 @@ export interface SiteData {
 /** Whether the log vouches that `site` has every acknowledged write. */
 export function hasAllWrites({ source }: GroupState, site: SiteId): boolean {
   return source !== undefined && (source.site === site || source.synced.includes(site));
+}
+
+/** Whether the plan has stopped the source, and its new site has confirmed all of the source's log. */
+export function hasDrained(plan: Plan, source: DataSource | undefined): boolean {
+  const isDone = plan.steps.some(({ step, outcome }) => step === "drain" && outcome?.kind === "done");
+  return isDone && plan.from === source?.site && plan.leavesDownSite !== true;
 }
 
 /** Whether the data may have moved without this log's knowledge, as before a restore of the witnesses or a takeover. */

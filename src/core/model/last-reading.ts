@@ -6,6 +6,8 @@ const TRANSIT_MS = 10_000;
 
 export class LastReading {
   private kept: { readonly reading: SourceReading; readonly atMonoMs: number } | null = null;
+  /** When the source was last seen read-only, and for how long it had gone unread before. */
+  private readOnly = { atMonoMs: Number.NEGATIVE_INFINITY, unreadMs: 0 };
 
   /** With its present age; undefined if none is of that source. */
   of(source: DataSource | undefined, monoMs: number): SourceReading | undefined {
@@ -28,9 +30,17 @@ export class LastReading {
     }
   }
 
+  /** Otherwise one unanswered reading during a restart would count all the downtime as time spent writing. */
+  onReadOnly(atMonoMs: number): void {
+    this.readOnly = { atMonoMs, unreadMs: this.kept?.reading.unreadMs ?? 0 };
+  }
+
   /** The source has a lease, and may be writing now. */
   onUnread(monoMs: number): void {
-    if (this.kept !== null) this.widen(Math.round(monoMs - this.kept.atMonoMs));
+    const { kept, readOnly } = this;
+    if (kept === null) return;
+    const sinceMonoMs = Math.max(kept.atMonoMs, readOnly.atMonoMs - readOnly.unreadMs);
+    this.widen(Math.round(monoMs - sinceMonoMs));
   }
 
   private widen(unreadMs: number): void {

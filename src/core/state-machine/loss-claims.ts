@@ -1,7 +1,7 @@
 /** What a switch claims to have lost: the basis of that claim, and its correction by the old primary's rejoin. */
 import type { Epoch, SiteId } from "../base/ids.js";
 import { findGroup } from "../model/config.js";
-import { type DataLoss, type Diverged, mayHaveLost } from "../model/data.js";
+import { type DataLoss, type Diverged, hasDrained, mayHaveLost } from "../model/data.js";
 import { describeLoss, formatTransactions } from "../model/data-text.js";
 import { lookup } from "../model/group.js";
 import { agentsAt } from "../model/lease.js";
@@ -17,11 +17,7 @@ const FINDINGS_KEPT = 8;
 /** The loss of a plan that gets the ticket now. If that is none, it says why. */
 export function withBasis(state: State, { source }: GroupState, plan: Plan, loss: DataLoss): DataLoss {
   if (logVersionOf(state) < SET_ASIDE_VERSION || mayHaveLost(loss)) return loss;
-  const isDrained =
-    plan.steps.some(({ step, outcome }) => step === "drain" && outcome?.kind === "done") &&
-    plan.from === source?.site &&
-    plan.leavesDownSite !== true;
-  return { ...loss, basis: isDrained ? "drained" : "synced" };
+  return { ...loss, basis: hasDrained(plan, source) ? "drained" : "synced" };
 }
 
 /** To be called when the ticket's site is about to become the source. */

@@ -5,6 +5,8 @@ import { dirname, join } from "node:path";
 import { DatabaseError } from "./error.js";
 import { finder, type RunOptions, run } from "./programs.js";
 
+const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+
 interface Owner {
   readonly name: string;
   readonly uid: number;
@@ -21,6 +23,13 @@ export function nullIfMissing(error: NodeJS.ErrnoException): null {
 
 export async function list(directory: string): Promise<string[]> {
   return ((await readdir(directory).catch(nullIfMissing)) ?? []).sort();
+}
+
+/** A part of a file, padded with zeros. Null: there is no such file. */
+export async function readPart(path: string, offset: number, length: number): Promise<Buffer | null> {
+  const file = await open(path, READ).catch(nullIfMissing);
+  if (file === null) return null;
+  return (await file.read(Buffer.alloc(length), 0, length, offset).finally(() => file.close())).buffer;
 }
 
 export class DataDirectory {
@@ -67,10 +76,7 @@ export class DataDirectory {
   }
 
   async bytes(name: string): Promise<Buffer | null> {
-    const file = await open(
-      this.path(name),
-      constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
-    ).catch(nullIfMissing);
+    const file = await open(this.path(name), READ).catch(nullIfMissing);
     return file === null ? null : file.readFile().finally(() => file.close());
   }
 

@@ -1,7 +1,7 @@
 /** What all kinds share: readings that answer in time, and jobs that end with an outcome. */
 import type { DataJob } from "../../core/agent/data-job.js";
 import type { DataFacts, Diverged } from "../../core/model/data.js";
-import type { DataHistory } from "../../core/model/data-history.js";
+import type { Branch, DataHistory } from "../../core/model/data-history.js";
 import { withDeadline } from "../../io/deadline.js";
 import { oneLine } from "../../io/log/printable.js";
 import { done, failed, outcomeOf, unknown } from "../../io/outcome.js";
@@ -43,11 +43,7 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
   protected abstract carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string>;
 
   /** The `inspect` job. */
-  protected async inspect(_signal: AbortSignal): Promise<DataHistory> {
-    const { history, problem } = await this.readServer(true);
-    if (history === undefined) throw new DatabaseError(problem ?? "its history is not known");
-    return history;
-  }
+  protected abstract inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory>;
 
   /** Whether a server that is slow to answer is certainly read-only. */
   protected abstract staysReadOnly(): Promise<boolean>;
@@ -92,7 +88,7 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
     try {
       signal.throwIfAborted();
       if (job.kind === "inspect")
-        return { ...done("its history is known"), history: await this.inspect(signal) };
+        return { ...done("its history is known"), history: await this.inspect(signal, job.expected ?? []) };
       const message = await this.carryOut(job, signal, (progress) => {
         this.#progress = progress;
       });

@@ -6,13 +6,15 @@ import { DISCARD_MAX } from "../../../src/core/model/data.js";
 import { until } from "../../support/until.js";
 import { type Deployment, PLACE } from "../tickets/deployment.js";
 import { HOSTS } from "../tickets/network.js";
+import { GROUP } from "../tickets/scene.js";
 import { LEASE_MS, switchover } from "./acts.js";
 import { ASYNC, type Case, on as casesOn, SYNC } from "./cases.js";
-import { boot, cutOff, powerOff } from "./faults.js";
+import { boot, breakReplication, cutOff, powerOff, startPointsman } from "./faults.js";
 import type { Act } from "./play.js";
 import type { Postgresql } from "./postgresql.js";
 import { assertServesAll, assertSetAside, missingAt, written } from "./rows.js";
-import type { Servers } from "./scene.js";
+import { dataAt, type Servers } from "./scene.js";
+import { snapshot } from "./snapshot.js";
 import { rebuildFails, rejoinAtOnce } from "./standby-acts.js";
 
 const ARCHIVE = "/var/lib/archive";
@@ -84,6 +86,28 @@ const largeLogs: Act = async (scene, roles) => {
   rmSync(folder, { recursive: true });
 };
 
+/** An administrator restores a snapshot, and loads more data into it than it has lost, before the agent is back. */
+const restoredAndOutgrown: Act = async (scene, { primary, standby }) => {
+  const server = scene.servers[primary] as Postgresql;
+  await scene.order({ kind: "hold", group: GROUP, by: "operator", reason: "restore" });
+  const putBack = await snapshot(scene, primary, "directory");
+  await Promise.all([written(scene, primary, 3 * DISCARD_MAX), sleep(LEASE_MS)]);
+  await powerOff(scene, primary);
+  await putBack();
+  rmSync(server.file("standby.signal"));
+  const repair = breakReplication(scene, standby);
+  await server.start();
+  await server.fill(2_000_000);
+  await startPointsman(scene, primary);
+  await scene.see("status says that the database has other writes", (report) =>
+    /gone back in time.*other writes/.test(dataAt(report, primary)?.unfit ?? ""),
+  );
+  repair();
+  await scene.order({ kind: "resume", group: GROUP, by: "operator" });
+  await scene.writers.served(standby);
+  await assertServesAll(scene, standby);
+};
+
 async function withSharedArchive(servers: Servers, on: Deployment): Promise<void> {
   const script = 'install -d -o postgres "$0" "$1"; mount --bind "$0" "$1"';
   for (const site of HOSTS)
@@ -117,6 +141,7 @@ export const POSTGRESQL_HAZARDS: readonly Case[] = [
     "recovery-target-left": recoveryTargetLeft,
     "source-unreadable": sourceUnreadable,
     "large-logs-in-rewind": largeLogs,
+    "restored-and-outgrown": restoredAndOutgrown,
   }),
   ...casesOn("hazard", { ...ASYNC, databases: withSharedArchive }, { "shared-archive": archiveShared }),
 ];

@@ -4,6 +4,7 @@ import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { shortfall } from "../../../src/core/model/data-history.js";
 import { until } from "../../support/until.js";
+import { inspected } from "./history.fixture.js";
 import { paired, rejoinJob } from "./mysql.fixture.js";
 
 const INSPECT = { kind: "inspect" } as const;
@@ -30,6 +31,7 @@ paired("a crash shortens no history, and only clients change the activity", asyn
   }
   await a.insert(1);
   await a.reads(({ activity }) => activity && activity !== idle.activity);
+  await inspected(a, [...seen, ...(await a.branches())]);
 });
 
 paired(
@@ -73,8 +75,28 @@ paired("a source that comes back older, new or empty falls short", async ({ a, b
   await b.reads(({ position, problem }) => position >= before.position && problem === undefined);
   await b.lead();
   // As a replica it would skip the transactions that carry its own id.
-  await a.join(b, (await a.waitsForConsent(b)).id);
+  assert.match(await a.join(b), /after a copy$/);
   assert.equal(await a.rows(), 3);
+  assert.equal((await a.database.read()).diverged, undefined);
+});
+
+paired("an older copy that uses its lost GTIDs again is recognised, and kept", async ({ a, b }) => {
+  const backup = await a.backUp();
+  await a.must(RESUME);
+  await a.insert(3);
+  await b.equals(a);
+  const expected = await a.branches();
+  await b.sql("STOP REPLICA");
+  await a.restore(backup);
+  await a.start();
+  await a.sql("SET GLOBAL read_only = OFF");
+  await a.insert(5);
+  assert.equal(shortfall(await inspected(a, expected, true), expected), 0);
+  await a.kill();
+  await inspected(a, expected, true);
+  await b.lead();
+  assert.equal((await a.waitsForConsent(b)).transactions, null);
+  assert.equal(await a.rows(), 5);
 });
 
 paired("a backup from a source's time as a replica does not count what it skips", async ({ a, b }) => {
@@ -110,7 +132,7 @@ paired("a restored replica that skips its own transactions is unfit, and rebuilt
   await b.start();
   await until("it has only the last row", async () => (await b.rows()) === 1);
   await b.reads(({ problem, following }) => problem?.includes("its own time") && following === undefined);
-  await b.join(a, (await b.waitsForConsent(a)).id);
+  assert.match(await b.join(a), /after a copy$/);
 });
 
 paired("after an accepted restore, a replica that was away is found diverged", async ({ a, b }) => {

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { shortfall } from "../../../src/core/model/data-history.js";
 import { findScript } from "../../../src/kinds/databases/patroni/daemon.js";
 import { skipWithout } from "../../support/programs.js";
+import { inspected, reported } from "./history.fixture.js";
 import { BIN, rejoinJob, startNodes } from "./patroni.fixture.js";
 import { asPostgres, BINS, exec, skipWithoutServer } from "./postgresql.fixture.js";
-import { inspected, reported } from "./postgresql-history.fixture.js";
 
 const options = {
   skip: skipWithoutServer(BINS[15]) || skipWithout(`${BIN}/patroni`) || skipWithout("etcd"),

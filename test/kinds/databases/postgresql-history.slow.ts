@@ -4,6 +4,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { type Branch, shortfall } from "../../../src/core/model/data-history.js";
 import { until } from "../../support/until.js";
+import { inspected, reported } from "./history.fixture.js";
 import {
   asPostgres,
   BINS,
@@ -13,7 +14,6 @@ import {
   skipWithoutServer,
   startSites,
 } from "./postgresql.fixture.js";
-import { inspected, reported } from "./postgresql-history.fixture.js";
 
 const CRASH = { kind: "stop", graceMs: 0 } as const;
 const START = { kind: "start" } as const;
@@ -29,7 +29,7 @@ async function whileStopped(site: Site, script: string): Promise<void> {
 }
 
 async function lacks(site: Site, expected: readonly Branch[]): Promise<number> {
-  return shortfall(await inspected(site), expected);
+  return shortfall(await inspected(site, expected), expected);
 }
 
 for (const [version, bin] of Object.entries(BINS)) {
@@ -60,7 +60,7 @@ for (const [version, bin] of Object.entries(BINS)) {
         seen.push(...((await a.database.read()).history?.branches ?? []));
         await whileStopped(a, ":");
         seen.push(...(await reported(b)));
-        const stopped = await inspected(a);
+        const stopped = await inspected(a, seen);
         assert.equal(shortfall(stopped, seen), 0);
         await a.must(START);
         assert.deepEqual(await inspected(a), stopped);
@@ -105,6 +105,12 @@ for (const [version, bin] of Object.entries(BINS)) {
       const restart = `${bin}/postgres --single -D "$0" -c archive_mode=on -c archive_command=false postgres </dev/null`;
       await whileStopped(a, `rm "$0/standby.signal"; ${restart}; ${restart}`);
       assert.ok((await lacks(a, seen)) > 0);
+    });
+
+    await t.test("a snapshot that has been written to, until its log is longer", async () => {
+      const write = `echo "CREATE TABLE other AS SELECT generate_series(1, 9999)" | ${bin}/postgres --single -D "$0" postgres`;
+      await whileStopped(a, `${RESTORE}; rm "$0/standby.signal"; ${write}`);
+      assert.equal(shortfall(await inspected(a, seen, true), seen), 0);
     });
 
     for (const action of ["pause", "promote"])

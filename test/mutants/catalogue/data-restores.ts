@@ -143,6 +143,27 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: a standby is rebuilt from a source that nobody has checked",
     "S12 NothingLost",
     "without its agent",
-    agent("database", " || !this.isSourceRead(monoMs)", ""),
+    agent("database", " || !this.upstream.isSourceRead(this.reading(monoMs), monoMs)", ""),
+  ),
+  bug(
+    "Z43",
+    "C8: a reading of the right length passes without a look at the fingerprints",
+    BACK,
+    "has outgrown",
+    agent("promotion-check", "mayBeRewritten && ", "false && "),
+  ),
+  bug(
+    "Z44",
+    "C8: other writes may stand in for the lost ones",
+    BACK,
+    "has outgrown",
+    model("data-history", "isRewritten === true", "false"),
+  ),
+  bug(
+    "Z45",
+    "C5: the time for which the source was stopped counts as unread",
+    RECOVERS,
+    "an unanswered reading",
+    agent("database", "this.last.onReadOnly(monoMs - ageMs);", ""),
   ),
 ];

@@ -32,11 +32,7 @@ export const DATA: readonly Mutant[] = [
     "C2: a site is rebuilt from whichever holds the ticket",
     LOST,
     "merely holds",
-    agent(
-      "database",
-      "this.isSource || reply.primary !== this.data?.source?.site",
-      "reply.primary === this.self.site",
-    ),
+    agent("upstream", " || reply.primary !== reply.data?.source?.site", ""),
   ),
   bug(
     "Z4",

@@ -1,6 +1,6 @@
 /** MySQL and MariaDB with GTID replication. */
 import type { DataFacts } from "../../../core/model/data.js";
-import type { DataHistory } from "../../../core/model/data-history.js";
+import type { Branch, DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
@@ -41,8 +41,8 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     return this.#reader.read();
   }
 
-  protected override inspect(signal: AbortSignal): Promise<DataHistory> {
-    return inspect(this.#server, signal);
+  protected inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory> {
+    return inspect(this.#server, expected, signal);
   }
 
   protected async staysReadOnly(): Promise<boolean> {

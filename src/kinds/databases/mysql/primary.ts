@@ -1,12 +1,13 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
 import { isDeepStrictEqual } from "node:util";
 import type { SiteId } from "../../../core/base/ids.js";
-import type { DataHistory } from "../../../core/model/data-history.js";
+import type { Branch, DataHistory } from "../../../core/model/data-history.js";
 import type { Promote } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { poll } from "../poll.js";
 import { run } from "../programs.js";
+import { isRewritten } from "./binary-log.js";
 import { isWithin } from "./gtids.js";
 import { beforeTestWrite, historyOf } from "./history.js";
 import { applyAll, requireOneChannel, stopReplica } from "./replica.js";
@@ -27,12 +28,19 @@ async function startSource(server: Server, signal: AbortSignal): Promise<State> 
   });
 }
 
-export async function inspect(server: Server, signal: AbortSignal): Promise<DataHistory> {
+export async function inspect(
+  server: Server,
+  expected: readonly Branch[],
+  signal: AbortSignal,
+): Promise<DataHistory> {
   const state = await startSource(server, signal);
   // A backup from its time as a replica must not go on replicating: it would skip its own later transactions.
   const isReplica = state.upstream !== null && !state.isWritable;
   const applied = isReplica ? await applyAll(server, signal) : state;
-  return historyOf({ ...applied, upstream: null }, await server.mark());
+  const history = historyOf({ ...applied, upstream: null }, await server.mark());
+  for (const branch of expected)
+    if (await isRewritten(server, applied, branch, signal)) return { ...history, isRewritten: true };
+  return history;
 }
 
 export async function promote(
@@ -45,7 +53,7 @@ export async function promote(
   if (isRestored) await server.stop(0, signal);
   const state = await (holdCommits ? server.start(signal) : startSource(server, signal));
   const { isWritable, upstream } = state;
-  await (isWritable ? markPrimary(server) : server.requireReadOnlyStart());
+  await (isWritable ? markPrimary(server, state.logFile) : server.requireReadOnlyStart());
   if (upstream !== null) {
     requireOneChannel(state);
     const position = (await applyAll(server, signal)).upstream?.position ?? 0;
@@ -67,15 +75,15 @@ export async function promote(
   return holdCommits ? `${server.dialect.name} has applied all that it received` : open(server, signal);
 }
 
-async function markPrimary(server: Server): Promise<void> {
+async function markPrimary(server: Server, openedIn: string): Promise<void> {
   const { source, position: _, ...lasting } = await server.mark();
-  await server.setMark({ ...lasting, role: "primary", ...(source && { predecessor: source }) });
+  await server.setMark({ ...lasting, role: "primary", openedIn, ...(source && { predecessor: source }) });
 }
 
 /** Lets a promoted server accept writes. */
 export async function open(server: Server, signal: AbortSignal): Promise<string> {
   const { name } = server.dialect;
-  const { isWritable, upstream } = await server.state(signal);
+  const { isWritable, upstream, logFile } = await server.state(signal);
   if (!isWritable) {
     if ((await server.mark()).role !== "held" || upstream !== null)
       throw new DatabaseError(`${name} has not been promoted`);
@@ -91,7 +99,7 @@ export async function open(server: Server, signal: AbortSignal): Promise<string>
     // Without the signal, so that it cannot overtake the stop that cancels this job.
     await server.sql.run(`SET GLOBAL read_only = OFF${events}`);
   }
-  await markPrimary(server);
+  await markPrimary(server, logFile);
   return `${name} is writable`;
 }
 

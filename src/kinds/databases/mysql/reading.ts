@@ -1,9 +1,11 @@
 /** Turns the server's state into the core's facts. The timeline is the site in whose binary log the position is. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts, Follower } from "../../../core/model/data.js";
+import { withFingerprint } from "../../../core/model/data-history.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { silent } from "../driver.js";
 import { addressOf } from "../hosts.js";
+import { fingerprintOf } from "./binary-log.js";
 import { isWithin } from "./gtids.js";
 import { activityOf, historyOf, lacksOwn } from "./history.js";
 import { hasOld } from "./old-data.js";
@@ -74,7 +76,7 @@ export class Reader {
         role: "primary",
         timeline: server.place.site,
         position,
-        history,
+        history: withFingerprint(history, await fingerprintOf(state, mark.restore?.serverId ?? state.origin)),
         activity,
         followers,
         holdsCommits: !isWritable,

@@ -1,12 +1,13 @@
 /** Makes this server a replica of the source: compare, keep what only it has, rebuild if need be, and follow. */
 import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { basename } from "node:path";
 import type { Rejoin } from "../contract.js";
 import type { Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
+import { filesBeyond, hasReusedGtids } from "./binary-log.js";
 import { requireDistinct } from "./check.js";
 import { copy } from "./copy.js";
 import type { Surplus } from "./dialect.js";
@@ -22,7 +23,7 @@ import {
   stopReplica,
 } from "./replica.js";
 import type { Server } from "./server.js";
-import { quote, type Session } from "./session.js";
+import type { Session } from "./session.js";
 import { readState, type State } from "./state.js";
 
 /** A new source opens a moment after the log has named it. */
@@ -76,12 +77,15 @@ export class Rejoining {
       await applyAll(server, signal);
     await stopReplica(server, false, signal);
 
-    const { executed, origin } = await server.state(signal);
+    const state = await server.state(signal);
+    const { executed, origin } = state;
     const known = (await this.#readSource()).executed;
     const status = upstream?.status ?? {};
     const isNewReplica =
       executed === "" && (upstream?.site === from || status["Source_Server_Id"] === theirs.id);
-    const isRelated = !hasGap && (isNewReplica || isComparable(executed, known, origin));
+    const hasReused = await hasReusedGtids(server, state, known, signal);
+    const isRelated =
+      !hasGap && hasReused !== true && (isNewReplica || isComparable(executed, known, origin));
     if (isRelated && isWithin(executed, known)) {
       const isPaused =
         !upstream?.isApplying && status["Replica_IO_Running"] !== "No" && status["Last_SQL_Errno"] === "0";
@@ -90,7 +94,9 @@ export class Rejoining {
       return outcome === "following" ? "" : this.#copy();
     }
     await stopReplica(server, true, signal);
-    const files = isRelated ? await this.#logsBeyond(known) : [];
+    // An older copy has nothing of its own, but as a replica it would skip the transactions that it has forgotten.
+    if (hasReused === false && executed !== "" && isWithin(executed, known)) return this.#copy();
+    const files = isRelated ? await filesBeyond(server, known, signal) : [];
     return files.length === 0
       ? this.#replace(executed)
       : this.#discard({ ranges: surplus(executed, known), files });
@@ -105,24 +111,6 @@ export class Rejoining {
     };
     if ((await poll(isOpen, this.#signal, OPEN_MS)) && state !== undefined) return state;
     throw new DatabaseError(`the server at site ${this.#job.from} is read-only`);
-  }
-
-  /** The binary logs that hold what is not `known`; none if some of that has been purged. */
-  async #logsBeyond(known: string): Promise<string[]> {
-    const [{ sql }, signal] = [this.#server, this.#signal];
-    const [base = ""] = await sql.column("SELECT @@log_bin_basename", signal);
-    const files: string[] = [];
-    for (const name of base === "" ? [] : (await sql.column("SHOW BINARY LOGS", signal)).reverse()) {
-      files.unshift(join(dirname(base), name));
-      const [events = []] = await sql.run(`SHOW BINLOG EVENTS IN ${quote(name)} LIMIT 3`, signal);
-      const earlier = events.find(
-        ({ Event_type }) => Event_type === "Gtid_list" || Event_type === "Previous_gtids",
-      )?.["Info"];
-      if (earlier === undefined || !isWithin(earlier, known)) continue;
-      const [unlogged = ""] = await sql.column(`SELECT ${this.#server.dialect.sql.unlogged}`, signal);
-      return isWithin(unlogged, known) ? files : [];
-    }
-    return [];
   }
 
   async #discard(found: Surplus): Promise<string> {

@@ -43,6 +43,8 @@ export interface Mark {
   readonly position?: number;
   /** The `source` that it had before it became the primary. */
   readonly predecessor?: Mark["source"];
+  /** The binary log that it was writing when the agent last let it take writes. */
+  readonly openedIn?: string;
   /** The number of transactions before the last test write, and the activity until then. */
   readonly testWrite?: { readonly after: number; readonly activity: string };
   /** The accepted restore for which its origin was renewed. MariaDB cannot store a `server_id` itself. */

@@ -1,4 +1,5 @@
 /** What a server, here or at another site, says about itself in one round trip. */
+import { dirname, join } from "node:path";
 import { type SiteId, siteId } from "../../../core/base/ids.js";
 import { addressOf } from "../hosts.js";
 import { withoutSkipped } from "./gtids.js";
@@ -14,6 +15,10 @@ export interface State {
   readonly origin: string;
   readonly isWritable: boolean;
   readonly executed: string;
+  /** The part of `executed` that its binary log accounts for. */
+  readonly logged: string;
+  /** The path of the binary log that it writes; empty if it has none. */
+  readonly logFile: string;
   readonly directory: string;
   /** The end of its own binary log. */
   readonly position: number;
@@ -45,7 +50,7 @@ export function positionOf(file = "", offset = "0"): number {
 
 export async function readState(server: Server, session: Session, signal?: AbortSignal): Promise<State> {
   const { origin, executed, replicated, upstreams, logEnd, replicas } = server.dialect.sql;
-  const variables = `SELECT @@global.server_id id, ${origin} origin, @@read_only readOnly, ${executed} executed, ${replicated} replicated, @@datadir directory`;
+  const variables = `SELECT @@global.server_id id, ${origin} origin, @@read_only readOnly, ${executed} executed, ${replicated} replicated, @@datadir directory, @@log_bin_basename logs`;
   // MariaDB shows a GTID before it is on disk, but `logEnd` then waits for that.
   const [channels = [], [own = {}] = [], [end = {}] = [], connected = []] = await session.run(
     [upstreams, variables, logEnd, replicas].join(";"),
@@ -59,6 +64,8 @@ export async function readState(server: Server, session: Session, signal?: Abort
     origin: own["origin"] ?? "",
     isWritable: /^(0|OFF)$/.test(own["readOnly"] ?? ""),
     executed: [own["executed"], stored(own["replicated"])].filter(Boolean).join(),
+    logged: own["executed"] ?? "",
+    logFile: end["File"] ? join(dirname(own["logs"] ?? ""), end["File"]) : "",
     directory: own["directory"] ?? "",
     position: positionOf(end["File"], end["Position"]),
     replicas: connected.map((row) => row["Server_Id"] ?? row["Server_id"] ?? ""),

@@ -1,7 +1,7 @@
 /** One member of a Patroni cluster. Each site has its own, and all but the primary site's are standby clusters. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
-import type { DataHistory } from "../../../core/model/data-history.js";
+import type { Branch, DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
@@ -81,8 +81,8 @@ export class Patroni extends Driver implements Database {
     };
   }
 
-  protected override inspect(signal: AbortSignal): Promise<DataHistory> {
-    return inspect(this.#member, signal);
+  protected inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory> {
+    return inspect(this.#member, expected, signal);
   }
 
   protected staysReadOnly(): Promise<boolean> {

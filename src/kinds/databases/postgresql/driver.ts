@@ -2,7 +2,7 @@
 import { readdirSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { DataFacts } from "../../../core/model/data.js";
-import type { DataHistory } from "../../../core/model/data-history.js";
+import type { Branch, DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
@@ -39,8 +39,8 @@ export class Postgresql extends Driver implements Database {
     return this.#reader.read(isJobRunning);
   }
 
-  protected override inspect(signal: AbortSignal): Promise<DataHistory> {
-    return inspect(this.#server, signal);
+  protected inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory> {
+    return inspect(this.#server, expected, signal);
   }
 
   protected staysReadOnly(): Promise<boolean> {

@@ -2,7 +2,12 @@
  * Measures what a server contains. A branch is a timeline, and its length counts only whole records: crash recovery
  * drops the part of one that was flushed or sent.
  */
-import { BRANCHES_MAX, type Branch, type DataHistory } from "../../../core/model/data-history.js";
+import {
+  BRANCHES_MAX,
+  type Branch,
+  type DataHistory,
+  withFingerprint,
+} from "../../../core/model/data-history.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
@@ -27,7 +32,7 @@ const MEASURE_MS = 300;
 const ABANDONED = "# This timeline was abandoned for a restore.\n";
 
 /** `end`: that of the last whole record. `written`: the same without what only restarts have added. */
-async function historyOf(server: Server, log: Log, end: number, written: number): Promise<DataHistory> {
+async function branchesOf(server: Server, log: Log, end: number, written: number): Promise<Branch[]> {
   const { system } = await server.control();
   const branches = log.history
     .filter(({ begin }) => begin <= end)
@@ -35,7 +40,22 @@ async function historyOf(server: Server, log: Log, end: number, written: number)
       id: `${system}:${span.timeline}:${formatLsn(span.begin)}`,
       length: Math.max(0, (span.end <= end ? span.end : written) - span.begin),
     }));
-  return { branches: branches.slice(-BRANCHES_MAX) };
+  return branches.slice(-BRANCHES_MAX);
+}
+
+/** Whether the log reaches the place of the branch's fingerprint, and has other bytes there. */
+async function isRewritten(log: Log, own: readonly Branch[], { id, fingerprint }: Branch): Promise<boolean> {
+  const branch = own.find((one) => one.id === id);
+  const span = log.history.find(({ timeline }) => timeline === timelineOf(id));
+  if (fingerprint === undefined || branch === undefined || span === undefined) return false;
+  const position = Number.parseInt(fingerprint, 10);
+  if (position > span.begin + branch.length) return false;
+  // An intact server recycles its log too, so only the lengths can be compared then.
+  return ((await log.fingerprint(position)) ?? fingerprint) !== fingerprint;
+}
+
+function timelineOf(id: Branch["id"]): number {
+  return Number(id.split(":")[1]);
 }
 
 /** For the readings of one run of a server. They may lag behind its log, but never overstate it or go back. */
@@ -63,7 +83,11 @@ export class HistoryMeter {
     try {
       const log = await Log.open(this.#server, AbortSignal.timeout(60_000), this.timeline);
       const { position, isExact } = await log.beforeShutdowns(end);
-      if (isExact) this.#found = { history: await historyOf(this.#server, log, end, position) };
+      if (isExact) {
+        const branches = await branchesOf(this.#server, log, end, position);
+        const fingerprint = this.timeline === undefined ? null : await log.fingerprint(position);
+        this.#found = { history: withFingerprint({ branches }, fingerprint) };
+      }
       this.#end = end;
     } catch {
       this.#found = {};
@@ -72,7 +96,11 @@ export class HistoryMeter {
   }
 }
 
-export async function inspect(server: Server, signal: AbortSignal): Promise<DataHistory> {
+export async function inspect(
+  server: Server,
+  expected: readonly Branch[],
+  signal: AbortSignal,
+): Promise<DataHistory> {
   await server.requireDatabase();
   await freeTimelines(server, signal);
   // A backup's log may still be in the archive, and only its recovery shows where it ends.
@@ -90,7 +118,9 @@ export async function inspect(server: Server, signal: AbortSignal): Promise<Data
       : { timeline: undefined, stored: role === null ? null : await endOfReplay(server, signal) };
   const log = await Log.open(server, signal, timeline);
   const end = stored ?? (await log.endOfRecovery());
-  return historyOf(server, log, end, (await log.beforeShutdowns(end)).position);
+  const branches = await branchesOf(server, log, end, (await log.beforeShutdowns(end)).position);
+  const differences = await Promise.all(expected.map((branch) => isRewritten(log, branches, branch)));
+  return { branches, isRewritten: differences.includes(true) };
 }
 
 /** Null: a promotion would first replay the rest of the log. */
@@ -107,7 +137,7 @@ async function endOfReplay({ sql }: Server, signal: AbortSignal): Promise<number
 export async function lastTimeline(server: Server, branches: readonly Branch[] = []): Promise<number> {
   if (branches.length === 0) return 0;
   const { system } = await server.control();
-  return Math.max(...branches.map(({ id }) => (id.startsWith(`${system}:`) ? Number(id.split(":")[1]) : 0)));
+  return Math.max(...branches.map(({ id }) => (id.startsWith(`${system}:`) ? timelineOf(id) : 0)));
 }
 
 /** Stops a primary that a standby on an abandoned timeline could follow, so that a promotion begins a new one. */

@@ -4,9 +4,9 @@
  * Equal timelines prove nothing: two promotions can take the same number at the same position, and a copy can be
  * started as a primary without any. So the bytes before the supposed fork are compared too.
  */
-import { constants } from "node:fs";
-import { open, stat } from "node:fs/promises";
-import { list } from "../directory.js";
+import { createHash } from "node:crypto";
+import { stat } from "node:fs/promises";
+import { list, readPart } from "../directory.js";
 import { DatabaseError } from "../error.js";
 import type { Installation } from "./installation.js";
 import type { Session } from "./session.js";
@@ -220,12 +220,9 @@ export class Log {
     const name = [this.#name(span.timeline, position), this.segment(this.history, position)].find((one) =>
       this.#segments.has(one),
     );
-    if (name === undefined) return { position, isExact: false };
-    const file = await open(
-      this.#files.path("pg_wal", name),
-      constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
-    );
-    const { buffer } = await file.read(Buffer.alloc(20), 0, 20, offset - length).finally(() => file.close());
+    const buffer =
+      name === undefined ? null : await readPart(this.#files.path("pg_wal", name), offset - length, 20);
+    if (buffer === null) return { position, isExact: false };
     // A record's header has its length, transaction, predecessor and type.
     const previous = Number(buffer.readBigUInt64LE(8));
     const isShutdown =
@@ -235,6 +232,14 @@ export class Log {
       previous < position - length;
     if (!isShutdown) return { position, isExact: true };
     return this.beforeShutdowns(offset - length === SEGMENT_HEADER_BYTES ? previous : position - length);
+  }
+
+  /** The position `end`, with a hash of the bytes before it. Null: their segment is gone. */
+  async fingerprint(end: number): Promise<string | null> {
+    const from = Math.max(this.#start(end - 1), end - PAGE_BYTES);
+    const file = this.#files.path("pg_wal", this.segment(this.history, from));
+    const bytes = await readPart(file, from % this.segmentBytes, end - from);
+    return bytes && `${end} ${createHash("sha256").update(bytes).digest("hex").slice(0, 16)}`;
   }
 
   /** Null: some of that log is missing. */

@@ -112,7 +112,8 @@ export class Redis extends Driver implements Database {
     };
   }
 
-  protected override inspect(cancelled: AbortSignal): Promise<DataHistory> {
+  /** Lengths come from the agent's markers, so writes behind its back add nothing, and it needs no fingerprints. */
+  protected inspect(cancelled: AbortSignal): Promise<DataHistory> {
     return scoped(cancelled, (signal) => inspect(this.#server, this.#heartbeat, signal));
   }
 

@@ -44,8 +44,11 @@ export const stepOutcome = message<Omit<StepOutcome, "reached">>({
 const sites = list(site, PANEL_MEMBERS_MAX);
 const followers = list(message<Follower>({ site, position: count }), PANEL_MEMBERS_MAX);
 const elapsed = real(0, Number.MAX_SAFE_INTEGER);
-const branches = list(message<Branch>({ id: text, length: count }), BRANCHES_MAX);
-const history = message<DataHistory>({ branches, isCounted: optional(flag) });
+const branches = list(
+  message<Branch>({ id: text, length: count, fingerprint: optional(text) }),
+  BRANCHES_MAX,
+);
+const history = message<Omit<DataHistory, "isRewritten">>({ branches, isCounted: optional(flag) });
 
 /** Impostors reach the witnesses as faults of the host. */
 const facts = message<Omit<DataFacts, "impostors">>({

@@ -10,8 +10,14 @@ export function reported({ database }: { database: Database }): Promise<readonly
   });
 }
 
-export async function inspected({ database }: { database: Database }): Promise<readonly Branch[]> {
-  const { history, message } = await database.run({ kind: "inspect" }, AbortSignal.timeout(60_000));
+/** Fails unless the verdict on the fingerprints in `expected` is `isRewritten`. */
+export async function inspected(
+  { database }: { database: Database },
+  expected: readonly Branch[] = [],
+  isRewritten = false,
+): Promise<readonly Branch[]> {
+  const { history, message } = await database.run({ kind: "inspect", expected }, AbortSignal.timeout(60_000));
   assert.ok(history, message);
+  assert.equal(history.isRewritten ?? false, isRewritten);
   return history.branches;
 }
