@@ -116,7 +116,7 @@ export class DatabaseJobs {
       case "inspect":
         return this.#start() ?? (yield* until(() => database.isAnswering, "it does not answer"));
       case "promote":
-        return this.#promote(job.holdCommits) ?? (yield* until(isPrimary, "it is not writable"));
+        return this.#promote(job) ?? (yield* until(isPrimary, "it is not writable"));
       case "sync":
         if (!isPrimary()) return "it is not writable";
         database.waitsFor = job.sites;
@@ -154,13 +154,13 @@ export class DatabaseJobs {
     return this.database.state === "stopped" ? NO_DATA : null;
   }
 
-  #promote(holdCommits: boolean): string | null {
+  #promote({ holdCommits, synced = [] }: Extract<DataJob, { kind: "promote" }>): string | null {
     const { database } = this;
     const { agenda, dice } = database.machine;
     if (database.leftMs <= 0) return "this host has no lease";
     if (this.#start() !== null) return NO_DATA;
     if (database.state === "primary" || !database.isAnswering) return null;
-    if (holdCommits) {
+    if (holdCommits || !synced.every((site) => database.waitsFor.includes(site))) {
       database.holdsCommits = true;
       database.waitsFor = [];
     }

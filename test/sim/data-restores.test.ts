@@ -131,7 +131,7 @@ for (const remedy of [RESUME, ACCEPT])
       restore();
       while (scene.at("a").log.length <= length) scene.at("a").checkpoint();
       staysReadOnly(scene);
-      assert.match(reportOf(scene).standing.message, /other writes in place of/);
+      assert.match(reportOf(scene).standing.message, /although its log is long enough/);
       scene.insist(remedy);
       scene.writesAt(remedy === ACCEPT ? "a" : "b");
     },
@@ -153,6 +153,20 @@ scenario("C8: an unanswered reading while the older copy starts leaves the stand
   scene.insist(RESUME);
   scene.settlesAt("b");
 });
+
+scenario(
+  "C6: a complete database with restored settings acknowledges nothing without its synced site",
+  (seed) => {
+    const scene = new DataScene(seed, "none").settlesAt("a");
+    scene.hold();
+    scene.at("a").shutDown();
+    scene.at("a").waitsFor = [];
+    scene.at("b").ailments.add("stalled");
+    scene.at("a").start();
+    scene.writesAt("a");
+    assert.deepEqual(scene.group()?.source?.synced, []);
+  },
+);
 
 scenario("C8: no standby is rebuilt from a restored database that runs without its agent", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");

@@ -27,6 +27,8 @@ export type DataJob =
   | {
       readonly kind: "promote";
       readonly holdCommits: boolean;
+      /** If its settings, which may have been restored, leave out one of these sites, it holds its commits too. */
+      readonly synced?: readonly SiteId[];
       readonly isOrdered?: true;
       readonly abandons?: readonly Branch[];
     }

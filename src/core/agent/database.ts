@@ -438,7 +438,8 @@ export class Database {
   private towardsPromotion(): DataJob | null {
     if (!this.isComplete) return this.check.jobFor(this.known);
     const abandons = this.check.abandons(this.known);
-    return { kind: "promote", holdCommits: !this.isSource, ...(abandons && { abandons }) };
+    const synced = this.synced.required(this.data?.source);
+    return { kind: "promote", holdCommits: !this.isSource, synced, ...(abandons && { abandons }) };
   }
 
   /** The jobs that it needs, the most urgent first. */

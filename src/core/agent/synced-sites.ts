@@ -8,7 +8,7 @@
  *   no earlier one, even of an earlier process, can be applied after that.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
-import type { DataFacts, DataReply, SyncRequest } from "../model/data.js";
+import type { DataFacts, DataReply, DataSource, SyncRequest } from "../model/data.js";
 import type { Followers } from "./followers.js";
 
 export function isSameSites(one: readonly SiteId[], other: readonly SiteId[]): boolean {
@@ -20,6 +20,8 @@ export class SyncedSites {
   private token: number;
   private latest: SyncRequest | null = null;
   private isCommitted = false;
+  /** The sites of the last request. They outlast a reset, because the request may still be applied. */
+  private requested: readonly SiteId[] = [];
   /** By site: the primary's position when commits began to wait for it. */
   private marks = new Map<SiteId, number>();
 
@@ -32,6 +34,11 @@ export class SyncedSites {
   /** What the next report asks for. */
   get request(): SyncRequest | null {
     return this.isCommitted ? null : this.latest;
+  }
+
+  /** The sites that commits must wait for when the source resumes. */
+  required(source: DataSource | undefined): readonly SiteId[] {
+    return [...new Set([...(source?.synced ?? []), ...this.requested])];
   }
 
   /** The database is no longer the running primary. */
@@ -72,6 +79,7 @@ export class SyncedSites {
     this.isCommitted = isCurrent && latest.token === after;
     if (this.isCommitted || (isCurrent && latest.after === after)) return false;
     this.latest = { epoch, after, token: ++this.token, synced };
+    this.requested = synced;
     return true;
   }
 

@@ -89,6 +89,6 @@ function whyBehind(
   if (missing === Number.POSITIVE_INFINITY) return "it is new, or much older than it was";
   if (isCounted === true && missing > 0) return `it lacks up to ${missing} of the transactions that it had`;
   if (missing > lossBytes) return `it lacks ${formatBytes(missing)} of the log that it had`;
-  if (isRewritten === true) return "it has other writes in place of some that it had";
+  if (isRewritten === true) return "it lacks writes that it had, although its log is long enough";
   return shortfall(branches, elsewhere) > 0 ? "another site has writes that it lacks" : null;
 }

@@ -99,8 +99,8 @@ const restoredAndOutgrown: Act = async (scene, { primary, standby }) => {
   await server.start();
   await server.fill(2_000_000);
   await startPointsman(scene, primary);
-  await scene.see("status says that the database has other writes", (report) =>
-    /gone back in time.*other writes/.test(dataAt(report, primary)?.unfit ?? ""),
+  await scene.see("status says that the database has gone back in time", (report) =>
+    /gone back in time.*long enough/.test(dataAt(report, primary)?.unfit ?? ""),
   );
   repair();
   await scene.order({ kind: "resume", group: GROUP, by: "operator" });

@@ -1,5 +1,6 @@
 /** Restored and cloned MySQL and MariaDB servers, and intact ones that must not pass for them. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { shortfall } from "../../../src/core/model/data-history.js";
@@ -65,7 +66,8 @@ paired("a source that comes back older, new or empty falls short", async ({ a, b
   await a.refuses(INSPECT, /empty/);
   await a.install();
   await a.sql("SET GLOBAL read_only = OFF");
-  await a.refuses(INSPECT, /denied/);
+  // MySQL answers for an unknown account with a plugin chosen at random.
+  await a.refuses(INSPECT, /denied|Plugin .* is not loaded/);
   await assert.rejects(a.isWritable());
   await a.restore(backup);
   assert.equal(await a.lacks(expected), 3);
@@ -97,6 +99,46 @@ paired("an older copy that uses its lost GTIDs again is recognised, and kept", a
   await b.lead();
   assert.equal((await a.waitsForConsent(b)).transactions, null);
   assert.equal(await a.rows(), 5);
+});
+
+for (const mishap of ["purges its logs", "was backed up as a replica"])
+  paired(`an older copy's own writes are kept if it ${mishap}`, async ({ a, b }) => {
+    const asReplica = mishap === "purges its logs" ? null : await b.backUp();
+    await a.must({ kind: "stop", graceMs: 1000 });
+    await b.lead();
+    const backup = asReplica ?? (await b.backUp());
+    await b.must(RESUME);
+    await b.insert(4);
+    await a.join(b);
+    await b.restore(backup);
+    await a.lead();
+    await b.start();
+    await b.promote();
+    await b.insert(asReplica === null ? 2 : 6);
+    await b.kill();
+    await b.start();
+    if (asReplica === null) await b.sql(`PURGE BINARY LOGS TO '${(await b.sql("SHOW BINARY LOGS")).at(-1)}'`);
+    assert.equal((await b.waitsForConsent(a)).transactions, null);
+  });
+
+paired("a directory that is older than its binary logs elsewhere is recognised", async ({ a, b }) => {
+  const logs = a.file("../logs");
+  await a.kill();
+  const move = 'install -d -o mysql "$1"; cd "$0"; mv binlog.* "$1"; sed -i "s|^.*/|$1/|" "$1/binlog.index"';
+  execFileSync("sh", ["-ec", move, a.keys.data, logs]);
+  appendFileSync(a.keys.config, `log_bin=${logs}/binlog\n`);
+  const backup = await a.backUp();
+  await a.must(RESUME);
+  assert.match(JSON.stringify(await a.database.check(null)), /is outside `data`/);
+  await a.fill(1_000_000);
+  await b.equals(a);
+  const expected = await a.branches();
+  await a.kill();
+  await inspected(a, expected);
+  await a.restore(backup);
+  assert.equal(shortfall(await inspected(a, expected, true), expected), 0);
+  await b.lead();
+  assert.match(await a.join(b, (await a.waitsForConsent(b)).id), /after a copy$/);
 });
 
 paired("a backup from a source's time as a replica does not count what it skips", async ({ a, b }) => {

@@ -85,6 +85,47 @@ for (const [version, bin] of Object.entries(BINS)) {
     });
   });
 
+  test(
+    `a source holds its commits if its settings leave out a synced site (${version})`,
+    options,
+    async (t) => {
+      const { a, b } = await startSites(t, bin);
+      await a.lead();
+      await b.join(a);
+      for (const sites of [[b.id], []]) {
+        await a.must({ kind: "sync", sites });
+        await whileStopped(a, ":");
+        await a.must({ ...RESUME, synced: [b.id] });
+        assert.match(
+          await a.sql("SHOW synchronous_standby_names"),
+          sites.length > 0 ? /pointsman_b/ : /holds_commits/,
+        );
+      }
+    },
+  );
+
+  test(
+    `a restored copy's own writes are kept, even if the source has dropped that log (${version})`,
+    options,
+    async (t) => {
+      const { a, b } = await startSites(t, bin);
+      await a.lead();
+      await b.join(a);
+      await whileStopped(a, SNAPSHOT);
+      await a.must(RESUME);
+      const segment = await a.sql("SELECT pg_walfile_name(pg_current_wal_insert_lsn())");
+      await a.sql("SELECT pg_switch_wal()");
+      await a.insert(1);
+      await b.join(a);
+      await a.must({ kind: "drain", to: b.id });
+      await b.lead();
+      await asPostgres("rm", "-f", `${b.data}/pg_wal/${segment}`);
+      const write = `echo "CREATE TABLE other ()" | ${bin}/postgres --single -D "$0" postgres`;
+      await whileStopped(a, `${RESTORE}; rm "$0/standby.signal"; ${write}`);
+      assert.match((await a.attempt(rejoinJob(b))).message, /cannot be counted/);
+    },
+  );
+
   test(`an older database falls short (${version})`, options, async (t) => {
     const { a } = await startSites(t, bin);
     await a.lead();

@@ -182,6 +182,19 @@ const CASES: Record<string, (a: Site, b: Site) => Promise<void>> = {
     assert.equal(await b.call("GET n"), "20");
   },
 
+  "what was written to an older primary by hand is kept": async (a, b) => {
+    await a.does(VERIFY);
+    await a.backUp();
+    await a.does(VERIFY);
+    await a.call("INCR n", "WAIT 1 9000");
+    await a.restore();
+    await a.does({ kind: "start" });
+    await a.call("REPLICAOF NO ONE", ...times(30, "INCR m"));
+    await a.does(STOP);
+    await b.does(RESUME);
+    await a.refuses(rejoin(b), /30 transactions/);
+  },
+
   "an empty directory has no history, and can be accepted": async (a, b) => {
     const abandons = await a.marked();
     await a.kill();

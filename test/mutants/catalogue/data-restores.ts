@@ -166,4 +166,11 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "an unanswered reading",
     agent("database", "this.last.onReadOnly(monoMs - ageMs);", ""),
   ),
+  bug(
+    "Z46",
+    "C6: a source resumes with whatever its settings say",
+    "S12 SyncedHasAll",
+    "restored settings",
+    agent("database", "this.synced.required(this.data?.source)", "[]"),
+  ),
 ];

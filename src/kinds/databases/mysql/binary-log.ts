@@ -2,12 +2,13 @@
  * What the files of the binary log show and GTIDs do not. A restored server that somebody makes writable uses its lost
  * transactions' GTIDs again, but in another file, because every start begins a new one.
  */
+import { realpath, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Branch } from "../../../core/model/data-history.js";
 import { readPart } from "../directory.js";
 import { countByOrigin, isWithin } from "./gtids.js";
 import type { Server } from "./server.js";
-import { quote } from "./session.js";
+import { quote, type Session } from "./session.js";
 import { positionOf, type State } from "./state.js";
 
 /** Offsets in a file: its creation time, and the same time again only if a start of the server created it. */
@@ -56,32 +57,82 @@ export async function filesBeyond(server: Server, known: string, signal: AbortSi
   return [];
 }
 
-/** Says by which file the server had logged its own transactions. An offset would not survive crash recovery. */
-export async function fingerprintOf({ logFile, logged }: State, origin: string): Promise<string | null> {
-  const header = await headerOf(logFile).catch(() => null);
-  return header && `${countOf(logged, origin)} ${header.createdAt} ${basename(logFile)}`;
+/** A restored server, or a reset, uses a file's name again, so its creation time is a part of its id. */
+export async function fileId(file: string): Promise<string | null> {
+  const header = await headerOf(file).catch(() => null);
+  return header && `${header.createdAt} ${basename(file)}`;
 }
 
-/** Whether the server lacked the transactions of the branch's fingerprint when it next started. */
+interface Restart {
+  /** What the server had at that start. */
+  readonly gtids: string;
+  /** False: the given file is gone, so that of an earlier start may be gone too. */
+  readonly isFirst: boolean;
+}
+
+/** The server's next start after it wrote the file with that id; null: none is known. */
+async function restartAfter(
+  server: Server,
+  state: State,
+  id: string,
+  signal: AbortSignal,
+): Promise<Restart | null> {
+  const [createdAt, name] = [Number.parseInt(id, 10), id.slice(id.indexOf(" ") + 1)];
+  const hasFile = (await fileId(join(dirname(state.logFile), name))) === id;
+  for (const file of await filesOf(server, state, signal)) {
+    const header = await headerOf(file);
+    if (header === null || !header.isAfterStart) continue;
+    // The clock may have been set back, so it decides only where the numbers cannot.
+    const isLater = positionOf(file) > positionOf(name) || (!hasFile && header.createdAt > createdAt);
+    const gtids = isLater ? await gtidsBefore(server, file, signal) : null;
+    if (gtids !== null) return { gtids, isFirst: hasFile };
+  }
+  return null;
+}
+
+/** Whether a snapshot of the data directory would leave out the binary log, and with it the GTIDs. */
+export async function isLogElsewhere(server: Server, { logFile }: State): Promise<boolean> {
+  if (logFile === "") return false;
+  const [logs, data] = await Promise.all([realpath(dirname(logFile)), realpath(server.path())]);
+  if (logs === data) return false;
+  return !logs.startsWith(`${data}/`) || (await stat(logs)).dev !== (await stat(data)).dev;
+}
+
+/** How much redo log InnoDB has made durable. */
+async function redoBytes(session: Session, signal?: AbortSignal): Promise<number> {
+  const [[row] = []] = await session.run(
+    "SHOW GLOBAL STATUS WHERE Variable_name IN ('Innodb_lsn_flushed', 'Innodb_redo_log_flushed_to_disk_lsn')",
+    signal,
+  );
+  return Number(row?.["Value"] ?? 0);
+}
+
+/** Says by which file the server had logged its own transactions. An offset would not survive crash recovery. */
+export async function fingerprintOf(
+  server: Server,
+  session: Session,
+  state: State,
+  origin: string,
+): Promise<string | null> {
+  const file = await fileId(state.logFile);
+  if (file === null) return null;
+  const redo = (await isLogElsewhere(server, state)) ? await redoBytes(session) : 0;
+  return `${countOf(state.logged, origin)} ${redo} ${file}`;
+}
+
+/** Whether the server's tables lack transactions of the branch's fingerprint, whatever its GTIDs say. */
 export async function isRewritten(
   server: Server,
   state: State,
   { id, fingerprint = "" }: Branch,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const [, count, createdAt, name] = /^(\d+) (\d+) (.+)/.exec(fingerprint) ?? [];
-  if (name === undefined) return false;
-  const hasFile = (await headerOf(join(dirname(state.logFile), name)))?.createdAt === Number(createdAt);
-  for (const file of await filesOf(server, state, signal)) {
-    const header = await headerOf(file);
-    if (header === null || !header.isAfterStart) continue;
-    // A copy from before that file uses its number again. Only then is the clock trusted.
-    const isLater = positionOf(file) > positionOf(name) || (!hasFile && header.createdAt > Number(createdAt));
-    if (!isLater) continue;
-    const earlier = await gtidsBefore(server, file, signal);
-    if (earlier !== null) return countOf(earlier, id) < Number(count);
-  }
-  return false;
+  const [, count, redo, file] = /^(\d+) (\d+) (.+)/.exec(fingerprint) ?? [];
+  if (file === undefined) return false;
+  const logged = countOf(state.logged, id);
+  if (logged >= Number(count) && (await redoBytes(server.sql, signal)) < Number(redo)) return true;
+  const restart = await restartAfter(server, state, file, signal);
+  return restart !== null && countOf(restart.gtids, id) < Math.min(logged, Number(count));
 }
 
 /**
@@ -95,14 +146,14 @@ export async function hasReusedGtids(
   signal: AbortSignal,
 ): Promise<boolean | null> {
   const { executed, logged, origin } = state;
-  const { source, openedIn } = await server.mark();
-  if (source !== undefined) return isWithin(executed, source.executed, source.origin) ? false : null;
-  if (openedIn === undefined || positionOf(state.logFile) <= positionOf(openedIn)) return null;
-  for (const file of await filesOf(server, state, signal)) {
-    if (positionOf(file) <= positionOf(openedIn) || !(await headerOf(file))?.isAfterStart) continue;
-    const earlier = await gtidsBefore(server, file, signal);
-    if (earlier !== null)
-      return countOf(earlier, origin) < Math.min(countOf(logged, origin), countOf(known, origin));
+  const { source, openedIn, isRewritten } = await server.mark();
+  if (isRewritten) return true;
+  const shared = Math.min(countOf(logged, origin), countOf(known, origin));
+  if (source !== undefined) {
+    if (isWithin(executed, source.executed, source.origin)) return false;
+    return countOf(source.executed, origin) < shared ? true : null;
   }
-  return null;
+  const restart = openedIn ? await restartAfter(server, state, openedIn, signal) : null;
+  if (restart !== null && countOf(restart.gtids, origin) < shared) return true;
+  return restart?.isFirst ? false : null;
 }

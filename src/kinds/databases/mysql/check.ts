@@ -3,6 +3,7 @@ import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
+import { isLogElsewhere } from "./binary-log.js";
 import { missingGrants, requireCopyable, requireSpace } from "./proof.js";
 import { requireOneChannel } from "./replica.js";
 import { isOn, type Server } from "./server.js";
@@ -91,6 +92,11 @@ export async function check(server: Server, reportsDown: boolean): Promise<HostF
       const bytes = await requireCopyable(server, site, remote, signal);
       if (hasDatabase) await requireSpace(server, bytes, signal);
     };
+    // Many installations are set up so, and nothing is wrong until a restore, so `status` does not repeat this.
+    if (reportsDown && ours !== null && (await isLogElsewhere(server, ours)))
+      add(
+        `${ours.logFile} is outside \`data\`, so a restore of \`data\` alone leaves GTIDs for rows that are gone: always restore both, or set \`log_bin = binlog\``,
+      );
     const isLinked = (site: SiteId): boolean =>
       ours?.upstream
         ? ours.upstream.site === site && ours.upstream.isReceiving

@@ -7,7 +7,7 @@ import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { poll } from "../poll.js";
 import { run } from "../programs.js";
-import { isRewritten } from "./binary-log.js";
+import { fileId, isRewritten } from "./binary-log.js";
 import { isWithin } from "./gtids.js";
 import { beforeTestWrite, historyOf } from "./history.js";
 import { applyAll, requireOneChannel, stopReplica } from "./replica.js";
@@ -37,9 +37,14 @@ export async function inspect(
   // A backup from its time as a replica must not go on replicating: it would skip its own later transactions.
   const isReplica = state.upstream !== null && !state.isWritable;
   const applied = isReplica ? await applyAll(server, signal) : state;
-  const history = historyOf({ ...applied, upstream: null }, await server.mark());
-  for (const branch of expected)
-    if (await isRewritten(server, applied, branch, signal)) return { ...history, isRewritten: true };
+  const mark = await server.mark();
+  const history = historyOf({ ...applied, upstream: null }, mark);
+  // An accepted restore leaves no fingerprint to compare with.
+  for (const branch of expected.filter(({ fingerprint }) => fingerprint !== undefined))
+    if (mark.isRewritten || (await isRewritten(server, applied, branch, signal))) {
+      await server.setMark({ ...mark, isRewritten: true });
+      return { ...history, isRewritten: true };
+    }
   return history;
 }
 
@@ -75,8 +80,9 @@ export async function promote(
   return holdCommits ? `${server.dialect.name} has applied all that it received` : open(server, signal);
 }
 
-async function markPrimary(server: Server, openedIn: string): Promise<void> {
-  const { source, position: _, ...lasting } = await server.mark();
+async function markPrimary(server: Server, logFile: string): Promise<void> {
+  const { source, position: _, isRewritten: _accepted, ...lasting } = await server.mark();
+  const openedIn = await fileId(logFile);
   await server.setMark({ ...lasting, role: "primary", openedIn, ...(source && { predecessor: source }) });
 }
 

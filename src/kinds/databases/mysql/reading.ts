@@ -76,7 +76,10 @@ export class Reader {
         role: "primary",
         timeline: server.place.site,
         position,
-        history: withFingerprint(history, await fingerprintOf(state, mark.restore?.serverId ?? state.origin)),
+        history: withFingerprint(
+          history,
+          await fingerprintOf(server, this.#session, state, mark.restore?.serverId ?? state.origin),
+        ),
         activity,
         followers,
         holdsCommits: !isWritable,

@@ -95,7 +95,8 @@ export class Rejoining {
     }
     await stopReplica(server, true, signal);
     // An older copy has nothing of its own, but as a replica it would skip the transactions that it has forgotten.
-    if (hasReused === false && executed !== "" && isWithin(executed, known)) return this.#copy();
+    const isOlderCopy = hasReused === false && executed !== "" && isWithin(executed, known);
+    if (isOlderCopy && !(await this.#kept.last())?.isWaiting) return this.#copy();
     const files = isRelated ? await filesBeyond(server, known, signal) : [];
     return files.length === 0
       ? this.#replace(executed)

@@ -43,8 +43,10 @@ export interface Mark {
   readonly position?: number;
   /** The `source` that it had before it became the primary. */
   readonly predecessor?: Mark["source"];
-  /** The binary log that it was writing when the agent last let it take writes. */
-  readonly openedIn?: string;
+  /** The id of the binary log that it was writing when the agent last let it take writes. */
+  readonly openedIn?: string | null;
+  /** Its GTIDs have been found not to describe its tables. Further starts or a purge could hide that again. */
+  readonly isRewritten?: true;
   /** The number of transactions before the last test write, and the activity until then. */
   readonly testWrite?: { readonly after: number; readonly activity: string };
   /** The accepted restore for which its origin was renewed. MariaDB cannot store a `server_id` itself. */

@@ -90,7 +90,10 @@ export async function compare(server: Server, source: Source, signal: AbortSigna
   if (replayed > fork && end <= fork) return uncounted;
   const isSame = await log.matches(session, theirs, Math.min(end, fork));
   const isSameNumber = log.timeline === source.timeline;
-  if (isSame === false || (isSame === null && isSameNumber && differs < 0 && (await server.wasPrimary()))) {
+  // A primary with less of its own timeline than the source has was restored, and may have been written to since.
+  const isSuspect = async (): Promise<boolean> =>
+    (await server.wasPrimary()) && ((isSameNumber && differs < 0) || (await log.endOfRecovery()) < fork);
+  if (isSame === false || (isSame === null && (await isSuspect()))) {
     // The histories are wrong about the fork, and pg_rewind would believe them.
     for (const { begin } of shared.slice(1).reverse())
       if (await log.matches(session, theirs, begin)) return since(begin, "copy");

@@ -12,6 +12,7 @@ import {
   DETACHED,
   HOLD,
   IS_DURABLE,
+  isSetToWaitFor,
   type Settings,
   slotOf,
   standbyNames,
@@ -98,15 +99,12 @@ async function prepareFork(
   });
 }
 
-export async function promote(
-  server: Server,
-  { holdCommits, abandons }: Promote,
-  signal: AbortSignal,
-): Promise<string> {
+export async function promote(server: Server, job: Promote, signal: AbortSignal): Promise<string> {
   await server.requireDatabase();
   const { sql } = server;
+  const holdCommits = job.holdCommits || !(await isSetToWaitFor(server, job.synced ?? []));
   const settings = { ...DETACHED, ...(holdCommits ? { synchronous_standby_names: HOLD } : {}) };
-  const abandoned = await lastTimeline(server, abandons);
+  const abandoned = await lastTimeline(server, job.abandons);
   if (abandoned > 0) await prepareFork(server, abandoned, settings, signal);
   // A former primary that was started read-only may never accept connections.
   else if (

@@ -22,6 +22,13 @@ export function standbyNames(sites: readonly SiteId[]): string {
   return sites.length === 0 ? "" : `FIRST ${sites.length} (${sites.map(slotOf).sort().join(", ")})`;
 }
 
+/** Whether the stored setting makes commits wait for each of `sites`. */
+export async function isSetToWaitFor(files: Installation, sites: readonly SiteId[]): Promise<boolean> {
+  const lines = (await files.text(SETTINGS_FILE))?.match(/^synchronous_standby_names\b.*/gm);
+  const names = lines?.at(-1)?.split(/\W+/) ?? [];
+  return sites.every((site) => names.includes(slotOf(site)));
+}
+
 /** Quotes a value for a configuration file or a connection string. */
 export function quoted(value: string): string {
   return `'${value.replaceAll(/['\\]/g, "\\$&")}'`;

@@ -8,7 +8,8 @@ import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { bytesOf, logFiles, tailAfter } from "./aof.js";
 import type { Heartbeat } from "./heartbeat.js";
-import { branchOff, historyOf, isEmpty, type Marker, markCommand, readMarker } from "./marker.js";
+import { branchOff, historyOf, isEmpty, markCommand, readMarker } from "./marker.js";
+import { hasOwnWrites } from "./own-writes.js";
 import { NOWHERE, PROMOTED, STANDBY, writeSeal } from "./seal.js";
 import { replicaUser, type Server } from "./server.js";
 import { covers, INFO, isFull, isRefused, parseInfo, type Session } from "./session.js";
@@ -97,29 +98,6 @@ export async function promote(
   );
   heartbeat.begin(marker, 0, parseInfo(answers.at(-1)));
   return `${product.name} is writable`;
-}
-
-/** Whether it may have been promoted by hand since another site's marker. Only its log shows that after a restart. */
-export async function hasOwnWrites(server: Server, session: Session, last: Marker): Promise<boolean> {
-  const [{ timeline }, { logfile, loglevel = "" }] = await Promise.all([
-    session.info(),
-    session.settings("log*"),
-  ]);
-  if (last.site === server.place.site || last.timeline === timeline) return false;
-  if (!logfile || !/debug|verbose|notice/.test(loglevel)) return true;
-  const [promoted, synced] = [
-    "MODE enabled|:M .*Ready to accept",
-    "sync: Finished with success|Successful partial resync",
-  ];
-  // A log without such a line proves something only if it goes back to the marker.
-  const script = `test -f "$1"; test -r "$1"; tac "$1" "$1.1" 2>/dev/null | grep -aEm 1 "$2" ||
-    [ "$(cat "$1.1" "$1" 2>/dev/null | grep -aEom 1 '[0-9]+ [A-Za-z]{3} [0-9]{4} [0-9:.]+' | date -f - +%s%3N)" -lt "$3" ]`;
-  return server
-    .shell("reading the log", script, [logfile, `${promoted}|${synced}`, `${last.wallMs ?? 0}`])
-    .then(
-      (line) => new RegExp(promoted).test(line),
-      () => true,
-    );
 }
 
 export async function endHold(session: Session): Promise<string> {

@@ -12,7 +12,8 @@ import { poll } from "../poll.js";
 import { bytesOf, commandsOf, logFiles, type Tail, tailAfter } from "./aof.js";
 import { obstacles } from "./full-sync.js";
 import { commonPoint, isEmpty, type Marker, type Point, readMarker } from "./marker.js";
-import { endHold, hasOwnWrites } from "./primary.js";
+import { hasOwnWrites, wasPromotedAgain } from "./own-writes.js";
+import { endHold } from "./primary.js";
 import { NOWHERE } from "./seal.js";
 import { replicaUser, type Server } from "./server.js";
 import { covers, type Info, type Session } from "./session.js";
@@ -141,8 +142,12 @@ export class Rejoining {
     if (point === null) return null;
     const [branch, beat] = point;
     if (branch === ours.branch && beat >= ours.beat) {
-      if (await hasOwnWrites(this.#server, session, ours)) point = [branch, ours.beat, 0];
-      else if (beat > ours.beat) return NOTHING;
+      const isOlder = beat > ours.beat;
+      const isWrittenTo =
+        (await hasOwnWrites(this.#server, session, ours)) ||
+        (isOlder && (await wasPromotedAgain(this.#server, session, ours)));
+      if (isWrittenTo) point = [branch, ours.beat, 0];
+      else if (isOlder) return NOTHING;
     }
     const files = await logFiles(session, this.#server.path());
     const after = (start: Point): Promise<Tail | null> =>
