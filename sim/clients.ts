@@ -25,6 +25,7 @@ export interface ClientRequest {
     | "force failover"
     | "primary off"
     | "despite checks"
+    | "planned despite checks"
     | "discard"
     | "accept restore"
     | "approve"
@@ -249,6 +250,8 @@ function requestOf(
       return { kind: "switchover", group, to: siteId(to), by, reason: "", primaryOff: true, ...named };
     case "despite checks":
       return { ...FORCED, kind: "switchover", group, to: siteId(to), by, reason: "", ...named };
+    case "planned despite checks":
+      return { kind: "switchover", group, to: siteId(to), by, reason: "", despiteChecks: true, ...named };
     case "accept restore":
       return { kind: "rejoin", group, site: siteId(to), acceptRestore: true, by, ...named };
     case "discard":

@@ -84,7 +84,11 @@ export function operate(scene: Scene): void {
   }
   // The request that ends this fault may have been lost.
   for (const { site } of stateOf(scene)?.maintenance ?? []) ask("end maintenance", "", site);
-  const source = stateOf(scene)?.groups[GROUP]?.source;
+  const { source, ticket } = stateOf(scene)?.groups[GROUP] ?? {};
+  // A first primary that was forced on an empty site is undone as its hold says: by a move to another.
+  const holder = hosts.databases(GROUP).find(({ site }) => site === ticket?.site);
+  if (source === undefined && holder?.log.length === 0)
+    ask("planned despite checks", GROUP, hosts.databases(GROUP).find(({ log }) => log.length > 0)?.site);
   for (const database of hosts.databases(GROUP)) {
     if (database.diverged?.isWaiting === true) ask("discard", GROUP, database.site);
     if (database.site === source?.site && !database.mayAcknowledge)

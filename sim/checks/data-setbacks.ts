@@ -8,6 +8,11 @@ import { WRITE_BYTES, type Write } from "../hosts/database.js";
 /** The age of a reading when its report is sent. Unit: ms. */
 const READ_MS = 500;
 
+export function isRecorded({ timeline, number, begin }: Write, recorded: Reached | undefined): boolean {
+  const branch = recorded?.branches.find(({ id }) => id === timeline);
+  return (branch?.length ?? 0) > (number - begin) * WRITE_BYTES;
+}
+
 export class SetbackWindow {
   #term = 0;
   #termSinceMs = 0;
@@ -31,10 +36,8 @@ export class SetbackWindow {
 
   /** The size of those lost writes that are outside the window. */
   bytesOutside(lost: readonly Write[], recorded: Reached | undefined): number {
-    const isRecorded = ({ timeline, number, begin }: Write): boolean =>
-      recorded?.branches.some(
-        ({ id, length }) => id === timeline && length > (number - begin) * WRITE_BYTES,
-      ) === true;
-    return WRITE_BYTES * lost.filter((write) => write.atMs < this.#heardToMs || isRecorded(write)).length;
+    return (
+      WRITE_BYTES * lost.filter((write) => write.atMs < this.#heardToMs || isRecorded(write, recorded)).length
+    );
   }
 }

@@ -14,7 +14,7 @@ import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 import { type Excuses, NO_EXCUSES } from "./conditions.js";
-import { SetbackWindow } from "./data-setbacks.js";
+import { isRecorded, SetbackWindow } from "./data-setbacks.js";
 
 /** A primary may write unseen for a lease and this long: its stop, and the slack of a reading. Unit: ms. */
 const UNSEEN_MS = 2000;
@@ -178,10 +178,13 @@ class DataCheck {
     if (plan?.acceptsLoss === true) this.#forced.add(plan.to);
     const database = this.#databases.find(({ site }) => site === source?.site);
     if (plan !== null && database !== undefined && database.site !== before) {
-      const lost = this.#acknowledged.filter((write) => !database.has(write));
+      // A restore after the promotion is no loss of the plan's. `#checkResumed` judges it by the record.
+      const isKept = (write: Write): boolean =>
+        database.has(write) || (database.isRestored && isRecorded(write, group.reached));
+      const lost = this.#acknowledged.filter((write) => !isKept(write));
       // A copy that speaks for its original confirms the drain without the original's last writes.
       if (lost.length > 0 && !this.#excuses.isCopyMistaken) this.#checkLoss(plan, before, lost);
-      this.#acknowledged = this.#acknowledged.filter((write) => database.has(write));
+      this.#acknowledged = this.#acknowledged.filter(isKept);
       this.#forced.clear();
     } else if (database !== undefined && source?.epoch !== epoch && group.reached?.abandons !== undefined)
       this.#acknowledged = this.#acknowledged.filter((write) => database.has(write));

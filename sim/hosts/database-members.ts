@@ -89,6 +89,8 @@ export class MemberJobs extends DatabaseJobs {
     const { log, isHalfBuilt, upstream, startsWritable } = leader.database;
     if (this.#leaderlessMs < ELECTION_MS || isAsleep() || isDrained || leader.isBusy) return;
     if (log.length === 0 || isHalfBuilt || startsWritable) return;
+    // A real member has a log of its own, which the leader's restore does not touch.
+    if (leader.database.isRestored) return;
     const permit = upstream === null && this.database.leftMs > 0 ? this.#permit : null;
     if (permit === null && (leader.#hasAgent() || !this.#hasAgent())) return;
     Object.assign(this.database, {

@@ -60,8 +60,9 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   ],
   [
     /`pointsman resume ?(\S*)`|[Tt]hen resume|and resume/g,
-    (operator, [, named], group) => void operator.ask({ kind: "resume", group: named || group, by: BY.by }),
+    (operator, [, named], group) => resume(operator, named || group),
   ],
+  [/Restore what one of them lacks/g, (operator, _, group) => startDatabases(operator, group)],
   [
     /`pointsman approve (\S+?)[ `]/g,
     (operator, [, group = ""]) => void operator.ask({ kind: "approve", group, to: null, ...BY }),
@@ -94,11 +95,27 @@ export function statusOf(operator: Operator): StatusReport | null {
 export function followRemedies(operator: Operator, report: GroupReport, only: RegExp = /./): void {
   // The command line adds this to a proposal.
   const approval = report.group.proposal === null ? [] : [`\`pointsman approve ${report.group.id}\``];
-  const text = [...wordsOf(report), ...approval].join("\n");
+  follow(operator, report.group.id, [...wordsOf(report), ...approval].join("\n"), only);
+}
+
+function follow(operator: Operator, group: string, text: string, only: RegExp): void {
   for (const [pattern, remedy] of REMEDIES) {
     const found = new Map([...text.matchAll(pattern)].map((one) => [one.slice(1).join(), one]));
-    for (const one of found.values()) if (only.test(one[0])) remedy(operator, one, report.group.id);
+    for (const one of found.values()) if (only.test(one[0])) remedy(operator, one, group);
   }
+}
+
+/** The refusal may say that another site has the newer data. */
+function resume(operator: Operator, group: string): void {
+  const answer = operator.ask({ kind: "resume", group, by: BY.by });
+  if (answer?.kind === "refused")
+    follow(operator, group, answer.message, /--despite-checks|--accept-restore/);
+}
+
+/** During a hold, no agent starts a server that has crashed. */
+function startDatabases({ scene, state }: Operator, group: string): void {
+  if (state?.groups[group]?.mode !== "hold") return;
+  for (const host of scene.hosts.all) if (host.isRunning) host.databases.get(group)?.database.start();
 }
 
 /** The refusal may name a further flag. */

@@ -137,15 +137,14 @@ for (const remedy of [RESUME, ACCEPT])
     },
   );
 
-scenario("C8: an unanswered reading while the older copy starts leaves the standby fit", (seed) => {
+scenario("C8: an unanswered reading of the older copy leaves the standby fit", (seed) => {
   const scene = new DataScene(seed, LOSS).settlesAt("a");
   scene.world.outside.whileStopped = () => null;
   scene.hold();
   const restore = snapshot(scene, "a");
   scene.world.run(300);
-  scene.at("a").shutDown();
-  scene.world.run(6000);
   restore();
+  scene.world.run(6000);
   scene.at("a").ailments.add("unreadable");
   scene.world.run(400);
   scene.at("a").ailments.delete("unreadable");
@@ -167,6 +166,51 @@ scenario(
     assert.deepEqual(scene.group()?.source?.synced, []);
   },
 );
+
+scenario("C8: a new source is recognised as restored, even if no reading of it was ever heard", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  const restore = snapshot(scene, "b", true);
+  scene.world.run(2000);
+  scene.host("a-1").powerOff();
+  scene.until("b is promoted", () => scene.at("b").state === "primary");
+  while (scene.group()?.source?.site !== "b") scene.world.run(1);
+  restore();
+  scene.world.run(8000);
+  assert.notEqual(scene.at("b").state, "primary");
+});
+
+scenario("C9: a standby that is restored once it has the ticket gives it back", (seed) => {
+  const scene = new DataScene(seed, "none").settlesAt("a");
+  const restore = snapshot(scene, "b", true);
+  scene.world.run(2000);
+  scene.jobs("b").faults.set("promote", "fails");
+  scene.host("a-1").powerOff();
+  scene.until("b has the ticket", () => scene.group()?.ticket.site === "b");
+  restore();
+  scene.jobs("b").faults.clear();
+  scene.until("the failover fails", () => scene.group()?.plan?.status === "failed");
+  const epoch = scene.group()?.lastEpoch;
+  scene.insist(RESUME);
+  scene.world.run(2000);
+  assert.equal(scene.group()?.lastEpoch, epoch);
+  scene.at("b").upstream = null;
+  scene.host("a-1").start();
+  scene.settlesAt("a");
+});
+
+scenario("C8: a restarted server that does not answer leaves its standby fit, but only briefly", (seed) => {
+  const scene = new DataScene(seed, LOSS).settlesAt("a");
+  scene.world.outside.whileStopped = () => null;
+  scene.hold();
+  scene.at("a").shutDown();
+  scene.world.run(3000);
+  scene.at("a").ailments.add("unreadable");
+  scene.at("a").start();
+  scene.world.run(1800);
+  assert.equal(reportOf(scene).data?.sites[1]?.unfit, null);
+  scene.world.run(3000);
+  assert.match(reportOf(scene).data?.sites[1]?.unfit ?? "", /could not read its position/);
+});
 
 scenario("C8: no standby is rebuilt from a restored database that runs without its agent", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");

@@ -87,6 +87,8 @@ export class Database {
   private needsStop: boolean;
   /** A `promote` job has succeeded, and it has not been seen read-only since, or has remained a spare. */
   private isPromoted = false;
+  /** Its last answer since it was seen stopped; null once it is promoted, or has been silent for long. */
+  private restartingAtMonoMs: number | null = null;
   /** Another server leads this site. */
   private isSpare = false;
   /** The last epoch during which it was a spare. */
@@ -127,6 +129,11 @@ export class Database {
     return this.data?.source?.site === this.self.site;
   }
 
+  /** A server starts read-only, so one that does not answer yet is not taken for the primary. */
+  private get mayBeWriting(): boolean {
+    return this.facts !== UNREAD && mayBeWritable(this.facts) && this.restartingAtMonoMs === null;
+  }
+
   get isFenced(): boolean {
     return !this.needsStop;
   }
@@ -136,9 +143,7 @@ export class Database {
     const { facts } = this;
     if (this.data?.source === undefined) return false;
     if (facts.role === "primary" && !this.isComplete) return true;
-    const isWritable = this.isSpare
-      ? this.isPromoted
-      : facts !== UNREAD && mayBeWritable(facts) && facts.holdsCommits !== true;
+    const isWritable = this.isSpare ? this.isPromoted : this.mayBeWriting && facts.holdsCommits !== true;
     return !isWritable || !this.isSource || this.jobs.running?.kind === "stop";
   }
 
@@ -234,6 +239,9 @@ export class Database {
     if (before?.source?.epoch !== after?.source?.epoch) {
       this.check.reset();
       this.jobs.forget("inspect");
+      // Accepting a restore is the operator's word that the server may start.
+      if (this.stopped !== null && after?.expected?.abandons !== undefined && this.isSource)
+        this.stopped.isByOthers = false;
     }
     this.reply = reply;
     this.hear(after?.reading, monoMs);
@@ -255,8 +263,12 @@ export class Database {
       this.context.isReportDue = true;
     const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.self.site);
     this.confirmations.onRead(facts, confirmed?.position ?? 0);
+    this.noteRestart(role, monoMs);
     if (role === "unknown") return;
-    const isByOthers = before !== UNREAD && this.jobs.running === undefined;
+    // A site's leader gives up by itself if its promotion takes long, as while the witnesses wait for a standby.
+    const hasGivenUp =
+      member === "leader" && this.isSource && this.followers === null && this.check.behind === undefined;
+    const isByOthers = before !== UNREAD && this.jobs.running === undefined && !hasGivenUp;
     const isRunning = role === "primary" || role === "standby";
     this.stopped = isRunning ? null : (this.stopped ?? { atMonoMs: monoMs, isByOthers });
     if (isRunning) this.jobs.forget("start");
@@ -288,6 +300,13 @@ export class Database {
     );
   }
 
+  private noteRestart(role: DataFacts["role"], monoMs: number): void {
+    const isRestarting = role === "stopped" || monoMs - (this.restartingAtMonoMs ?? PAST) < PATIENCE_MS;
+    if (!isRestarting || role === "primary" || this.jobs.running?.kind === "promote")
+      this.restartingAtMonoMs = null;
+    else if (role !== "unknown") this.restartingAtMonoMs = monoMs;
+  }
+
   private endPrimary(): void {
     // A plan that is still waiting for the promotion needs another one.
     if (this.step?.key.step === "promote" && this.step.outcome?.kind === "done") this.step = null;
@@ -302,6 +321,8 @@ export class Database {
     if (job === undefined) return;
     this.onRead(facts, monoMs);
     const outcome = this.check.judge(job, checkedOutcome(job, reported, facts), this.known);
+    // The operator may now be putting the newer files back.
+    if (this.check.behind !== undefined && this.stopped !== null) this.stopped.isByOthers = true;
     const { isCancelled } = this.jobs;
     this.jobs.end(job, outcome, monoMs);
     if (this.step?.key.step === job.kind) this.step.outcome ??= outcome;
@@ -380,8 +401,7 @@ export class Database {
     // The host must not stop a database in the middle of its rebuild.
     const mayPromote = (isOrdered || this.mayResume) && this.jobs.running?.kind !== "rejoin";
     if (this.needsStop || mayPromote) this.setDeadline(leaseEndMonoMs);
-    if (this.isSource && !this.isSpare && facts !== UNREAD && mayBeWritable(facts))
-      this.last.onUnread(monoMs);
+    if (this.isSource && !this.isSpare && this.mayBeWriting) this.last.onUnread(monoMs);
     if (data === undefined || followers === null || !this.isPromoted || facts.role !== "primary") return;
     if (this.synced.update(held, data, facts, followers)) this.context.isReportDue = true;
   }

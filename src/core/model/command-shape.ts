@@ -165,7 +165,14 @@ const command = union<Command>(
     },
     agent_host: { agent: name, host: text, copies: list(text) },
     retire: { group: text, epoch: count, configVersion: count, agents: list(text) },
-    synced: { group: text, epoch: count, after: count, token: count, synced: list(text) },
+    synced: {
+      group: text,
+      epoch: count,
+      after: count,
+      token: count,
+      synced: list(text),
+      branches: since(13, optional(branches)),
+    },
     reached: {
       group: text,
       epoch: count,

@@ -184,7 +184,8 @@ export interface RejoinRequest {
 }
 
 export type DataCommand =
-  | ({ readonly kind: "synced"; readonly group: string } & SyncRequest)
+  /** `branches`: those of a new source, which may be lost and restored before its first reading is heard. */
+  | ({ readonly kind: "synced"; readonly group: string; readonly branches?: readonly Branch[] } & SyncRequest)
   /** Here and below, `epoch` is that of the `DataSource`. */
   | ({ readonly kind: "reached"; readonly group: string; readonly epoch: Epoch } & Omit<
       Reached,

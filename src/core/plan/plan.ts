@@ -32,6 +32,7 @@
  * compare epochs, or for read-only steps. Takeovers may exceed `retry.limit` by one attempt per witness, so even a step
  * that kills its leader ends. An operator's hold stops neither a running plan nor its rollback.
  */
+
 import { assert } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
 import type { PlanPreview } from "../model/admin.js";
@@ -52,6 +53,7 @@ import type {
   Ticket,
 } from "../model/state.js";
 import { lacksMeans, mayPass } from "../model/step.js";
+import { isPlanned } from "../model/together.js";
 import { isAgentsOnly, nobodyDrains, outcomeWithAgents, overdue } from "./agent-steps.js";
 import { failureOf, isForeignChange } from "./failure.js";
 import { giveUp } from "./give-up.js";
@@ -183,7 +185,8 @@ function grantAction(input: PlanInput, plan: Plan): PlanAction {
   const { loss, excess = null } = input.judgeLoss?.() ?? {};
   if (excess === null) return { kind: "grant", epoch: plan.epoch, site: plan.to, ...(loss && { loss }) };
   const reason = `called off [target_unfit]: site ${plan.to} is not fit to take over (${excess})`;
-  return { kind: "close", status: "failed", reason, hold: null };
+  const goesBack = isPlanned(plan) && plan.from !== null && plan.leavesDownSite !== true;
+  return { kind: "close", status: goesBack ? "rolled_back" : "failed", reason, hold: null };
 }
 
 /**

@@ -1,5 +1,8 @@
 /** Policy for a group that moves alone: follow the primary's verdict, and recover from a failed switch. */
 import type { SiteId } from "../base/ids.js";
+import { targetKey } from "../model/config.js";
+import { DATA_TARGET, isSourceInDoubt } from "../model/data.js";
+import { forceCommand } from "../model/data-text.js";
 import { isLastPlanFailed } from "../model/group.js";
 import { failoverHoldDownLeftMs, mayBeRecovering } from "./after-planned-move.js";
 import type { Wanted } from "./approval.js";
@@ -90,11 +93,32 @@ function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
   return switchTo(input, "failover", site, [down, ...passed, `site ${site} is up and stable`].join("; "));
 }
 
+/** The ticket's site is normally tried again, but not if its database became unfit before it could take over. */
+function backToSource(input: PolicyInput, failed: string): Wanted | null {
+  const { group, state } = input;
+  const [holder, { source, plan }] = [state.ticket.site, state];
+  if (holder === null || source === undefined || source.site === holder) return null;
+  if (plan?.acceptsLoss === true || isSourceInDoubt(state) || state.failedSites.includes(holder)) return null;
+  const key = targetKey(group.id, holder, DATA_TARGET);
+  const data = verdictOn(input, holder).targets.find(({ target }) => target.includes(key));
+  if (data?.verdict !== "down") return null;
+  const unfit = `${failed}, and site ${holder} is not fit to take over (${data.answer ?? DATA_TARGET})`;
+  const others = otherSites(input, holder).filter((site) => site !== source.site);
+  const { site, passed } = firstCandidate(input, [source.site, ...others]);
+  if (site !== null) return switchTo(input, "failover", site, `${unfit}; site ${site} is up and stable`);
+  // An asynchronous standby also counts as unfit once it has been promoted, and may still be the best choice.
+  if (!source.synced.includes(holder)) return null;
+  const remedy = `bring ${source.site} back, or accept the loss of data with ${forceCommand(group.id, holder)}`;
+  return stay(input, "no_candidate", [unfit, ...passed, remedy].join("; "));
+}
+
 /** The last plan failed permanently and left the ticket where it was: continue with the best candidate. */
 function settle(input: PolicyInput): Wanted {
   const { plan, ticket } = input.state;
   if (isAllDown(input)) return allDown(input);
   const failed = `the ${plan?.kind ?? "switch"} to ${plan?.to ?? "?"} (epoch ${plan?.epoch ?? input.state.lastEpoch}) failed`;
+  const back = backToSource(input, failed);
+  if (back !== null) return back;
   const isBroken = ticket.site !== null && whyUnrepaired(input, ticket.site) !== null;
   const holder = ticket.status === "held" && !isBroken ? ticket.site : null;
   if (holder !== null && !input.state.failedSites.includes(holder)) {

@@ -33,7 +33,7 @@ export function changeData(state: State, stamp: Stamp, command: DataCommand): Ch
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config?.data === undefined) return refused(`group ${command.group} has no data`);
-  if (command.kind === "synced") return synced(state, group, command);
+  if (command.kind === "synced") return synced(state, stamp, group, command);
   if (command.kind === "reached") return reached(state, stamp, group, command);
   if (command.kind === "accept_restore") return acceptRestore(state, stamp, group, command);
   const { site, discard, by, detail } = command;
@@ -45,7 +45,7 @@ export function changeData(state: State, stamp: Stamp, command: DataCommand): Ch
   return withGroup(state, { ...group, rejoins: [...others, request] }, noteOn(group, message));
 }
 
-function synced(state: State, group: GroupState, request: SyncRequest): Change {
+function synced(state: State, stamp: Stamp, group: GroupState, request: Of<"synced">): Change {
   const { site } = group.ticket;
   const refusal = syncRefusal(group, request);
   if (refusal !== null || site === null) return refused(refusal ?? "no site holds the ticket");
@@ -56,8 +56,11 @@ function synced(state: State, group: GroupState, request: SyncRequest): Change {
     synced: request.synced,
     token: request.token,
   };
-  if (before === undefined)
-    return withGroup(state, { ...withoutSource(withSourceReplaced(state, group)), source });
+  if (before === undefined) {
+    const { branches } = request;
+    const record = branches && { reached: { branches, activity: "", followers: [], atMs: stamp.nowMs } };
+    return withGroup(state, { ...withoutSource(withSourceReplaced(state, group)), source, ...record });
+  }
   const sites = source.synced.join(", ");
   const message = `commits of ${group.id} at ${site} ${sites === "" ? "no longer wait for any other site" : `wait for ${sites}`}`;
   return withGroup(

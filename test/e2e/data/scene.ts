@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { parseDocument } from "yaml";
 import { siteId } from "../../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, GroupReport } from "../../../src/core/model/admin.js";
+import { isSafeToRetry } from "../../../src/core/model/code.js";
 import type { SiteData } from "../../../src/core/model/data.js";
 import { LEASE_DEFAULTS } from "../../../src/core/model/lease.js";
 import type { AuditRecord } from "../../../src/core/model/state.js";
@@ -129,7 +130,10 @@ export class DataScene {
 
   /** Quicker than the command. The request must be accepted. */
   async order(request: AdminRequest): Promise<void> {
-    const answer = await this.on.ask("c", request);
+    const answer = await until("the leader takes the request", async () => {
+      const one = await this.on.ask("c", request);
+      return !(one.kind === "refused" && isSafeToRetry(one.code)) && one;
+    });
     assert.equal(answer.kind, "accepted", JSON.stringify(answer));
   }
 

@@ -60,6 +60,7 @@ for (const [version, bin] of Object.entries(BINS)) {
         seen.push(...((await a.database.read()).history?.branches ?? []));
         await whileStopped(a, ":");
         seen.push(...(await reported(b)));
+        assert.equal((await b.database.read()).problem, undefined);
         const stopped = await inspected(a, seen);
         assert.equal(shortfall(stopped, seen), 0);
         await a.must(START);
@@ -123,6 +124,30 @@ for (const [version, bin] of Object.entries(BINS)) {
       const write = `echo "CREATE TABLE other ()" | ${bin}/postgres --single -D "$0" postgres`;
       await whileStopped(a, `${RESTORE}; rm "$0/standby.signal"; ${write}`);
       assert.match((await a.attempt(rejoinJob(b))).message, /cannot be counted/);
+    },
+  );
+
+  test(
+    `a standby whose log a restored server has overwritten is unfit, and kept (${version})`,
+    options,
+    async (t) => {
+      const { a, b } = await startSites(t, bin);
+      await a.lead();
+      await b.join(a);
+      await whileStopped(a, SNAPSHOT);
+      await a.must(RESUME);
+      await a.insert(20);
+      await b.join(a);
+      await a.must({ kind: "drain", to: b.id });
+      const abandons = await reported(b);
+      // As Patroni's crash recovery does.
+      const recover = `${bin}/postgres --single -D "$0" -c archive_mode=on -c archive_command=false postgres </dev/null`;
+      await whileStopped(a, `${RESTORE}; rm "$0/standby.signal"; ${recover}`);
+      await a.must({ ...RESUME, abandons });
+      await until("it is unfit", async () => (await b.database.read()).problem?.includes("overwritten"), {
+        timeoutMs: 30_000,
+      });
+      assert.match((await b.attempt(rejoinJob(a))).message, /cannot be counted/);
     },
   );
 

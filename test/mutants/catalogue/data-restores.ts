@@ -1,5 +1,5 @@
 /** Family Z, continued: restored databases and impostors (docs/internals/protocol.md, C8 and C9). */
-import { agent, type Edit, health, type Mutant, model, stateMachine, witness } from "../mutant.js";
+import { agent, type Edit, health, type Mutant, model, policy, stateMachine, witness } from "../mutant.js";
 
 const BACK = "S12 NeverGoesBack";
 const CONFIRMED = "S12 ConfirmedIsThere";
@@ -76,7 +76,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: an accepted restore covers every later one",
     BACK,
     "covers no older",
-    stateMachine("apply-data", 'reached: { branches, activity: ""', 'reached: { branches: [], activity: ""'),
+    stateMachine("apply-data", "stamp.nowMs, abandons }", "stamp.nowMs, abandons, branches: [] }"),
   ),
   bug(
     "Z34",
@@ -172,5 +172,26 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "S12 SyncedHasAll",
     "restored settings",
     agent("database", "this.synced.required(this.data?.source)", "[]"),
+  ),
+  bug(
+    "Z47",
+    "C8: a new source begins without a record",
+    BACK,
+    "no reading of it",
+    witness("sync-requests", ", ...record", ""),
+  ),
+  bug(
+    "Z48",
+    "C9: a restored standby that has the ticket is tried for ever",
+    RECOVERS,
+    "gives it back",
+    policy("failover", "back !== null", "false"),
+  ),
+  bug(
+    "Z49",
+    "C8: a restarted server that does not answer passes for the primary",
+    BACK,
+    "only briefly",
+    agent("database", " && this.restartingAtMonoMs === null", ""),
   ),
 ];

@@ -20,6 +20,7 @@ import { findScript } from "./daemon.js";
 import { type PatroniConfig, readPatroniFile } from "./file.js";
 import { Member } from "./member.js";
 import { drain, promote, release, setHold, stop } from "./primary.js";
+import { Reconnects } from "./reconnects.js";
 import { rejoin } from "./rejoin.js";
 import { Survey } from "./survey.js";
 
@@ -31,6 +32,7 @@ export class Patroni extends Driver implements Database {
   readonly #streams: Streams;
   readonly #reader: Reader;
   readonly #survey: Survey;
+  readonly #reconnects: Reconnects;
   #isFirstReading = true;
   /** The site whose log a rejoin has compared with ours. Patroni's own test can miss a difference. */
   #joined: SiteId | undefined;
@@ -43,6 +45,7 @@ export class Patroni extends Driver implements Database {
     this.#streams = new Streams(this.#member, (site) => this.#member.membersAt(site));
     this.#reader = new Reader(this.#member, this.#streams);
     this.#survey = new Survey(this.#member);
+    this.#reconnects = new Reconnects(this.#member);
   }
 
   get writablePaths(): readonly string[] {
@@ -57,9 +60,11 @@ export class Patroni extends Driver implements Database {
       this.#isFirstReading && withDeadline(asked, 500, null),
     ]);
     this.#isFirstReading = false;
-    if (facts.role === "primary") return { ...facts, member: "leader" };
     const answer = survey.view.value;
     const view = answer instanceof Error ? null : answer;
+    if (facts.role === "primary" || facts.role === "standby")
+      this.#reconnects.onRead(view?.isStandby === true && view.lock === "ours" && following === undefined);
+    if (facts.role === "primary") return { ...facts, member: "leader" };
     const problem = answer instanceof Error ? answer.message : view?.isPaused && PAUSED;
     const told = { ...(problem && { problem }), ...facts };
     if (view?.isStandby && !survey.hasWritablePeer) {
@@ -89,7 +94,12 @@ export class Patroni extends Driver implements Database {
     return this.#member.staysReadOnly();
   }
 
-  protected async carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
+  protected carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
+    const change = (): Promise<string> => this.#change(job, signal, report);
+    return job.kind === "stop" ? change() : this.#reconnects.whileUnchanged(change);
+  }
+
+  async #change(job: Change, signal: AbortSignal, report: Report): Promise<string> {
     const [member, survey] = [this.#member, this.#survey];
     const why = job.kind === "stop" ? null : await whyUnusable(member, this.#config);
     if (why !== null) throw new DatabaseError(why, "database_setup", false);

@@ -87,13 +87,16 @@ export async function compare(server: Server, source: Source, signal: AbortSigna
 
   const fork = await findFork();
   // It has applied records that a later stream has overwritten.
-  if (replayed > fork && end <= fork) return uncounted;
+  if ((replayed > fork && end <= fork) || (await log.isOverwritten(replayed))) return uncounted;
   const isSame = await log.matches(session, theirs, Math.min(end, fork));
   const isSameNumber = log.timeline === source.timeline;
   // A primary with less of its own timeline than the source has was restored, and may have been written to since.
   const isSuspect = async (): Promise<boolean> =>
     (await server.wasPrimary()) && ((isSameNumber && differs < 0) || (await log.endOfRecovery()) < fork);
   if (isSame === false || (isSame === null && (await isSuspect()))) {
+    // An older copy may differ only by what its restarts have added.
+    const { position } = await log.beforeShutdowns(await log.endOfRecovery());
+    if (position <= fork && (await log.matches(session, theirs, position))) return { way: "copy" };
     // The histories are wrong about the fork, and pg_rewind would believe them.
     for (const { begin } of shared.slice(1).reverse())
       if (await log.matches(session, theirs, begin)) return since(begin, "copy");

@@ -1,6 +1,7 @@
 /** Reads the server's role and positions, on a connection of its own. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
+import { withDeadline } from "../../../io/deadline.js";
 import { silent } from "../driver.js";
 import { FLUSHED_WHOLE, HistoryMeter, IS_IDLE, TIMELINE } from "./history.js";
 import { isRunning, readPidFile } from "./processes.js";
@@ -8,6 +9,7 @@ import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { HOLD, IS_DURABLE, slotOf, standbyNames } from "./settings.js";
 import { RECEIVED, STREAMS, type Stream, type Streams } from "./streams.js";
+import { Log } from "./wal.js";
 
 export { RECEIVED, TIMELINE };
 
@@ -74,6 +76,10 @@ SELECT json_build_object('timeline', ${TIMELINE},
 /** A standby that has paused by itself shuts down when it is resumed. */
 const PAUSED =
   "replay is paused: if its log asks for a higher setting, such as max_connections, raise that and restart; otherwise run SELECT pg_wal_replay_resume()";
+const OVERWRITTEN =
+  "a restored server has overwritten the end of its log, so a restart or a promotion would lose its last writes: dump what you need while it runs";
+/** A later reading has the result of a longer scan. */
+const SCAN_MS = 300;
 /** The speed of replay until it has been measured. Unit: bytes per ms. */
 const ASSUMED_SPEED = 32_000;
 
@@ -84,6 +90,7 @@ export class Reader {
   /** The reading since which replay has been behind. */
   #behind: (Standby & { readonly atMs: number }) | null = null;
   #meter: HistoryMeter | null = null;
+  #scan: { readonly position: number; readonly isOverwritten: Promise<boolean> } | null = null;
 
   constructor(server: Server, streams: Streams) {
     this.#streams = streams;
@@ -124,6 +131,7 @@ export class Reader {
       ...(await meter.read(row.replayed)),
       applyMs: Math.round(Math.min(this.#applyMs(row), 86_400_000)),
       ...(following === undefined ? {} : { following }),
+      ...(following === undefined && (await this.#isOverwritten(row)) && { problem: OVERWRITTEN }),
       ...(row.paused ? { problem: PAUSED } : {}),
     };
   }
@@ -142,6 +150,22 @@ export class Reader {
       holdsCommits: names === HOLD || (ownsStandbyNames && names !== "" && !(isOurs && durable) && !served),
       retainedBytes: retained,
     };
+  }
+
+  /** Only log that has arrived and cannot be replayed is suspect. Usually it is the first part of a record. */
+  async #isOverwritten({ idle, position, replayed }: Standby): Promise<boolean> {
+    if (position === replayed) this.#scan = null;
+    else if (idle && this.#scan?.position !== position) {
+      const scan = Log.open(this.#server, AbortSignal.timeout(60_000)).then((log) =>
+        log.isOverwritten(replayed),
+      );
+      // A scan that fails is repeated.
+      scan.catch(() => {
+        this.#scan = null;
+      });
+      this.#scan = { position, isOverwritten: scan };
+    }
+    return this.#scan !== null && withDeadline(this.#scan.isOverwritten, SCAN_MS, false);
   }
 
   #applyMs(row: Standby): number {

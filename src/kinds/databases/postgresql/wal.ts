@@ -196,6 +196,20 @@ export class Log {
       throw new DatabaseError(
         `the log since the last checkpoint cannot be read in ${this.#files.path("pg_wal")}`,
       );
+    return this.#positionAfter(last);
+  }
+
+  /**
+   * Whether the last record that a standby has replayed is gone from its log. A standby that reconnects fetches its
+   * current segment again, even from a restored server that has other records there.
+   */
+  async isOverwritten(replayed: number): Promise<boolean> {
+    const span = this.history.findLast(({ begin }) => begin < replayed);
+    const last = span && (await this.#scan({ ...span, end: replayed }, this.#start(replayed - 1)));
+    return last != null && this.#positionAfter(last) !== replayed;
+  }
+
+  #positionAfter(last: Scan): number {
     let end = aligned(last.end);
     for (let page = last.begin - (last.begin % PAGE_BYTES) + PAGE_BYTES; page < end; page += PAGE_BYTES)
       end += page === this.#start(page) ? SEGMENT_HEADER_BYTES : PAGE_HEADER_BYTES;
