@@ -266,8 +266,8 @@ export class Database {
     this.noteRestart(role, monoMs);
     if (role === "unknown") return;
     // A site's leader gives up by itself if its promotion takes long, as while the witnesses wait for a standby.
-    const hasGivenUp =
-      member === "leader" && this.isSource && this.followers === null && this.check.behind === undefined;
+    const isUnjudged = this.followers === null && this.check.behind === undefined;
+    const hasGivenUp = member === "leader" && (this.reply === null || this.isSource) && isUnjudged;
     const isByOthers = before !== UNREAD && this.jobs.running === undefined && !hasGivenUp;
     const isRunning = role === "primary" || role === "standby";
     this.stopped = isRunning ? null : (this.stopped ?? { atMonoMs: monoMs, isByOthers });

@@ -89,6 +89,8 @@ paired("an older copy that uses its lost GTIDs again is recognised, and kept", a
   await b.equals(a);
   const expected = await a.branches();
   await b.sql("STOP REPLICA");
+  // Binary logs are dated in whole seconds.
+  await sleep(1000);
   await a.restore(backup);
   await a.start();
   await a.sql("SET GLOBAL read_only = OFF");
