@@ -15,11 +15,11 @@ export const connect: Connect = async (host) => {
   ).unref();
   const connection = await mysql.createConnection({ stream, user: "app" });
   connection.on("error", () => {});
-  const [[row]] = await connection.query<mysql.RowDataPacket[]>("SELECT @@server_id id");
+  const [[row]] = await connection.query<mysql.RowDataPacket[]>("SELECT @@report_host site");
   const write = (id: number): Promise<boolean> =>
     connection.query(`INSERT INTO shop.numbers VALUES (${id})`).then(
       () => true,
       (error: NodeJS.ErrnoException) => (error.code?.startsWith("ER_") ? false : Promise.reject(error)),
     );
-  return { site: row?.["id"] === 1 ? "a" : "b", write, close: () => void stream.destroy() };
+  return { site: row?.["site"], write, close: () => void stream.destroy() };
 };

@@ -19,7 +19,7 @@ class Mysql extends Instance implements Server {
 
   constructor(kind: ProductName, place: ServerPlace) {
     const { host, site, bin, addresses } = place;
-    const options = `server_id=${site === "a" ? 1 : 2} bind_address=0.0.0.0`;
+    const options = `server_id=${site === "a" ? 1 : 2} report_host=${site} bind_address=0.0.0.0`;
     super({ kind, bin, home: HOME, outside: host.outside(HOME), options, run: (words) => host.run(words) });
     this.place = place;
     this.program = basename(PRODUCTS[kind].server);

@@ -209,7 +209,11 @@ export function accepted(standbyIs: "well" | "away"): Act {
       async (report) =>
         (dataAt(report, standby)?.facts?.diverged?.isWaiting || (await servers[standby].has(id))) && report,
     );
-    assertSetAside(scene, standby, abandoned, dataAt(report, standby)?.facts?.diverged);
+    const { diverged, problem } = dataAt(report, standby)?.facts ?? {};
+    // Patroni reconnects a booting standby before its agent can object. The rows are then only in the running server.
+    if (scene.kind.name === "patroni" && standbyIs === "away" && problem?.includes("overwritten"))
+      assert.deepEqual([diverged?.isWaiting, diverged?.transactions], [true, null]);
+    else assertSetAside(scene, standby, abandoned, diverged);
     const gone = await missingAt(scene, standby);
     assert.ok(!abandoned.some((ack) => gone.includes(ack)), "the standby has lost rows without consent");
     assert.equal(await servers[standby].has(id), false, "the standby has mixed both histories");

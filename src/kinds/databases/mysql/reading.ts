@@ -165,9 +165,16 @@ export class Reader {
     const startsWritable = !(await server.startsReadOnly());
     if (!(await server.isRunning()))
       return { ...silent("stopped", `${server.dialect.name} is not running`), startsWritable };
-    // Nobody listens on the socket of a crashed server while its successor recovers.
-    const isReadOnly = !startsWritable && (role === "replica" || codeOf(error) === "ECONNREFUSED");
+    const isReadOnly = !startsWritable && (role === "replica" || (await this.#isClosed(error)));
     return silent(isReadOnly ? "stopped" : "unknown", error.message);
+  }
+
+  /** Nobody listens during crash recovery or a shutdown. A missing socket alone may just have been deleted. */
+  async #isClosed(error: Error): Promise<boolean> {
+    if (codeOf(error) !== "ENOENT") return codeOf(error) === "ECONNREFUSED";
+    const server = this.#server;
+    const answer = await server.remote(server.place.site, (own) => own.run("DO 0")).catch(codeOf);
+    return answer === "ECONNREFUSED";
   }
 }
 

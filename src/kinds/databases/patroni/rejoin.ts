@@ -11,7 +11,7 @@ import type { Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
-import { compare, type Source } from "../postgresql/compare.js";
+import { compare, type Source, type Verdict } from "../postgresql/compare.js";
 import { removeOldData } from "../postgresql/old-data.js";
 import { createSlots } from "../postgresql/primary.js";
 import { followsSql, RECEIVED } from "../postgresql/reading.js";
@@ -49,8 +49,13 @@ export async function rejoin(
     await poll(isIdle, signal);
 
     let how = "";
-    if (dynamic.standby_cluster && (await canFollow(member, source, signal))) {
-      const kept = new Kept(member.place);
+    const kept = new Kept(member.place);
+    const { way, surplus } =
+      (dynamic.standby_cluster && (await compareRunning(member, source, signal))) ?? {};
+    // Writes that its log no longer shows may be only in its memory, so it keeps running until an operator decides.
+    if (surplus?.transactions === null && surplus.fork === 0)
+      await kept.requireConsent({ id: surplus.id, transactions: null, keptIn: member.config.data }, job);
+    if (way === "follow") {
       if ((await kept.last())?.isWaiting) await kept.record(null);
       await createSlots(session, [member.place.site], signal);
     } else {
@@ -118,15 +123,13 @@ async function bootstrap(member: Member, signal: AbortSignal, report: Report): P
   return JSON.parse(json);
 }
 
-async function canFollow(member: Member, source: Source, signal: AbortSignal): Promise<boolean> {
-  if (!(await member.daemon.isRunning()) || (await member.daemon.asking()) !== null) return false;
+/** Null: it must be taken from Patroni first. */
+async function compareRunning(member: Member, source: Source, signal: AbortSignal): Promise<Verdict | null> {
+  if (!(await member.daemon.isRunning()) || (await member.daemon.asking()) !== null) return null;
   await member.startReadOnly(signal).catch(() => {});
-  return (
-    (await member.role(signal)) === "standby" &&
-    !(await member.isPromoting()) &&
-    (await staleHistory(member, source)).length === 0 &&
-    (await compare(member, source, signal)).way === "follow"
-  );
+  const isStandby = (await member.role(signal)) === "standby" && !(await member.isPromoting());
+  if (!isStandby || (await staleHistory(member, source)).length > 0) return null;
+  return compare(member, source, signal);
 }
 
 /** In a standby cluster, Patroni rewinds the members that it still runs. So the one with most log counts first. */

@@ -1,5 +1,6 @@
 /** Decides how this server can become a standby of the source, and what only it has. It changes nothing. */
 import { createHash } from "node:crypto";
+import { Kept } from "../kept.js";
 import { RECEIVED } from "./reading.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
@@ -77,6 +78,8 @@ export async function compare(server: Server, source: Source, signal: AbortSigna
   });
   const uncounted: Verdict = { way: "copy", surplus: surplus(0, null) };
   if (last === undefined || end === null) return uncounted;
+  // Only a running server shows that its log was overwritten, so that finding must outlast a stop.
+  if ((await new Kept(server.place).last())?.id === uncounted.surplus?.id) return uncounted;
   const since = async (fork: number, way: Verdict["way"]): Promise<Verdict> => {
     const transactions = end <= fork ? 0 : await log.commitsBetween(fork, end);
     return {
@@ -98,6 +101,10 @@ export async function compare(server: Server, source: Source, signal: AbortSigna
     const { position } = await log.beforeShutdowns(await log.endOfRecovery());
     if (position <= fork && (await log.matches(session, theirs, position))) return { way: "copy" };
     // The histories are wrong about the fork, and pg_rewind would believe them.
+    // A restored source begins its new timeline only after the records of its own crash recovery.
+    const isAfterRestore = !isSameNumber && differs < 0 && !(await server.wasPrimary());
+    const actual = isAfterRestore ? await log.firstDifference(session, theirs, Math.min(end, fork)) : null;
+    if (actual !== null) return since(actual, "copy");
     for (const { begin } of shared.slice(1).reverse())
       if (await log.matches(session, theirs, begin)) return since(begin, "copy");
     return uncounted;

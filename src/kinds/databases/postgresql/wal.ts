@@ -30,6 +30,8 @@ interface Scan {
 export const PAGE_BYTES = 8192;
 const PAGE_HEADER_BYTES = 24;
 const SEGMENT_HEADER_BYTES = 40;
+/** Two different records may have this much in common, before their checksums. */
+const COMMON_HEADER_BYTES = 16;
 const CHECKPOINT_BYTES = 114;
 
 function aligned(bytes: number): number {
@@ -269,6 +271,25 @@ export class Log {
       commits += found.commits;
     }
     return commits;
+  }
+
+  /** Where the first record begins that differs from the other server's, before `end`. Null: that log is gone. */
+  async firstDifference(other: Session, history: readonly Span[], end: number): Promise<number | null> {
+    const start = this.#start(end - 1);
+    let [same, different] = [Math.min(start + PAGE_BYTES, end), end];
+    const beginsAlike = await this.matches(other, history, same);
+    if (beginsAlike === null) return null;
+    if (!beginsAlike) {
+      if (!(await this.matches(other, history, start))) return this.firstDifference(other, history, start);
+      [same, different] = [start, same];
+    }
+    while (different - same > 8) {
+      const middle = aligned((same + different) / 2 - 4);
+      const isSame = await this.matches(other, history, middle);
+      if (isSame === null) return null;
+      [same, different] = isSame ? [middle, different] : [same, middle];
+    }
+    return same - COMMON_HEADER_BYTES;
   }
 
   /** Whether both servers have the same bytes in the segment that leads up to `end`. Null: one of them lacks it. */
