@@ -18,8 +18,8 @@ export interface Branch {
   /** How much of the branch this server has. */
   readonly length: number;
   /**
-   * Identifies a primary's last write, in its driver's own format. An older copy that somebody starts writable continues
-   * the same branch, and may pass its former length with other writes.
+   * Identifies a primary's last write, in its driver's own format. An older copy that somebody starts writable
+   * continues the same branch, and may pass its former length with other writes.
    */
   readonly fingerprint?: string;
 }
