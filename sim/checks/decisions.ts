@@ -7,6 +7,7 @@ import { siteId } from "../../src/core/base/ids.js";
 import type { Command, Envelope } from "../../src/core/model/command.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
 import type { GroupConfig } from "../../src/core/model/config.js";
+import { DATA_TARGET } from "../../src/core/model/data.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../../src/core/model/lease.js";
 import { movesOf } from "../../src/core/model/move.js";
 import type { GroupState, State } from "../../src/core/model/state.js";
@@ -118,7 +119,11 @@ function objection(state: State, command: Decide, atMs: number): string | null {
       was.plan?.status === "failed" &&
       states.some(({ ticket }) => ticket.status === "held" && ticket.site === to);
     const isLeft = to !== from && !joins && !states.some(({ failedSites }) => failedSites.includes(from));
-    return isLeft && !isDown ? `${from} has the ticket and is not on record as down` : null;
+    // A site that never became the source has acknowledged nothing, so its unfit database is reason enough.
+    const isUnfit =
+      (was.source?.site ?? from) !== from &&
+      targetSinceMs(state, `${group.id}/${from}/${DATA_TARGET}`, "down") < Infinity;
+    return isLeft && !isDown && !isUnfit ? `${from} has the ticket and is not on record as down` : null;
   }
   if (plan === "failover") {
     if (!isDown) return `${from} is not on record as down`;
