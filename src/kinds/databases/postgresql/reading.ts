@@ -1,7 +1,6 @@
 /** Reads the server's role and positions, on a connection of its own. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
-import { withDeadline } from "../../../io/deadline.js";
 import { silent } from "../driver.js";
 import { FLUSHED_WHOLE, HistoryMeter, IS_IDLE, TIMELINE } from "./history.js";
 import { isRunning, readPidFile } from "./processes.js";
@@ -78,8 +77,6 @@ const PAUSED =
   "replay is paused: if its log asks for a higher setting, such as max_connections, raise that and restart; otherwise run SELECT pg_wal_replay_resume()";
 const OVERWRITTEN =
   "a restored server has overwritten the end of its log, so a restart or a promotion would lose its last writes: dump what you need while it runs";
-/** A later reading has the result of a longer scan. */
-const SCAN_MS = 300;
 /** The speed of replay until it has been measured. Unit: bytes per ms. */
 const ASSUMED_SPEED = 32_000;
 
@@ -165,7 +162,7 @@ export class Reader {
       });
       this.#scan = { position, isOverwritten: scan };
     }
-    return this.#scan !== null && withDeadline(this.#scan.isOverwritten, SCAN_MS, false);
+    return this.#scan?.isOverwritten ?? false;
   }
 
   #applyMs(row: Standby): number {
