@@ -15,7 +15,7 @@ const NAME = "n".repeat(63);
 const EXERCISE = "x".repeat(16 * 1024);
 /** A client that abandons its request does so within this time. Unit: ms. */
 const PATIENCE_MS = 500;
-/** As in core/witness/pending-requests.ts. */
+/** As in core/witness/requests/pending-requests.ts. */
 const WAITING_MAX = 1024;
 /** Waits until a quorum has confirmed the leader. */
 const READ = { kind: "status", linearizable: true } as const;

@@ -12,7 +12,7 @@ import { leads, type Process, type World } from "../world.js";
 const NAME = "S8 Bounds";
 /** Evidence quotes an answer up to four times, each with some added text; audit records name who and what. */
 const TEXT_MAX = 2000;
-/** As `WAITING_MAX` in core/witness/pending-requests.ts. */
+/** As `WAITING_MAX` in core/witness/requests/pending-requests.ts. */
 const WAITING_MAX = 1024;
 
 export function watchBounds(world: World): void {
@@ -79,7 +79,7 @@ function checkObserved({ id, witness, seen }: Process, { command }: Envelope): v
       command.preflights?.some((one) => !isSamePreflight(one, record.preflights?.[one.group])) === true ||
       command.observations.some(({ target, opinion, evidence }) => {
         const old = record.observations[target];
-        // A failing check may have a new reason (core/witness/new-reasons.ts); its other evidence stays.
+        // A failing check may have a new reason (core/witness/views/new-reasons.ts); its other evidence stays.
         if (
           opinion === "down" &&
           old?.evidence.count === evidence.count &&

@@ -23,7 +23,7 @@ const NAME = "S8 Cost";
 const IDLE_EVALUATIONS_MAX = 60;
 /** One each for a change, the regular interval, a new leader, and a peer that is missing a part. */
 const SENDS_PER_TICK_MAX = 4;
-/** As in core/witness/view-exchange.ts. */
+/** As in core/witness/views/view-exchange.ts. */
 const SMALL_VIEW = 64;
 const PART_FACTOR = 4;
 

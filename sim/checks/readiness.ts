@@ -16,7 +16,7 @@ import { agentsAt } from "../../src/core/model/lease.js";
 import type { Readiness } from "../../src/core/model/readiness.js";
 import type { State } from "../../src/core/model/state.js";
 import { policyInputOf } from "../../src/core/witness/policy-input.js";
-import { readinessOf } from "../../src/core/witness/readiness.js";
+import { readinessOf } from "../../src/core/witness/status/readiness.js";
 import { FIRST_GROUPS } from "../document.js";
 import type { FaultPlayer } from "../fault-player.js";
 import type { Hosts } from "../hosts/hosts.js";

@@ -1,5 +1,5 @@
 /**
- * Runs one `pointsman` command line; verb-table.ts has the verbs.
+ * Runs one `pointsman` command line; command-table.ts has the verbs.
  *
  * Verbs throw `CliError` to exit with a code from exit-codes.ts; anything else that is thrown is a bug and exits with
  * 70. With `--json`, stdout is always JSON: a failure prints `{"error":{"code":…,"message":…}}` there, and the
@@ -10,8 +10,8 @@ import { AdminError } from "../client/error.js";
 import { TlsFileError } from "../io/tls/credentials.js";
 import { checkResult } from "../text/summary.js";
 import type { Cli } from "../text/terminal.js";
+import { loadVerbs, programWith } from "./command-table.js";
 import { CliError, cliErrorOf, EXIT } from "./exit-codes.js";
-import { loadVerbs, programWith } from "./verb-table.js";
 
 /** Runs one command line, and returns the exit code. */
 export async function run(cli: Cli, argv: readonly string[]): Promise<number> {

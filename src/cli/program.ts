@@ -1,7 +1,7 @@
 /** The whole command line, to inspect without running it: tests compare it with the manual and the last release. */
 import type { Command } from "commander";
 import type { Cli } from "../text/terminal.js";
-import { loadVerbs, programWith } from "./verb-table.js";
+import { loadVerbs, programWith } from "./command-table.js";
 
 const verbs = await loadVerbs();
 

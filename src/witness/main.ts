@@ -47,13 +47,13 @@ import { logEvent } from "./event-log.js";
 import { announceFailures } from "./failure-announcer.js";
 import { Tallies } from "./metrics/server.js";
 import { Notifications } from "./notifications.js";
+import { refuseForwarded, switchoverPreflightOf } from "./preflight/switchover.js";
 import { logProxies } from "./proxy-notice.js";
 import { reconcileRoutes } from "./route-reconciler.js";
 import { Runtime } from "./runtime.js";
 import { type Served, startServers } from "./servers.js";
 import { createActuator } from "./steps/actuator.js";
 import { openStorage } from "./storage/storage.js";
-import { refuseForwarded, switchoverPreflightOf } from "./switchover-preflight.js";
 import { tuneEngineForProbes } from "./v8-settings.js";
 import { WitnessWorld } from "./world.js";
 

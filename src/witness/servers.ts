@@ -20,8 +20,8 @@ import { startAdminServer } from "./admin/server.js";
 import { startMetricsServer } from "./metrics/server.js";
 import { type DnsServer, startDnsServer } from "./name-server/server.js";
 import { ZoneView } from "./name-server/zone-data.js";
+import { answerAfterPreflight, type SwitchoverPreflight } from "./preflight/switchover.js";
 import type { Runtime } from "./runtime.js";
-import { answerAfterPreflight, type SwitchoverPreflight } from "./switchover-preflight.js";
 import type { Drivers } from "./world.js";
 
 /** The servers' dependencies. */

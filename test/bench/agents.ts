@@ -6,8 +6,8 @@
 import { execFileSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import type { SceneOptions } from "../e2e/tickets/scene.js";
-import { clockMs } from "../e2e/tickets/watched.js";
+import type { SceneOptions } from "../e2e/harness/tickets/scene.js";
+import { clockMs } from "../e2e/harness/tickets/watched.js";
 import { THIS } from "../upgrade/packages.js";
 import { installReleased, RELEASES } from "../upgrade/released.js";
 import { type Contestant, keepLogs } from "./failover/contestant.js";

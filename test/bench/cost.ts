@@ -19,10 +19,10 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
-import { type Cluster, type ClusterOptions, withCluster } from "../e2e/cluster.js";
-import { WITNESSES } from "../e2e/document.js";
-import { builtIn, LOOPBACK } from "../e2e/machine.js";
-import { UNIT_ENVIRONMENT } from "../e2e/unit-environment.js";
+import { type Cluster, type ClusterOptions, withCluster } from "../e2e/harness/cluster.js";
+import { WITNESSES } from "../e2e/harness/document.js";
+import { builtIn, LOOPBACK } from "../e2e/harness/machine.js";
+import { UNIT_ENVIRONMENT } from "../e2e/harness/unit-environment.js";
 import { cpuSeconds, median, memoryMb } from "./load.js";
 import { connectTo, exerciseSend, type Send, write } from "./send.js";
 

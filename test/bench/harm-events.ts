@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Deployment, PLACE, PLACES, type Place } from "../e2e/tickets/deployment.js";
-import { clockMs } from "../e2e/tickets/watched.js";
+import { type Deployment, PLACE, PLACES, type Place } from "../e2e/harness/tickets/deployment.js";
+import { clockMs } from "../e2e/harness/tickets/watched.js";
 import type { FrozenDisk } from "../support/frozen-disk.js";
 import { bursts } from "./lossy-lines.js";
 

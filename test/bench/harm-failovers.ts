@@ -4,8 +4,13 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Deployment, type DeploymentOptions, PLACE, withDeployment } from "../e2e/tickets/deployment.js";
-import { clockMs } from "../e2e/tickets/watched.js";
+import {
+  type Deployment,
+  type DeploymentOptions,
+  PLACE,
+  withDeployment,
+} from "../e2e/harness/tickets/deployment.js";
+import { clockMs } from "../e2e/harness/tickets/watched.js";
 
 export interface Fault {
   /** The longest median that is allowed, from that of the other build. Unit: ms. */

@@ -7,8 +7,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { TicketsScene } from "../e2e/tickets/scene.js";
-import { clockMs } from "../e2e/tickets/watched.js";
+import { TicketsScene } from "../e2e/harness/tickets/scene.js";
+import { clockMs } from "../e2e/harness/tickets/watched.js";
 import type { NetLab } from "../support/netns.js";
 import { keepLogs } from "./failover/contestant.js";
 import { raisePriority } from "./priority.js";

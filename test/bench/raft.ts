@@ -21,10 +21,10 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
-import { Cluster } from "../e2e/cluster.js";
-import { WITNESSES } from "../e2e/document.js";
-import { LOOPBACK, type Machine } from "../e2e/machine.js";
-import { UNIT_ENVIRONMENT } from "../e2e/unit-environment.js";
+import { Cluster } from "../e2e/harness/cluster.js";
+import { WITNESSES } from "../e2e/harness/document.js";
+import { LOOPBACK, type Machine } from "../e2e/harness/machine.js";
+import { UNIT_ENVIRONMENT } from "../e2e/harness/unit-environment.js";
 import { Etcd, etcdVersion, missingEtcd } from "./etcd.js";
 import { Clients, cpuSeconds, median, memoryMb, percentile } from "./load.js";
 

@@ -17,7 +17,7 @@ import { after, before, describe, test } from "node:test";
 import { parse } from "yaml";
 import { ADVICE_CODES } from "../../src/schema/advice-codes.js";
 import { accept } from "../config/fixture.js";
-import { Host } from "../e2e/tickets/host.js";
+import { Host } from "../e2e/harness/tickets/host.js";
 import { selfSigned } from "../support/https-server.js";
 import {
   digShort,

@@ -4,12 +4,12 @@ import { cpSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { until } from "../support/until.js";
-import { withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import { WITNESSES } from "./document.js";
-import { LOOPBACK } from "./machine.js";
-import { skipTickets, TicketsScene } from "./tickets/scene.js";
-import { TEST_OPTIONS } from "./tickets/timings.js";
+import { withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { WITNESSES } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
+import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 
 const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
 

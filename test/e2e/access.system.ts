@@ -4,10 +4,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { until } from "../support/until.js";
-import { withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import { WITNESSES } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { WITNESSES } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
 

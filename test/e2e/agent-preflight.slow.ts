@@ -17,10 +17,10 @@ import type { GroupReport, StatusReport } from "../../src/core/model/admin.js";
 import { skipWithoutNetns } from "../support/netns.js";
 import { Segment } from "../support/segment.js";
 import { until } from "../support/until.js";
-import { type Cluster, COMMAND, withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import type { Section } from "./document.js";
-import type { Machine } from "./machine.js";
+import { type Cluster, COMMAND, withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import type { Section } from "./harness/document.js";
+import type { Machine } from "./harness/machine.js";
 
 const HELPER = fileURLToPath(new URL("../../src/agent/host/exabgp-helper.js", import.meta.url));
 const HOST = { a: 1, b: 2, c: 3, d: 4, rest: 5 } as const;

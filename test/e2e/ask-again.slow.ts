@@ -5,10 +5,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../support/until.js";
-import { type Cluster, withCluster } from "./cluster.js";
-import { command, type Ended } from "./command.js";
-import { GROUP, WITNESSES } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { type Cluster, withCluster } from "./harness/cluster.js";
+import { command, type Ended } from "./harness/command.js";
+import { GROUP, WITNESSES } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 const ROUNDS = 2;
 const ROUNDS_MAX = 10;

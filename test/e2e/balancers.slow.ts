@@ -12,10 +12,10 @@ import { prepareDirector, VIRTUAL_SERVICE } from "../support/director.js";
 import { NetLab, skipWithoutNetns } from "../support/netns.js";
 import { skipWithout } from "../support/programs.js";
 import { always, until } from "../support/until.js";
-import { act } from "./act.js";
-import { type Cluster, COMMAND, withCluster } from "./cluster.js";
-import { GROUP, type Section } from "./document.js";
-import { siteMachine } from "./machine.js";
+import { act } from "./harness/act.js";
+import { type Cluster, COMMAND, withCluster } from "./harness/cluster.js";
+import { GROUP, type Section } from "./harness/document.js";
+import { siteMachine } from "./harness/machine.js";
 
 /** The balancer's number in the lab, behind the sites and the tie-breaker. */
 const HOST = 4;

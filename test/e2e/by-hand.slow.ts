@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { command } from "./command.js";
-import { other } from "./tickets/acts.js";
-import { HOST, type HostName, VIP } from "./tickets/network.js";
-import { GROUP, skipTickets, TicketsScene } from "./tickets/scene.js";
-import { TEST_OPTIONS } from "./tickets/timings.js";
-import { clockMs } from "./tickets/watched.js";
+import { act } from "./harness/act.js";
+import { command } from "./harness/command.js";
+import { other } from "./harness/tickets/acts.js";
+import { HOST, type HostName, VIP } from "./harness/tickets/network.js";
+import { GROUP, skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { TEST_OPTIONS } from "./harness/tickets/timings.js";
+import { clockMs } from "./harness/tickets/watched.js";
 
 test("an operator restores the service, and two hosts never serve at once", {
   skip: skipTickets(),

@@ -11,10 +11,10 @@ import { test } from "node:test";
 import type { DrillResult } from "../../src/cli/render/drill.js";
 import { AdminClient } from "../../src/client/admin-client.js";
 import { until } from "../support/until.js";
-import { withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import { ZONE } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { ZONE } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 /** The shop is closed for 2 s on the way to b, or until the way back if the file `broken` is there. */
 const PROMOTE = `cd "$0"; if [ "$POINTSMAN_TO" = b ]; then touch closed; sleep 2; [ -e broken ] && exit 0; fi; rm -f closed`;

@@ -13,12 +13,12 @@ import { AdminClient } from "../../src/index.js";
 import { skipNameServer, startNameServer } from "../support/name-servers.js";
 import { freePort } from "../support/ports.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { COMMAND, withCluster } from "./cluster.js";
-import { command, type Ended } from "./command.js";
-import { config, edited } from "./config-file.js";
-import { ADDRESS, GROUP, WITNESSES } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { act } from "./harness/act.js";
+import { COMMAND, withCluster } from "./harness/cluster.js";
+import { command, type Ended } from "./harness/command.js";
+import { config, edited } from "./harness/config-file.js";
+import { ADDRESS, GROUP, WITNESSES } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 const ZONE = "servers.test";
 const NAME = `www.${ZONE}`;

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { skipWithout } from "../support/programs.js";
 import { until } from "../support/until.js";
-import { type Act, play } from "./data/play.js";
-import { POSTGRESQL } from "./data/postgresql.js";
-import { DataScene } from "./data/scene.js";
-import { skipTickets } from "./tickets/scene.js";
+import { type Act, play } from "./harness/data/play.js";
+import { POSTGRESQL } from "./harness/data/postgresql.js";
+import { DataScene } from "./harness/data/scene.js";
+import { skipTickets } from "./harness/tickets/scene.js";
 
 const bin = POSTGRESQL.versions["debian"] ?? "";
 const skip = skipTickets() || skipWithout(`${bin}/pg_ctl`);

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { skipWithout } from "../support/programs.js";
-import { databaseKilled } from "./data/acts.js";
-import { play } from "./data/play.js";
-import { POSTGRESQL } from "./data/postgresql.js";
-import { REDIS } from "./data/redis.js";
-import { DataScene } from "./data/scene.js";
-import { GROUP, skipTickets } from "./tickets/scene.js";
+import { databaseKilled } from "./harness/data/acts.js";
+import { play } from "./harness/data/play.js";
+import { POSTGRESQL } from "./harness/data/postgresql.js";
+import { REDIS } from "./harness/data/redis.js";
+import { DataScene } from "./harness/data/scene.js";
+import { GROUP, skipTickets } from "./harness/tickets/scene.js";
 
 const bin = POSTGRESQL.versions["debian"] ?? "";
 const skip = skipTickets() || skipWithout(`${bin}/pg_ctl`);

@@ -6,10 +6,10 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { type FrozenDisk, mountFrozenDisk } from "../support/frozen-disk.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { Cluster } from "./cluster.js";
-import { GROUP, type WitnessName } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { act } from "./harness/act.js";
+import { Cluster } from "./harness/cluster.js";
+import { GROUP, type WitnessName } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 /** As in the document of the tests. */
 const ELECTION_MS = 1000;

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { digShort, skipNameServer, startNameServer } from "../support/name-servers.js";
 import { until } from "../support/until.js";
-import { withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import { ADDRESS, GROUP, NAME, ZONE } from "./document.js";
-import { startWebhookReceiver } from "./listeners.js";
-import { LOOPBACK } from "./machine.js";
+import { withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { ADDRESS, GROUP, NAME, ZONE } from "./harness/document.js";
+import { startWebhookReceiver } from "./harness/listeners.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 test("a forced failover skips the drain and a lost name server, and a failover that cannot route pages", {
   skip: skipNameServer("bind"),

@@ -12,10 +12,10 @@ import { test } from "node:test";
 import type { DrillResult } from "../../src/cli/render/drill.js";
 import { AdminClient } from "../../src/client/admin-client.js";
 import { until } from "../support/until.js";
-import { withCluster } from "./cluster.js";
-import { type CommandOptions, command, type Ended } from "./command.js";
-import { type Section, ZONE } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { withCluster } from "./harness/cluster.js";
+import { type CommandOptions, command, type Ended } from "./harness/command.js";
+import { type Section, ZONE } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 /** Takes 300 ms, and longer while the file `GROUP-TO.hold` is there; fails while `GROUP-TO.fail` is. */
 const PROMOTE = `#!/bin/sh

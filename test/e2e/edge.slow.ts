@@ -13,16 +13,16 @@ import { skipHaproxy, startHaproxy } from "../support/haproxy.js";
 import { NetLab, skipWithoutNetns } from "../support/netns.js";
 import { skipPowerdns, startPowerdns } from "../support/powerdns.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { withCluster } from "./cluster.js";
-import { ADDRESS, GROUP, NAME, type SiteName, ZONE } from "./document.js";
-import { siteMachine } from "./machine.js";
-import { inside } from "./sites.js";
+import { act } from "./harness/act.js";
+import { withCluster } from "./harness/cluster.js";
+import { ADDRESS, GROUP, NAME, type SiteName, ZONE } from "./harness/document.js";
+import { siteMachine } from "./harness/machine.js";
+import { inside } from "./harness/sites.js";
 
 const PLACE = { a: 1, b: 2, tieBreaker: 3, edge: 4, clients: 5 } as const;
 /** Where the first service of a site listens; it is the one that HAProxy sends to. */
 const WEB = 8101;
-const CLIENT = fileURLToPath(new URL("./web-client.js", import.meta.url));
+const CLIENT = fileURLToPath(new URL("./harness/web-client.js", import.meta.url));
 
 test("HAProxy and PowerDNS are moved by a switchover and by a failover, and their clients see it", {
   skip: skipWithoutNetns() || skipHaproxy() || skipPowerdns(),

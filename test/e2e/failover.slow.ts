@@ -1,8 +1,8 @@
 /** A DNS failover with real witnesses and Knot. failover.system.ts has more cases, with BIND. */
 
 import { test } from "node:test";
-import { expectAt, withFirstPrimary } from "./failover-scene.js";
-import { skipSites } from "./sites.js";
+import { expectAt, withFirstPrimary } from "./harness/failover-scene.js";
+import { skipSites } from "./harness/sites.js";
 
 test("Knot: one of three services of the primary is killed, and dig shows the standby", {
   skip: skipSites("knot"),

@@ -5,10 +5,10 @@
 
 import { test } from "node:test";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { GROUP } from "./document.js";
-import { expectAt, withFirstPrimary } from "./failover-scene.js";
-import { lead, PLACE, skipSites } from "./sites.js";
+import { act } from "./harness/act.js";
+import { GROUP } from "./harness/document.js";
+import { expectAt, withFirstPrimary } from "./harness/failover-scene.js";
+import { lead, PLACE, skipSites } from "./harness/sites.js";
 
 test("three witnesses, two sites of three services, and a BIND", {
   skip: skipSites("bind"),

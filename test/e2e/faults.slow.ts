@@ -22,11 +22,11 @@ import { type NameServer, skipNameServer, startNameServer, testKey } from "../su
 import { freePort } from "../support/ports.js";
 import { mountSmallDisk, type SmallDisk } from "../support/small-disk.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { Cluster, COMMAND } from "./cluster.js";
-import { ADDRESS, GROUP, NAME, type Section, WITNESSES, ZONE } from "./document.js";
-import { startWebhookReceiver, type WebhookReceiver } from "./listeners.js";
-import { LOOPBACK } from "./machine.js";
+import { act } from "./harness/act.js";
+import { Cluster, COMMAND } from "./harness/cluster.js";
+import { ADDRESS, GROUP, NAME, type Section, WITNESSES, ZONE } from "./harness/document.js";
+import { startWebhookReceiver, type WebhookReceiver } from "./harness/listeners.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 /** Zone at the real name server; the embedded ones have ZONE. */
 const UPDATED = "servers.test";

@@ -6,11 +6,11 @@ import { test } from "node:test";
 import { parseDocument } from "yaml";
 import { until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
-import { act } from "./act.js";
-import { MACHINES, NAME, VIP } from "./lab/addresses.js";
-import { Lab, skipLab } from "./lab/lab.js";
-import type { Machine } from "./lab/machine.js";
-import { type Command, commandsOf, play } from "./lab/transcript.js";
+import { act } from "./harness/act.js";
+import { MACHINES, NAME, VIP } from "./harness/lab/addresses.js";
+import { Lab, skipLab } from "./harness/lab/lab.js";
+import type { Machine } from "./harness/lab/machine.js";
+import { type Command, commandsOf, play } from "./harness/lab/transcript.js";
 
 const PAGE = readFileSync(join(THIS, "docs/start/first-cluster.md"), "utf8");
 const BLOCKS = [...PAGE.matchAll(/^```console\n(.*?)^```/gms)].map(([, text = ""]) => commandsOf(text));

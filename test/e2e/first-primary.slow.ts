@@ -9,13 +9,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { digShort, skipNameServer, startNameServer, testKey } from "../support/name-servers.js";
 import { until } from "../support/until.js";
-import { Cluster } from "./cluster.js";
-import { command } from "./command.js";
-import { ADDRESS, GROUP, type Section } from "./document.js";
-import { LOOPBACK } from "./machine.js";
-import { HOST, VIP } from "./tickets/network.js";
-import { skipTickets, TicketsScene } from "./tickets/scene.js";
-import { TEST_OPTIONS } from "./tickets/timings.js";
+import { Cluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { ADDRESS, GROUP, type Section } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
+import { HOST, VIP } from "./harness/tickets/network.js";
+import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 
 const options = { skip: skipNameServer("bind"), timeout: 180_000 };
 

@@ -9,10 +9,10 @@ import { parseDocument } from "yaml";
 import { AdminClient } from "../../src/index.js";
 import { freePort } from "../support/ports.js";
 import { until } from "../support/until.js";
-import { type Cluster, withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import { SITES } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { type Cluster, withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { SITES } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
 const EVERY_MS = 1000;

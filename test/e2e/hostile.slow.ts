@@ -3,8 +3,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { playHostile } from "./hostile/play.js";
-import { skipTickets } from "./tickets/scene.js";
+import { playHostile } from "./harness/hostile/play.js";
+import { skipTickets } from "./harness/tickets/scene.js";
 
 for (const tls of [false, true])
   test(`hostile services, a name server that answers garbage and strangers at every port stop no failover, TLS: ${tls}`, {

@@ -12,11 +12,11 @@ import { parse, stringify } from "yaml";
 import { NetLab, skipWithoutNetns } from "../support/netns.js";
 import { skipWithout } from "../support/programs.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { COMMAND, withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import { GROUP, type Section } from "./document.js";
-import { siteMachine } from "./machine.js";
+import { act } from "./harness/act.js";
+import { COMMAND, withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { GROUP, type Section } from "./harness/document.js";
+import { siteMachine } from "./harness/machine.js";
 
 /** By their numbers in the lab, behind the witnesses. */
 const HOSTS = { "a-1": 4, "a-2": 5, "b-1": 6, "b-2": 7 } as const;

@@ -10,8 +10,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type DnsProxy, isUpdate, startDnsProxy } from "../support/dns-proxy.js";
 import { until } from "../support/until.js";
-import { ADDRESS, GROUP, WITNESSES } from "./document.js";
-import { lead, PLACE, skipSites, withSites } from "./sites.js";
+import { ADDRESS, GROUP, WITNESSES } from "./harness/document.js";
+import { lead, PLACE, skipSites, withSites } from "./harness/sites.js";
 
 /** The first leader, at neither site: it will be cut off, and a site that is cut off for long is left. */
 const FIRST = "w-c";

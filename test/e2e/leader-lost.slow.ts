@@ -15,11 +15,16 @@ import { Observer } from "../../src/cli/demo/observer.js";
 import type { AuditRecord, StepName } from "../../src/core/model/state.js";
 import { type DnsProxy, isUpdate, startDnsProxy } from "../support/dns-proxy.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { ADDRESS, GROUP, type SiteName, WITNESSES, type WitnessName } from "./document.js";
-import { Hooks } from "./hooks.js";
-import { type Resolver, startResolver, startWebhookReceiver, type WebhookReceiver } from "./listeners.js";
-import { type Additions, type Scene, type Stage, skipSites, withSites } from "./sites.js";
+import { act } from "./harness/act.js";
+import { ADDRESS, GROUP, type SiteName, WITNESSES, type WitnessName } from "./harness/document.js";
+import { Hooks } from "./harness/hooks.js";
+import {
+  type Resolver,
+  startResolver,
+  startWebhookReceiver,
+  type WebhookReceiver,
+} from "./harness/listeners.js";
+import { type Additions, type Scene, type Stage, skipSites, withSites } from "./harness/sites.js";
 
 const STEPS: readonly StepName[] = ["precheck", "fence", "drain", "promote", "route", "verify", "announce"];
 const HOOK_STEPS: readonly string[] = ["fence", "drain", "promote"];

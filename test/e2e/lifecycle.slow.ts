@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FIRST_WORD_MS } from "../../src/core/agent/bypass.js";
 import { always, until } from "../support/until.js";
-import { act } from "./act.js";
+import { act } from "./harness/act.js";
 import {
   AGENT_STATE,
   addSecondHost,
@@ -20,12 +20,12 @@ import {
   settled,
   typeAt,
   withCluster,
-} from "./lifecycle-acts.js";
-import { type Deployment, PLACE, PLACES } from "./tickets/deployment.js";
-import { HOSTS, TicketsNetwork, VIP } from "./tickets/network.js";
-import { GROUP } from "./tickets/scene.js";
-import { clockMs, HTTP_PORT, PORT } from "./tickets/watched.js";
-import type { Answer } from "./tickets/witnessed.js";
+} from "./harness/lifecycle-acts.js";
+import { type Deployment, PLACE, PLACES } from "./harness/tickets/deployment.js";
+import { HOSTS, TicketsNetwork, VIP } from "./harness/tickets/network.js";
+import { GROUP } from "./harness/tickets/scene.js";
+import { clockMs, HTTP_PORT, PORT } from "./harness/tickets/watched.js";
+import type { Answer } from "./harness/tickets/witnessed.js";
 
 const ALWAYS = { group: { failsafe: "always" } };
 const DECLARE_OFF = `switchover ${GROUP} --to a --primary-off`;

@@ -6,11 +6,11 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { until } from "../support/until.js";
 import { installThis, THIS } from "../upgrade/packages.js";
-import { act } from "./act.js";
-import { MACHINES, NAME } from "./lab/addresses.js";
-import { KEY_FILE, Lab, packagedDeb, skipLab } from "./lab/lab.js";
-import type { Machine } from "./lab/machine.js";
-import { Pages } from "./lab/pages.js";
+import { act } from "./harness/act.js";
+import { MACHINES, NAME } from "./harness/lab/addresses.js";
+import { KEY_FILE, Lab, packagedDeb, skipLab } from "./harness/lab/lab.js";
+import type { Machine } from "./harness/lab/machine.js";
+import { Pages } from "./harness/lab/pages.js";
 
 const VERSION: string = JSON.parse(readFileSync(join(THIS, "package.json"), "utf8")).version;
 const WITNESSES = ["a", "b", "c"] as const;

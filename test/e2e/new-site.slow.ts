@@ -4,10 +4,10 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { siteId } from "../../src/core/base/ids.js";
 import { THIS } from "../upgrade/packages.js";
-import { act } from "./act.js";
-import { withDeployment } from "./tickets/deployment.js";
-import { GROUP, skipTickets } from "./tickets/scene.js";
-import { clockMs } from "./tickets/watched.js";
+import { act } from "./harness/act.js";
+import { withDeployment } from "./harness/tickets/deployment.js";
+import { GROUP, skipTickets } from "./harness/tickets/scene.js";
+import { clockMs } from "./harness/tickets/watched.js";
 
 test("the old site gets the group back when the new site's agent dies", {
   skip: skipTickets(),

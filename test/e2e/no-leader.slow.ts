@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../support/until.js";
-import { withCluster } from "./cluster.js";
-import { GROUP, ZONE } from "./document.js";
-import { startWebhookReceiver } from "./listeners.js";
-import { LOOPBACK } from "./machine.js";
+import { withCluster } from "./harness/cluster.js";
+import { GROUP, ZONE } from "./harness/document.js";
+import { startWebhookReceiver } from "./harness/listeners.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 test("a witness without a majority raises the alarm, and ends it", { timeout: 240_000 }, async (t) => {
   const pager = await startWebhookReceiver("127.0.0.1");

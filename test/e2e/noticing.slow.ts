@@ -5,10 +5,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { withCluster } from "./cluster.js";
-import { LOOPBACK } from "./machine.js";
-import { VIP } from "./tickets/network.js";
-import { skipTickets, TicketsScene } from "./tickets/scene.js";
+import { withCluster } from "./harness/cluster.js";
+import { LOOPBACK } from "./harness/machine.js";
+import { VIP } from "./harness/tickets/network.js";
+import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
 
 test("with `confirm`, a killed service is left although it is probed only once an hour", async () => {
   const options = {

@@ -9,8 +9,8 @@ import { scratchDirectory } from "../support/daemon.js";
 import { MAIL_USER, startMailServer } from "../support/mail-server.js";
 import { freePort } from "../support/ports.js";
 import { until } from "../support/until.js";
-import { WITNESSES } from "./document.js";
-import { startWebhookReceiver } from "./listeners.js";
+import { WITNESSES } from "./harness/document.js";
+import { startWebhookReceiver } from "./harness/listeners.js";
 
 test("a receiver takes one command, and its secret one more on each witness", async (t) => {
   t.after(killStarted);

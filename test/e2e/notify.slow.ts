@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { MAIL_USER, startMailServer } from "../support/mail-server.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import { GROUP, WITNESSES, ZONE } from "./document.js";
-import { Hooks } from "./hooks.js";
-import { startWebhookReceiver, type WebhookReceiver } from "./listeners.js";
-import { LOOPBACK } from "./machine.js";
+import { act } from "./harness/act.js";
+import { withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { GROUP, WITNESSES, ZONE } from "./harness/document.js";
+import { Hooks } from "./harness/hooks.js";
+import { startWebhookReceiver, type WebhookReceiver } from "./harness/listeners.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 /** The events that a webhook was told of, as `event subject`. */
 function eventsAt({ received }: WebhookReceiver): string[] {

@@ -16,11 +16,11 @@ import { AdminClient } from "../../src/index.js";
 import { skipWithout } from "../support/programs.js";
 import { until } from "../support/until.js";
 import { pack } from "../upgrade/packages.js";
-import { Cluster } from "./cluster.js";
-import { launchBrowser, skipBrowser } from "./dashboard/browser.js";
-import { GROUP, WITNESSES, ZONE } from "./document.js";
-import { examplesOf, prepare } from "./examples.js";
-import { LOOPBACK } from "./machine.js";
+import { Cluster } from "./harness/cluster.js";
+import { launchBrowser, skipBrowser } from "./harness/dashboard/browser.js";
+import { GROUP, WITNESSES, ZONE } from "./harness/document.js";
+import { examplesOf, prepare } from "./harness/examples.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 

@@ -5,11 +5,11 @@ import { test } from "node:test";
 import { skipWithout } from "../support/programs.js";
 import { until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
-import { act } from "./act.js";
-import { type Deployment, PLACE, withDeployment } from "./tickets/deployment.js";
-import { HOSTS, type HostName } from "./tickets/network.js";
-import { GROUP, skipTickets } from "./tickets/scene.js";
-import { skipWithoutSystemd } from "./tickets/systemd.js";
+import { act } from "./harness/act.js";
+import { type Deployment, PLACE, withDeployment } from "./harness/tickets/deployment.js";
+import { HOSTS, type HostName } from "./harness/tickets/network.js";
+import { GROUP, skipTickets } from "./harness/tickets/scene.js";
+import { skipWithoutSystemd } from "./harness/tickets/systemd.js";
 
 const FILE = "/etc/patroni/15-main.yml";
 const DATABASE = `    database:

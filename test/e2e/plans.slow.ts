@@ -9,12 +9,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { siteId } from "../../src/core/base/ids.js";
 import { until } from "../support/until.js";
-import { type Cluster, withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import { GROUP, type Section, ZONE } from "./document.js";
-import { Hooks } from "./hooks.js";
-import { startWebhookReceiver } from "./listeners.js";
-import { LOOPBACK } from "./machine.js";
+import { type Cluster, withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { GROUP, type Section, ZONE } from "./harness/document.js";
+import { Hooks } from "./harness/hooks.js";
+import { startWebhookReceiver } from "./harness/listeners.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 /** Types `pointsman VERB shop …` until it is not refused for something that passes, and gives its answer. */
 async function type(cluster: Cluster, verb: string, ...words: readonly string[]) {

@@ -12,11 +12,11 @@ import { promisify } from "node:util";
 import { parse } from "yaml";
 import { always, until } from "../support/until.js";
 import { commandIn, THIS } from "../upgrade/packages.js";
-import { act } from "./act.js";
-import { type Deployment, PLACE, PLACES, withDeployment } from "./tickets/deployment.js";
-import { HOSTS, type HostName, VIP } from "./tickets/network.js";
-import { GROUP, skipTickets } from "./tickets/scene.js";
-import { skipWithoutSystemd } from "./tickets/systemd.js";
+import { act } from "./harness/act.js";
+import { type Deployment, PLACE, PLACES, withDeployment } from "./harness/tickets/deployment.js";
+import { HOSTS, type HostName, VIP } from "./harness/tickets/network.js";
+import { GROUP, skipTickets } from "./harness/tickets/scene.js";
+import { skipWithoutSystemd } from "./harness/tickets/systemd.js";
 
 const TEMPLATE = "/lib/systemd/system/postgresql@.service";
 const AGENT_FILE = "/etc/pointsman/agent.yaml";

@@ -1,6 +1,6 @@
 /**
- * Real witnesses with real BIND, Knot, PowerDNS and HAProxy. Each row of preflight/rows.ts has a group of its own, and
- * all are broken at once: `status` names each fault, failovers do what it said, and the repair is noticed.
+ * Real witnesses with real BIND, Knot, PowerDNS and HAProxy. Each row of harness/preflight/rows.ts has a group of its
+ * own, and all are broken at once: `status` names each fault, failovers do what it said, and the repair is noticed.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -16,12 +16,12 @@ import { skipNameServer } from "../support/name-servers.js";
 import { freePort } from "../support/ports.js";
 import { skipPowerdns, startPowerdns } from "../support/powerdns.js";
 import { until } from "../support/until.js";
-import { Cluster } from "./cluster.js";
-import { command } from "./command.js";
-import { ADDRESS, WITNESSES } from "./document.js";
-import { LOOPBACK, type Machine } from "./machine.js";
-import { BACKENDS, brokenHaproxyConfig, LEADER, type Row, rowsOf } from "./preflight/rows.js";
-import { SECRET, Zones } from "./preflight/zones.js";
+import { Cluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { ADDRESS, WITNESSES } from "./harness/document.js";
+import { LOOPBACK, type Machine } from "./harness/machine.js";
+import { BACKENDS, brokenHaproxyConfig, LEADER, type Row, rowsOf } from "./harness/preflight/rows.js";
+import { SECRET, Zones } from "./harness/preflight/zones.js";
 
 const skip = skipNameServer("bind") || skipNameServer("knot") || skipPowerdns() || skipHaproxy();
 const B = siteId("b");

@@ -6,10 +6,10 @@ import { test } from "node:test";
 import { witnessId } from "../../src/core/base/ids.js";
 import { fileProvider } from "../kinds/routes/file-provider.js";
 import { until } from "../support/until.js";
-import { withCluster } from "./cluster.js";
-import { command } from "./command.js";
-import { GROUP } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { withCluster } from "./harness/cluster.js";
+import { command } from "./harness/command.js";
+import { GROUP } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 test("a live address is kept, moved, repaired and reported", { timeout: 280_000 }, async (t) => {
   const { exec, set, value, calls } = await fileProvider(t, "42");

@@ -5,8 +5,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { until } from "../support/until.js";
-import type { Cluster } from "./cluster.js";
-import { expectRefused, idle, run } from "./refused-start.js";
+import type { Cluster } from "./harness/cluster.js";
+import { expectRefused, idle, run } from "./harness/refused-start.js";
 
 test("a data directory that is not its own is refused and left as it is", { timeout: 300_000 }, async (t) => {
   const cluster = await idle(t);

@@ -18,7 +18,7 @@ import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { GroupState, Plan } from "../../src/core/model/state.js";
 import { NetLab, skipWithoutNetns } from "../support/netns.js";
 import { until } from "../support/until.js";
-import { COMMAND } from "./cluster.js";
+import { COMMAND } from "./harness/cluster.js";
 
 const EXAMPLE = fileURLToPath(new URL("../../../examples/three-sites/", import.meta.url));
 const SERVICE = fileURLToPath(new URL("../../src/cli/demo/service.js", import.meta.url));

@@ -8,10 +8,10 @@ import { test } from "node:test";
 import { call, killStarted, run } from "../cli/command.js";
 import { until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
-import { PLACES, type Place, withDeployment } from "./tickets/deployment.js";
-import { HOSTS } from "./tickets/network.js";
-import { skipTickets } from "./tickets/scene.js";
-import { clockMs } from "./tickets/watched.js";
+import { PLACES, type Place, withDeployment } from "./harness/tickets/deployment.js";
+import { HOSTS } from "./harness/tickets/network.js";
+import { skipTickets } from "./harness/tickets/scene.js";
+import { clockMs } from "./harness/tickets/watched.js";
 
 test(
   "the CA is replaced without a gap or an election, and its certificates are refused afterwards",

@@ -9,13 +9,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { COMMAND } from "./cluster.js";
-import { siteMachine } from "./machine.js";
-import { HOST, type HostName } from "./tickets/network.js";
-import { skipTickets, TicketsScene } from "./tickets/scene.js";
-import { TEST_OPTIONS } from "./tickets/timings.js";
-import { clockMs } from "./tickets/watched.js";
+import { act } from "./harness/act.js";
+import { COMMAND } from "./harness/cluster.js";
+import { siteMachine } from "./harness/machine.js";
+import { HOST, type HostName } from "./harness/tickets/network.js";
+import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { TEST_OPTIONS } from "./harness/tickets/timings.js";
+import { clockMs } from "./harness/tickets/watched.js";
 
 /** The agent of one host, driven by the lines of its unit. */
 class Unit {

@@ -11,10 +11,10 @@ import { test } from "node:test";
 import { parse, stringify } from "yaml";
 import type { GroupState } from "../../src/core/model/state.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { type Cluster, COMMAND, withCluster } from "./cluster.js";
-import { GROUP, WITNESSES } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { act } from "./harness/act.js";
+import { type Cluster, COMMAND, withCluster } from "./harness/cluster.js";
+import { GROUP, WITNESSES } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 const MACHINES = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
 const LEFT_OUT = 1000;

@@ -15,9 +15,9 @@ import { ECHOES, pieceOf } from "../support/echoes.js";
 import { freePort } from "../support/ports.js";
 import { scaled } from "../support/scale.js";
 import { until } from "../support/until.js";
-import { type Cluster, withCluster } from "./cluster.js";
-import { GROUP, WITNESSES, ZONE } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { type Cluster, withCluster } from "./harness/cluster.js";
+import { GROUP, WITNESSES, ZONE } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 const random = (bytes: number) => randomBytes(bytes).toString("base64url");
 const SECRETS = {

@@ -8,12 +8,12 @@ import { type TestContext, test } from "node:test";
 import { parse, stringify } from "yaml";
 import { always, until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
-import { act } from "./act.js";
-import { type Deployment, PLACE, PLACES, withDeployment } from "./tickets/deployment.js";
-import { HOSTS, type HostName } from "./tickets/network.js";
-import { GROUP, skipTickets } from "./tickets/scene.js";
-import { INSTALLED, type Systemd, skipWithoutSystemd } from "./tickets/systemd.js";
-import { clockMs, HTTP_PORT, PORT } from "./tickets/watched.js";
+import { act } from "./harness/act.js";
+import { type Deployment, PLACE, PLACES, withDeployment } from "./harness/tickets/deployment.js";
+import { HOSTS, type HostName } from "./harness/tickets/network.js";
+import { GROUP, skipTickets } from "./harness/tickets/scene.js";
+import { INSTALLED, type Systemd, skipWithoutSystemd } from "./harness/tickets/systemd.js";
+import { clockMs, HTTP_PORT, PORT } from "./harness/tickets/watched.js";
 
 const DISK = "/srv/shop";
 /** Leaves a grace period of 4 s. */
@@ -153,7 +153,7 @@ function scene(name: string, leaseMs: number, body: (sites: Sites, t: TestContex
           await host.run(`echo 'tmpfs ${DISK} tmpfs noauto' > /etc/fstab`);
           await host.addUnits({
             "worker.service": WORKER,
-            "web.service": `[Service]\nExecStart=node ${INSTALLED}/dist/test/e2e/tickets/service.js ${site} ${PORT} ${HTTP_PORT}`,
+            "web.service": `[Service]\nExecStart=node ${INSTALLED}/dist/test/e2e/harness/tickets/service.js ${site} ${PORT} ${HTTP_PORT}`,
           });
           if (site === "b") {
             await host.run("systemctl start srv-shop.mount worker web");

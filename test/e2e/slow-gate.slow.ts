@@ -8,11 +8,11 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { other } from "./tickets/acts.js";
-import type { HostName } from "./tickets/network.js";
-import { skipTickets, TicketsScene } from "./tickets/scene.js";
-import { TEST_OPTIONS } from "./tickets/timings.js";
-import { clockMs } from "./tickets/watched.js";
+import { other } from "./harness/tickets/acts.js";
+import type { HostName } from "./harness/tickets/network.js";
+import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { TEST_OPTIONS } from "./harness/tickets/timings.js";
+import { clockMs } from "./harness/tickets/watched.js";
 
 /** The leases of the profiles; elections as calm as the other tests of agents have them. */
 const PLAYED = [

@@ -1,7 +1,7 @@
 /** A short soak in every run of the tests; the long one is `npm run soak -- --rounds 50`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { soak } from "./soak-run.js";
+import { soak } from "./harness/soak-run.js";
 
 test("kill -9 of the witnesses at random moments loses no acknowledged decision, five rounds", {
   timeout: 900_000,

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../support/until.js";
-import { command } from "./command.js";
-import { ADDRESS } from "./document.js";
-import { PLACE, skipSites, withSites } from "./sites.js";
+import { command } from "./harness/command.js";
+import { ADDRESS } from "./harness/document.js";
+import { PLACE, skipSites, withSites } from "./harness/sites.js";
 
 test("a takeover moves the name, and the rejoined cluster moves it back", {
   skip: skipSites("bind"),

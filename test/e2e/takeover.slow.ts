@@ -11,9 +11,9 @@ import type { Page } from "playwright-core";
 import { NOTIFY_EVENTS } from "../../src/core/model/notify.js";
 import { until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
-import { act } from "./act.js";
-import { launchBrowser, skipBrowser } from "./dashboard/browser.js";
-import { type ReceivedWebhook, startWebhookReceiver } from "./listeners.js";
+import { act } from "./harness/act.js";
+import { launchBrowser, skipBrowser } from "./harness/dashboard/browser.js";
+import { type ReceivedWebhook, startWebhookReceiver } from "./harness/listeners.js";
 import {
   loseMajority,
   meet,
@@ -23,7 +23,7 @@ import {
   sudo,
   takeOver,
   threeVoters,
-} from "./takeover-acts.js";
+} from "./harness/takeover-acts.js";
 import {
   DASHBOARD_PORT,
   type Deployment,
@@ -32,9 +32,9 @@ import {
   PLACE,
   PLACES,
   withDeployment,
-} from "./tickets/deployment.js";
-import { GROUP, skipTickets } from "./tickets/scene.js";
-import { clockMs } from "./tickets/watched.js";
+} from "./harness/tickets/deployment.js";
+import { GROUP, skipTickets } from "./harness/tickets/scene.js";
+import { clockMs } from "./harness/tickets/watched.js";
 
 const OPTIONS = { skip: skipTickets() || skipBrowser(), timeout: 900_000 };
 const CONFIG = "/etc/pointsman/pointsman.yaml";

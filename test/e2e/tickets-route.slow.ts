@@ -8,11 +8,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { act } from "./act.js";
-import { type ActReport, serviceKilled, switchedOver } from "./tickets/acts.js";
-import { HOST, TicketsNetwork } from "./tickets/network.js";
-import { type SceneOptions, skipTickets, TicketsScene } from "./tickets/scene.js";
-import { TEST_OPTIONS } from "./tickets/timings.js";
+import { act } from "./harness/act.js";
+import { type ActReport, serviceKilled, switchedOver } from "./harness/tickets/acts.js";
+import { HOST, TicketsNetwork } from "./harness/tickets/network.js";
+import { type SceneOptions, skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 
 const HELPER = fileURLToPath(new URL("../../src/agent/host/exabgp-helper.js", import.meta.url));
 const ROUTED = "10.50.0.1";

@@ -6,7 +6,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { act } from "./act.js";
+import { act } from "./harness/act.js";
 import {
   type ActReport,
   agentKilled,
@@ -17,9 +17,9 @@ import {
   isolated,
   leaderKilledIn,
   serviceKilled,
-} from "./tickets/acts.js";
-import { skipTickets, TicketsScene } from "./tickets/scene.js";
-import { TEST_OPTIONS } from "./tickets/timings.js";
+} from "./harness/tickets/acts.js";
+import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 
 test("two hosts never serve at once", { skip: skipTickets() }, async (t) => {
   const scene = await TicketsScene.create(TEST_OPTIONS);

@@ -7,15 +7,15 @@ import type { TlsReport } from "../../src/core/model/access.js";
 import { DAY_MS } from "../../src/io/tls/verify.js";
 import { EXPIRED, TestAuthority } from "../support/certificates.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { command } from "./command.js";
-import { WITNESSES } from "./document.js";
-import { testimonies } from "./testimony.js";
-import { serviceKilled } from "./tickets/acts.js";
-import { FAKETIME, GROUP, skipTickets, TicketsScene } from "./tickets/scene.js";
-import { TEST_OPTIONS } from "./tickets/timings.js";
-import { clockMs } from "./tickets/watched.js";
-import { Writers } from "./writers.js";
+import { act } from "./harness/act.js";
+import { command } from "./harness/command.js";
+import { WITNESSES } from "./harness/document.js";
+import { testimonies } from "./harness/testimony.js";
+import { serviceKilled } from "./harness/tickets/acts.js";
+import { FAKETIME, GROUP, skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { TEST_OPTIONS } from "./harness/tickets/timings.js";
+import { clockMs } from "./harness/tickets/watched.js";
+import { Writers } from "./harness/writers.js";
 
 /** A host that serves this much later has had its lease renewed. */
 const PAST_LEASE_MS = 3500;

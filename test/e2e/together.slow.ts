@@ -10,11 +10,11 @@ import { type TestContext, test } from "node:test";
 import type { DrainResult } from "../../src/cli/render/drain-site.js";
 import { AdminClient } from "../../src/client/admin-client.js";
 import { until } from "../support/until.js";
-import { act } from "./act.js";
-import { type Cluster, withCluster } from "./cluster.js";
-import { command, type Ended } from "./command.js";
-import type { Section, SiteName } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { act } from "./harness/act.js";
+import { type Cluster, withCluster } from "./harness/cluster.js";
+import { command, type Ended } from "./harness/command.js";
+import type { Section, SiteName } from "./harness/document.js";
+import { LOOPBACK } from "./harness/machine.js";
 
 /** Writes its name down; waits while `NAME.hold` is there, and fails while `NAME.fail` is. */
 const HOOK = `#!/bin/sh

@@ -6,10 +6,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PRIMARY_SILENT } from "../../src/core/model/failsafe.js";
 import { THIS } from "../upgrade/packages.js";
-import { act } from "./act.js";
-import { PLACE, type Written, withDeployment } from "./tickets/deployment.js";
-import { GROUP, skipTickets } from "./tickets/scene.js";
-import { clockMs } from "./tickets/watched.js";
+import { act } from "./harness/act.js";
+import { PLACE, type Written, withDeployment } from "./harness/tickets/deployment.js";
+import { GROUP, skipTickets } from "./harness/tickets/scene.js";
+import { clockMs } from "./harness/tickets/watched.js";
 
 /** Long enough for a busy machine. */
 const LEASE_MS = 5000;

@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { parse, stringify } from "yaml";
 import { THIS } from "../upgrade/packages.js";
-import { withDeployment } from "./tickets/deployment.js";
-import { GROUP, skipTickets } from "./tickets/scene.js";
+import { withDeployment } from "./harness/tickets/deployment.js";
+import { GROUP, skipTickets } from "./harness/tickets/scene.js";
 
 test("config diff and config apply both say so", { skip: skipTickets() }, () =>
   withDeployment({ root: THIS }, async (on) => {

@@ -14,9 +14,9 @@ import {
 } from "../support/name-servers.js";
 import { freePort } from "../support/ports.js";
 import { until } from "../support/until.js";
-import { Cluster } from "./cluster.js";
-import { ADDRESS, GROUP } from "./document.js";
-import { LOOPBACK, type Machine } from "./machine.js";
+import { Cluster } from "./harness/cluster.js";
+import { ADDRESS, GROUP } from "./harness/document.js";
+import { LOOPBACK, type Machine } from "./harness/machine.js";
 
 const UPDATED = "servers.test";
 const SECRET = "POINTSMAN_TEST_TSIG";

@@ -4,7 +4,7 @@ import { Clients } from "../../sim/clients.js";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { leads, World } from "../../sim/world.js";
 import type { GroupState } from "../../src/core/model/state.js";
-import { reportOf } from "../../src/core/witness/report.js";
+import { reportOf } from "../../src/core/witness/status/report.js";
 
 /** Longer than the stability, the hold-down, the wait for a failback and a switch. */
 export const LONG_MS = 12_000;

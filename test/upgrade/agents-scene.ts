@@ -1,10 +1,10 @@
 /** A cluster with agents that a release has founded, for the upgrade tests and the stored samples. */
 import assert from "node:assert/strict";
-import { ADDRESS, NAME, type Section, SITES, WITNESSES, ZONE } from "../e2e/document.js";
-import type { HostName, TicketsNetwork } from "../e2e/tickets/network.js";
-import { GROUP, type SceneOptions, TicketsScene } from "../e2e/tickets/scene.js";
-import { TEST_OPTIONS } from "../e2e/tickets/timings.js";
-import { Writers } from "../e2e/writers.js";
+import { ADDRESS, NAME, type Section, SITES, WITNESSES, ZONE } from "../e2e/harness/document.js";
+import type { HostName, TicketsNetwork } from "../e2e/harness/tickets/network.js";
+import { GROUP, type SceneOptions, TicketsScene } from "../e2e/harness/tickets/scene.js";
+import { TEST_OPTIONS } from "../e2e/harness/tickets/timings.js";
+import { Writers } from "../e2e/harness/writers.js";
 import { until } from "../support/until.js";
 import { METRICS_PORT } from "./metrics.js";
 import { expectNothingLost, named, primaries, type Rolling, WRITTEN } from "./rolling.js";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { act } from "../e2e/act.js";
-import { serviceKilled, switchedOver } from "../e2e/tickets/acts.js";
-import { GROUP, skipTickets } from "../e2e/tickets/scene.js";
+import { act } from "../e2e/harness/act.js";
+import { serviceKilled, switchedOver } from "../e2e/harness/tickets/acts.js";
+import { GROUP, skipTickets } from "../e2e/harness/tickets/scene.js";
 import { expectUndisturbed, upgradeAgent, withAgents } from "./agents-scene.js";
 import { installThis } from "./packages.js";
 import { answersTo, expectAll } from "./programs.js";

@@ -8,7 +8,7 @@ import type * as noteFiles from "../../src/agent/note-file.js";
 import type { readBackup } from "../../src/client/backup-file.js";
 import { witnessId } from "../../src/core/base/ids.js";
 import { THIS_RELEASE } from "../../src/core/model/log-version.js";
-import type * as replicas from "../../src/core/witness/replica.js";
+import type * as replicas from "../../src/core/witness/replica/replica.js";
 import type * as pinFiles from "../../src/io/tls/pins.js";
 import type * as storages from "../../src/witness/storage/storage.js";
 import { moduleOf } from "./contract.js";
@@ -26,7 +26,7 @@ function plain(value: unknown): unknown {
  */
 export async function directoryContents(root: string, directory: string): Promise<unknown> {
   const { openStorage } = await moduleOf<typeof storages>(root, "drivers/storage/storage.js");
-  const { Replica } = await moduleOf<typeof replicas>(root, "core/witness/replica.js");
+  const { Replica } = await moduleOf<typeof replicas>(root, "core/witness/replica/replica.js");
   const identity = JSON.parse(readFileSync(join(directory, "identity.json"), "utf8")) as Record<
     "cluster" | "witness",
     string

@@ -6,10 +6,15 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { act } from "../e2e/act.js";
-import { type Deployment, type Place, type Written, withDeployment } from "../e2e/tickets/deployment.js";
-import { GROUP, skipTickets } from "../e2e/tickets/scene.js";
-import { clockMs } from "../e2e/tickets/watched.js";
+import { act } from "../e2e/harness/act.js";
+import {
+  type Deployment,
+  type Place,
+  type Written,
+  withDeployment,
+} from "../e2e/harness/tickets/deployment.js";
+import { GROUP, skipTickets } from "../e2e/harness/tickets/scene.js";
+import { clockMs } from "../e2e/harness/tickets/watched.js";
 import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
 import { installReleased, RECENT, RELEASES, skipWithoutHistory } from "./released.js";

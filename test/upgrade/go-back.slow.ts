@@ -5,18 +5,18 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseDocument } from "yaml";
-import { act } from "../e2e/act.js";
-import { Pages } from "../e2e/lab/pages.js";
+import { act } from "../e2e/harness/act.js";
+import { Pages } from "../e2e/harness/lab/pages.js";
 import {
   type Deployment,
   PLACES,
   type Place,
   type Written,
   withDeployment,
-} from "../e2e/tickets/deployment.js";
-import { HOSTS } from "../e2e/tickets/network.js";
-import { GROUP, skipTickets } from "../e2e/tickets/scene.js";
-import { clockMs } from "../e2e/tickets/watched.js";
+} from "../e2e/harness/tickets/deployment.js";
+import { HOSTS } from "../e2e/harness/tickets/network.js";
+import { GROUP, skipTickets } from "../e2e/harness/tickets/scene.js";
+import { clockMs } from "../e2e/harness/tickets/watched.js";
 import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
 import { installReleased, RECENT, skipWithoutHistory } from "./released.js";

@@ -7,7 +7,7 @@ import { get } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { readIdentityFile } from "../../src/io/tls/credentials.js";
-import type { Cluster } from "../e2e/cluster.js";
+import type { Cluster } from "../e2e/harness/cluster.js";
 import { lacking } from "./contract.js";
 
 export const METRICS_PORT = 7402;

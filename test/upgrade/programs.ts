@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { Cluster } from "../e2e/cluster.js";
-import { command } from "../e2e/command.js";
-import { GROUP, type SiteName } from "../e2e/document.js";
+import type { Cluster } from "../e2e/harness/cluster.js";
+import { command } from "../e2e/harness/command.js";
+import { GROUP, type SiteName } from "../e2e/harness/document.js";
 import { until } from "../support/until.js";
 import { missed, type Places, placesOf } from "./contract.js";
 import { commandIn } from "./packages.js";

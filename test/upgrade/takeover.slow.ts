@@ -9,9 +9,9 @@ import {
   sudo,
   takeOver,
   threeVoters,
-} from "../e2e/takeover-acts.js";
-import { type Written, withDeployment } from "../e2e/tickets/deployment.js";
-import { GROUP, skipTickets } from "../e2e/tickets/scene.js";
+} from "../e2e/harness/takeover-acts.js";
+import { type Written, withDeployment } from "../e2e/harness/tickets/deployment.js";
+import { GROUP, skipTickets } from "../e2e/harness/tickets/scene.js";
 import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
 import { installReleased, RECENT, RELEASES, skipWithoutHistory } from "./released.js";

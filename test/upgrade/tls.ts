@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { command } from "../e2e/command.js";
-import { WITNESSES } from "../e2e/document.js";
-import type { TicketsScene } from "../e2e/tickets/scene.js";
-import { clockMs } from "../e2e/tickets/watched.js";
-import { Writers } from "../e2e/writers.js";
+import { command } from "../e2e/harness/command.js";
+import { WITNESSES } from "../e2e/harness/document.js";
+import type { TicketsScene } from "../e2e/harness/tickets/scene.js";
+import { clockMs } from "../e2e/harness/tickets/watched.js";
+import { Writers } from "../e2e/harness/writers.js";
 import { until } from "../support/until.js";
 import { expectNothingLost, primaries, type Rolling } from "./rolling.js";
 

@@ -4,12 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { act } from "../e2e/act.js";
-import { command } from "../e2e/command.js";
-import { WITNESSES } from "../e2e/document.js";
-import { serviceKilled } from "../e2e/tickets/acts.js";
-import { GROUP, skipTickets, type TicketsScene } from "../e2e/tickets/scene.js";
-import { clockMs } from "../e2e/tickets/watched.js";
+import { act } from "../e2e/harness/act.js";
+import { command } from "../e2e/harness/command.js";
+import { WITNESSES } from "../e2e/harness/document.js";
+import { serviceKilled } from "../e2e/harness/tickets/acts.js";
+import { GROUP, skipTickets, type TicketsScene } from "../e2e/harness/tickets/scene.js";
+import { clockMs } from "../e2e/harness/tickets/watched.js";
 import { until } from "../support/until.js";
 import { expectUndisturbed, upgradeAgent, withAgents } from "./agents-scene.js";
 import { clientOf, libraryCalls } from "./library.js";

@@ -3,7 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { expectRefused, idle, run } from "../e2e/refused-start.js";
+import { expectRefused, idle, run } from "../e2e/harness/refused-start.js";
 import { mountSmallDisk } from "../support/small-disk.js";
 import { until } from "../support/until.js";
 

@@ -9,7 +9,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { expectRefused, idle, run } from "../e2e/refused-start.js";
+import { expectRefused, idle, run } from "../e2e/harness/refused-start.js";
 
 test("a port that is in use is named, whichever it is", { timeout: 300_000 }, async (t) => {
   const cluster = await idle(t);

@@ -11,7 +11,7 @@ import {
   answerAfterPreflight,
   refuseForwarded,
   type SwitchoverPreflight,
-} from "../../src/witness/switchover-preflight.js";
+} from "../../src/witness/preflight/switchover.js";
 import { seen, W, withPrimary } from "../core/model/fixture.js";
 
 const B = siteId("b");

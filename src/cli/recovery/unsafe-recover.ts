@@ -14,7 +14,7 @@ import { nodeId, type Term, term, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { EMPTY_STATE, type State } from "../../core/model/state.js";
 import { indexAfterRestore, SKIPPED_NODE_IDS } from "../../core/state-machine/restore.js";
-import { replayLog } from "../../core/witness/replay-log.js";
+import { replayLog } from "../../core/witness/replica/replay-log.js";
 import type { StartupState } from "../../format/startup-state.js";
 import { plural } from "../../text/format.js";
 import { pathExists } from "../path-exists.js";

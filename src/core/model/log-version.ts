@@ -4,7 +4,7 @@
  * All members read one log, and each entry has to give the same state in every one of them. So the replicated state has
  * a log version: it says which commands, fields and values the log may hold, and what they mean. It begins at 0, which
  * the first release reads, and a leader raises it by the command `upgrade` once every member has reported that it can
- * read a higher one (witness/upgrade.ts). A witness can be downgraded until then, and not after.
+ * read a higher one (witness/members/upgrade.ts). A witness can be downgraded until then, and not after.
  *
  * To put something new into the log, mark its shape with the version that the next release brings (`since` in shape.ts
  * and in the spec of a kind). The leader then writes it only when the log has that version. Until then, a request is
@@ -24,9 +24,9 @@ import type { State } from "./state.js";
  *   3  each group keeps its last moves (state-machine/moves.ts)
  *   4  the history names only the first groups and new checks of a large configuration (state-machine/apply-config.ts)
  *   5  former configurations are kept, and changed records are written at once (state-machine/apply-config.ts)
- *   7  witnesses ask each other to probe again (witness/first-refusals.ts)
+ *   7  witnesses ask each other to probe again (witness/views/first-refusals.ts)
  *   8  witnesses pass beats on, and a switchover by policy counts as automatic (model/group.ts)
- *   9  a step that keeps failing is noted, which notifies people (witness/conductor.ts)
+ *   9  a step that keeps failing is noted, which notifies people (witness/switching/reconciler.ts)
  *  10  a first ticket waits until no panel of an earlier cluster is in use (state-machine/apply-failsafe.ts)
  *  11  a primary that stays unknown is a critical event, such events go first, and pagers' incidents are kept
  *      (state-machine/notices.ts); a witness that is replaced in place keeps its servers' addresses

@@ -6,7 +6,7 @@
  * So what is owed survives every leader, and only one witness sends at a time (docs/reference/events.md).
  *
  * The exception is the *alarm* that there is no leader, and hence no log: each witness sends its own
- * (witness/leader-alarm.ts).
+ * (witness/alerts/leader-alarm.ts).
  */
 
 import { type Notifiers, notifierSpecOf } from "../../kinds/notifiers/specs.js";

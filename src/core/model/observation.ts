@@ -91,7 +91,7 @@ export interface GroupView extends ViewContent {
   readonly group: string;
 }
 
-/** Some groups of a view that is too large to be sent whole each time (witness/view-parts.ts). */
+/** Some groups of a view that is too large to be sent whole each time (witness/views/view-parts.ts). */
 export interface ViewPart extends ViewHeader {
   /** The `seq` at which the numbering below began: what came before it does not belong to this view. */
   readonly firstSeq: number;

@@ -5,7 +5,7 @@
  * can return to it under a new epoch from every step but the last. An unplanned move took it from a site that is down:
  * that site can have its ticket back as long as nothing was changed, but after that the plan must continue. The leader
  * checks this before it proposes, and `apply` checks again, because the plan advances meanwhile. The leader also
- * refuses a return to a site that is still down (witness/judge-write.ts).
+ * refuses a return to a site that is still down (witness/requests/validate-write.ts).
  *
  * Marking the plan blocks new steps and the grant at once (apply-plan.ts); plan/stop.ts ends it.
  */

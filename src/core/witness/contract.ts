@@ -28,7 +28,7 @@ import type { FormerRecords } from "../model/records.js";
 import type { AuditRecord, Plan, Routed, State, StepKey, StepOutcome } from "../model/state.js";
 import type { TakeoverMessage } from "../model/takeover.js";
 import type { Entry, HardState, Message, Snapshot } from "../raft/types.js";
-import type { BootstrapMessage } from "./bootstrap.js";
+import type { BootstrapMessage } from "./members/bootstrap.js";
 
 /** The replicated state after `index`, which replaces the log up to that index. */
 export interface StateSnapshot extends Snapshot {

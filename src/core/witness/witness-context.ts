@@ -15,10 +15,10 @@ import { logVersionOf, type Release, THIS_RELEASE } from "../model/log-version.j
 import type { SessionKey, State } from "../model/state.js";
 import type { StateType } from "../raft/types.js";
 import { confChangeOf } from "../state-machine/apply-members.js";
-import { ClusterClock } from "./cluster-clock.js";
 import type { Effect, PeerMessage } from "./contract.js";
-import { ANY_DECISION, ANY_REQUEST, Proposals } from "./proposals.js";
-import type { Replica } from "./replica.js";
+import { ClusterClock } from "./replica/cluster-clock.js";
+import { ANY_DECISION, ANY_REQUEST, Proposals } from "./replica/proposals.js";
+import type { Replica } from "./replica/replica.js";
 
 export interface WitnessOptions {
   readonly self: WitnessId;

@@ -4,7 +4,7 @@ import { unknownGroupText } from "../../core/model/admin.js";
 import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
 import type { Present } from "../../core/witness/policy-input.js";
-import { explain, reportOf } from "../../core/witness/report.js";
+import { explain, reportOf } from "../../core/witness/status/report.js";
 import { reworded } from "../../text/words.js";
 import { type ClusterInput, clusterView } from "./cluster-view.js";
 import { groupView } from "./group-view.js";

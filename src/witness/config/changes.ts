@@ -21,7 +21,7 @@ import { newConfigRefusal } from "../../core/state-machine/apply-config.js";
 import { adoptRefusal, changeRefusal } from "../../core/state-machine/config-versions.js";
 import { recall } from "../../core/state-machine/sessions.js";
 import { withAwaitedVoters } from "../../core/state-machine/takeover.js";
-import { responseOf } from "../../core/witness/pending-requests.js";
+import { responseOf } from "../../core/witness/requests/pending-requests.js";
 import { FRAME_BYTES_MAX, TRIALS_MAX } from "../../io/limits/peers.js";
 import { oneLine } from "../../io/log/printable.js";
 import { isRefusal } from "../../protocol/admin/requests.js";

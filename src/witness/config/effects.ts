@@ -13,7 +13,7 @@ import { agentTarget, holdersOf } from "../../core/model/lease.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import type { GroupState } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
-import { mayHold } from "../../core/witness/agent-reply.js";
+import { mayHold } from "../../core/witness/leases/agent-reply.js";
 import type { ServiceEffect } from "../../protocol/admin/wire-config.js";
 import { listed } from "../../text/words.js";
 import {

@@ -3,7 +3,7 @@ import type { ClusterConfig } from "../../core/model/config.js";
 import { configSourceOf } from "../../core/model/config-change.js";
 import { witnessConfigOf } from "../../core/model/members.js";
 import { EMPTY_STATE } from "../../core/model/state.js";
-import { replayLog } from "../../core/witness/replay-log.js";
+import { replayLog } from "../../core/witness/replica/replay-log.js";
 import type { StartupState } from "../../format/startup-state.js";
 
 /**

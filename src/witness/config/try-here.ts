@@ -20,7 +20,7 @@ import { secretsOfChannel } from "../../core/model/notify.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { State } from "../../core/model/state.js";
 import { withChangedRecords } from "../../core/state-machine/apply-records.js";
-import { isSettled } from "../../core/witness/preflights.js";
+import { isSettled } from "../../core/witness/views/preflights.js";
 import { usesIn } from "../../io/allow/uses.js";
 import { withDeadline } from "../../io/deadline.js";
 import { startFault } from "../../io/exec/start-fault.js";

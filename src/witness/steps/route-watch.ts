@@ -11,7 +11,7 @@ import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import type { Fault, RouteFinding } from "../../core/model/readiness.js";
 import type { GroupState, State } from "../../core/model/state.js";
-import { isSettled } from "../../core/witness/preflights.js";
+import { isSettled } from "../../core/witness/views/preflights.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { pause } from "../../io/net/pause.js";
 import { describeFailure } from "../../kinds/hook.js";
@@ -24,7 +24,7 @@ import { contextOf } from "./reconcile-routes.js";
 
 /** Without agents, a later change may be a person's. Unit: ms. */
 const REPAIR_WITHIN_MS = 300_000;
-/** A repair is reported for long enough to reach the history and the receivers (readiness-notes.ts). Unit: ms. */
+/** A repair is reported for long enough to reach the history and the receivers (readiness-monitor.ts). Unit: ms. */
 const REPAIR_SHOWN_MS = 20_000;
 /** A second repair within so many reads points to another writer, and is reported for as many. */
 const CONTESTED_READS = 10;

@@ -1,10 +1,10 @@
 /** What the failover benchmark needs of a product that moves an address between two hosts. */
 import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { Phases } from "../../e2e/tickets/acts.js";
-import type { HostName } from "../../e2e/tickets/network.js";
-import type { Watched } from "../../e2e/tickets/watched.js";
-import type { Span } from "../../e2e/tickets/witnessed.js";
+import type { Phases } from "../../e2e/harness/tickets/acts.js";
+import type { HostName } from "../../e2e/harness/tickets/network.js";
+import type { Watched } from "../../e2e/harness/tickets/watched.js";
+import type { Span } from "../../e2e/harness/tickets/witnessed.js";
 
 export interface Contestant {
   readonly watched: Watched;

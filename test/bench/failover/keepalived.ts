@@ -8,9 +8,9 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { other } from "../../e2e/tickets/acts.js";
-import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "../../e2e/tickets/network.js";
-import { clockMs, HTTP_PORT, PORT, serviceWords, Watched } from "../../e2e/tickets/watched.js";
+import { other } from "../../e2e/harness/tickets/acts.js";
+import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "../../e2e/harness/tickets/network.js";
+import { clockMs, HTTP_PORT, PORT, serviceWords, Watched } from "../../e2e/harness/tickets/watched.js";
 import { until } from "../../support/until.js";
 import type { Contestant } from "./contestant.js";
 

@@ -1,9 +1,9 @@
 /** A build of Pointsman as a contestant: three witnesses and two agents. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AuditRecord } from "../../../src/core/model/state.js";
-import { other, phasesOf } from "../../e2e/tickets/acts.js";
-import { type SceneOptions, TicketsScene } from "../../e2e/tickets/scene.js";
-import { clockMs, FROM_WALL_MS } from "../../e2e/tickets/watched.js";
+import { other, phasesOf } from "../../e2e/harness/tickets/acts.js";
+import { type SceneOptions, TicketsScene } from "../../e2e/harness/tickets/scene.js";
+import { clockMs, FROM_WALL_MS } from "../../e2e/harness/tickets/watched.js";
 import type { Contestant } from "./contestant.js";
 
 /** After a move, the agents take this long to announce the address and check it again. Unit: ms. */

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { other, type Phases } from "../../e2e/tickets/acts.js";
-import { HOST, type HostName } from "../../e2e/tickets/network.js";
-import { clockMs, FROM_WALL_MS } from "../../e2e/tickets/watched.js";
+import { other, type Phases } from "../../e2e/harness/tickets/acts.js";
+import { HOST, type HostName } from "../../e2e/harness/tickets/network.js";
+import { clockMs, FROM_WALL_MS } from "../../e2e/harness/tickets/watched.js";
 import { until } from "../../support/until.js";
 import type { Contestant } from "./contestant.js";
 

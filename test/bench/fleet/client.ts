@@ -4,7 +4,7 @@
  * answered, and when.
  */
 import { createSocket } from "node:dgram";
-import { clockMs } from "../../e2e/tickets/watched.js";
+import { clockMs } from "../../e2e/harness/tickets/watched.js";
 import { addressOf, portOf } from "./groups.js";
 
 const [groups, source, everyMs] = process.argv.slice(2);

@@ -4,9 +4,14 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
-import { type Deployment, type DeploymentOptions, PLACE, PLACES } from "../../e2e/tickets/deployment.js";
-import { HOST, HOSTS } from "../../e2e/tickets/network.js";
-import type { Answer } from "../../e2e/tickets/witnessed.js";
+import {
+  type Deployment,
+  type DeploymentOptions,
+  PLACE,
+  PLACES,
+} from "../../e2e/harness/tickets/deployment.js";
+import { HOST, HOSTS } from "../../e2e/harness/tickets/network.js";
+import type { Answer } from "../../e2e/harness/tickets/witnessed.js";
 import { cpuSeconds } from "../load.js";
 import { addressOf, nameOf, portOf } from "./groups.js";
 

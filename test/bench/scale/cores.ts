@@ -4,7 +4,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { WITNESSES } from "../../e2e/document.js";
+import { WITNESSES } from "../../e2e/harness/document.js";
 import type { Scene } from "./scene.js";
 
 export class Cores {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { queryDns } from "../../../src/io/dns-client/query.js";
 import { PROFILES } from "../../../src/schema/defaults.js";
-import { SITES, type SiteName, WITNESSES } from "../../e2e/document.js";
+import { SITES, type SiteName, WITNESSES } from "../../e2e/harness/document.js";
 import { cpuSeconds, median, memoryMb } from "../load.js";
 import { addressOf, nameOf } from "./groups.js";
 import type { Scene } from "./scene.js";

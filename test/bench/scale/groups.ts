@@ -3,7 +3,7 @@
  * Every group has addresses of its own, so that no two probes ask the same thing.
  */
 import { parse, stringify } from "yaml";
-import { SERVICES, type Section, SITES, type SiteName, WITNESSES, ZONE } from "../../e2e/document.js";
+import { SERVICES, type Section, SITES, type SiteName, WITNESSES, ZONE } from "../../e2e/harness/document.js";
 
 /** The first of the ports of a site's services. */
 export const FIRST_PORT: Readonly<Record<SiteName, number>> = { a: 8101, b: 8201 };

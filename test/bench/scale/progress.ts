@@ -6,7 +6,7 @@
  */
 import { closeSync, openSync, readSync } from "node:fs";
 import { StringDecoder } from "node:string_decoder";
-import { SERVICES, type SiteName, WITNESSES } from "../../e2e/document.js";
+import { SERVICES, type SiteName, WITNESSES } from "../../e2e/harness/document.js";
 
 /** What is read of a line. */
 export interface LogLine {

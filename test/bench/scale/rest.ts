@@ -2,8 +2,8 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { command } from "../../e2e/command.js";
-import { SITES, WITNESSES } from "../../e2e/document.js";
+import { command } from "../../e2e/harness/command.js";
+import { SITES, WITNESSES } from "../../e2e/harness/document.js";
 import { cpuSeconds, memoryMb } from "../load.js";
 import type { Scene } from "./scene.js";
 

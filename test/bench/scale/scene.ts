@@ -5,11 +5,17 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster, COMMAND } from "../../e2e/cluster.js";
-import { type Section, type SiteName, WITNESSES, type WitnessName, ZONE } from "../../e2e/document.js";
-import { builtIn, type Machine, siteMachine } from "../../e2e/machine.js";
-import { inside } from "../../e2e/sites.js";
-import { UNIT_ENVIRONMENT } from "../../e2e/unit-environment.js";
+import { Cluster, COMMAND } from "../../e2e/harness/cluster.js";
+import {
+  type Section,
+  type SiteName,
+  WITNESSES,
+  type WitnessName,
+  ZONE,
+} from "../../e2e/harness/document.js";
+import { builtIn, type Machine, siteMachine } from "../../e2e/harness/machine.js";
+import { inside } from "../../e2e/harness/sites.js";
+import { UNIT_ENVIRONMENT } from "../../e2e/harness/unit-environment.js";
 import { type NameServer, startNameServer } from "../../support/name-servers.js";
 import { NetLab } from "../../support/netns.js";
 import { freePort } from "../../support/ports.js";

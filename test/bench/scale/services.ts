@@ -6,7 +6,7 @@ import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { SERVICES, type SiteName } from "../../e2e/document.js";
+import { SERVICES, type SiteName } from "../../e2e/harness/document.js";
 import type { NetLab } from "../../support/netns.js";
 import { until } from "../../support/until.js";
 import { FIRST_PORT } from "./groups.js";

@@ -1,7 +1,7 @@
 /** People who watch the leader's dashboard during `npm run bench:scale`, and what they cost it. */
 import { get } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { WITNESSES } from "../../e2e/document.js";
+import { WITNESSES } from "../../e2e/harness/document.js";
 import type { Scene } from "./scene.js";
 
 export interface ViewerFigures {

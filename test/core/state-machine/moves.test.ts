@@ -7,7 +7,7 @@ import { decodeState, encodeState } from "../../../src/core/model/snapshot.js";
 import { HISTORY_MAX, type State } from "../../../src/core/model/state.js";
 import { previewSwitchover } from "../../../src/core/plan/plan.js";
 import { indexAfterRestore, restoredState } from "../../../src/core/state-machine/restore.js";
-import { explain, movesReport } from "../../../src/core/witness/report.js";
+import { explain, movesReport } from "../../../src/core/witness/status/report.js";
 import {
   A,
   ALL_STEPS,

@@ -8,7 +8,7 @@ import { THIS_RELEASE } from "../../../src/core/model/log-version.js";
 import { EMPTY_STATE } from "../../../src/core/model/state.js";
 import { message } from "../../../src/core/raft/raft.js";
 import type { Effect } from "../../../src/core/witness/contract.js";
-import { Replica } from "../../../src/core/witness/replica.js";
+import { Replica } from "../../../src/core/witness/replica/replica.js";
 
 const ELECTION_TICK = 10;
 const [A, B, C] = [nodeId(1), nodeId(2), nodeId(3)];

@@ -6,7 +6,7 @@ import { LOG_VERSION } from "../../../src/core/model/log-version.js";
 import { movesOf, outageOf } from "../../../src/core/model/move.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
 import { HISTORY_MAX } from "../../../src/core/model/state.js";
-import { explain } from "../../../src/core/witness/report.js";
+import { explain } from "../../../src/core/witness/status/report.js";
 import { groupView } from "../../../src/dashboard/server/group-view.js";
 import type { GroupView } from "../../../src/dashboard/server/view.js";
 import {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
 import { LOG_VERSION } from "../../../src/core/model/log-version.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
-import { reportOf } from "../../../src/core/witness/report.js";
+import { reportOf } from "../../../src/core/witness/status/report.js";
 import { groupFacts } from "../../../src/dashboard/server/group-facts.js";
 import { REFRESH_MS, Rows } from "../../../src/dashboard/server/rows.js";
 import { A, B, config, decideCommand, group, runToEnd, seen, started, W } from "../../core/model/fixture.js";

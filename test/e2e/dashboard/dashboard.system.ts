@@ -13,11 +13,11 @@ import type { Browser, BrowserContext, Page } from "playwright-core";
 import { siteId } from "../../../src/core/base/ids.js";
 import { hashToken } from "../../../src/io/tls/logins.js";
 import { until } from "../../support/until.js";
-import type { Cluster } from "../cluster.js";
-import { command } from "../command.js";
-import { launchBrowser, skipBrowser } from "./browser.js";
-import { startProxy, startRelay } from "./proxies.js";
-import { type Scene, startScene } from "./scene.js";
+import type { Cluster } from "../harness/cluster.js";
+import { command } from "../harness/command.js";
+import { launchBrowser, skipBrowser } from "../harness/dashboard/browser.js";
+import { startProxy, startRelay } from "../harness/dashboard/proxies.js";
+import { type Scene, startScene } from "../harness/dashboard/scene.js";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");

@@ -1,8 +1,8 @@
 /** Chromium and real witnesses: an operator moves a group away from a site that is down and cannot be drained. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { launchBrowser, skipBrowser } from "./browser.js";
-import { startScene } from "./scene.js";
+import { launchBrowser, skipBrowser } from "../harness/dashboard/browser.js";
+import { startScene } from "../harness/dashboard/scene.js";
 
 test("the dialog warns that the drain may fail, and skips it on request", {
   skip: skipBrowser(),

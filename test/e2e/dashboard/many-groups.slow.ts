@@ -8,8 +8,8 @@ import { type SceneOptions, withScene } from "../../bench/scale/scene.js";
 import { Viewers } from "../../bench/scale/viewers.js";
 import { skipHaproxy } from "../../support/haproxy.js";
 import { skipWithoutNetns } from "../../support/netns.js";
-import { WITNESSES } from "../document.js";
-import { launchBrowser, skipBrowser } from "./browser.js";
+import { launchBrowser, skipBrowser } from "../harness/dashboard/browser.js";
+import { WITNESSES } from "../harness/document.js";
 
 const GROUPS = 1000;
 const ALL_SERVED = `All ${GROUPS} groups are served`;

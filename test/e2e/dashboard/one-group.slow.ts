@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { test } from "node:test";
 import { freePort } from "../../support/ports.js";
-import { Cluster } from "../cluster.js";
-import { command } from "../command.js";
-import { ZONE } from "../document.js";
-import { LOOPBACK } from "../machine.js";
-import { launchBrowser, skipBrowser } from "./browser.js";
-import { addToWitnesses } from "./scene.js";
+import { Cluster } from "../harness/cluster.js";
+import { command } from "../harness/command.js";
+import { launchBrowser, skipBrowser } from "../harness/dashboard/browser.js";
+import { addToWitnesses } from "../harness/dashboard/scene.js";
+import { ZONE } from "../harness/document.js";
+import { LOOPBACK } from "../harness/machine.js";
 
 test("the front page is the group's, and leads with what clients see", { skip: skipBrowser() }, async (t) => {
   const [port, entryPort] = [await freePort(), await freePort()];

@@ -14,10 +14,10 @@ import type { Frame } from "../../../src/dashboard/server/view.js";
 import { DASHBOARD_STREAMS_MAX } from "../../../src/io/limits/dashboard.js";
 import { freePort } from "../../support/ports.js";
 import { until } from "../../support/until.js";
-import { Cluster } from "../cluster.js";
-import { WITNESSES } from "../document.js";
-import { LOOPBACK } from "../machine.js";
-import { addToWitnesses } from "./scene.js";
+import { Cluster } from "../harness/cluster.js";
+import { addToWitnesses } from "../harness/dashboard/scene.js";
+import { WITNESSES } from "../harness/document.js";
+import { LOOPBACK } from "../harness/machine.js";
 
 const GRAFANA = JSON.parse(
   readFileSync(new URL("../../../../examples/grafana/pointsman.json", import.meta.url), "utf8"),

@@ -5,12 +5,12 @@ import { test } from "node:test";
 import { scratchDirectory } from "../../support/daemon.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { until } from "../../support/until.js";
-import { act } from "../act.js";
-import { withCluster } from "../cluster.js";
-import { command } from "../command.js";
-import { GROUP, type SiteName } from "../document.js";
-import { closedLab, hookIn, PATH, witnessMachines } from "./lab.js";
-import { skipWithoutMoto, startMoto } from "./moto.js";
+import { act } from "../harness/act.js";
+import { withCluster } from "../harness/cluster.js";
+import { command } from "../harness/command.js";
+import { GROUP, type SiteName } from "../harness/document.js";
+import { closedLab, hookIn, PATH, witnessMachines } from "../harness/providers/lab.js";
+import { skipWithoutMoto, startMoto } from "../harness/providers/moto.js";
 
 test("an Elastic IP stays with the primary", { skip: skipWithoutNetns() || skipWithoutMoto() }, async (t) => {
   const lab = closedLab(t);

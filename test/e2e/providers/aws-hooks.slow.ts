@@ -1,10 +1,10 @@
 /** The example hooks for AWS, with the real AWS CLI against moto. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { skipWithoutSystemd } from "../tickets/systemd.js";
-import { closedLab } from "./lab.js";
-import { skipWithoutMoto, startMoto } from "./moto.js";
-import { sandbox } from "./sandbox.js";
+import { closedLab } from "../harness/providers/lab.js";
+import { skipWithoutMoto, startMoto } from "../harness/providers/moto.js";
+import { sandbox } from "../harness/providers/sandbox.js";
+import { skipWithoutSystemd } from "../harness/tickets/systemd.js";
 
 const options = { skip: skipWithoutSystemd() || skipWithoutMoto() };
 

@@ -8,10 +8,10 @@ import { scratchDirectory } from "../../support/daemon.js";
 import { nameServerBinary, startNameServer } from "../../support/name-servers.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
-import { type ClusterOptions, withCluster } from "../cluster.js";
-import { ADDRESS, GROUP, type SiteName, ZONE } from "../document.js";
-import { inside, skipSites } from "../sites.js";
-import { atProvider, closedLab, PROVIDER, put, witnessMachines } from "./lab.js";
+import { type ClusterOptions, withCluster } from "../harness/cluster.js";
+import { ADDRESS, GROUP, type SiteName, ZONE } from "../harness/document.js";
+import { atProvider, closedLab, PROVIDER, put, witnessMachines } from "../harness/providers/lab.js";
+import { inside, skipSites } from "../harness/sites.js";
 
 test("the provider's long TTL does not keep a resolver at a lost site", {
   skip: skipSites("bind"),

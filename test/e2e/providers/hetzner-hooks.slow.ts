@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { skipWithout } from "../../support/programs.js";
-import { skipWithoutSystemd } from "../tickets/systemd.js";
-import { closedLab, put, SECRET } from "./lab.js";
-import { type Sandbox, sandbox } from "./sandbox.js";
+import { closedLab, put, SECRET } from "../harness/providers/lab.js";
+import { type Sandbox, sandbox } from "../harness/providers/sandbox.js";
+import { skipWithoutSystemd } from "../harness/tickets/systemd.js";
 
 const options = { skip: skipWithoutSystemd() || skipWithout("curl", "jq") };
 

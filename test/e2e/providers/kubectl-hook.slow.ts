@@ -6,9 +6,9 @@ import { scratchDirectory } from "../../support/daemon.js";
 import { selfSigned } from "../../support/https-server.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
-import { skipWithoutSystemd } from "../tickets/systemd.js";
-import { atProvider, closedLab, PATH, PROVIDER, put, SECRET, TOOLS } from "./lab.js";
-import { sandbox } from "./sandbox.js";
+import { atProvider, closedLab, PATH, PROVIDER, put, SECRET, TOOLS } from "../harness/providers/lab.js";
+import { sandbox } from "../harness/providers/sandbox.js";
+import { skipWithoutSystemd } from "../harness/tickets/systemd.js";
 
 const options = { skip: skipWithoutSystemd() || skipWithout(`${TOOLS}/kube-apiserver`, "jq") };
 

@@ -5,12 +5,12 @@ import { test } from "node:test";
 import { scratchDirectory } from "../../support/daemon.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { until } from "../../support/until.js";
-import { withCluster } from "../cluster.js";
-import { GROUP, type Section, ZONE } from "../document.js";
-import { skipTickets, TicketsScene } from "../tickets/scene.js";
-import { TEST_OPTIONS } from "../tickets/timings.js";
-import { skipWithoutIpmi, startController } from "./ipmi.js";
-import { closedLab, hookIn, PROVIDER, put, witnessMachines } from "./lab.js";
+import { withCluster } from "../harness/cluster.js";
+import { GROUP, type Section, ZONE } from "../harness/document.js";
+import { skipWithoutIpmi, startController } from "../harness/providers/ipmi.js";
+import { closedLab, hookIn, PROVIDER, put, witnessMachines } from "../harness/providers/lab.js";
+import { skipTickets, TicketsScene } from "../harness/tickets/scene.js";
+import { TEST_OPTIONS } from "../harness/tickets/timings.js";
 
 function powerHook(folder: string): Section {
   const hook = hookIn(folder, "power-fence");

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { skipWithoutSystemd } from "../tickets/systemd.js";
-import { skipWithoutIpmi, startController } from "./ipmi.js";
-import { closedLab, PROVIDER, put } from "./lab.js";
-import { sandbox } from "./sandbox.js";
+import { skipWithoutIpmi, startController } from "../harness/providers/ipmi.js";
+import { closedLab, PROVIDER, put } from "../harness/providers/lab.js";
+import { sandbox } from "../harness/providers/sandbox.js";
+import { skipWithoutSystemd } from "../harness/tickets/systemd.js";
 
 const options = { skip: skipWithoutSystemd() || skipWithoutIpmi() };
 

@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { AS_OWNER, exec } from "../../e2e/data/mysql-instance.js";
+import { AS_OWNER, exec } from "../../e2e/harness/data/mysql-instance.js";
 import { until } from "../../support/until.js";
 import { alone, paired, rejoinJob, type Site } from "./mysql.fixture.js";
 

@@ -13,7 +13,7 @@ import type { Database } from "../../../src/kinds/databases/contract.js";
 import { type DatabaseKinds, openDatabase } from "../../../src/kinds/databases/drivers.js";
 import { isHiddenServer } from "../../../src/kinds/databases/mysql/processes.js";
 import { killScript, ownersCommand } from "../../../src/kinds/databases/programs.js";
-import { exec, Instance, PRODUCTS, type ProductName } from "../../e2e/data/mysql-instance.js";
+import { exec, Instance, PRODUCTS, type ProductName } from "../../e2e/harness/data/mysql-instance.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";

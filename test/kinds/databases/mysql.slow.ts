@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createConnection, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { AS_OWNER, exec } from "../../e2e/data/mysql-instance.js";
+import { AS_OWNER, exec } from "../../e2e/harness/data/mysql-instance.js";
 import { until } from "../../support/until.js";
 import { alone, paired, rejoinJob, type Site } from "./mysql.fixture.js";
 

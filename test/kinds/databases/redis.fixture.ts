@@ -12,7 +12,7 @@ import { openDatabase } from "../../../src/kinds/databases/drivers.js";
 import { killScript } from "../../../src/kinds/databases/programs.js";
 import { asBoth, PROCESSES } from "../../../src/kinds/databases/redis/seal.js";
 import type { RedisConfig } from "../../../src/kinds/databases/redis/server.js";
-import { open, PASSWORD } from "../../e2e/data/redis-client.js";
+import { open, PASSWORD } from "../../e2e/harness/data/redis-client.js";
 import { freePort } from "../../support/ports.js";
 import { until } from "../../support/until.js";
 import { exec } from "./postgresql.fixture.js";

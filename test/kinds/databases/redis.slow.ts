@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Diverged } from "../../../src/core/model/data.js";
-import { open, PASSWORD } from "../../e2e/data/redis-client.js";
+import { open, PASSWORD } from "../../e2e/harness/data/redis-client.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";

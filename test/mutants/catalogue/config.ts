@@ -22,7 +22,7 @@ export const CONFIG: readonly Mutant[] = [
     from: "own",
     breaks: LOST,
     edits: [
-      witness("conductor", 'configSourceOf(state) === "cluster"', "false"),
+      witness("switching/reconciler", 'configSourceOf(state) === "cluster"', "false"),
       stateMachine("apply-config", 'configSourceOf(state) === "files"', "true"),
     ],
   },
@@ -86,7 +86,7 @@ export const CONFIG: readonly Mutant[] = [
     what: "a switch does not know the records of earlier versions as its own",
     from: "own",
     breaks: OWN,
-    edits: [witness("conductor", "...former, deadlineMs", "deadlineMs")],
+    edits: [witness("switching/reconciler", "...former, deadlineMs", "deadlineMs")],
   },
   {
     id: "K11",
@@ -120,13 +120,13 @@ export const CONFIG: readonly Mutant[] = [
     what: "a witness that is cut off from the leader never gets a new configuration",
     from: "own",
     breaks: "S4 FaultIsActedUpon",
-    edits: [witness("stranded", "monoMs - wait.sinceMonoMs >= wait.durationMs", "false")],
+    edits: [witness("members/stranded", "monoMs - wait.sinceMonoMs >= wait.durationMs", "false")],
   },
   {
     id: "K15",
     what: "leaders hand over without end for a witness that receives nothing",
     from: "own",
     breaks: "I18 Stability",
-    edits: [witness("stranded", "wait.durationMs *= BACKOFF_FACTOR;", "")],
+    edits: [witness("members/stranded", "wait.durationMs *= BACKOFF_FACTOR;", "")],
   },
 ];

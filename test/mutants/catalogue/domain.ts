@@ -11,7 +11,7 @@ export const DETECTION: readonly Mutant[] = [
     breaks: "S4 NoMissedEvent",
     edits: [
       witness(
-        "view-exchange",
+        "views/view-exchange",
         "const isDue = isForNewLeader || monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;",
         "const isDue = false;",
       ),
@@ -96,7 +96,7 @@ export const DETECTION: readonly Mutant[] = [
     what: "the view of a witness that is gone is kept for ever",
     from: OWN,
     breaks: "S5 NoFalseSwitch",
-    edits: [witness("views", "if (at.monoMs - lastMs > at.viewTimeoutMs)", "if (false)")],
+    edits: [witness("views/views", "if (at.monoMs - lastMs > at.viewTimeoutMs)", "if (false)")],
   },
   {
     id: "P16",
@@ -105,11 +105,11 @@ export const DETECTION: readonly Mutant[] = [
     breaks: "S4 NoMissedEvent",
     edits: [
       witness(
-        "views",
+        "views/views",
         "known?.incarnation === incarnation && seq <= known.seq",
         "known !== undefined && seq <= known.seq",
       ),
-      witness("views", "known === undefined || known.incarnation === incarnation", "true"),
+      witness("views/views", "known === undefined || known.incarnation === incarnation", "true"),
     ],
   },
   {
@@ -132,7 +132,7 @@ export const DETECTION: readonly Mutant[] = [
     breaks: "S5 NoFalseSwitch",
     edits: [
       witness(
-        "views",
+        "views/views",
         "isComplete = false;\n                witnesses[id] = { ...record, stale: true };",
         "witnesses[id] = record;",
       ),
@@ -185,7 +185,7 @@ export const DECISIONS: readonly Mutant[] = [
     breaks: "S5 HoldDown",
     edits: [
       witness(
-        "conductor",
+        "switching/reconciler",
         "policyInputOf(state, group.id,",
         "policyInputOf(since.nowMs > (current.lastSwitchAtMs ?? 0) ? { ...state, groups: { ...state.groups, [group.id]: { ...current, lastSwitchAtMs: null } } } : state, group.id,",
       ),
@@ -292,7 +292,7 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S3 NoStaleOrder",
     edits: [
       witness(
-        "conductor",
+        "switching/reconciler",
         'return propose({ kind: "begin", key: action.key, leader: this.context.self });',
         'propose({ kind: "begin", key: action.key, leader: this.context.self });\n                return this.run(action.key, 1000, plan, input);',
       ),
@@ -318,7 +318,7 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S6 UnknownIsNotDone",
     edits: [
       witness(
-        "conductor",
+        "switching/reconciler",
         "this.outcomes.set(key.group, outcome);",
         'this.outcomes.set(key.group, outcome.kind === "unknown" ? { ...outcome, kind: "done" } : outcome);',
       ),
@@ -331,7 +331,7 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S3 NoStaleOrder",
     edits: [
       witness(
-        "conductor",
+        "switching/reconciler",
         'this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });',
         'const stale = plan.kind === "rollback" ? { ...key, epoch: key.epoch - 1 } : key;\n        this.context.emit({ kind: "actuate", key: stale, plan, group, routed: state.routed, ...former, deadlineMs });',
       ),
@@ -342,7 +342,7 @@ export const PLANS: readonly Mutant[] = [
     what: "a new leader takes up a step while the lost one may still be at it",
     from: OWN,
     breaks: "S3 NoStaleOrder",
-    edits: [witness("conductor", "takeoverMs: config.timings.electionMaxMs,", "takeoverMs: 0,")],
+    edits: [witness("switching/reconciler", "takeoverMs: config.timings.electionMaxMs,", "takeoverMs: 0,")],
   },
   {
     id: "P29",
@@ -401,7 +401,7 @@ export const PLANS: readonly Mutant[] = [
         "",
       ),
       witness(
-        "conductor",
+        "switching/reconciler",
         'if (current.plan?.status === "running")',
         'if (current.plan?.status === "running" && verdicts.find(({ site }) => site === current.plan.to)?.verdict !== "down")',
       ),
@@ -440,7 +440,7 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S5 DecidedOnRecord",
     edits: [
       witness(
-        "conductor",
+        "switching/reconciler",
         "this.verdicts.delete(group);",
         "if (this.context.monoMs % 2500 < 100) this.verdicts.delete(group);",
       ),
@@ -521,7 +521,7 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S5 NoFalseSwitch",
     edits: [
       witness(
-        "views",
+        "views/views",
         "if ((heard.header.configVersion ?? at.configVersion) < at.configVersion)",
         "if (false)",
       ),
@@ -555,7 +555,7 @@ export const PLANS: readonly Mutant[] = [
     breaks: "I14 Linearizable",
     edits: [
       witness(
-        "request-handler",
+        "requests/request-handler",
         "if (proposed)\n            this.requests.onProposed(id, origin, write.session);",
         'if (proposed)\n            answer({ kind: "accepted", index: raft.status().lastIndex + 1, epoch: null, message: "" });',
       ),
@@ -575,7 +575,7 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S4 FaultIsActedUpon",
     edits: [
       witness(
-        "leadership-transfer",
+        "members/leadership-transfer",
         "return lacksMeans(outcome) || attempt % TRIES_OF_ONE === 0;",
         "return false;",
       ),
@@ -672,7 +672,7 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S7 ObstaclesHold",
     edits: [
       witness(
-        "view-exchange",
+        "views/view-exchange",
         "const recent = newest.filter(",
         "const recent = newest.filter((view) => view.witness !== this.context.self).filter(",
       ),
@@ -697,14 +697,14 @@ export const PLANS: readonly Mutant[] = [
     what: "an abort takes a forced failover back to the dead site",
     from: OWN,
     breaks: "S6 WayBack",
-    edits: [witness("judge-write", "noWayBack !== null", "false")],
+    edits: [witness("requests/validate-write", "noWayBack !== null", "false")],
   },
   {
     id: "P88",
     what: "a forced failover that retries without end cannot be aborted",
     from: OWN,
     breaks: "S6 WayBack",
-    edits: [witness("judge-write", 'onFailure === "retry"', 'onFailure === "never"')],
+    edits: [witness("requests/validate-write", 'onFailure === "retry"', 'onFailure === "never"')],
   },
   {
     id: "P62",

@@ -132,7 +132,7 @@ export const ELECTIONS: readonly Mutant[] = [
     what: "no pre-vote: a member with half a connection deposes leader after leader",
     from: "Cloudflare, 2020-11-02 (Howard and Abraham)",
     breaks: "I18 Stability",
-    edits: [witness("replica", "preVote: true", "preVote: false")],
+    edits: [witness("replica/replica", "preVote: true", "preVote: false")],
   },
   {
     id: "A15",

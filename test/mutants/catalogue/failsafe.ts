@@ -60,7 +60,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F1: a dead agent stays in the panel",
     ...OUTAGE,
     scenario: serving("a dead member"),
-    edits: [witness("panels", "others.filter((one) => !this.isSilent(one))", "others")],
+    edits: [witness("leases/failsafe-members", "others.filter((one) => !this.isSilent(one))", "others")],
   },
   {
     id: "S5",
@@ -151,7 +151,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F5: the quiet time is ignored",
     ...FENCED,
     scenario: fence("until a member has heard"),
-    edits: [witness("panel-ends", " && monoMs >= sinceMonoMs + forMs", "")],
+    edits: [witness("leases/former-members", " && monoMs >= sinceMonoMs + forMs", "")],
   },
   {
     id: "S16",
@@ -178,7 +178,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F6: the fence ignores panels",
     ...FENCED,
     scenario: fence("until a member has heard"),
-    edits: [witness("tickets", "if (isPanelRunning())", "if (false)")],
+    edits: [witness("leases/lease-grantor", "if (isPanelRunning())", "if (false)")],
   },
   {
     id: "S19",
@@ -187,7 +187,7 @@ export const FAILSAFE: readonly Mutant[] = [
     scenario: fence("outside the panel"),
     edits: [
       witness(
-        "panel-ends",
+        "leases/former-members",
         "panel.members.some(isQuiet)",
         "config.sites.flatMap(({ agents }) => agents).some(isQuiet)",
       ),
@@ -198,14 +198,16 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F6: one holder of two ends a panel",
     ...FENCED,
     scenario: fence("the other is silent"),
-    edits: [witness("panel-ends", "lease?.agents.every(", "lease?.agents.some(")],
+    edits: [witness("leases/former-members", "lease?.agents.every(", "lease?.agents.some(")],
   },
   {
     id: "S21",
     what: "F6: the holders that are still listed end a panel",
     ...FENCED,
     scenario: fence("the other is removed"),
-    edits: [witness("panel-ends", "lease?.agents.every(", "agentsAt(config, state.ticket.site).every(")],
+    edits: [
+      witness("leases/former-members", "lease?.agents.every(", "agentsAt(config, state.ticket.site).every("),
+    ],
   },
   {
     id: "S22",
@@ -214,7 +216,7 @@ export const FAILSAFE: readonly Mutant[] = [
     scenario: fence("a late report"),
     edits: [
       witness(
-        "panel-ends",
+        "leases/former-members",
         'ticket.status === "revoked" && released >= ticket.epoch ? firstAtMonoMs : null',
         "firstAtMonoMs",
       ),
@@ -225,7 +227,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F6: an older release never ends a panel",
     ...STUCK,
     scenario: fence("was downgraded"),
-    edits: [witness("panel-ends", "released >= ticket.epoch", "false")],
+    edits: [witness("leases/former-members", "released >= ticket.epoch", "false")],
   },
   {
     id: "S24",
@@ -234,7 +236,7 @@ export const FAILSAFE: readonly Mutant[] = [
     scenario: fence("a slow clock"),
     edits: [
       witness(
-        "panel-ends",
+        "leases/former-members",
         "(lease?.waitMs ?? waitMs)",
         "(lease === undefined ? waitMs : 2 * lease.leaseMs - lease.waitMs)",
       ),
@@ -245,7 +247,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F6: the wait for a panel is the configured lease, not the ticket's",
     ...FENCED,
     scenario: fence("the longest lease"),
-    edits: [witness("panel-ends", "(lease?.waitMs ?? waitMs)", "waitMs")],
+    edits: [witness("leases/former-members", "(lease?.waitMs ?? waitMs)", "waitMs")],
   },
   {
     id: "S26",
@@ -329,7 +331,7 @@ export const FAILSAFE: readonly Mutant[] = [
     scenario: fence("a slow powerOff hook"),
     edits: [
       witness(
-        "power-off",
+        "leases/power-off",
         "const numbers = this.running.get(id);",
         "const numbers = failsafeOf(state.groups[id]).former.map(({ number }) => number);",
       ),
@@ -340,7 +342,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F8: a hook that failed counts, although the host kept its memory",
     ...FENCED,
     scenario: serving("hook that fails"),
-    edits: [witness("power-off", 'outcome.kind !== "done"', "false")],
+    edits: [witness("leases/power-off", 'outcome.kind !== "done"', "false")],
   },
   {
     id: "S35",
@@ -354,14 +356,18 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F8: one host that is off speaks for its whole site",
     ...FENCED,
     scenario: fence("dead half"),
-    edits: [witness("panel-ends", "panel.off?.includes(agent) === true", "panel.off !== undefined")],
+    edits: [
+      witness("leases/former-members", "panel.off?.includes(agent) === true", "panel.off !== undefined"),
+    ],
   },
   {
     id: "S37",
     what: "F8: with `always`, the ticket is revoked as soon as the checks fail",
     ...OUTAGE,
     scenario: serving("a cut link"),
-    edits: [witness("panels", 'holders.length === 0 || verdict?.verdict !== "down"', "true")],
+    edits: [
+      witness("leases/failsafe-members", 'holders.length === 0 || verdict?.verdict !== "down"', "true"),
+    ],
   },
   {
     id: "S38",
@@ -383,7 +389,11 @@ export const FAILSAFE: readonly Mutant[] = [
     ...FENCED,
     scenario: recovery("all sites but one"),
     edits: [
-      witness("panel-ends", "sitesWithout(isQuiet) <= 1", "sitesWithout(isQuiet) < config.sites.length"),
+      witness(
+        "leases/former-members",
+        "sitesWithout(isQuiet) <= 1",
+        "sitesWithout(isQuiet) < config.sites.length",
+      ),
     ],
   },
   {
@@ -391,49 +401,53 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F9: `always` is forgotten",
     ...FENCED,
     scenario: recovery("take 2 ms"),
-    edits: [witness("panel-ends", 'config.failsafe !== "always" && ', "")],
+    edits: [witness("leases/former-members", 'config.failsafe !== "always" && ', "")],
   },
   {
     id: "S42",
     what: "F9: only the backup's configuration counts until the file is committed",
     ...FENCED,
     scenario: recovery("take 170 ms"),
-    edits: [witness("panels", "isNewer && hasUnknownPanels(state)", "false")],
+    edits: [witness("leases/failsafe-members", "isNewer && hasUnknownPanels(state)", "false")],
   },
   {
     id: "S43",
     what: "F9: the release of the backup's site finishes a fence",
     ...FENCED,
     scenario: recovery("does not trust the release"),
-    edits: [witness("tickets", "hasUnknownPanels(state) && isPanelRunning()", "false")],
+    edits: [witness("leases/lease-grantor", "hasUnknownPanels(state) && isPanelRunning()", "false")],
   },
   {
     id: "S44",
     what: "F9: a restored ticket gives leases at once",
     ...ONE,
     scenario: recovery("no lease while"),
-    edits: [witness("agent-reply", " || hasUnknownPanels(state)", "")],
+    edits: [witness("leases/agent-reply", " || hasUnknownPanels(state)", "")],
   },
   {
     id: "S45",
     what: "F9: the wait is the configured lease, not the backup's longer one",
     ...FENCED,
     scenario: recovery("the longer lease"),
-    edits: [witness("panel-ends", "Math.max(waitMs, lease?.waitMs ?? 0)", "waitMs")],
+    edits: [witness("leases/former-members", "Math.max(waitMs, lease?.waitMs ?? 0)", "waitMs")],
   },
   {
     id: "S46",
     what: "F9: a host that was just powered off counts as quiet",
     ...FENCED,
     scenario: recovery("just powered off"),
-    edits: [witness("panel-ends", "sitesWithout(isQuiet) <= 1", "sitesWithout(isQuietOrOff) <= 1")],
+    edits: [
+      witness("leases/former-members", "sitesWithout(isQuiet) <= 1", "sitesWithout(isQuietOrOff) <= 1"),
+    ],
   },
   {
     id: "S47",
     what: "F9: the higher floor of another cluster counts",
     ...FENCED,
     scenario: recovery("restored twice"),
-    edits: [witness("panel-ends", "failsafeOf(state).floor) === 0", "failsafeOf(state).floor) >= 0")],
+    edits: [
+      witness("leases/former-members", "failsafeOf(state).floor) === 0", "failsafeOf(state).floor) >= 0"),
+    ],
   },
   {
     id: "S48",
@@ -454,7 +468,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F9: an older release blocks a restored cluster",
     ...STUCK,
     scenario: recovery("older release"),
-    edits: [witness("panel-ends", "return firstAtMonoMs;", "return null;")],
+    edits: [witness("leases/former-members", "return firstAtMonoMs;", "return null;")],
   },
   {
     id: "S51",
@@ -468,14 +482,16 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "replies leave out the floor of a removed group",
     ...STUCK,
     scenario: recovery("a renamed group"),
-    edits: [witness("agent-reply", "current ?? lookup(state.retired ?? {}, group) ?? {}", "current ?? {}")],
+    edits: [
+      witness("leases/agent-reply", "current ?? lookup(state.retired ?? {}, group) ?? {}", "current ?? {}"),
+    ],
   },
   {
     id: "S53",
     what: "a renamed group does not wait for the panel of its former name",
     ...ONE,
     scenario: recovery("a renamed group"),
-    edits: [witness("panels", "this.mayBeRenamed(state, group)", "false")],
+    edits: [witness("leases/failsafe-members", "this.mayBeRenamed(state, group)", "false")],
   },
   {
     id: "S54",
@@ -524,7 +540,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F10: the new leader's own time is ignored",
     ...FENCED,
     scenario: election("only the new leader"),
-    edits: [witness("leader-quiet", "Math.max(this.lastMonoMs, ", "Math.max(")],
+    edits: [witness("leases/leader-quiet", "Math.max(this.lastMonoMs, ", "Math.max(")],
   },
   {
     id: "S61",
@@ -538,7 +554,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F10: a restart does not reset the time",
     ...FENCED,
     scenario: election("has restarted"),
-    edits: [witness("leader-quiet", "??= this.afterTickMonoMs", "??= -1e9")],
+    edits: [witness("leases/leader-quiet", "??= this.afterTickMonoMs", "??= -1e9")],
   },
   {
     id: "S63",
@@ -561,7 +577,7 @@ export const FAILSAFE: readonly Mutant[] = [
     scenario: election("fast clocks"),
     edits: [
       witness(
-        "tickets",
+        "leases/lease-grantor",
         "this.quietSinceMonoMs = quietSinceMonoMs;",
         "const d = this.terms.maxClockDrift; this.quietSinceMonoMs = this.afterTickMonoMs - (this.afterTickMonoMs - quietSinceMonoMs) * (1 + d) / (1 - d);",
       ),
@@ -572,7 +588,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F10: votes carry no time",
     ...STUCK,
     scenario: election("does not wait again"),
-    edits: [witness("leader-quiet", "quietMs <= 0", "true")],
+    edits: [witness("leases/leader-quiet", "quietMs <= 0", "true")],
   },
   {
     id: "S67",
@@ -580,7 +596,7 @@ export const FAILSAFE: readonly Mutant[] = [
     from: "own",
     breaks: "S1 OneSiteRuns",
     scenario: { file: "sim/services", name: "long without a leader" },
-    edits: [witness("tickets", "lease.stopMs === undefined ?", "true ?")],
+    edits: [witness("leases/lease-grantor", "lease.stopMs === undefined ?", "true ?")],
   },
   {
     id: "S68",
@@ -595,7 +611,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "the standby's agent is not asked to report",
     ...STUCK,
     scenario: quick("next regular report"),
-    edits: [witness("first-refusals", "this.toPrompt.add(agent)", "void agent")],
+    edits: [witness("views/first-refusals", "this.toPrompt.add(agent)", "void agent")],
   },
   {
     id: "S70",
@@ -603,20 +619,20 @@ export const FAILSAFE: readonly Mutant[] = [
     from: "own",
     breaks: "S6 AbortIsObeyed",
     scenario: quick("an abort"),
-    edits: [witness("look-ahead", "context.isProposed(ANY_REQUEST)", "false")],
+    edits: [witness("switching/look-ahead", "context.isProposed(ANY_REQUEST)", "false")],
   },
   {
     id: "S71",
     what: "the leader hands over with a hook's begin in flight",
     ...STUCK,
     scenario: quick("a transfer"),
-    edits: [witness("leadership-transfer", "context.isProposed(ANY_DECISION)", "false")],
+    edits: [witness("members/leadership-transfer", "context.isProposed(ANY_DECISION)", "false")],
   },
   {
     id: "S72",
     what: "the probes that confirm a failure wait for regular ticks",
     ...STUCK,
     scenario: quick("confirmed on time"),
-    edits: [witness("extra-ticks", "recent.length >= PER_SECOND", "true")],
+    edits: [witness("views/extra-ticks", "recent.length >= PER_SECOND", "true")],
   },
 ];

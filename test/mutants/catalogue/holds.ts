@@ -31,19 +31,19 @@ const ROWS: readonly (readonly [what: string, edit: Edit, file: string, name: st
   ],
   [
     "the leader never ends a hold",
-    witness("hold-timers", "holdDueAtMs(hold) <= moment.nowMs", "false"),
+    witness("switching/hold-timers", "holdDueAtMs(hold) <= moment.nowMs", "false"),
     CLUSTER,
     "when the leader restarts",
   ],
   [
     "a restart of a quiet cluster starts a hold all over again",
-    witness("hold-timers", "if (isQuiet &&", "if (false &&"),
+    witness("switching/hold-timers", "if (isQuiet &&", "if (false &&"),
     CLUSTER,
     "when every witness restarts",
   ],
   [
     "a timed hold is forwarded to a leader that may ignore the time",
-    witness("request-handler", 'request.kind === "hold"', "false"),
+    witness("requests/request-handler", 'request.kind === "hold"', "false"),
     CLUSTER,
     "never reaches a witness",
   ],

@@ -30,7 +30,7 @@ export const LIVE_SERVICE: readonly Mutant[] = [
     "G6: any ask shows that the gate is in effect",
     IN_EFFECT,
     "never got a lease",
-    witness("gating", "?.ungated !== true", "!== null"),
+    witness("leases/lease-adoption", "?.ungated !== true", "!== null"),
   ),
   bug(
     "I3",
@@ -72,7 +72,7 @@ export const LIVE_SERVICE: readonly Mutant[] = [
     "G6: a new agent is not told to leave the primary's traffic alone",
     "Outage",
     "one by one",
-    witness("agent-reply", " || isNewHolder", ""),
+    witness("leases/agent-reply", " || isNewHolder", ""),
   ),
   bug(
     "I9",

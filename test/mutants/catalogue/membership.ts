@@ -25,7 +25,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
       raft("raft", "const pending = r.pendingConfIndex > r.log.applied;", "const pending = false;"),
       raft("membership", "let pending = r.pendingConfIndex > r.log.applied;", "let pending = false;"),
       witness(
-        "replica",
+        "replica/replica",
         "return this.confState.votersOutgoing.length > 0 || this.node.hasPendingChange;",
         "return false;",
       ),
@@ -80,12 +80,12 @@ export const MEMBERSHIP: readonly Mutant[] = [
     breaks: "I3 OneVotePerTerm, I6 LeaderCompleteness",
     edits: [
       witness(
-        "roster",
+        "replica/roster",
         "if (claimed.disk !== null && claimed.disk !== disk && !isOutdated) {",
         "if (false) {",
       ),
       witness(
-        "roster",
+        "replica/roster",
         "return member !== null && (member.disk === null || member.disk === disk);",
         "return member !== null;",
       ),
@@ -143,7 +143,11 @@ export const MEMBERSHIP: readonly Mutant[] = [
     from: "openraft 5215bf14; etcd 5eb0a8c (the other way round)",
     breaks: "I13 ConfigSafety",
     edits: [
-      witness("replica", "if (change !== null && commands[0]?.accepted === true)", "if (change !== null)"),
+      witness(
+        "replica/replica",
+        "if (change !== null && commands[0]?.accepted === true)",
+        "if (change !== null)",
+      ),
     ],
   },
   {
@@ -189,7 +193,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     breaks: "I12 AckDurability",
     edits: [
       witness("witness", "if (raft.renames(message))\n            this.settle(raft);", ""),
-      witness("replica", "assert(!this.node.hasReady(),", "assert(true,"),
+      witness("replica/replica", "assert(!this.node.hasReady(),", "assert(true,"),
     ],
   },
   {
@@ -199,7 +203,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     breaks: "I13 ConfigOfLog",
     edits: [
       witness(
-        "replica",
+        "replica/replica",
         "const snapshot = { index, term, confState: this.confState, data: this.state };",
         "const first = this.options.document.map((_, i) => i + 1);\n        const snapshot = { index, term, confState: { ...this.confState, voters: first, learners: [] }, data: this.state };",
       ),

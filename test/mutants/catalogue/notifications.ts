@@ -17,7 +17,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "only the leader ever sends, although it cannot reach the receiver",
     from: "own",
     breaks: TOLD,
-    edits: [witness("notifier", "order[message.attempts % order.length]", "order[0]")],
+    edits: [witness("alerts/notifier", "order[message.attempts % order.length]", "order[0]")],
   },
   {
     id: "N3",
@@ -45,8 +45,8 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: ONCE,
     edits: [
-      witness("notifier", " && message.claim.incarnation === incarnation", ""),
-      witness("notifier", "ageMs > START_WITHIN_MS", "false"),
+      witness("alerts/notifier", " && message.claim.incarnation === incarnation", ""),
+      witness("alerts/notifier", "ageMs > START_WITHIN_MS", "false"),
     ],
   },
   {
@@ -63,7 +63,11 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     breaks: ONCE,
     edits: [
       stateMachine("apply-notify", "!notifications.warned.includes(key)", "true"),
-      witness("notifier", "this.warn(notifications?.warned ?? [])", "(this.warn([]), (this.warnings = []))"),
+      witness(
+        "alerts/notifier",
+        "this.warn(notifications?.warned ?? [])",
+        "(this.warn([]), (this.warnings = []))",
+      ),
     ],
   },
   {
@@ -78,28 +82,30 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "nobody is told of a step that is retried without end",
     from: "own",
     breaks: TOLD,
-    edits: [witness("conductor", "this.noteRetries(input, plan, action.key, turns)", "false")],
+    edits: [witness("switching/reconciler", "this.noteRetries(input, plan, action.key, turns)", "false")],
   },
   {
     id: "N10",
     what: "an alarm that could not be delivered is not sent again",
     from: "own",
     breaks: "S7 AlarmIsTold",
-    edits: [witness("leader-alarm", 'isAccepted ? "accepted" : "failed"', '"accepted"')],
+    edits: [witness("alerts/leader-alarm", 'isAccepted ? "accepted" : "failed"', '"accepted"')],
   },
   {
     id: "N11",
     what: "the alarm is never ended",
     from: "own",
     breaks: "S7 AlarmIsTold",
-    edits: [witness("leader-alarm", "last?.unresolved[0]?.ended", "null")],
+    edits: [witness("alerts/leader-alarm", "last?.unresolved[0]?.ended", "null")],
   },
   {
     id: "N12",
     what: "the end of an alarm overtakes the alarm",
     from: "own",
     breaks: "S7 AlarmIsTrue",
-    edits: [witness("leader-alarm", 'last?.state === "sending"', 'last?.state === "sending" && !hasLeader')],
+    edits: [
+      witness("alerts/leader-alarm", 'last?.state === "sending"', 'last?.state === "sending" && !hasLeader'),
+    ],
   },
   {
     id: "N30",
@@ -155,7 +161,9 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 NotServedIsTrue",
     needs: "client",
-    edits: [witness("client-status", "witnesses.length < majority(state.config)", "witnesses.length < 1")],
+    edits: [
+      witness("status/client-status", "witnesses.length < majority(state.config)", "witnesses.length < 1"),
+    ],
   },
   {
     id: "N41",
@@ -163,7 +171,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 NotServedIsTrue",
     needs: "client",
-    edits: [witness("client-status", "this.silentMs < ALONE_MS", "false")],
+    edits: [witness("status/client-status", "this.silentMs < ALONE_MS", "false")],
   },
   {
     id: "N42",
@@ -171,7 +179,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 NotServedIsTold",
     needs: "client",
-    edits: [witness("client-alarm", "this.statuses.unservedHere()", "[]")],
+    edits: [witness("alerts/client-alarm", "this.statuses.unservedHere()", "[]")],
   },
   {
     id: "N43",
@@ -179,7 +187,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 NotServedIsTold",
     needs: "client",
-    edits: [witness("client-alarm", "[...open.keys()].filter(isOver)", "[]")],
+    edits: [witness("alerts/client-alarm", "[...open.keys()].filter(isOver)", "[]")],
   },
   {
     id: "N44",
@@ -187,7 +195,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 NotServedIsTold",
     needs: "client",
-    edits: [witness("client-probes", "ageMs(movedAtMs) < cachedMs", "true")],
+    edits: [witness("views/client-probes", "ageMs(movedAtMs) < cachedMs", "true")],
   },
   {
     id: "N45",

@@ -57,11 +57,11 @@ export const OUTSIDERS: readonly Mutant[] = [
     breaks: "S8 Bounds",
     edits: [
       witness(
-        "views",
+        "views/views",
         "(whole || !isSameOpinion(record.observations[seen.target], seen))",
         "(whole || record.observations[seen.target]?.evidence.text !== seen.evidence.text)",
       ),
-      witness("views", "if (old !== undefined && isSameContent(old, view))", "if (false)"),
+      witness("views/views", "if (old !== undefined && isSameContent(old, view))", "if (false)"),
     ],
   },
   {
@@ -71,7 +71,7 @@ export const OUTSIDERS: readonly Mutant[] = [
     breaks: "S8 Bounds",
     edits: [
       witness(
-        "pending-requests",
+        "requests/pending-requests",
         "return this.proposed.size + this.forwarded.size + this.reads.size + elsewhere >= WAITING_MAX;",
         "return false;",
       ),
@@ -84,7 +84,7 @@ export const OUTSIDERS: readonly Mutant[] = [
     breaks: "S8 NoGroupWaits",
     edits: [
       witness(
-        "conductor",
+        "switching/reconciler",
         "if (current === undefined || this.context.isProposed(",
         "if (current === undefined || [...this.running.values()].some((key) => key.group !== group.id) || this.context.isProposed(",
       ),

@@ -14,47 +14,47 @@ const BUGS: readonly (readonly [
   [
     "the witness at the primary's site is counted on, although it would go with the site",
     READY,
-    witness("readiness", "heard.filter(({ site }) => site !== primary).map", "heard.map"),
+    witness("status/readiness", "heard.filter(({ site }) => site !== primary).map", "heard.map"),
   ],
   [
     "a witness that is down is counted on",
     READY,
-    witness("readiness", "lookup(state.witnesses, id)?.stale === false", "true"),
+    witness("status/readiness", "lookup(state.witnesses, id)?.stale === false", "true"),
   ],
   [
     "a standby counts that a majority sees up only with the primary's witness",
     READY,
     witness(
-      "readiness",
+      "status/readiness",
       "withoutSite(state, input, primary, unseen, left)",
       "withoutSite(state, input, primary, undefined, left)",
     ),
   ],
-  ["a hold is no obstacle", READY, witness("readiness", 'current.mode === "hold"', "false")],
+  ["a hold is no obstacle", READY, witness("status/readiness", 'current.mode === "hold"', "false")],
   [
     "a hold-down is no obstacle",
     READY,
-    witness("readiness", "isTold ? []", "isTold || hindrance.passes ? []"),
+    witness("status/readiness", "isTold ? []", "isTold || hindrance.passes ? []"),
   ],
   [
     "a fault that stops every witness is only a warning",
     READY,
-    witness("readiness", 'fault.stops === "any_witness" || unhindered', "unhindered"),
+    witness("status/readiness", 'fault.stops === "any_witness" || unhindered', "unhindered"),
   ],
   [
     "a fault of one witness makes the group not ready, although another one could lead",
     HOLDS,
-    witness("readiness", "unhindered.length === 0", "unhindered.length < mayLead.length"),
+    witness("status/readiness", "unhindered.length === 0", "unhindered.length < mayLead.length"),
   ],
   [
     "a witness at the primary's site is trusted to lead the failover",
     READY,
-    witness("readiness", "reports.filter(({ id }) => able.includes(id))", "reports"),
+    witness("status/readiness", "reports.filter(({ id }) => able.includes(id))", "reports"),
   ],
   [
     "what a witness found before it went down still counts",
     HOLDS,
-    witness("readiness", "record === undefined || record.stale", "record === undefined"),
+    witness("status/readiness", "record === undefined || record.stale", "record === undefined"),
   ],
   [
     "a fault of the drain, which a failover does not have, makes the group not ready",
@@ -64,13 +64,13 @@ const BUGS: readonly (readonly [
   [
     "a group that was sound is never checked again",
     READY,
-    witness("preflights", "schedule.dueMs = monoMs + preflightMs;", "schedule.dueMs = Infinity;"),
+    witness("views/preflights", "schedule.dueMs = monoMs + preflightMs;", "schedule.dueMs = Infinity;"),
   ],
   [
     "a fault that is repaired is reported for ever",
     HOLDS,
     witness(
-      "preflights",
+      "views/preflights",
       "const { found } = schedule;",
       "const { found } = schedule; if (found !== null && faults.length === 0) return;",
     ),
@@ -78,7 +78,7 @@ const BUGS: readonly (readonly [
   [
     "a new preflight report is not sent unless an opinion changes with it",
     READY,
-    witness("view-parts", "isSamePreflight(a.preflights?.[0], b.preflights?.[0])", "true"),
+    witness("views/view-parts", "isSamePreflight(a.preflights?.[0], b.preflights?.[0])", "true"),
   ],
   [
     "an agent keeps its faults to itself",
@@ -98,47 +98,47 @@ const BUGS: readonly (readonly [
   [
     "the log never hears that a group is ready again",
     HOLDS,
-    witness("readiness-notes", "code === seen &&", "code !== null && code === seen &&"),
+    witness("status/readiness-monitor", "code === seen &&", "code !== null && code === seen &&"),
   ],
   [
     "a sound witness is trusted to lead, although the others would use up the step's attempts first",
     READY,
-    witness("readiness", "isForAll || usesUpAttempts(group, fault, stopping)", "isForAll"),
+    witness("status/readiness", "isForAll || usesUpAttempts(group, fault, stopping)", "isForAll"),
   ],
   [
     "a full disk is not reported",
     READY,
-    witness("storage-watch", "this.setFault(fault);", "this.setFault(null);"),
+    witness("members/storage-watch", "this.setFault(fault);", "this.setFault(null);"),
     "disk is full",
   ],
   [
     "a test of the disk may hang unnoticed",
     READY,
-    witness("storage-watch", "this.checkTicks++", "this.checkTicks"),
+    witness("members/storage-watch", "this.checkTicks++", "this.checkTicks"),
     "tie-breaker's disk stalls",
   ],
   [
     "a witness that cannot write counts towards the majority",
     READY,
-    witness("readiness", "left.length - faulty.length", "left.length"),
+    witness("status/readiness", "left.length - faulty.length", "left.length"),
     "disk is full",
   ],
   [
     "a stalled disk counts only once the log says so",
     READY,
-    witness("readiness", "hasDiskFault === true", "false"),
+    witness("status/readiness", "hasDiskFault === true", "false"),
     "cannot be written to the log",
   ],
   [
     "the witness at the primary's site is counted on to notice the loss of that site",
     READY,
-    witness("noticing", "left.length - best.unable.length >= needed", "true"),
+    witness("status/detectability", "left.length - best.unable.length >= needed", "true"),
     "cannot check the primary",
   ],
   [
     "a check that passes, but could never fail, is trusted",
     READY,
-    witness("noticing", "faultAt(id, one) === undefined", "true"),
+    witness("status/detectability", "faultAt(id, one) === undefined", "true"),
     "could never fail",
   ],
   [
@@ -163,14 +163,14 @@ const BUGS: readonly (readonly [
   [
     "a renewed certificate is still reported",
     HOLDS,
-    witness("preflights", "this.expiring.delete(target);", ";"),
+    witness("views/preflights", "this.expiring.delete(target);", ";"),
     "steady warning",
     "sim/probe-answers",
   ],
   [
     "a route that points elsewhere is only a warning",
     READY,
-    witness("readiness", "isObstacle || isFinding(fault)", "isObstacle"),
+    witness("status/readiness", "isObstacle || isFinding(fault)", "isObstacle"),
   ],
 ];
 

@@ -26,7 +26,7 @@ export const READS: readonly Mutant[] = [
     breaks: "I19 Resources",
     edits: [
       witness(
-        "pending-requests",
+        "requests/pending-requests",
         "if (monoMs < read.deadlineMonoMs) {",
         "if (monoMs < Number.POSITIVE_INFINITY) {\n                if (monoMs > 0)\n                    continue;",
       ),
@@ -48,7 +48,7 @@ export const READS: readonly Mutant[] = [
     breaks: "I15 ReadIsFresh",
     edits: [
       witness(
-        "pending-requests",
+        "requests/pending-requests",
         "if (read.index === null || read.index > this.context.state.appliedIndex)",
         "if (read.index === null)",
       ),

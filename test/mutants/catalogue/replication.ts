@@ -94,7 +94,7 @@ export const REPLICATION: readonly Mutant[] = [
     breaks: "I8 CommittedOnQuorum",
     edits: [
       witness(
-        "replica",
+        "replica/replica",
         "for (const response of waiting.responses)",
         "for (const response of [waiting, ...this.waiting.values()].flatMap(({ responses }) => responses))",
       ),
@@ -137,7 +137,11 @@ export const REPLICATION: readonly Mutant[] = [
     breaks: "I17 Convergence",
     edits: [
       raft("step", "r.uncommittedBytes - payloadsSize(m.entries)", "r.uncommittedBytes"),
-      witness("replica", "const MAX_UNCOMMITTED = 4 * 1024 * 1024;", "const MAX_UNCOMMITTED = 16 * 1024;"),
+      witness(
+        "replica/replica",
+        "const MAX_UNCOMMITTED = 4 * 1024 * 1024;",
+        "const MAX_UNCOMMITTED = 16 * 1024;",
+      ),
     ],
   },
   {
@@ -154,7 +158,7 @@ export const REPLICATION: readonly Mutant[] = [
     breaks: "I19 Resources",
     edits: [
       witness(
-        "pending-requests",
+        "requests/pending-requests",
         'this.answer(id, origin, refuse("unknown_outcome", message, leader));',
         "void [id, origin, message];",
       ),
@@ -167,7 +171,7 @@ export const REPLICATION: readonly Mutant[] = [
     breaks: "I14 ClientHistory",
     edits: [
       witness(
-        "pending-requests",
+        "requests/pending-requests",
         'this.answer(id, origin, refuse("unknown_outcome", message, leader));',
         'this.answer(id, origin, refuse("not_leader", message, leader));',
       ),

@@ -84,7 +84,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     breaks: "I9 Order",
     edits: [
       witness(
-        "replica",
+        "replica/replica",
         "logIndex(Math.max(1, index + 1 - this.options.keepEntries))",
         "logIndex(index + 2)",
       ),
@@ -96,7 +96,11 @@ export const SNAPSHOTS: readonly Mutant[] = [
     from: "openraft #1829",
     breaks: "I19 Resources",
     edits: [
-      witness("replica", "onCompacted(base) {\n        this.compacting = false;", "onCompacted(base) {"),
+      witness(
+        "replica/replica",
+        "onCompacted(base) {\n        this.compacting = false;",
+        "onCompacted(base) {",
+      ),
     ],
   },
   {
@@ -113,7 +117,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     breaks: "I16 SnapshotIsReplay",
     edits: [
       witness(
-        "replica",
+        "replica/replica",
         'progress.effects.push({ kind: "compact", snapshot, keepFrom });',
         'progress.effects.push({ kind: "compact", snapshot, keepFrom });\n        this.node.compact(logIndex(keepFrom - 1));',
       ),
@@ -126,7 +130,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     breaks: "I16 SnapshotIsReplay",
     edits: [
       witness(
-        "replica",
+        "replica/replica",
         "applied: this.state.appliedIndex,\n            ...(snapshot === null ? {}",
         "applied: logIndex(Math.max(base.index, this.state.appliedIndex - 1)),\n            ...(snapshot === null ? {}",
       ),
@@ -139,7 +143,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     breaks: "I13 ConfigSafety",
     edits: [
       witness(
-        "replica",
+        "replica/replica",
         "const snapshot = { index, term, confState: this.confState, data: this.state };",
         "const snapshot = { index, term, confState: { ...this.confState, voters: this.options.document.map((_, i) => nodeId(i + 1)), learners: [] }, data: this.state };",
       ),
@@ -152,7 +156,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     breaks: "I16 SnapshotIsReplay",
     edits: [
       witness(
-        "replica",
+        "replica/replica",
         "this.state = snapshot.data;\n",
         "this.state = { ...before, appliedIndex: snapshot.index, appliedTerm: snapshot.term };\n",
       ),

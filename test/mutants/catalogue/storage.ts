@@ -20,7 +20,9 @@ export const STORAGE: readonly Mutant[] = [
     what: "the disk of a leader stalls, its heartbeats go on, and nobody takes over",
     from: "hashicorp #503, #612, #666; consul #22064; tarantool #9399",
     breaks: "I17 Convergence",
-    edits: [witness("replica", "return age > this.options.electionTick ? age : null;", "return null;")],
+    edits: [
+      witness("replica/replica", "return age > this.options.electionTick ? age : null;", "return null;"),
+    ],
   },
   {
     id: "F9",

@@ -12,7 +12,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "the roll call's result is ignored",
     NEEDLESS,
     null,
-    witness("takeover", "this.parts.rollCall.objection()", "null"),
+    witness("takeover/takeover", "this.parts.rollCall.objection()", "null"),
   ],
   [
     "the new generation reuses the old one's epochs",
@@ -60,13 +60,13 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "a superseded witness does not store its new node id",
     STOPS,
     "second survivor",
-    witness("generations", "this.bootstrap.adopt(raft.rename(node))", "raft.rename(node)"),
+    witness("takeover/generations", "this.bootstrap.adopt(raft.rename(node))", "raft.rename(node)"),
   ],
   [
     "a survivor with an older log takes over",
     DATA,
     "later log",
-    witness("roll-call", "own.lastIndex) > 0", "own.lastIndex) > Infinity"),
+    witness("takeover/reachability-check", "own.lastIndex) > 0", "own.lastIndex) > Infinity"),
   ],
   [
     "a primary that is up is left",
@@ -78,7 +78,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "the confirmation covers agents that fall silent later",
     "S1 OnePrimary",
     "falls silent",
-    witness("takeover", "missing.length === 0", "true"),
+    witness("takeover/takeover", "missing.length === 0", "true"),
   ],
   [
     "a failed fence is excused in every failover",
@@ -102,19 +102,19 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "a ticket is trusted although agents have seen a later epoch",
     DATA,
     "missed a switch",
-    witness("takeover-evidence", "ahead > 0", "false"),
+    witness("takeover/takeover-evidence", "ahead > 0", "false"),
   ],
   [
     "a learner follows a dead leader for ever",
     ENDS,
     "learner takes over",
-    witness("replica", "this.node.hasLostLeader", "false"),
+    witness("replica/replica", "this.node.hasLostLeader", "false"),
   ],
   [
     "a returning witness keeps the old generation's time",
     "S5 HoldLasts",
     "timed hold",
-    witness("generations", "clock.restart(after.clusterTimeMs, monoMs);", ""),
+    witness("takeover/generations", "clock.restart(after.clusterTimeMs, monoMs);", ""),
   ],
 ];
 

@@ -35,28 +35,30 @@ export const TICKETS: readonly Mutant[] = [
     what: "a leader that goes on leading forgets the renewals that it answered",
     from: "issue 5",
     breaks: "S1 FencedIsShut",
-    edits: [witness("tickets", "running.length > 0 || monoMs <", "monoMs <")],
+    edits: [witness("leases/lease-grantor", "running.length > 0 || monoMs <", "monoMs <")],
   },
   {
     id: "T4",
     what: "a new leader does not wait for the leases that the last one gave",
     from: "issue 5",
     breaks: "S1 FencedIsShut",
-    edits: [witness("tickets", "sinceMonoMs + this.waitMs(lease)", "sinceMonoMs")],
+    edits: [witness("leases/lease-grantor", "sinceMonoMs + this.waitMs(lease)", "sinceMonoMs")],
   },
   {
     id: "T5",
     what: "the ticket is still renewed while the leader waits for it to expire",
     from: "issue 5: revoke not committed before the wait",
     breaks: "S1 FencedIsShut",
-    edits: [witness("agent-reply", 'ticket.status !== "held" || ticket.unconfirmed', "ticket.unconfirmed")],
+    edits: [
+      witness("leases/agent-reply", 'ticket.status !== "held" || ticket.unconfirmed', "ticket.unconfirmed"),
+    ],
   },
   {
     id: "T6",
     what: "a renewal is answered without asking a quorum, also by a deposed leader",
     from: "issue 5",
     breaks: "S1 FencedIsShut",
-    edits: [witness("tickets", "asks, index: null,", "asks, index: 0,")],
+    edits: [witness("leases/lease-grantor", "asks, index: null,", "asks, index: 0,")],
   },
 
   {
@@ -83,7 +85,7 @@ export const TICKETS: readonly Mutant[] = [
     what: "a release is believed that is of an epoch from the past",
     from: "issue 5",
     breaks: "S1 FencedIsShut",
-    edits: [witness("tickets", "?.released ?? 0) >= epoch", "?.released ?? 0) > 0")],
+    edits: [witness("leases/lease-grantor", "?.released ?? 0) >= epoch", "?.released ?? 0) > 0")],
   },
   {
     id: "T11",
@@ -164,6 +166,6 @@ export const TICKETS: readonly Mutant[] = [
     what: "a quorum round that was lost and asked again takes back what is written down of a later lease",
     from: "own",
     breaks: "S1 FencedIsShut",
-    edits: [witness("tickets", "renew.ask < (record.granted.get(group) ?? 0)", "false")],
+    edits: [witness("leases/lease-grantor", "renew.ask < (record.granted.get(group) ?? 0)", "false")],
   },
 ];

@@ -68,7 +68,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
   [
     "a group at rest is not re-evaluated when something happens to its partner",
     AS_ONE,
-    witness("conductor", "of setOf(config, group))", "of [])"),
+    witness("switching/reconciler", "of setOf(config, group))", "of [])"),
   ],
   [
     "groups fail over to a site under maintenance",

@@ -12,7 +12,7 @@ export const UPGRADES: readonly Mutant[] = [
     breaks: "S9 AllCanRead",
     edits: [
       witness(
-        "upgrade",
+        "members/upgrade",
         ASKED,
         ASKED.replace(
           "readers",
@@ -26,7 +26,7 @@ export const UPGRADES: readonly Mutant[] = [
     what: "a member that is down does not hold the upgrade up, and comes back with its former release",
     from: OWN,
     breaks: "S9 AllCanRead",
-    edits: [witness("upgrade", ASKED, ASKED.replace("?? 0", "?? release.logVersion"))],
+    edits: [witness("members/upgrade", ASKED, ASKED.replace("?? 0", "?? release.logVersion"))],
   },
   {
     id: "U3",
@@ -35,7 +35,7 @@ export const UPGRADES: readonly Mutant[] = [
     breaks: "S9 AllCanRead",
     edits: [
       witness(
-        "upgrade",
+        "members/upgrade",
         "return this.context.monoMs - atMonoMs <= this.context.timings.viewTimeoutMs;",
         "return true;",
       ),
@@ -48,7 +48,7 @@ export const UPGRADES: readonly Mutant[] = [
     breaks: "S9 AllCanRead",
     edits: [
       witness(
-        "upgrade",
+        "members/upgrade",
         `Math.min(...${ASKED})`,
         `${ASKED}.sort((a, b) => b - a)[Math.floor(readers.length / 2)]`,
       ),

@@ -1,0 +1,125 @@
+/**
+ * The verbs of the command, one file each. A command line loads only the verb that it names: all of them together are
+ * 140 modules, which would delay each command and stay in the memory of each witness.
+ */
+import { userInfo } from "node:os";
+import { Command, Help, type Option } from "commander";
+import type { Cli } from "../text/terminal.js";
+import { packageVersion } from "../version.js";
+import { exitCodeHelp } from "./exit-codes.js";
+import { everydayHelp } from "./help.js";
+
+export interface Verb {
+  /** Its section in the help. */
+  readonly heading: string;
+  /** `user`: who runs the command, for the audit. */
+  readonly register: (program: Command, cli: Cli, user: string) => void;
+}
+
+/** By heading and name, in the order of the help. */
+const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
+  "Inspect the cluster:": {
+    status: async () => (await import("./commands/status.js")).registerStatus,
+    explain: async () => (await import("./commands/explain.js")).registerExplain,
+    history: async () => (await import("./commands/history.js")).registerHistory,
+    watch: async () => (await import("./commands/watch.js")).registerWatch,
+    agents: async () => (await import("./commands/agents.js")).registerAgents,
+    codes: async () => (await import("./commands/codes.js")).registerCodes,
+  },
+  "Move a group:": {
+    plan: async () => (await import("./commands/plan.js")).registerPlan,
+    switchover: async () => (await import("./commands/switchover.js")).registerSwitchover,
+    takeover: async () => (await import("./commands/takeover.js")).registerTakeover,
+    drill: async () => (await import("./commands/drill.js")).registerDrill,
+    "drain-site": async () => (await import("./commands/drain-site.js")).registerDrainSite,
+    abort: async () => (await import("./commands/abort.js")).registerAbort,
+    approve: async () => (await import("./commands/approve.js")).registerApprove,
+    reject: async () => (await import("./commands/reject.js")).registerReject,
+    enable: async () => (await import("./commands/enable.js")).registerEnable,
+    hold: async () => (await import("./commands/hold.js")).registerHold,
+    resume: async () => (await import("./commands/resume.js")).registerResume,
+    rejoin: async () => (await import("./commands/rejoin.js")).registerRejoin,
+  },
+  "Manage the witnesses:": {
+    invite: async () => (await import("./commands/invite.js")).registerInvite,
+    join: async () => (await import("./commands/join.js")).registerJoin,
+    members: async () => (await import("./commands/members.js")).registerMembers,
+    transfer: async () => (await import("./commands/transfer.js")).registerTransfer,
+    backup: async () => (await import("./commands/backup.js")).registerBackup,
+    restore: async () => (await import("./commands/restore.js")).registerRestore,
+    "unsafe-recover": async () => (await import("./commands/unsafe-recover.js")).registerUnsafeRecover,
+  },
+  "Control access:": {
+    tls: async () => (await import("./commands/tls.js")).registerTls,
+    access: async () => (await import("./commands/access.js")).registerAccess,
+  },
+  "Run it:": {
+    run: async () => (await import("./commands/run.js")).registerRun,
+    agent: async () => (await import("./commands/agent.js")).registerAgent,
+    beat: async () => (await import("./commands/beat.js")).registerBeat,
+  },
+  "Prepare and try out:": {
+    init: async () => (await import("./commands/init.js")).registerInit,
+    import: async () => (await import("./commands/import.js")).registerImport,
+    config: async () => (await import("./commands/config.js")).registerConfig,
+    notify: async () => (await import("./commands/notify.js")).registerNotify,
+    sim: async () => (await import("./commands/sim.js")).registerSim,
+    demo: async () => (await import("./commands/demo.js")).registerDemo,
+    completion: async () => {
+      const { registerCompletion } = await import("./commands/completion.js");
+      return (program, cli) =>
+        registerCompletion(program, cli, async (verb) => programWith(await loadVerbs(verb), cli));
+    },
+  },
+};
+
+/** The verb of that name. If there is none, all verbs, for the help and for suggestions after a typo. */
+export function loadVerbs(name?: string): Promise<Verb[]> {
+  const all = Object.entries(VERBS).flatMap(([heading, verbs]) =>
+    Object.entries(verbs).map(([verb, load]) => ({ heading, verb, load })),
+  );
+  const named = all.filter(({ verb }) => verb === name);
+  return Promise.all(
+    (named.length > 0 ? named : all).map(async ({ heading, load }) => ({ heading, register: await load() })),
+  );
+}
+
+/** The program with these verbs, ready to parse. Parsing throws `CommanderError` and `CliError`. */
+export function programWith(verbs: readonly Verb[], cli: Cli): Command {
+  const program = new Command("pointsman")
+    .description(
+      "Failover between datacentres. Witnesses agree on which site is primary; their leader moves the traffic.",
+    )
+    .version(packageVersion())
+    .exitOverride()
+    .configureOutput({
+      writeOut: (text) => cli.out(text.replace(/\n$/, "")),
+      writeErr: (text) => cli.note(text.replace(/\n$/, "")),
+    })
+    .configureHelp({ optionDescription })
+    .showHelpAfterError("(for help: pointsman --help, or pointsman COMMAND --help)");
+  // `--all` is not an option of the program, which would take it away from the verbs.
+  const wholeHelp = program.helpInformation.bind(program);
+  program.helpInformation = (context) =>
+    program.args.includes("--all") ? wholeHelp(context) + exitCodeHelp() : everydayHelp(program);
+  const user = currentUser(cli);
+
+  for (const { heading, register } of verbs) register(program.commandsGroup(heading), cli, user);
+  return program;
+}
+
+/** Omits the default of a flag: it is obviously off unless given. */
+function optionDescription(option: Option): string {
+  return new Help().optionDescription(option).replace(" (default: false)", "");
+}
+
+/** Who runs this: $USER first, since it names the person behind a container's numeric user. */
+function currentUser(cli: Cli): string {
+  const named = cli.env["USER"]?.trim();
+  if (named) return named.slice(0, 100);
+  try {
+    return userInfo().username;
+  } catch {
+    return "unknown";
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * Tells people that groups are not served while there is no leader, and later that they are. Like the alarm about the
+ * leader itself, it is kept in memory only. For each receiver, one attempt runs at a time and covers many groups.
+ */
+import {
+  type Alarm,
+  type AlarmResult,
+  CRITICAL_PACE,
+  isPager,
+  type ReceiverConfig,
+  retryPauseMs,
+  wantsClientEvents,
+  wantsGroup,
+} from "../../model/notify.js";
+import type { ClientStatuses } from "../status/client-status.js";
+import type { WitnessContext } from "../witness-context.js";
+import { AlarmIncidents } from "./alarm-incidents.js";
+import { dashboardUrl } from "./notifier.js";
+
+/** Groups that fail within this time share a message. Unit: ms. */
+const LOOK_EVERY_MS = 2000;
+const GROUPS_MAX = 200;
+
+/** What this process has told one receiver. */
+interface Told {
+  /** The groups whose alarm may have arrived, and whose end has not. True: the alarm is known to stand there. */
+  readonly open: Map<string, boolean>;
+  readonly incidents: AlarmIncidents;
+  /** When a whole burst of messages is allowed again. */
+  refilledAtMonoMs: number;
+  /** The attempt that is running, or has failed. */
+  last: { readonly alarm: Alarm; readonly attempt: number; retryAtMonoMs: number | null } | null;
+}
+
+export class ClientAlarm {
+  private readonly context: WitnessContext;
+  private readonly statuses: Pick<ClientStatuses, "of" | "unservedHere">;
+  private readonly told = new Map<string, Told>();
+  private lookedAtMonoMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: WitnessContext, statuses: ClientAlarm["statuses"]) {
+    this.context = context;
+    this.statuses = statuses;
+  }
+
+  /** A witness that was removed raises no alarm. */
+  onTick(self: { readonly isMember: boolean }): void {
+    const { state, monoMs } = this.context;
+    if (state.config?.notify === undefined || monoMs - this.lookedAtMonoMs < LOOK_EVERY_MS) return;
+    this.lookedAtMonoMs = monoMs;
+    const unserved = self.isMember ? this.statuses.unservedHere() : [];
+    for (const receiver of state.config.notify) this.serve(state.config.cluster, receiver, unserved);
+  }
+
+  onResult({ receiver, isAccepted }: AlarmResult): void {
+    const told = this.told.get(receiver);
+    if (told?.last == null) return;
+    const { alarm, attempt } = told.last;
+    told.last.retryAtMonoMs = this.context.monoMs + retryPauseMs({ attempts: attempt - 1 }, 1);
+    if (!isAccepted) return;
+    told.last = null;
+    for (const { group } of alarm.groups ?? []) {
+      if (alarm.event === "served") told.open.delete(group);
+      else told.open.set(group, true);
+    }
+  }
+
+  private serve(cluster: string, receiver: ReceiverConfig, unserved: readonly string[]): void {
+    const { context } = this;
+    const told: Told = this.told.get(receiver.id) ?? {
+      open: new Map(),
+      incidents: new AlarmIncidents(),
+      refilledAtMonoMs: 0,
+      last: null,
+    };
+    this.told.set(receiver.id, told);
+    const { open, last } = told;
+    if (last?.retryAtMonoMs === null) return;
+    const raised = unserved.filter((id) => open.get(id) !== true && wants(receiver, id));
+    // The log would not open an incident again that it believes to be open.
+    const logged = context.state.notifications?.outboxes.find((one) => one.receiver === receiver.id)?.open;
+    const isOver = (id: string): boolean =>
+      (this.statuses.of(id)?.state ?? "served") === "served" &&
+      !(isPager(receiver) && logged?.some(({ event, subject }) => event === "not_served" && subject === id));
+    const event = raised.length > 0 ? "not_served" : "served";
+    const ids = (raised.length > 0 ? raised : [...open.keys()].filter(isOver)).slice(0, GROUPS_MAX);
+    if (ids.length === 0) return;
+    const isRepeat =
+      last?.alarm.event === event && last.alarm.groups?.map(({ group }) => group).join() === ids.join();
+    if (isRepeat && context.monoMs < last.retryAtMonoMs) return;
+    if (!isRepeat) {
+      const { burst, gapMs } = CRITICAL_PACE;
+      if (context.monoMs < told.refilledAtMonoMs - (burst - 1) * gapMs) return;
+      told.refilledAtMonoMs = Math.max(context.monoMs, told.refilledAtMonoMs) + gapMs;
+    }
+    const next = isRepeat
+      ? { alarm: last.alarm, attempt: last.attempt + 1 }
+      : { alarm: told.incidents.added(this.alarmOf(event, ids), context.state, receiver, open), attempt: 1 };
+    for (const id of ids) open.set(id, false);
+    told.last = { ...next, retryAtMonoMs: null };
+    context.emit({ kind: "alarm", cluster, receiver, ...next, dashboard: dashboardUrl(context) });
+  }
+
+  private alarmOf(event: "not_served" | "served", ids: readonly string[]): Alarm {
+    const { self, state, wallMs } = this.context;
+    const claim = event === "served" ? "is served" : `is NOT SERVED, as seen from ${self}`;
+    const groups = ids.map((group) => {
+      const message = this.statuses.of(group)?.message;
+      return {
+        group,
+        text:
+          message === undefined ? `${group} no longer has a client check` : `${group} ${claim}: ${message}`,
+      };
+    });
+    return { event, index: state.appliedIndex, groups, text: groups[0]?.text ?? "", wallMs };
+  }
+}
+
+function wants(receiver: ReceiverConfig, group: string): boolean {
+  return wantsClientEvents(receiver) && wantsGroup(receiver, group);
+}

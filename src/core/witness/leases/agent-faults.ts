@@ -1,0 +1,230 @@
+/**
+ * What the leader finds wrong in agents' reports, and keeps in the log so that every witness shows it and a later
+ * leader still knows (model/agent-faults.ts). Only a leader can judge: a follower's state may be older than the report.
+ *
+ * Invariant: a stray stays on record until it has obeyed this cluster for a lease, or an operator declares it off. The
+ * other faults last while the agent's reports show them.
+ */
+import { memoize } from "../../base/memoize.js";
+import type { AgentGroupReport, AgentReport } from "../../model/agent.js";
+import {
+  AGENT_FAULT_CODES,
+  AGENT_FAULTS_VERSION,
+  type AgentFault,
+  copyName,
+  isSameFault,
+  standingOf,
+  straysOf,
+} from "../../model/agent-faults.js";
+import { findGroup, type GroupConfig } from "../../model/config.js";
+import { mayBeWritable } from "../../model/data.js";
+import { compareFloors, failsafeOf } from "../../model/failsafe.js";
+import { lookup, runningPlan } from "../../model/group.js";
+import { listedAgents } from "../../model/known-agents.js";
+import { agentsAt, holdersOf } from "../../model/lease.js";
+import { logVersionOf } from "../../model/log-version.js";
+import type { GroupState } from "../../model/state.js";
+import type { WitnessContext } from "../witness-context.js";
+import type { AgentProcess, AgentProcesses } from "./agent-processes.js";
+import { mayHold } from "./agent-reply.js";
+import { failsafeReportOf } from "./former-members.js";
+import type { Tickets } from "./lease-grantor.js";
+
+type Context = Pick<WitnessContext, "state" | "awakeMs" | "propose" | "isProposed">;
+
+/** For one group. Strays come first, so the limit hides only lesser faults. */
+const FAULTS_MAX = 64;
+
+const claimsOf = memoize((report: AgentReport) => new Map(report.groups.map((one) => [one.group, one])));
+
+export class AgentFaults {
+  private readonly context: Context;
+  private readonly processes: AgentProcesses;
+  private readonly tickets: Pick<Tickets, "terms">;
+  private updatedAtMonoMs = Number.NEGATIVE_INFINITY;
+  /** By group and name: when this leader first and last heard it serve without a lease of this cluster. */
+  private readonly strayed = new Map<string, { readonly firstMonoMs: number; readonly lastMonoMs: number }>();
+
+  constructor(context: Context, processes: AgentProcesses, tickets: Pick<Tickets, "terms">) {
+    this.context = context;
+    this.processes = processes;
+    this.tickets = tickets;
+  }
+
+  /** Whether a stray may be serving the group: one on record, or one that the log does not have yet. */
+  hasStray(state: GroupState): boolean {
+    return (
+      straysOf(state).length > 0 ||
+      this.processes.reporting().some((process) => this.asStray(process, state) !== null)
+    );
+  }
+
+  /** A stray is recorded at once, because the reply to this report may shut its gate while its services still run. */
+  onReport(report: AgentReport): void {
+    const isUnexpected = ({ group, serving }: AgentGroupReport): boolean => {
+      const state = serving === null ? undefined : lookup(this.context.state.groups, group);
+      return state !== undefined && !this.isAccountedFor(report, state) && straysOf(state).length === 0;
+    };
+    if (report.groups.some(isUnexpected)) this.updatedAtMonoMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Proposes what has changed, once for each round of reports. */
+  update(): void {
+    const { state, awakeMs } = this.context;
+    if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
+    if (awakeMs - this.updatedAtMonoMs < this.tickets.terms.renewEveryMs) return;
+    this.updatedAtMonoMs = awakeMs;
+    for (const [key, { lastMonoMs }] of this.strayed)
+      if (awakeMs - lastMonoMs > this.processes.leaseMs) this.strayed.delete(key);
+    const all = this.processes.reporting();
+    const twice = new Map(all.map(({ report: { agent } }) => [agent, this.processes.whyTwice(agent)]));
+    for (const current of Object.values(state.groups)) {
+      const group = findGroup(state.config, current.id);
+      const reporting = all.filter(({ report }) => claimsOf(report).has(current.id));
+      if (group === undefined || (reporting.length === 0 && current.agentFaults === undefined)) continue;
+      const found = reporting.flatMap((process) => this.faultsOf(process, group, current, twice));
+      this.propose(current, found, reporting);
+    }
+  }
+
+  private propose(state: GroupState, found: readonly AgentFault[], reporting: readonly AgentProcess[]): void {
+    const { agentFaults: before = [], id } = state;
+    if (before.length + found.length === 0 || this.context.isProposed(`agent_faults ${id}`)) return;
+    // A new leader needs a while to see for itself what its predecessor saw.
+    const hasListened = this.processes.listenedMs > 2 * this.processes.leaseMs;
+    const kept = before.filter((one) => {
+      const again = found.find((other) => isSameFault(one, other));
+      if (again !== undefined) return again.message === one.message;
+      return !hasListened || (one.code === "agent_stray" && !this.hasObeyed(one.agent, state, reporting));
+    });
+    const faults = [...kept, ...found]
+      .filter((one, at, list) => list.findIndex((other) => isSameFault(one, other)) === at)
+      .sort((one, other) => AGENT_FAULT_CODES.indexOf(one.code) - AGENT_FAULT_CODES.indexOf(other.code))
+      .slice(0, FAULTS_MAX);
+    if (faults.length !== before.length || faults.some((one) => !before.includes(one)))
+      this.context.propose(`agent_faults ${id}`, { kind: "agent_faults", group: id, faults });
+  }
+
+  private faultsOf(
+    process: AgentProcess,
+    group: GroupConfig,
+    state: GroupState,
+    twice: ReadonlyMap<string, string | null>,
+  ): readonly AgentFault[] {
+    const { agent } = process.report;
+    const message = twice.get(agent) ?? null;
+    const stray = this.asStray(process, state);
+    const isStray = stray !== null || straysOf(state).some((one) => one.agent === agent);
+    return [
+      stray,
+      message === null ? null : ({ agent, code: "agent_twice", message } as const),
+      this.asAhead(process.report, group, state),
+      isStray ? null : this.asUnlisted(process, group, state),
+    ].filter((one) => one !== null);
+  }
+
+  /** Null unless the process serves the group under a lease that this cluster's fence would not wait for. */
+  private asStray({ report, address, lastAtMonoMs }: AgentProcess, state: GroupState): AgentFault | null {
+    if (claimsOf(report).get(state.id)?.serving == null || this.isAccountedFor(report, state)) return null;
+    const { state: cluster } = this.context;
+    const counts = standingOf(cluster, report) === "counts";
+    const agent = counts ? report.agent : copyName(report);
+    const key = `${state.id} ${agent}`;
+    const { firstMonoMs = lastAtMonoMs } = this.strayed.get(key) ?? {};
+    this.strayed.set(key, { firstMonoMs, lastMonoMs: lastAtMonoMs });
+    const isForeign = this.isForeign(report, state);
+    const isListed = this.isListed(report.agent);
+    // A former primary's report may only be late.
+    if (isListed && !isForeign && lastAtMonoMs - firstMonoMs <= this.processes.leaseMs) return null;
+    const remedy = isForeign ? RESTART : "let it reach the witnesses";
+    const why = isForeign
+      ? "follows a cluster that was replaced"
+      : isListed
+        ? "has no lease from this cluster"
+        : "is not in the configuration";
+    return strayFault({ agent: report.agent, address }, agent, state, { why, remedy });
+  }
+
+  private isListed(agent: string): boolean {
+    const { config } = this.context.state;
+    return config !== null && listedAgents(config).has(agent);
+  }
+
+  private isAccountedFor(report: AgentReport, state: GroupState): boolean {
+    return (
+      state.ticket.lease?.agents.includes(report.agent) === true &&
+      standingOf(this.context.state, report) === "counts" &&
+      !this.isForeign(report, state)
+    );
+  }
+
+  /** It has heard a cluster that was further on, so it drops this one's replies or panels (T6, F4). */
+  private isForeign(report: AgentReport, state: GroupState): boolean {
+    const { floor } = failsafeOf(state);
+    const own = failsafeReportOf(report, state.id)?.floor ?? floor;
+    const heardIndex = report.heardIndex ?? own.index;
+    return (
+      compareFloors(own, floor) > 0 || heardIndex > Math.max(floor.index, this.context.state.appliedIndex)
+    );
+  }
+
+  /** With this cluster's floor it has left every other panel, and the last door that it reported has shut by now. */
+  private hasObeyed(name: string, state: GroupState, reporting: readonly AgentProcess[]): boolean {
+    if (this.strayed.has(`${state.id} ${name}`)) return false;
+    const { floor } = failsafeOf(state);
+    return reporting.some(({ report }) => {
+      const counts = standingOf(this.context.state, report) === "counts";
+      if (copyName(report) !== name && !(counts && report.agent === name)) return false;
+      const own = failsafeReportOf(report, state.id)?.floor ?? floor;
+      if (compareFloors(own, floor) !== 0 || this.isForeign(report, state)) return false;
+      return this.isAccountedFor(report, state) || isIdle(claimsOf(report).get(state.id));
+    });
+  }
+
+  /** Null unless the agent would refuse the group's ticket. */
+  private asAhead(report: AgentReport, group: GroupConfig, state: GroupState): AgentFault | null {
+    const { agent } = report;
+    const seen = claimsOf(report).get(group.id)?.seen;
+    const isListed = group.sites.some(({ site }) => agentsAt(group, site).includes(agent));
+    if (seen === undefined || !isListed || standingOf(this.context.state, report) !== "counts") return null;
+    const code = "agent_ahead";
+    if (this.isForeign(report, state))
+      return { agent, code, message: `agent ${agent} still follows a cluster that was replaced: ${RESTART}` };
+    const isHolder = mayHold(state, group, agent) && runningPlan(state) === null;
+    if (seen <= (isHolder ? state.ticket.epoch : state.lastEpoch + 1)) return null;
+    const message = `agent ${agent} has seen epoch ${seen} in a cluster that was replaced, and refuses this one's lower epochs. Make sure that the other cluster's witnesses are off, then run \`pointsman resume ${group.id}\``;
+    return { agent, code, message, seen };
+  }
+
+  /** An agent may be started just before it is added, or stopped just after it is removed. */
+  private asUnlisted(
+    { report: { agent }, address, firstAtMonoMs, lastAtMonoMs }: AgentProcess,
+    group: GroupConfig,
+    { ticket }: GroupState,
+  ): AgentFault | null {
+    if (this.isListed(agent) || holdersOf(group, ticket).includes(agent)) return null;
+    if (lastAtMonoMs - firstAtMonoMs <= this.processes.leaseMs) return null;
+    const message = `agent ${agent}, at ${address}, is not in the configuration, so its host lets no traffic in: add it to \`agents\` of its site, or stop it`;
+    return { agent, code: "agent_refused", message };
+  }
+}
+
+const RESTART = "stop the agent and start it again (a reload or restart is not enough)";
+
+/** `name`: as the log knows it. */
+export function strayFault(
+  { agent, address }: { readonly agent: string; readonly address: string },
+  name: string,
+  { id, ticket }: GroupState,
+  { why, remedy } = { why: "is not in the configuration", remedy: "let it reach the witnesses" },
+): AgentFault {
+  const command = `pointsman switchover ${id} --to ${ticket.site ?? "SITE"} --primary-off`;
+  const message = `agent ${agent}, at ${address}, may be serving although it ${why}, so no other site gets ${id}: ${remedy}, or power its host off and run \`${command}\``;
+  return { agent: name, code: "agent_stray", message };
+}
+
+function isIdle(claim: AgentGroupReport | undefined): boolean {
+  if (claim === undefined || claim.serving !== null || claim.renew !== null) return false;
+  const mayWrite = claim.data !== undefined && claim.released === 0 && mayBeWritable(claim.data.facts);
+  return !mayWrite && (claim.running !== true || claim.found !== undefined);
+}

@@ -1,0 +1,230 @@
+/**
+ * The processes that report under each agent's name, and the leader's choice of the one host that speaks for it
+ * (docs/internals/protocol.md, M1 and M2).
+ *
+ * A clone has the original's name, key and files, so only the kernel tells them apart. A reboot changes the kernel too.
+ * So another host takes the name over once the present one is silent, and is a copy if both go on reporting.
+ */
+import type { AgentReport } from "../../model/agent.js";
+import { AGENT_FAULTS_VERSION, copyName, standingOf } from "../../model/agent-faults.js";
+import { lookup } from "../../model/group.js";
+import { knownAgents, listedAgents } from "../../model/known-agents.js";
+import { grantorWaitMs, siteOfAgent } from "../../model/lease.js";
+import { logVersionOf } from "../../model/log-version.js";
+import type { WitnessContext } from "../witness-context.js";
+import type { Tickets } from "./lease-grantor.js";
+
+type Context = Pick<WitnessContext, "options" | "state" | "awakeMs" | "propose" | "isProposed" | "warn">;
+
+/** One run of an agent's process. Times are those of tickets.ts. */
+export interface AgentProcess {
+  /** The newest report. */
+  report: AgentReport;
+  /** From its first report: witnesses may see different ones, and a message must not change with each. */
+  readonly address: string;
+  readonly firstAtMonoMs: number;
+  lastAtMonoMs: number;
+}
+
+const PROCESSES_MAX = 8;
+const COPIES_MAX = 8;
+const STRANGERS_MAX = 32;
+/** A process is forgotten after this many leases of silence. */
+const KEPT_LEASES = 4;
+/** Two processes that reconnect after a cut are both heard within this many report intervals. */
+const RECONNECT_REPORTS = 2;
+/** Minimum interval between two warnings about one agent. Unit: ms. */
+const WARN_EVERY_MS = 60_000;
+
+export function addressOf({ remote }: AgentReport): string {
+  return remote ?? "an unknown address";
+}
+
+export class AgentProcesses {
+  private readonly context: Context;
+  private readonly tickets: Pick<Tickets, "terms" | "leadingSinceMonoMs" | "forget">;
+  /** By agent, oldest first. */
+  private readonly heard = new Map<string, AgentProcess[]>();
+  private readonly strangers = new Set<string>();
+  /** The agents whose last report may call for another `agent_host`. */
+  private readonly due = new Set<string>();
+  private readonly warnedAtMonoMs = new Map<string, number>();
+  private stalledAtMonoMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: Context, tickets: AgentProcesses["tickets"]) {
+    this.context = context;
+    this.tickets = tickets;
+  }
+
+  get leaseMs(): number {
+    return grantorWaitMs(this.tickets.terms);
+  }
+
+  /** For how long this leader could have heard every agent, directly or through another witness. Unit: ms. */
+  get listenedMs(): number {
+    const { awakeMs } = this.context;
+    return awakeMs - Math.max(this.tickets.leadingSinceMonoMs ?? awakeMs, this.stalledAtMonoMs);
+  }
+
+  onStalled(): void {
+    this.stalledAtMonoMs = this.context.awakeMs;
+  }
+
+  /** Returns false if the report is dropped, because too many strangers are reporting. */
+  onReport(report: AgentReport): boolean {
+    const { state, awakeMs } = this.context;
+    const { agent, incarnation, seq, host } = report;
+    if (!this.admits(agent)) return false;
+    const all = this.heard.get(agent) ?? [];
+    const known = all.find((one) => one.report.incarnation === incarnation);
+    if (known === undefined) {
+      const kept = all.filter((one) => this.isRemembered(one)).slice(1 - PROCESSES_MAX);
+      this.heard.set(agent, [
+        ...kept,
+        { report, address: addressOf(report), firstAtMonoMs: awakeMs, lastAtMonoMs: awakeMs },
+      ]);
+    } else if (seq > known.report.seq) {
+      known.report = report;
+      known.lastAtMonoMs = awakeMs;
+      if (all.length > 1) this.warnIfTwice(agent);
+    }
+    if (host !== undefined && host !== lookup(state.agentHosts ?? {}, agent)?.host) this.due.add(agent);
+    return true;
+  }
+
+  /** The configuration does not list the agent, and no ticket waits for it. */
+  isStranger(agent: string): boolean {
+    return this.strangers.has(agent);
+  }
+
+  private admits(agent: string): boolean {
+    const { state, options } = this.context;
+    if (listedAgents(state.config ?? options.config).has(agent) || knownAgents(state).has(agent)) {
+      this.strangers.delete(agent);
+      return true;
+    }
+    if (this.strangers.size >= STRANGERS_MAX) this.forgetSilentStrangers();
+    if (this.strangers.size < STRANGERS_MAX) this.strangers.add(agent);
+    return this.strangers.has(agent);
+  }
+
+  private forgetSilentStrangers(): void {
+    const known = knownAgents(this.context.state);
+    for (const agent of this.strangers) {
+      if (this.heard.get(agent)?.some((one) => this.isRemembered(one)) === true) continue;
+      this.strangers.delete(agent);
+      if (known.has(agent)) continue;
+      for (const byAgent of [this.heard, this.warnedAtMonoMs, this.due]) byAgent.delete(agent);
+      this.tickets.forget(agent);
+    }
+  }
+
+  private isRemembered({ lastAtMonoMs }: AgentProcess): boolean {
+    return this.context.awakeMs - lastAtMonoMs < KEPT_LEASES * this.leaseMs;
+  }
+
+  /** The processes that have reported within a lease: those of one agent, or else all. */
+  reporting(agent?: string): readonly AgentProcess[] {
+    const all = agent === undefined ? [...this.heard.values()].flat() : (this.heard.get(agent) ?? []);
+    const sinceMonoMs = this.context.awakeMs - this.leaseMs;
+    return all.filter(({ lastAtMonoMs }) => lastAtMonoMs >= sinceMonoMs);
+  }
+
+  /** Whether a process with that `copyName` is reporting. */
+  isCopyReporting(name: string): boolean {
+    return name.includes("@") && this.reporting().some(({ report }) => copyName(report) === name);
+  }
+
+  /**
+   * Whether the report shows the agent's health. Without a leader no host can take a name over, and a takeover must
+   * still see a rebooted host as up.
+   */
+  showsHealth(report: AgentReport): boolean {
+    const { state, awakeMs } = this.context;
+    const standing = standingOf(state, report);
+    if (standing !== "other") return standing === "counts";
+    const sinceMonoMs = awakeMs - RECONNECT_REPORTS * this.tickets.terms.renewEveryMs;
+    return this.counted(report.agent).every(({ lastAtMonoMs }) => lastAtMonoMs < sinceMonoMs);
+  }
+
+  /** Whether another host, which speaks for the agent, has reported since this process began to. */
+  isBesideOriginal(report: AgentReport): boolean {
+    const own = this.heard.get(report.agent)?.find((one) => one.report.incarnation === report.incarnation);
+    return this.counted(report.agent).some(({ lastAtMonoMs }) => lastAtMonoMs > (own?.firstAtMonoMs ?? 0));
+  }
+
+  /** The reporting processes of the host that speaks for the agent. */
+  private counted(agent: string): readonly AgentProcess[] {
+    return this.reporting(agent).filter(({ report }) => standingOf(this.context.state, report) === "counts");
+  }
+
+  /** A late report from before a restart does not make two processes, so both must have reported for a lease. */
+  private areSideBySide(one: AgentProcess, other: AgentProcess): boolean {
+    const sinceMonoMs = Math.max(one.firstAtMonoMs, other.firstAtMonoMs);
+    return one !== other && Math.min(one.lastAtMonoMs, other.lastAtMonoMs) - sinceMonoMs > this.leaseMs;
+  }
+
+  /** What to tell people if a copy of the agent is reporting; otherwise null. */
+  whyTwice(agent: string): string | null {
+    const { state } = this.context;
+    const all = this.reporting(agent);
+    const [original] = this.counted(agent);
+    const copy = all.find(({ report }) => standingOf(state, report) === "copy");
+    if (copy !== undefined)
+      return `agent ${agent} also runs on a copy of its machine, at ${copy.address}, which gets no lease; the original is ${original === undefined ? "silent" : `at ${original.address}`}. Shut the copy down, or give it an agent of its own. To use it instead, power the original off and reboot the copy`;
+    const counted = this.counted(agent);
+    const pair = counted.filter((one) => counted.some((other) => this.areSideBySide(one, other)));
+    const hosts = new Set(pair.flatMap(({ report }) => report.host ?? []));
+    // The leader is about to choose one of them.
+    if (hosts.size > 1 && logVersionOf(state) >= AGENT_FAULTS_VERSION) return null;
+    return pair.length === 0
+      ? null
+      : `two processes report as agent ${agent}, at ${pair.map(({ address }) => address).join(" and ")}, and both may serve. If one machine is a copy of the other, shut it down; otherwise give each agent its own name`;
+  }
+
+  /** The log may have no place for the fault yet, or the agent no group. */
+  private warnIfTwice(agent: string): void {
+    const { awakeMs } = this.context;
+    if (awakeMs - (this.warnedAtMonoMs.get(agent) ?? Number.NEGATIVE_INFINITY) < WARN_EVERY_MS) return;
+    const why = this.whyTwice(agent);
+    if (why === null) return;
+    this.warnedAtMonoMs.set(agent, awakeMs);
+    this.context.warn("agent_twice", why);
+  }
+
+  /** On the leader: proposes the hosts that are due. */
+  update(): void {
+    if (this.due.size === 0) return;
+    if (logVersionOf(this.context.state) >= AGENT_FAULTS_VERSION)
+      for (const agent of this.due) this.chooseHost(agent);
+    this.due.clear();
+  }
+
+  private chooseHost(agent: string): void {
+    const { state, awakeMs } = this.context;
+    const key = `agent_host ${agent}`;
+    if (state.config === null || siteOfAgent(state.config, agent) === null || this.context.isProposed(key))
+      return;
+    const { host, copies = [] } = lookup(state.agentHosts ?? {}, agent) ?? {};
+    const propose = (chosen: string, more: readonly string[] = []): void => {
+      const all = [...new Set([...copies, ...more])].slice(-COPIES_MAX);
+      this.context.propose(key, { kind: "agent_host", agent, host: chosen, copies: all });
+    };
+    const all = this.reporting(agent);
+    const present = all.filter(({ report }) => host !== undefined && report.host === host);
+    const others = all.filter(({ report }) => ![undefined, host, ...copies].includes(report.host));
+    if (host !== undefined && present.length > 0) {
+      const beside = others.filter((one) => present.some((original) => this.areSideBySide(one, original)));
+      const found = beside.flatMap(({ report }) => report.host ?? []);
+      if (found.length > 0) propose(host, found);
+      return;
+    }
+    const next =
+      others.find(({ report }) => report.groups.some(({ serving }) => serving !== null)) ?? others[0];
+    if (next?.report.host === undefined) return;
+    const hasWaited =
+      this.listenedMs > this.leaseMs &&
+      awakeMs - next.firstAtMonoMs >= RECONNECT_REPORTS * this.tickets.terms.renewEveryMs;
+    if (host === undefined || hasWaited) propose(next.report.host);
+  }
+}

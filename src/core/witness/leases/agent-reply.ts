@@ -1,0 +1,167 @@
+/**
+ * Builds the reply to an agent for one group. It depends only on the replicated state, not on who the leader is.
+ *
+ * `over` is a permanent guarantee on which agents base their own: no leader grants a lease on a revoked ticket, or for
+ * an epoch before the one that is held.
+ */
+import { type Epoch, epoch } from "../../base/ids.js";
+import type { AgentGroupReply, AgentReport, Order } from "../../model/agent.js";
+import { findGroup, type GroupConfig } from "../../model/config.js";
+import type { DataReply } from "../../model/data.js";
+import { hasUnknownPanels, involves } from "../../model/failsafe.js";
+import { currentStep, isGranted, lookup, runningPlan } from "../../model/group.js";
+import { agentHookMs, agentsAt, holdersOf, stopField, stopMsOf } from "../../model/lease.js";
+import { BYPASS_VERSION, logVersionOf } from "../../model/log-version.js";
+import type { GroupState, Plan, State, StepName } from "../../model/state.js";
+
+const NONE: Epoch = epoch(0);
+
+/** The reply to `agent` about `group`, without the answer to its lease request. */
+export function replyTo(state: State, agent: string, group: string): AgentGroupReply {
+  const current = lookup(state.groups, group);
+  const config = state.config === null ? undefined : findGroup(state.config, group);
+  const nothing = { held: null, over: NONE, renewed: null, serve: false, coming: null, primary: null };
+  const { failsafe } = current ?? lookup(state.retired ?? {}, group) ?? {};
+  const floor = failsafe === undefined ? {} : { floor: failsafe.floor };
+  if (current === undefined || config === undefined) return { group, ...nothing, orders: [], ...floor };
+  const isHolder = mayHold(current, config, agent);
+  const { ticket } = current;
+  const plan = runningPlan(current);
+  const isComing = plan !== null && !isGranted(current, plan) && agentsAt(config, plan.to).includes(agent);
+  const isNewHolder = isHolder && ticket.ungated?.agents.includes(agent) === true;
+  const isUngated = (current.observed !== undefined || isNewHolder) && logVersionOf(state) >= BYPASS_VERSION;
+  return {
+    group,
+    held: isHolder ? ticket.epoch : null,
+    over: ticket.status === "held" ? epoch(ticket.epoch - 1) : ticket.epoch,
+    renewed: null,
+    serve: ticket.unpromoted !== true,
+    coming: isComing ? plan.epoch : null,
+    primary: ticket.status === "held" ? ticket.site : null,
+    orders: plan === null ? [] : ordersTo(current, config, plan, agent),
+    ...stopField(isHolder ? (ticket.lease?.stopMs ?? stopMsOf(config)) : stopMsOf(config)),
+    ...floor,
+    ...(isUngated && { ungated: true }),
+    ...(ticket.lease !== undefined && ticket.ungated === undefined && { gated: true }),
+    ...(isHolder && failsafe?.panel !== undefined ? { panel: failsafe.panel } : {}),
+    ...(config.data && { data: dataReply(current, config, agent) }),
+  };
+}
+
+/**
+ * The reply to a copy of the agent: it holds nothing, runs nothing, and does not follow the source's database. Once
+ * there is a ticket, it may not bypass its gate either, not even at the ticket's site.
+ */
+export function replyToCopy(state: State, agent: string, group: string): AgentGroupReply {
+  const { panel: _, data, ungated, ...reply } = replyTo(state, agent, group);
+  const hasTicket = reply.primary !== null || reply.over > NONE;
+  const gate = hasTicket ? { primary: null, gated: true } : { ...(ungated && { ungated }) };
+  const unled = data && {
+    data: { isSynchronous: data.isSynchronous, isLeaving: false, isOnHold: data.isOnHold },
+  };
+  return { ...reply, held: null, coming: null, orders: [], ...gate, ...unled };
+}
+
+/**
+ * What a witness without a leader tells an agent that bypasses a gate which the log says must be in effect (H6). Its
+ * state may be old, but no later one allows the bypass again.
+ */
+export function repliesWithoutLeader(
+  state: State,
+  { agent, groups }: AgentReport,
+): readonly AgentGroupReply[] {
+  return groups.flatMap(({ group, ungated, serving, renew }) => {
+    const config = ungated && state.config !== null ? findGroup(state.config, group) : undefined;
+    if (config === undefined || serving !== null || renew !== null) return [];
+    const isListed = config.sites.some(({ site }) => agentsAt(config, site).includes(agent));
+    const { panel: _, ...reply } = replyTo(state, agent, group);
+    const hasTicket = reply.primary !== null || reply.over > NONE;
+    return isListed && hasTicket && reply.ungated !== true ? [{ ...reply, coming: null, orders: [] }] : [];
+  });
+}
+
+/** The agents that the group lists at sites other than this agent's. */
+export function peersOf({ config }: State, agent: string, id: string): readonly string[] {
+  const group = config === null ? undefined : findGroup(config, id);
+  const bySite = group?.sites.map(({ site }) => agentsAt(group, site)) ?? [];
+  return bySite.filter((agents) => !agents.includes(agent)).flat();
+}
+
+function dataReply(state: GroupState, config: GroupConfig, agent: string): DataReply {
+  const { source, rejoins, ticket, mode } = state;
+  const plan = runningPlan(state);
+  const rejoin = rejoins?.find(({ site }) => agentsAt(config, site).includes(agent));
+  return {
+    isSynchronous: config.data?.lossBytes === null,
+    isLeaving: plan !== null && plan.to !== ticket.site,
+    isOnHold: mode === "hold",
+    ...(source && { source }),
+    ...(rejoin && { rejoin }),
+  };
+}
+
+/** Whether the ticket is held and the agent is allowed a lease on it. */
+export function mayHold(state: GroupState, config: GroupConfig, agent: string): boolean {
+  const { ticket } = state;
+  if (ticket.status !== "held" || ticket.unconfirmed === true || hasUnknownPanels(state)) return false;
+  return holdersOf(config, ticket).includes(agent);
+}
+
+/** The agents whose own hook the step waits for. */
+export function agentsOf(
+  state: GroupState,
+  config: GroupConfig,
+  plan: Plan,
+  step: StepName,
+): readonly string[] {
+  if (agentHookMs(config, step) === null) return [];
+  return step === "drain" ? holdersOf(config, state.ticket) : agentsAt(config, plan.to);
+}
+
+function ordersTo(state: GroupState, config: GroupConfig, plan: Plan, agent: string): readonly Order[] {
+  const record = currentStep(plan);
+  const deadlineMs = record === null ? null : agentHookMs(config, record.step);
+  if (record?.status !== "begun" || deadlineMs === null) return [];
+  if (!agentsOf(state, config, plan, record.step).includes(agent)) return [];
+  const { kind, from, to, reason } = plan;
+  const key = { group: plan.group, epoch: plan.epoch, step: record.step, attempt: record.attempt };
+  return [{ key, plan: kind, from, to, reason, deadlineMs }];
+}
+
+/** The groups included in the agent's reply: those it reports, those that list it, and those that await its floor. */
+export function groupsOf(
+  { config, groups, retired = {} }: State,
+  agent: string,
+  reported: readonly string[],
+): readonly string[] {
+  const awaiting = [...Object.values(groups), ...Object.values(retired)].filter((group) =>
+    involves(group, agent),
+  );
+  const listing = (config?.groups ?? []).filter((group) =>
+    group.sites.some(({ site }) => agentsAt(group, site).includes(agent)),
+  );
+  return [...new Set([...reported, ...[...listing, ...awaiting].map(({ id }) => id)])];
+}
+
+/** Unit: UTF-16 units. A longer list would be truncated in transit, and a holder would look like an unknown host. */
+const HARDWARE_TEXT_MAX = 4000;
+
+/** `holderHardware` of a reply with these groups; null: it has none. */
+export function hardwareOfHolders(
+  state: State,
+  groups: readonly AgentGroupReply[],
+  reportOf: (agent: string) => AgentReport | undefined,
+): string | null {
+  const holders = new Set<string>();
+  for (const { group, held, primary } of groups) {
+    if (held !== null || primary === null) continue;
+    const config = state.config === null ? undefined : findGroup(state.config, group);
+    const ticket = lookup(state.groups, group)?.ticket;
+    // A host whose agent has not run yet has no gate, and may answer for the address.
+    if (config === undefined || ticket?.lease === undefined) return null;
+    for (const agent of holdersOf(config, ticket)) holders.add(agent);
+  }
+  const lists = [...holders].map((agent) => reportOf(agent)?.hardware);
+  const text = lists.join(" ").trim();
+  return lists.includes(undefined) || text === "" || text.length > HARDWARE_TEXT_MAX ? null : text;
+}

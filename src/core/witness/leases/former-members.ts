@@ -1,0 +1,99 @@
+/**
+ * When a former panel has ended: no gate is open on its promises, and none ever will be (docs/internals/protocol.md, F6
+ * and F9).
+ *
+ * A lease on promises needs the holder and every member. So it is enough that one member, or every holder, has been
+ * quiet for a whole lease and the services' `stop`, and will stay so. What an agent has reported stays true, whoever
+ * leads later.
+ */
+import { memoize } from "../../base/memoize.js";
+import type { AgentReport } from "../../model/agent.js";
+import type { GroupConfig } from "../../model/config.js";
+import { compareFloors, type FailsafeReport, type FormerPanel, failsafeOf } from "../../model/failsafe.js";
+import { agentsAt, stopMsOf, stopWaitMs } from "../../model/lease.js";
+import type { GroupState } from "../../model/state.js";
+
+/** What this witness has received from one agent while it led. Times are those of tickets.ts. */
+export interface AgentContact {
+  /** The newest report. */
+  readonly report: AgentReport;
+  readonly arrivedAtMonoMs: number;
+  /** When the first report of that incarnation arrived. */
+  readonly firstAtMonoMs: number;
+  /** Since when no report has been missing. */
+  readonly steadySinceMonoMs: number;
+}
+
+export interface PanelEvidence {
+  readonly contactOf: (agent: string) => AgentContact | undefined;
+  readonly monoMs: number;
+  readonly leadingSinceMonoMs: number;
+  /** The grantor's wait for a lease under the current configuration. */
+  readonly waitMs: number;
+  readonly maxClockDrift: number;
+}
+
+const byGroup = memoize((report: AgentReport) => new Map(report.failsafe?.map((one) => [one.group, one])));
+
+export function failsafeReportOf(report: AgentReport, group: string): FailsafeReport | undefined {
+  return byGroup(report).get(group);
+}
+
+/** `config`: undefined for a removed group. */
+export function hasEnded(
+  panel: FormerPanel,
+  state: GroupState,
+  config: GroupConfig | undefined,
+  { contactOf, monoMs, leadingSinceMonoMs, waitMs, maxClockDrift }: PanelEvidence,
+): boolean {
+  const { lease } = state.ticket;
+  const leaseMs = panel.members === null ? Math.max(waitMs, lease?.waitMs ?? 0) : (lease?.waitMs ?? waitMs);
+  const stopMs = Math.max(lease?.stopMs ?? 0, panel.members === null ? stopMsOf(config) : 0);
+  const isQuietFor = (agent: string, forMs: number): boolean => {
+    const contact = contactOf(agent);
+    const sinceMonoMs = contact === undefined ? null : quietSince(panel, state, contact);
+    return sinceMonoMs !== null && monoMs >= sinceMonoMs + forMs;
+  };
+  const stoppingMs = stopWaitMs(stopMs, { maxClockDrift });
+  // The leases that an earlier cluster's leader granted have expired, but their services may be in the grace period.
+  const isEarly = panel.members === null && stopMs > 0 && monoMs < leadingSinceMonoMs + stoppingMs;
+  const isQuiet = (agent: string): boolean => !isEarly && isQuietFor(agent, leaseMs + stoppingMs);
+  /** Whether services may be left from a lease on the agent's host; undefined: it has not said. */
+  const hasLeftovers = (agent: string): boolean | undefined => {
+    const claim = contactOf(agent)?.report.groups.find(({ group }) => group === state.id);
+    return claim && claim.running === true && claim.found === undefined;
+  };
+  const isIdle = (agent: string): boolean => hasLeftovers(agent) === false && isQuietFor(agent, leaseMs);
+  const saysRunning = (agent: string): boolean =>
+    hasLeftovers(agent) === true && monoMs < (contactOf(agent)?.arrivedAtMonoMs ?? 0) + leaseMs + stoppingMs;
+  const isQuietOrOff = (agent: string): boolean =>
+    panel.off?.includes(agent) === true || isQuiet(agent) || (stopMs > 0 && isIdle(agent));
+  if (panel.members !== null)
+    return panel.members.some(isQuiet) || lease?.agents.every(isQuietOrOff) === true;
+  if (config === undefined) return false;
+  // A stop may have failed, and a fence asks only the ticket's site.
+  if (config.sites.some(({ site }) => site !== state.ticket.site && agentsAt(config, site).some(saysRunning)))
+    return false;
+  const sitesWithout = (has: (agent: string) => boolean): number =>
+    config.sites.filter(({ site }) => !agentsAt(config, site).every(has)).length;
+  // Any panel joins two sites, except the empty one. A host that is off may have promised a moment before, so it shows
+  // nothing about the other sites.
+  return sitesWithout(isQuietOrOff) === 0 || (config.failsafe !== "always" && sitesWithout(isQuiet) <= 1);
+}
+
+/** Since when the agent has neither given nor used a promise under the panel, for good; null: it may still do so. */
+function quietSince(panel: FormerPanel, state: GroupState, contact: AgentContact): number | null {
+  const { report, arrivedAtMonoMs, firstAtMonoMs } = contact;
+  const { id, ticket } = state;
+  const own = failsafeReportOf(report, id);
+  if (panel.members === null) {
+    // A process without a token has never promised. A higher floor than this cluster's is that of another cluster.
+    if (own === undefined || own.token === null) return firstAtMonoMs;
+    return compareFloors(own.floor, failsafeOf(state).floor) === 0 ? arrivedAtMonoMs - own.quietMs : null;
+  }
+  if (own !== undefined)
+    return compareFloors(own.floor, panel.number) > 0 ? arrivedAtMonoMs - own.quietMs : null;
+  // An older release reports no floor. Only its release shows that this is not a late report from before the panel.
+  const released = report.groups.find(({ group }) => group === id)?.released ?? 0;
+  return ticket.status === "revoked" && released >= ticket.epoch ? firstAtMonoMs : null;
+}

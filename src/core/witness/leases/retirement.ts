@@ -1,0 +1,87 @@
+/**
+ * Takes removed agents out of the tickets that still wait for them (docs/internals/protocol.md, M3).
+ *
+ * A removed agent gets no further lease and hears of no further panel. So it has stopped for good once its last lease
+ * has expired, and every panel from before its removal has ended. A new leader counts both from its own first look.
+ */
+import { AGENT_FAULTS_VERSION, removedHolders } from "../../model/agent-faults.js";
+import { findGroup, type GroupConfig } from "../../model/config.js";
+import { compareFloors, type Floor, failsafeOf } from "../../model/failsafe.js";
+import { logVersionOf } from "../../model/log-version.js";
+import type { GroupState } from "../../model/state.js";
+import type { WitnessContext } from "../witness-context.js";
+import type { Panels } from "./failsafe-members.js";
+import type { Tickets } from "./lease-grantor.js";
+
+type Context = Pick<WitnessContext, "state" | "awakeMs" | "timings" | "propose" | "isProposed">;
+
+interface Removal {
+  readonly agents: readonly string[];
+  readonly configVersion: number;
+  readonly sinceMonoMs: number;
+  /** The highest panel that they can know. */
+  readonly floor: Floor;
+}
+
+export class Retirement {
+  private readonly context: Context;
+  private readonly tickets: Pick<Tickets, "terms" | "waitMs" | "unstopped">;
+  private readonly panels: Pick<Panels, "renumber">;
+  private removals = new Map<string, Removal>();
+  private updatedAtMonoMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: Context, tickets: Retirement["tickets"], panels: Retirement["panels"]) {
+    this.context = context;
+    this.tickets = tickets;
+    this.panels = panels;
+  }
+
+  /** Called on losing leadership. */
+  end(): void {
+    this.removals.clear();
+  }
+
+  /** Proposes what is due, once for each round of reports. */
+  update(): void {
+    const { state, awakeMs, timings } = this.context;
+    if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
+    if (awakeMs - this.updatedAtMonoMs < this.tickets.terms.renewEveryMs) return;
+    this.updatedAtMonoMs = awakeMs;
+    const before = this.removals;
+    this.removals = new Map();
+    for (const current of Object.values(state.groups)) {
+      const group = current.ticket.lease === undefined ? undefined : findGroup(state.config, current.id);
+      const agents = group === undefined ? [] : removedHolders(group, current);
+      if (group === undefined || agents.length === 0) continue;
+      const configVersion = state.config.version;
+      const known = before.get(group.id);
+      // Under another version they may have been listed again meanwhile.
+      const removal =
+        known?.configVersion === configVersion
+          ? { ...known, agents }
+          : {
+              agents,
+              configVersion,
+              sinceMonoMs: awakeMs + timings.tickMs,
+              floor: failsafeOf(current).floor,
+            };
+      this.removals.set(group.id, removal);
+      this.advance(group, current, removal);
+    }
+  }
+
+  private advance(group: GroupConfig, state: GroupState, removal: Removal): void {
+    const { lease, epoch } = state.ticket;
+    const { floor, panel, former } = failsafeOf(state);
+    const mayKnow = (number: Floor): boolean => compareFloors(number, removal.floor) <= 0;
+    if (lease === undefined || former.some(({ number }) => mayKnow(number))) return;
+    if (panel !== undefined && mayKnow(floor)) return this.panels.renumber(group, state);
+    if (this.context.awakeMs < removal.sinceMonoMs + this.tickets.waitMs(lease)) return;
+    const unstopped = this.tickets.unstopped(group.id, lease).map(({ agent }) => agent);
+    const agents = removal.agents.filter((agent) => !unstopped.includes(agent));
+    const key = `retire ${group.id}`;
+    if (agents.length === 0 || this.context.isProposed(key)) return;
+    const { configVersion } = removal;
+    this.context.propose(key, { kind: "retire", group: group.id, epoch, configVersion, agents });
+  }
+}

@@ -1,0 +1,308 @@
+/**
+ * Turns a write that names a group into the command for the log, or into a refusal that says why not.
+ *
+ * The leader validates the write against what it currently knows; `apply` validates the command again at its position
+ * in the log.
+ */
+
+import { assertNever } from "../../base/assert.js";
+import type { SiteId } from "../../base/ids.js";
+import {
+  type AccessWrite,
+  type ConfigWrite,
+  type MemberWrite,
+  type PlanPreview,
+  type Refusal,
+  refuse,
+  type SharePreview,
+  unknownGroupText,
+  type WriteRequest,
+} from "../../model/admin.js";
+import { AGENT_FAULTS_VERSION, removedHolders, straysOf } from "../../model/agent-faults.js";
+import type { Command } from "../../model/command.js";
+import type { ClusterConfig } from "../../model/config.js";
+import { FAILSAFE_VERSION, hasUnknownPanels } from "../../model/failsafe.js";
+import type { Hearing } from "../../model/failsafe-status.js";
+import { currentStep, lookup, runningPlan } from "../../model/group.js";
+import { DOWN_SITE_VERSION, logVersionOf } from "../../model/log-version.js";
+import type { GroupState, Plan, State } from "../../model/state.js";
+import { isPlanned, isUntouched, setOf, sharesOf } from "../../model/together.js";
+import { previewSwitchover } from "../../plan/plan.js";
+import {
+  judgeApproval,
+  judgeOwnSwitchover,
+  judgeSwitchover,
+  type Move,
+  type PolicyInput,
+} from "../../policy/policy.js";
+import { abortRefusal } from "../../state-machine/abort.js";
+import { newConfigRefusal } from "../../state-machine/apply-config.js";
+import { withHostsOff } from "../../state-machine/apply-failsafe.js";
+import { isResumable } from "../../state-machine/apply-group.js";
+import { adoptRefusal, changeRefusal } from "../../state-machine/config-versions.js";
+import type { Panels } from "../leases/failsafe-members.js";
+import { decideCommand, leavesDownSite, type Present, policyInputOf } from "../policy-input.js";
+import { withLoggedSilence } from "../status/failsafe-status.js";
+import { readinessOf } from "../status/readiness.js";
+import { judgeRejoin } from "./validate-rejoin.js";
+import { refuseOutdatedSource } from "./validate-restore.js";
+
+/** Writes that name a group. */
+export type GroupWrite = Exclude<
+  WriteRequest,
+  { kind: "transfer" | "maintenance" } | MemberWrite | AccessWrite | ConfigWrite
+>;
+
+/** The refusal for a group that is not configured. */
+export function unknownGroup(config: ClusterConfig | null, group: string): Refusal {
+  return config === null
+    ? refuse("not_ready", "no configuration is replicated yet; try again")
+    : refuse(
+        "unknown_group",
+        unknownGroupText(
+          group,
+          config.groups.map(({ id }) => id),
+        ),
+      );
+}
+
+/** The command that carries a change of the configuration. */
+export function commandOfConfigWrite({ session: _, ...write }: ConfigWrite): Command {
+  return write.kind === "config_adopt" ? write : { ...write, kind: "configure" };
+}
+
+/** Why the cluster would refuse the write now; null: it would not. Any witness can tell. */
+export function configWriteRefusal(state: State, write: ConfigWrite): Refusal | null {
+  if (write.kind === "config_adopt") return adoptRefusal(state, write);
+  const refusal = changeRefusal(state, write.config.version - 1);
+  if (refusal !== null) return refusal;
+  const conflict = newConfigRefusal(state, write.config);
+  return conflict === null ? null : refuse("config_conflict", conflict);
+}
+
+/** What a switchover to that site would do now, or null when there is no such group. Nothing is written for it. */
+export function previewPlan(
+  state: State,
+  witnesses: State["witnesses"],
+  nowMs: number,
+  asked: { readonly group: string; readonly to: SiteId },
+  hearing?: Hearing,
+): PlanPreview | null {
+  const logged = policyInputOf(state, asked.group, { witnesses, nowMs });
+  if (logged === null) return null;
+  const input = withLoggedSilence(state, logged);
+  const { to } = asked;
+  const refusalOf = (judged: ReturnType<typeof judgeSwitchover>): PlanPreview["refusal"] =>
+    judged.kind === "ok" ? null : { code: judged.code, message: judged.message, remedy: judged.remedy };
+  const stepsOf = (one: PolicyInput) => previewSwitchover(one.group, one.state, to, state.history);
+  const members = [input, ...(input.partners ?? [])];
+  const inOrder = setOf(input.config, asked.group).flatMap(
+    ({ id }) => members.find(({ group }) => group.id === id) ?? [],
+  );
+  const together = inOrder.map(
+    (one): SharePreview => ({
+      group: one.group.id,
+      after: one.group.after ?? [],
+      onFailure: one.group.onFailure,
+      refusal: refusalOf(judgeOwnSwitchover(one, to)),
+      ...stepsOf(one),
+    }),
+  );
+  const own = stepsOf(input);
+  const isDown = (from: SiteId | null): boolean => leavesDownSite(state, input.group, from);
+  const drainsDownSite =
+    (own.from === null || isDown(own.from)) &&
+    [own, ...together].some(({ from, steps }) => steps.some(({ step }) => step === "drain") && isDown(from));
+  return {
+    group: asked.group,
+    to,
+    refusal: refusalOf(judgeSwitchover(input, to)),
+    readiness: readinessOf({ ...state, witnesses }, logged, hearing),
+    ...own,
+    ...(drainsDownSite ? { drainsDownSite } : {}),
+    ...(together.length === 0 ? {} : { together }),
+  };
+}
+
+function refusePrimaryDown(state: State, primary: SiteId): Refusal {
+  if (logVersionOf(state) < DOWN_SITE_VERSION)
+    return refuse("older_release", "--primary-down works only once all witnesses are upgraded; leave it out");
+  return refuse(
+    "not_eligible",
+    `the witnesses do not see site ${primary} as down; try again when \`pointsman status\` shows it down, or leave out --primary-down for a planned move`,
+  );
+}
+
+function refusePrimaryOff(state: State, group: string): Refusal {
+  if (logVersionOf(state) < FAILSAFE_VERSION)
+    return refuse(
+      "older_release",
+      "--primary-off is not needed until all witnesses are upgraded; leave it out",
+    );
+  return refuse(
+    "not_eligible",
+    `no agent that may be serving ${group} is silent (see \`pointsman agents\`). If you have just powered off its host, try again in a few seconds; otherwise leave out --primary-off`,
+  );
+}
+
+/** The group needs no new plan to get to `to`: one is under way, or a restored ticket is there already. */
+function isWaitingFor(state: GroupState, to: SiteId): boolean {
+  const plan = runningPlan(state);
+  if (plan !== null) return plan.to === to;
+  return state.ticket.status === "held" && state.ticket.site === to && hasUnknownPanels(state);
+}
+
+/** A removed agent or a stray: declaring it off needs no switch. */
+function isUnlisted({ group, state }: PolicyInput, agent: string): boolean {
+  return removedHolders(group, state).includes(agent) || straysOf(state).some((one) => one.agent === agent);
+}
+
+/** `known.witnesses`: their records, minus anything this leader cannot confirm is current. `nowMs`: cluster time. */
+export function validateGroupWrite(
+  state: State,
+  {
+    panels,
+    ...known
+  }: Omit<Present, "nowMs"> & { readonly panels?: Pick<Panels, "isSilent" | "isOverdue" | "silentHosts"> },
+  nowMs: number,
+  write: GroupWrite,
+): Command | Refusal {
+  const isSilent = (agent: string): boolean => panels?.isSilent(agent) === true;
+  const isOverdue = (agent: string): boolean => panels?.isOverdue(agent) === true;
+  const input = policyInputOf(state, write.group, { ...known, nowMs, isSilent, isOverdue });
+  if (input === null) return unknownGroup(state.config, write.group);
+  const { group, state: current } = input;
+  const { by, ifEpoch = current.lastEpoch } = write;
+  if (ifEpoch !== current.lastEpoch) {
+    const message = `${group.id} has changed: its epoch is ${current.lastEpoch} now, not ${ifEpoch}; nothing was done`;
+    return refuse("outdated", message);
+  }
+  const data = lookup(known.hearing?.data ?? {}, group.id);
+  switch (write.kind) {
+    case "hold": {
+      const { reason, forMs } = write;
+      return { kind: "hold", group: group.id, by, reason, ...(forMs === undefined ? {} : { forMs }) };
+    }
+    case "resume":
+      if (!isResumable(current, group)) return refuse("not_held", `group ${group.id} is not on hold`);
+      return refuseOutdatedSource(current, data) ?? { kind: "resume", group: group.id, by };
+    case "rejoin":
+      return judgeRejoin(current, data, write);
+    case "switchover": {
+      const isOff = write.primaryOff === true;
+      const members = [input, ...(input.partners ?? [])];
+      const hostsOff = isOff
+        ? [...new Set(members.flatMap((one) => panels?.silentHosts(one) ?? []))]
+        : undefined;
+      if (hostsOff !== undefined && (hostsOff.length === 0 || logVersionOf(state) < FAILSAFE_VERSION))
+        return refusePrimaryOff(state, group.id);
+      if (hostsOff !== undefined && isWaitingFor(current, write.to))
+        return { kind: "hosts_off", agents: hostsOff, by };
+      const unlisted = hostsOff?.filter((agent) => members.some((one) => isUnlisted(one, agent))) ?? [];
+      const isAtPrimary = current.ticket.site === write.to && logVersionOf(state) >= AGENT_FAULTS_VERSION;
+      if (isAtPrimary && unlisted.length > 0) return { kind: "hosts_off", agents: unlisted, by };
+      const afterOff = hostsOff && withHostsOff(state, { index: state.appliedIndex }, hostsOff);
+      const vouched =
+        afterOff && policyInputOf(afterOff, group.id, { ...known, nowMs, isSilent: () => false });
+      const judged = judgeSwitchover(vouched ?? input, write.to, write.despiteChecks);
+      if (judged.kind === "refused") return refuse(judged.code, judged.message);
+      const asked = write.reason === "" ? `asked for by ${by}` : `${write.reason} (asked for by ${by})`;
+      const moveOf = ({ from, evidence, despite }: Omit<typeof judged, "kind">, why: string): Move => {
+        const reason = despite === null ? why : `${why}, although site ${write.to} ${despite}`;
+        return { plan: "switchover", from, to: write.to, reason, evidence, acceptsLoss: despite !== null };
+      };
+      const others = (judged.others ?? []).map((one) => ({
+        ...moveOf(one, `${asked}, together with ${group.id}`),
+        group: one.group,
+      }));
+      const isDown = (from: SiteId | null): boolean => leavesDownSite(state, group, from);
+      if (write.primaryDown === true && judged.from !== null && !isDown(judged.from))
+        return refusePrimaryDown(state, judged.from);
+      const how = {
+        isDown,
+        maySkipDrain: write.despiteChecks === true || write.primaryDown === true || isOff,
+        hostsOff,
+      };
+      return decideCommand(input, { ...moveOf(judged, asked), others }, by, how);
+    }
+    case "approve": {
+      const judged = judgeApproval(input, write.to);
+      if (judged.kind === "refused") return refuse(judged.code, judged.message);
+      const approval = write.reason === "" ? `approved by ${by}` : `approved by ${by}: ${write.reason}`;
+      const reason = `${judged.reason} (${approval})`;
+      const others = (judged.others ?? []).map((one) => ({ ...one, reason }));
+      return decideCommand(input, { ...judged, reason, others }, by, { isApproval: true });
+    }
+    case "reject": {
+      const { proposal } = current;
+      if (proposal === null) return refuse("not_proposed", `nothing of group ${group.id} waits for approval`);
+      if (write.to !== undefined && write.to !== proposal.to)
+        return refuse(
+          "outdated",
+          `what is proposed is a ${proposal.plan} to ${proposal.to}, not to ${write.to}`,
+        );
+      return { kind: "reject", group: group.id, proposal: proposal.index, by, reason: write.reason };
+    }
+    case "abort":
+      return judgeAbort(input, by, write.reason);
+    default:
+      return assertNever(write, "write");
+  }
+}
+
+/**
+ * Refuses to take a group back to a site that was down when the switchover began, and has not recovered. Not part of
+ * `abortRefusal`, which has to keep accepting what older leaders wrote to the log.
+ */
+function refuseReturnToDownSite(input: PolicyInput, { index }: Plan): Refusal | null {
+  let refusal: Refusal | null = null;
+  for (const { group, state, verdicts } of [input, ...(input.partners ?? [])]) {
+    const { plan } = state;
+    if (plan?.index !== index) continue;
+    if (plan.aborted !== null) return null;
+    const step = plan.status === "running" ? currentStep(plan)?.step : undefined;
+    // No group is promoted yet, and the operator may want to start again without the drain.
+    if (step === "precheck" || step === "drain") return null;
+    // Only an abort ends these retries.
+    if (step !== undefined && group.steps?.[step]?.onFailure === "retry") return null;
+    const hasRecovered = verdicts.some(({ site, verdict }) => site === plan.from && verdict === "up");
+    if (plan.leavesDownSite === true && plan.from !== null && !hasRecovered)
+      refusal ??= refuse(
+        "too_late",
+        `${state.id} cannot go back to site ${plan.from}, which has not recovered. The switchover to ${plan.to} continues`,
+      );
+  }
+  return refusal;
+}
+
+/** The command that stops the group's move, or why it cannot be stopped. Stopping one plan of a move stops them all. */
+export function judgeAbort(input: PolicyInput, by: string, reason: string): Command | Refusal {
+  const { state, partners = [] } = input;
+  const plan = runningPlan(state);
+  const noWayBack = plan === null ? null : refuseReturnToDownSite(input, plan);
+  if (noWayBack !== null) return noWayBack;
+  const shares = plan === null ? [] : sharesOf(plan, partners);
+  const abort = ({ id, lastEpoch }: GroupState): Command => ({
+    kind: "abort",
+    group: id,
+    epoch: lastEpoch,
+    by,
+    reason,
+  });
+  const refusal = abortRefusal(state);
+  if (refusal !== null) {
+    // This group may have finished and only be waiting for another one.
+    const other =
+      plan?.aborted === null && isPlanned(plan)
+        ? shares.find((one) => abortRefusal(one.state) === null)
+        : undefined;
+    return other === undefined ? refuse(refusal.code, refusal.message) : abort(other.state);
+  }
+  const begun = shares.find((share) => !isPlanned(share.plan) && !isUntouched(share))?.plan;
+  return begun === undefined
+    ? abort(state)
+    : refuse(
+        "too_late",
+        `${state.id} moves together with ${begun.group}, whose ${begun.kind} has no way back`,
+      );
+}

@@ -1,0 +1,54 @@
+/** The part of readiness that asks whether the primary's failure would be noticed at all. */
+import type { SiteId, WitnessId } from "../../base/ids.js";
+import { isRequiredOfPrimary, majority, targetKey } from "../../model/config.js";
+import { lookup } from "../../model/group.js";
+import type { TargetVerdict } from "../../model/observation.js";
+import { isNoVerdictOn, type Obstacle, PRIMARY_UNKNOWN } from "../../model/readiness.js";
+import type { State } from "../../model/state.js";
+import { type PolicyInput, siteBecause } from "../../policy/policy.js";
+
+/** Why a failure of the primary might start no failover; null if it would. `left`: the witnesses at other sites. */
+export function whyUnnoticed(
+  state: State,
+  { config, group, verdicts }: PolicyInput,
+  primary: SiteId,
+  left: readonly WitnessId[],
+): Omit<Obstacle, "witnesses"> | null {
+  const verdict = verdicts.find(({ site }) => site === primary);
+  if (verdict === undefined) return null;
+  const faultAt = (witness: WitnessId, { target }: TargetVerdict): string | undefined => {
+    const { stale = true, preflights = {} } = lookup(state.witnesses, witness) ?? {};
+    return stale ? undefined : lookup(preflights, group.id)?.faults.find(isNoVerdictOn(target))?.message;
+  };
+  const required = verdict.targets.filter((one) => one.required && one.isNew !== true);
+  if (verdict.verdict === "unknown") {
+    const [cause] = required.flatMap((one) => one.unknown.flatMap((id) => faultAt(id, one) ?? []));
+    const message = `site ${primary} is primary and may be down, but no majority can tell, so nothing fails over (${cause ?? siteBecause(verdict)})`;
+    return { code: PRIMARY_UNKNOWN, message };
+  }
+  const unseen = (message: string) => ({ code: "primary_unseen", message });
+  const checks = group.sites.find(({ site }) => site === primary)?.targets.filter(isRequiredOfPrimary) ?? [];
+  const counts = (id: string): boolean =>
+    required.some(({ target }) => target === targetKey(group.id, primary, id));
+  // Beside checks with `required: primary`, the others watch only the host.
+  const ofService = checks.filter(({ atPrimary }) => atPrimary);
+  if ([checks, ofService].some((some) => some.length > 0 && !some.some(({ id }) => counts(id))))
+    return unseen(
+      `a failure of the service at ${primary} would go unnoticed: none of its checks has passed yet`,
+    );
+
+  const needed = majority(config);
+  const judgesOf = (one: TargetVerdict): readonly WitnessId[] =>
+    [...one.up, ...one.down].filter((id) => faultAt(id, one) === undefined);
+  const blind = required.find((one) => judgesOf(one).length < needed);
+  if (blind !== undefined)
+    return unseen(`a failure of ${blind.target} would go unnoticed: too few witnesses would get a verdict`);
+  // One target that is down takes the site down. Too few survivors are an obstacle of their own.
+  const [best] = required
+    .map((one) => ({ target: one.target, unable: left.filter((id) => !judgesOf(one).includes(id)) }))
+    .sort((a, b) => a.unable.length - b.unable.length);
+  if (best === undefined || left.length < needed || left.length - best.unable.length >= needed) return null;
+  return unseen(
+    `if all of site ${primary} failed, no majority would see it down: ${best.target} gives no verdict at ${best.unable.join(", ")}`,
+  );
+}

@@ -1,0 +1,97 @@
+/**
+ * The leader writes to the log when a group stops being ready for a failover, and when it is ready again.
+ *
+ * A change counts when it is seen twice, some seconds apart: the restart of a witness should wake nobody. Only groups
+ * affected by an event or waiting on a timer are checked.
+ */
+import type { GroupConfig } from "../../model/config.js";
+import { REJOIN_WAITS } from "../../model/data.js";
+import { lookup } from "../../model/group.js";
+import { logVersionOf } from "../../model/log-version.js";
+import { PRIMARY_UNKNOWN, READINESS_SINCE_VERSION } from "../../model/readiness.js";
+import { policyInputOf } from "../policy-input.js";
+import type { WitnessContext } from "../witness-context.js";
+import { readinessOf } from "./readiness.js";
+
+/** Interval between checks of a group, as a fraction of `preflightMs`: 5 s. */
+const CHECK_FRACTION = 1 / 6;
+const CHECKS_PER_TICK = 25;
+
+interface Watch {
+  readonly dueMs: number;
+  /** The code that the last check would have written: null for "ready". Absent: it found no change. */
+  readonly seen?: string | null;
+}
+
+export class ReadinessNotes {
+  private readonly context: Pick<
+    WitnessContext,
+    "state" | "moment" | "preflightMs" | "propose" | "isProposed"
+  >;
+  /** Ordered by due time. */
+  private readonly watched = new Map<string, Watch>();
+  private checkedAtMonoMs: number | null = null;
+
+  constructor(context: ReadinessNotes["context"]) {
+    this.context = context;
+  }
+
+  /** Called on losing leadership. */
+  end(): void {
+    this.watched.clear();
+  }
+
+  /** `judged`: the groups that the conductor has just evaluated. */
+  update(judged: readonly Pick<GroupConfig, "id">[]): void {
+    const { state, moment } = this.context;
+    if (logVersionOf(state) < READINESS_SINCE_VERSION) return;
+    const dueMs = moment.monoMs + CHECK_FRACTION * this.context.preflightMs;
+    for (const { id } of judged) this.watch(id, dueMs);
+    if (moment.monoMs === this.checkedAtMonoMs) return;
+    this.checkedAtMonoMs = moment.monoMs;
+    let left = CHECKS_PER_TICK;
+    for (const [id, watch] of this.watched) {
+      if (watch.dueMs > moment.monoMs || left-- === 0) return;
+      this.watched.delete(id);
+      const next = this.look(id, watch);
+      if (next !== null) this.watched.set(id, { ...next, dueMs });
+    }
+  }
+
+  /** An unknown primary may be an outage, so the policy's note counts as the first of the two checks. */
+  private watch(id: string, dueMs: number): void {
+    const { notedCode, notReady, plan } = lookup(this.context.state.groups, id) ?? {};
+    const isUrgent = notedCode === PRIMARY_UNKNOWN && notReady !== PRIMARY_UNKNOWN && plan?.status === "done";
+    if (isUrgent && this.watched.get(id)?.seen !== PRIMARY_UNKNOWN) this.watched.delete(id);
+    if (!this.watched.has(id)) this.watched.set(id, isUrgent ? { dueMs, seen: PRIMARY_UNKNOWN } : { dueMs });
+  }
+
+  /** Proposes a change once it persists. Returns null if the group needs no further check. */
+  private look(id: string, { seen }: Watch): Pick<Watch, "seen"> | null {
+    const { state, moment } = this.context;
+    const input = policyInputOf(state, id, { nowMs: moment.nowMs });
+    // A group that never had a primary has notes of its own.
+    if (input === null || input.state.ticket.site === null) return null;
+    const current = input.state;
+    const readiness = readinessOf(state, input);
+    const unknown = readiness.obstacles.find((one) => one.code === PRIMARY_UNKNOWN);
+    if (readiness.state === "pending" && unknown === undefined) return {};
+    const worst = unknown ?? readiness.obstacles[0];
+    // A rejoin that needs a person is news, whether or not the group was ready before.
+    const waiting = unknown ? undefined : readiness.warnings.find((one) => one.code === REJOIN_WAITS);
+    const code = [worst, waiting].flatMap((one) => one?.code ?? []).join(", ") || null;
+    // A spent budget, its own or a partner's, is the one lasting obstacle that ends without an event.
+    if (code === (current.notReady ?? null))
+      return worst?.code === "budget_spent" || worst?.code === "partner_blocks" ? {} : null;
+    const key = `readiness ${id}`;
+    if (code === seen && !this.context.isProposed(key)) {
+      const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
+      const reason =
+        worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
+      const isTold = waiting === undefined || reason.includes("--discard");
+      const message = isTold ? reason : `${waiting.message}; ${reason}`;
+      this.context.propose(key, { kind: "readiness", group: id, code, message });
+    }
+    return { seen: code };
+  }
+}

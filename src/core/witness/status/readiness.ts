@@ -1,0 +1,308 @@
+/**
+ * A group's readiness, from the replicated state alone, so that every witness gives the same answer. Only the warnings
+ * and cautions about the failsafe, and stalled disks, also use what this witness hears directly.
+ *
+ * Four questions: would the primary's failure be noticed, would the policy move the group, would it still if the
+ * primary's whole site went dark, and could a surviving witness then carry out the steps?
+ */
+
+import type { SiteId, WitnessId } from "../../base/ids.js";
+import { type GroupConfig, majority } from "../../model/config.js";
+import type { Hearing } from "../../model/failsafe-status.js";
+import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
+import { logVersionOf } from "../../model/log-version.js";
+import type { TargetVerdict } from "../../model/observation.js";
+import { primaryChecks } from "../../model/primary-checks.js";
+import {
+  currentFaults,
+  type Fault,
+  isChecked,
+  isDiskFault,
+  isRouteFinding,
+  type Obstacle,
+  PRIMARY_UNKNOWN,
+  PRIMARY_UNKNOWN_VERSION,
+  READINESS_SINCE_VERSION,
+  type Readiness,
+  stopsFailover,
+} from "../../model/readiness.js";
+import type { State } from "../../model/state.js";
+import { isOutOfReach, lacksMeans } from "../../model/step.js";
+import { formerVoters } from "../../model/takeover.js";
+import { TRIES_OF_ONE } from "../../model/turns.js";
+import { attemptLimit } from "../../plan/plan.js";
+import {
+  asIfEnabled,
+  ifPrimaryFailed,
+  type PolicyInput,
+  standing,
+  whenHoldEnds,
+  whyServingUnclear,
+} from "../../policy/policy.js";
+import { agentFaultsOf, awaitedAgents } from "./agent-readiness.js";
+import { whyUnnoticed } from "./detectability.js";
+import { failsafeReadiness } from "./failsafe-status.js";
+import { monitorReadiness } from "./monitors.js";
+import { expectedOutage } from "./outage.js";
+import { expectedRejoin } from "./rejoin-readiness.js";
+
+/** An obstacle, and whether it clears by itself. */
+interface Found extends Obstacle {
+  readonly passes: boolean;
+}
+
+/** `input.verdicts` must be those of `state.witnesses`. */
+export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing): Readiness {
+  const { config, group, state: current } = input;
+  if (group.mode === "observe") return whileObserving(state, input);
+  const primary = current.ticket.status === "held" ? current.ticket.site : null;
+  const isSettled = primary !== null && current.plan?.status !== "rolled_back" && !isLastPlanFailed(current);
+  if (!isSettled || runningPlan(current) !== null) return unsettled(input, "no_primary");
+  if (input.verdicts.some(({ site, verdict }) => site === primary && verdict === "down"))
+    return unsettled(input, "primary_down");
+
+  const outage = expectedOutage(config, group, current, primary);
+  const noticedMs = Math.max(outage.serviceMs, outage.siteMs);
+  const { to, next, hindrance, unseen } = ifPrimaryFailed(input, primary, noticedMs);
+  const heard = config.witnesses.filter(({ id }) => lookup(state.witnesses, id)?.stale === false);
+  const left = heard.filter(({ site }) => site !== primary).map(({ id }) => id);
+  const able = left.length > 0 ? left : heard.map(({ id }) => id);
+  const preflight = evaluatePreflights(state, input, to, able);
+  const partners = input.partners ?? [];
+  const failsafe = failsafeReadiness(state, input, hearing);
+  const monitors = monitorReadiness(input, primary, to);
+  const cautions = [...failsafe.cautions, ...monitors.cautions, ...coldStandby(input, to)];
+  const unnoticed = whyUnnoticed(state, input, primary, left);
+  // Witnesses that restart know nothing for a moment. The leader notes it if it lasts (readiness-monitor.ts).
+  const isBrief =
+    unnoticed?.code === PRIMARY_UNKNOWN &&
+    current.notReady !== PRIMARY_UNKNOWN &&
+    logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;
+  const [rejoin] =
+    to !== null ? [] : [input, ...partners].flatMap((one) => expectedRejoin(one, preflight.warnings) ?? []);
+  const asRejoin = rejoin === undefined ? {} : { message: rejoin, passes: true };
+  const faults = agentFaultsOf(input);
+  const isTold = hindrance === null || faults.some(({ message }) => hindrance.message.includes(message));
+  const found: Found[] = [
+    ...faults.map((one) => ({ ...one, passes: false })),
+    ...(unnoticed === null ? [] : [{ ...unnoticed, witnesses: [], passes: isBrief }]),
+    // Only the first obstacle is sent to people, and a wrong route is likeliest while a lost site is still down.
+    ...preflight.obstacles.filter(isFinding),
+    ...(current.mode === "hold" ? [onHold(input)] : []),
+    ...(isTold ? [] : [{ ...hindrance, witnesses: [], ...asRejoin }]),
+    ...(next === undefined ? [] : [changeOfStandby(to, next)]),
+    ...preflight.obstacles.filter((one) => !isFinding(one)),
+    ...partners.flatMap((partner) =>
+      evaluatePreflights(state, partner, to, able).obstacles.map((one) => ({
+        ...one,
+        message: `it moves together with ${partner.group.id}: ${one.message}`,
+      })),
+    ),
+    ...withoutSite(state, input, primary, unseen, left),
+    ...withoutDisks(state, input, primary, left),
+    ...monitors.obstacles.map((one) => ({ ...one, passes: false })),
+    ...awaitedAgents(state, input),
+    // Without a site to take over, silent standbys are reported already.
+    ...(to === null ? [] : failsafe.obstacles.map((one) => ({ ...one, passes: false }))),
+  ];
+  const stays = found.filter(({ passes }) => !passes);
+  return {
+    state: stays.length > 0 ? "not_ready" : found.length > 0 ? "pending" : "ready",
+    to,
+    needsApproval: [input, ...partners].some((one) => workingMode(one.group) === "approve"),
+    outage: to === null ? null : outage,
+    obstacles: [...stays, ...found.filter(({ passes }) => passes)].map(({ passes: _, ...one }) => one),
+    warnings: [...preflight.warnings, ...failsafe.warnings],
+    ...(cautions.length === 0 ? {} : { cautions }),
+  };
+}
+
+/**
+ * Lists what would prevent a failover once the group is enabled. The state is always `pending`, so it raises no alarm.
+ * There are no preflight results, because those checks write test records and run rehearsals.
+ */
+function whileObserving(state: State, input: PolicyInput): Readiness {
+  const { to, outage, obstacles } = readinessOf(state, asIfEnabled(input));
+  const own = `the group only observes: \`pointsman enable ${input.group.id}\``;
+  const doubt = whyServingUnclear(input);
+  return {
+    state: "pending",
+    to,
+    needsApproval: false,
+    outage,
+    obstacles: [
+      { code: "observing", message: own, witnesses: [] },
+      ...(doubt === null ? [] : [{ code: "initial_unclear", message: doubt, witnesses: [] }]),
+      ...obstacles.filter(({ code }) => code !== "unchecked" && code !== "plan_running"),
+    ],
+    warnings: [],
+  };
+}
+
+/** Readiness is not known yet or no longer relevant: what matters is what the group is doing now. */
+function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Readiness {
+  const { action, code: why, message, noteworthy } = standing(input);
+  const plan = runningPlan(input.state);
+  const obstacle =
+    action === "stay"
+      ? { code, message }
+      : {
+          code: "plan_running",
+          message: plan === null ? "a switch is about to begin" : `a switch to ${plan.to} is under way`,
+        };
+  const faults = agentFaultsOf(input);
+  return {
+    state: action === "stay" && (noteworthy || why === "hold" || faults.length > 0) ? "not_ready" : "pending",
+    to: null,
+    needsApproval: false,
+    outage: null,
+    obstacles: [...faults, { ...obstacle, witnesses: [] }],
+    warnings: [],
+  };
+}
+
+function coldStandby({ group, state }: PolicyInput, to: SiteId | null): Obstacle[] {
+  if (to === null || primaryChecks(group, to).length === 0) return [];
+  const past = state.failedServices?.includes(to) ? ", where it failed last time" : "";
+  const message = `no check can show that the service would start at ${to}${past}: try it with \`pointsman drill ${group.id}\``;
+  return [{ code: "cold_standby", message, witnesses: [] }];
+}
+
+/** It stops no step, and still makes the group not ready, so that people hear of it. */
+function isFinding(fault: Pick<Fault, "code">): boolean {
+  return isRouteFinding(fault) || fault.code === "agent_refused";
+}
+
+function lasting(code: string, message: string): Found {
+  return { code, message, witnesses: [], passes: false };
+}
+
+function onHold(input: PolicyInput): Found {
+  const ends = whenHoldEnds(input);
+  const end = ends === null ? `\`pointsman resume ${input.group.id}\`` : `the hold ends ${ends}`;
+  return lasting("hold", `the group is on hold: ${end}`);
+}
+
+/** The group would move, but the destination depends on when the failure is noticed. */
+function changeOfStandby(to: SiteId | null, next: SiteId): Found {
+  const message = `site ${to} or ${next} would take over: ${next} is preferred, and about to become stable`;
+  return { code: "standby_changes", message, witnesses: [], passes: true };
+}
+
+/** What would stop the failover if the witnesses at the primary's site failed with it. `left`: the survivors. */
+function withoutSite(
+  state: State,
+  { config, group }: PolicyInput,
+  primary: SiteId,
+  unseen: TargetVerdict | undefined,
+  left: readonly WitnessId[],
+): Found[] {
+  const needed = majority(config);
+  const ifSiteFailed = `if all of site ${primary} failed`;
+  if (left.length < needed) {
+    const silent = config.witnesses.filter(({ id, site }) => site !== primary && !left.includes(id));
+    const awaited = formerVoters(state).map(({ witness }) => witness);
+    if (awaited.length > 0)
+      return [
+        lasting(
+          "no_majority",
+          `${ifSiteFailed}, no majority would be left: the cluster is waiting for ${awaited.join(", ")} to rejoin`,
+        ),
+      ];
+    const remedy =
+      left.length + silent.length >= needed
+        ? `bring back ${silent.map(({ id }) => id).join(", ")}`
+        : group.failsafe === "always"
+          ? "move a witness from there to the standby site"
+          : "add a witness at another place";
+    const count = `${left.length} of ${config.witnesses.length} witnesses would be left, and ${needed} are needed`;
+    return [lasting("no_majority", `${ifSiteFailed}, ${count}: ${remedy}`)];
+  }
+  // The policy prefers a standby that the others see, so if they do not see this one, there is no better one.
+  if (unseen === undefined) return [];
+  const blind = left.filter((id) => !unseen.up.includes(id)).join(", ");
+  return [
+    lasting(
+      "standby_unseen",
+      `${ifSiteFailed}, no majority would see ${unseen.target} up: it is not seen up by ${blind}`,
+    ),
+  ];
+}
+
+/** The survivors must also be able to write the failover to their logs. */
+function withoutDisks(
+  state: State,
+  { config, group, heard = [] }: PolicyInput,
+  primary: SiteId,
+  left: readonly WitnessId[],
+): Found[] {
+  const recent = heard.filter(({ ageMs }) => ageMs < config.timings.viewTimeoutMs);
+  const faulty = left.filter(
+    (id) =>
+      lookup(lookup(state.witnesses, id)?.preflights ?? {}, group.id)?.faults.some(isDiskFault) === true ||
+      recent.some(({ witness, hasDiskFault }) => witness === id && hasDiskFault === true),
+  );
+  const [writers, needed] = [left.length - faulty.length, majority(config)];
+  if (left.length < needed || writers >= needed) return [];
+  const count = `${writers} of ${config.witnesses.length} witnesses could write the failover to disk, and ${needed} are needed`;
+  return [
+    lasting(
+      "no_majority",
+      `if all of site ${primary} failed, ${count}: repair the disk of ${faulty.join(", ")}`,
+    ),
+  ];
+}
+
+/** `able`: the witnesses that might lead the switch. One of them is enough, because a leader that fails hands over. */
+function evaluatePreflights(
+  state: State,
+  { config, group, state: current }: PolicyInput,
+  to: SiteId | null,
+  able: readonly WitnessId[],
+): { readonly obstacles: readonly Found[]; readonly warnings: readonly Obstacle[] } {
+  const reports = config.witnesses.flatMap(({ id }) => {
+    const record = lookup(state.witnesses, id);
+    if (record === undefined || record.stale) return [];
+    const preflight = lookup(record.preflights ?? {}, group.id);
+    return [{ id, isChecked: isChecked(preflight, current), faults: currentFaults(preflight, current) }];
+  });
+  const stops = (fault: Fault): boolean => stopsFailover(group, fault) && (fault.site ?? to) === to;
+  const mayLead = reports.filter(({ id }) => able.includes(id));
+  const unhindered = mayLead.filter(
+    ({ faults }) => !faults.some((one) => one.stops === "this_witness" && stops(one)),
+  );
+  const stopping = reports.map(({ faults }) => faults.filter(stops));
+  const obstacles = new Map<string, Obstacle>();
+  const warnings = new Map<string, Obstacle>();
+  for (const { id, faults } of reports)
+    for (const fault of faults) {
+      const { code, message } = fault;
+      const isForAll = fault.stops === "any_witness" || unhindered.length === 0;
+      const isObstacle = stops(fault) && (isForAll || usesUpAttempts(group, fault, stopping));
+      const into = isObstacle || isFinding(fault) ? obstacles : warnings;
+      into.set(message, { code, message, witnesses: [...(into.get(message)?.witnesses ?? []), id] });
+    }
+  const found = [...obstacles.values()].map((one) => ({ ...one, passes: false }));
+  if (found.length === 0 && !unhindered.some((one) => one.isChecked)) {
+    const message =
+      logVersionOf(state) < READINESS_SINCE_VERSION
+        ? "the preflight checks count only when all witnesses run this release"
+        : "the first preflight check has not ended";
+    found.push({ code: "unchecked", message, witnesses: [], passes: true });
+  }
+  return { obstacles: found, warnings: [...warnings.values()] };
+}
+
+/**
+ * Whether the step would have no attempt left if the witnesses that fail at it led first. `stopping`: the faults of
+ * each witness. One that lacks a key or a program hands over at once, and costs the step no attempt.
+ */
+function usesUpAttempts(group: GroupConfig, fault: Fault, stopping: readonly (readonly Fault[])[]): boolean {
+  const costsAttempts = (one: Fault): boolean =>
+    one.stops === "this_witness" && one.step === fault.step && !lacksMeans(one) && !isDiskFault(one);
+  if (!costsAttempts(fault)) return false;
+  const failing = stopping.filter((faults) => faults.some(costsAttempts)).length;
+  // A second witness always retries a server that the first could not reach.
+  if (failing === 1 && isOutOfReach(fault)) return false;
+  return failing * TRIES_OF_ONE >= attemptLimit(group, fault.step);
+}

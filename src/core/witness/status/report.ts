@@ -1,0 +1,210 @@
+/**
+ * Status and explanations of one witness, computed from its applied state.
+ */
+import { assert } from "../../base/assert.js";
+import type { NodeId, WitnessId } from "../../base/ids.js";
+import { mapEach, type Work } from "../../base/work.js";
+import type {
+  DataReport,
+  Explanation,
+  GroupReport,
+  MovesReport,
+  StatusFilter,
+  StatusReport,
+} from "../../model/admin.js";
+import { type ClusterConfig, cacheSeconds } from "../../model/config.js";
+import { configSourceOf } from "../../model/config-change.js";
+import { type DataStatus, mayHaveLost } from "../../model/data.js";
+import { lookup } from "../../model/group.js";
+import { leaseTerms } from "../../model/lease.js";
+import { keepsMoves, movesOf } from "../../model/move.js";
+import type { State } from "../../model/state.js";
+import { type Candidate, filteredStatus, NO_GROUPS } from "../../model/status-filter.js";
+import { setOf } from "../../model/together.js";
+import {
+  asIfEnabled,
+  explainMissing,
+  type HeardView,
+  type PolicyInput,
+  standing,
+} from "../../policy/policy.js";
+import { type LeaderView, memberReports } from "../../state-machine/judge-members.js";
+import { receiverReports } from "../alerts/notifier.js";
+import type { PeerPace } from "../members/peer-pace.js";
+import { type Present, policyInputOf } from "../policy-input.js";
+import type { Replica } from "../replica/replica.js";
+import { failsafeStatusOf } from "./failsafe-status.js";
+import { readinessOf } from "./readiness.js";
+
+/** How many audit records an explanation quotes. */
+const RECENT_MAX = 20;
+
+/** The current report for one group. */
+function groupReport(state: State, input: PolicyInput, { hearing }: Present): GroupReport {
+  const failsafe = failsafeStatusOf(state, input, hearing);
+  const { config, group } = input;
+  const { verdicts } = group.mode === "observe" ? asIfEnabled(input) : input;
+  const { moves: _, ...withoutMoves } = input.state;
+  const data = lookup(hearing?.data ?? {}, group.id);
+  return {
+    group: withoutMoves,
+    sites: verdicts.map(({ plannedFault: _, ...verdict }) => verdict),
+    fence: group.fence.kind,
+    standing: standing(input),
+    cacheMs: 1000 * cacheSeconds(config, group),
+    readiness: readinessOf(state, input, hearing),
+    ...lookup(hearing?.live ?? {}, group.id),
+    ...(data && { data: dataReport(input, data) }),
+    ...(failsafe === undefined ? {} : { failsafe }),
+    ...(input.partners === undefined ? {} : { together: setOf(config, group.id).map(({ id }) => id) }),
+  };
+}
+
+function dataReport({ config, state }: PolicyInput, { behind: _, ...data }: DataStatus): DataReport {
+  const losses = [...movesOf(state), state.plan].flatMap((move) =>
+    move?.loss ? { ...move.loss, epoch: move.epoch } : [],
+  );
+  const [lastLoss, lastSwitch] = [losses.findLast(mayHaveLost), losses.at(-1)];
+  return {
+    ...data,
+    source: state.source?.site ?? null,
+    staleAfterMs: leaseTerms(config.timings).leaseMs,
+    ...(lastLoss && { lastLoss }),
+    ...(lastSwitch && { lastSwitch }),
+  };
+}
+
+/** The current report for one group, or null if there is no such group. */
+export function reportOf(state: State, groupId: string, present: Present): GroupReport | null {
+  const input = policyInputOf(state, groupId, present);
+  return input === null ? null : groupReport(state, input, present);
+}
+
+/** All groups in the order of the configuration, not yet evaluated; none before one is replicated. */
+function candidatesOf(state: State, present: Present): Candidate[] {
+  const { config } = state;
+  if (config === null) return [];
+  return config.groups.flatMap((group) => {
+    const current = state.groups[group.id];
+    if (current === undefined) return [];
+    const report = (): GroupReport => {
+      const input = policyInputOf(state, group.id, present);
+      assert(input !== null, "a group that has a state is configured");
+      return groupReport(state, input, present);
+    };
+    return [{ state: current, sites: group.sites, report }];
+  });
+}
+
+/** The last moves of `groupId`, or null when there is no such group. */
+export function movesReport(state: State, groupId: string): MovesReport | null {
+  const group = lookup(state.groups, groupId);
+  return group === undefined ? null : { group: groupId, moves: movesOf(group), kept: keepsMoves(state) };
+}
+
+/** Why `groupId` moves or stays, or null when there is no such group. `configRefusal`: as in the status. */
+export function explain(
+  state: State,
+  groupId: string,
+  present: Present,
+  configRefusal: string | null,
+): Explanation | null {
+  const input = policyInputOf(state, groupId, present);
+  if (input === null) return null;
+  const report = groupReport(state, input, present);
+  return {
+    group: groupId,
+    report,
+    recent: state.history
+      .filter((record) => record.group === groupId || record.group === null)
+      .slice(-RECENT_MAX),
+    missing: explainMissing(input),
+    asOfIndex: state.appliedIndex,
+    configRefusal,
+  };
+}
+
+/** The status of one witness. Its first piece takes all that can change, so the rest describes that moment. */
+export function* statusReport(input: {
+  readonly self: WitnessId;
+  /** `refusal`: why it may not replace the replicated configuration, though it is newer. */
+  readonly own: { readonly config: ClusterConfig; readonly hash: string; readonly refusal: string | null };
+  readonly replica: Replica;
+  /** Why this disk may not vote yet; null: it may. */
+  readonly whyNotVoting: string | null;
+  readonly leaderContactAgeMs: number | null;
+  /** Leader only: what is unusual about a peer. */
+  readonly paceOf: (node: NodeId) => PeerPace;
+  /** Leader only: what it knows of the members. */
+  readonly view: LeaderView | null;
+  readonly agents: StatusReport["agents"];
+  readonly nowMs: number;
+  /** The views this witness has received. */
+  readonly heard: readonly HeardView[];
+  readonly hearing?: Present["hearing"];
+  readonly openWindows?: Present["openWindows"];
+  /** Undefined: all groups, in full. */
+  readonly filter: StatusFilter | undefined;
+}): Work<StatusReport> {
+  const { replica, own } = input;
+  const { state } = replica;
+  const raft = replica.status();
+  const stalledTicks = replica.storageStalledTicks;
+  const status: Omit<StatusReport, "groups"> = {
+    cluster: own.config.cluster,
+    witness: input.self,
+    raft: {
+      term: raft.term,
+      leader: replica.witnessOf(raft.lead),
+      role: ROLES[raft.state],
+      commit: raft.commit,
+      applied: state.appliedIndex,
+      lastIndex: raft.lastIndex,
+      recovering: raft.recovering !== null && input.whyNotVoting === null,
+      noVoice: input.whyNotVoting,
+      disk: { stalledMs: stalledTicks === null ? null : stalledTicks * own.config.timings.tickMs },
+      peers: raft.progress.flatMap((peer) => {
+        const witness = replica.witnessOf(peer.id);
+        // While one member replaces another under its name, the name refers to the newer one.
+        return witness === null || witness === input.self || replica.nodeOf(witness) !== peer.id
+          ? []
+          : [
+              {
+                witness,
+                match: peer.match,
+                active: peer.active,
+                state: peer.state,
+                ...input.paceOf(peer.id),
+              },
+            ];
+      }),
+    },
+    leaderContactAgeMs: input.leaderContactAgeMs,
+    clusterTimeMs: input.nowMs,
+    configVersion: state.config?.version ?? null,
+    configDiffers:
+      state.config !== null && configSourceOf(state) === "files" && state.configHash !== own.hash,
+    configRefusal: own.refusal,
+    witnesses: Object.values(state.witnesses).map(({ preflights: _, ...record }) => record),
+    members: memberReports(state, input.view),
+    agents: input.agents,
+    ...(state.config?.notify === undefined ? {} : { receivers: receiverReports(state) }),
+    ...(state.maintenance === undefined ? {} : { maintenance: state.maintenance }),
+  };
+  // The dashboard asks this every second, so it builds no list of groups.
+  if (input.filter === NO_GROUPS)
+    return yield* filteredStatus(status, [], NO_GROUPS, state.config?.groups.length);
+  const { nowMs, heard, hearing, openWindows } = input;
+  const candidates = candidatesOf(state, { nowMs, heard, hearing, openWindows });
+  return input.filter === undefined
+    ? { ...status, groups: yield* mapEach(candidates, ({ report }) => report()) }
+    : yield* filteredStatus(status, candidates, input.filter);
+}
+
+/** Display names of Raft's states. */
+export const ROLES = {
+  StateFollower: "follower",
+  StatePreCandidate: "pre-candidate",
+  StateCandidate: "candidate",
+  StateLeader: "leader",
+} as const;

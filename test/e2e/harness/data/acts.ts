@@ -1,0 +1,181 @@
+/** What can happen to a healthy pair of databases. Each act asserts that its fault had the intended effect. */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { StepName } from "../../../../src/core/model/state.js";
+import { until } from "../../../support/until.js";
+import { PLACE, PLACES } from "../tickets/deployment.js";
+import { HOSTS, type HostName } from "../tickets/network.js";
+import { boot, cutOff, powerOff, setHook, stallTestWrite, strike } from "./faults.js";
+import { type Act, settleAndJudge } from "./play.js";
+import { type DataScene, dataAt, other } from "./scene.js";
+
+export const LEASE_MS = 3000;
+const STRIKES_MAX = 8;
+
+export const switchover: Act = async (scene, { standby }) => {
+  await scene.beginMove(standby);
+  await scene.writers.served(standby);
+};
+
+export const databaseKilled: Act = async ({ servers, writers }, { primary, standby }) => {
+  servers[primary].kill();
+  await writers.served(standby);
+};
+
+/** The fault lasts until the standby has served for a while, in which a second writable database would show. */
+function failsOver(begin: (scene: DataScene, site: HostName) => unknown, end: typeof begin): Act {
+  return async (scene, { primary, standby }) => {
+    await begin(scene, primary);
+    await scene.writers.served(standby);
+    await sleep(500);
+    assert.ok(
+      !(await scene.servers[primary].isWritable().catch(() => false)),
+      "the old primary is still writable",
+    );
+    await end(scene, primary);
+  };
+}
+
+export const siteCutOff = failsOver(
+  (scene, site) => cutOff(scene, site, true),
+  (scene, site) => cutOff(scene, site, false),
+);
+export const cutOffWithClients = failsOver(
+  ({ on }, site) => on.network.lab.isolate(PLACE[site]),
+  ({ on }) => on.network.lab.heal(),
+);
+export const agentFrozen = failsOver(
+  ({ on }, site) => on.agent(site).signal("SIGSTOP"),
+  ({ on }, site) => on.agent(site).signal("SIGCONT"),
+);
+export const agentDead = failsOver(
+  ({ on }, site) => on.agent(site).powerOff(),
+  ({ on }, site) => on.agent(site).start(),
+);
+export const primaryRebooted = failsOver(powerOff, (scene, site) => boot(scene, site, 1000));
+
+export const standbyDies: Act = async (scene, { primary, standby }) => {
+  await powerOff(scene, standby);
+  await scene.writers.served(primary);
+  await boot(scene, standby);
+};
+
+export const bothRebooted: Act = async (scene) => {
+  await Promise.all(HOSTS.map((site) => powerOff(scene, site)));
+  await Promise.all(HOSTS.map((site) => boot(scene, site)));
+};
+
+export const witnessesLost: Act = async ({ on, writers }, { primary }) => {
+  const streak = (): number | undefined => writers.latest(primary, primary, 0)?.streak;
+  const before = streak();
+  await Promise.all(PLACES.map((place) => on.witness(place).powerOff()));
+  await sleep(2 * LEASE_MS);
+  await writers.served(primary);
+  await Promise.all(PLACES.map((place) => on.witness(place).start()));
+  await on.heard(primary);
+  await writers.served(primary);
+  assert.equal(streak(), before, "the primary's writes were interrupted");
+};
+
+/** The victim is restarted as its unit says. A kill that came too late for the step is repeated in another switch. */
+export function killedIn(
+  step: StepName,
+  victim: "leader" | "old-agent" | "new-agent",
+  isPlanned = true,
+): Act {
+  return async (scene, { primary: first }) => {
+    const { on, servers } = scene;
+    for (let [tries, primary] = [0, first]; tries < STRIKES_MAX; tries++) {
+      const [standby, leader] = [other(primary), await on.leader()];
+      const unit =
+        victim === "leader" ? on.witness(leader) : on.agent(victim === "old-agent" ? primary : standby);
+      const cause = (): Promise<void> | undefined =>
+        isPlanned ? scene.beginMove(standby) : void servers[primary].kill();
+      // After a quick test write, the step is too short to hit.
+      const repair = step === "verify" && tries > 0 ? stallTestWrite(scene, standby) : undefined;
+      if (await strike(scene, { step, leader, cause, fault: () => unit.crash().finally(repair) })) return;
+      if (!isPlanned) await settleAndJudge(scene);
+      primary = await scene.settle();
+    }
+    assert.fail(`none of ${STRIKES_MAX} kills fell into ${step}`);
+  };
+}
+
+/** The agent dies after its job has taken effect, so its successor runs the job a second time. */
+export function agentKilledDuring(activity: "shutdown" | "promotion"): Act {
+  return async (scene, { primary, standby }) => {
+    const site = activity === "shutdown" ? primary : standby;
+    const killed = scene.servers[site].during(activity).then(() => scene.on.agent(site).crash());
+    await Promise.all([killed, scene.beginMove(standby)]);
+    await assertRunning(scene, activity === "shutdown" ? "drain" : "promote");
+  };
+}
+
+async function assertRunning(scene: DataScene, step: StepName): Promise<void> {
+  const { plan } = (await scene.report()).group;
+  assert.equal(plan?.steps[plan.cursor]?.step, step, "the fault came too late");
+}
+
+async function rolledBack(scene: DataScene, to: HostName): Promise<void> {
+  await scene.see(
+    "the switchover is rolled back",
+    ({ group: { plan } }) => plan?.kind === "rollback" && plan.status === "done",
+  );
+  await scene.writers.served(to);
+}
+
+export const promotionFails: Act = async (scene, { primary, standby }) => {
+  const repair = await scene.servers[standby].impair("unpromotable");
+  await scene.beginMove(standby);
+  await scene.see("the promotion fails", ({ group: { plan } }) =>
+    plan?.steps.some(
+      ({ step, status }) => step === "promote" && (status === "failed" || status === "unknown"),
+    ),
+  );
+  await rolledBack(scene, primary);
+  await repair();
+};
+
+/** The new site is promoted, but nobody hears of it. Both sites then branch off the same history. */
+export const promotionUnseen: Act = async (scene, { primary, standby }) => {
+  const [agent, server] = [scene.on.agent(standby), scene.servers[standby]];
+  await Promise.all([
+    server.during("promotion").then(() => agent.signal("SIGSTOP")),
+    scene.beginMove(standby),
+  ]);
+  await until("the new site is promoted", () => server.isPromoted?.() ?? server.isWritable());
+  await assertRunning(scene, "promote");
+  cutOff(scene, standby, true);
+  agent.signal("SIGCONT");
+  await rolledBack(scene, primary);
+  cutOff(scene, standby, false);
+};
+
+export const rollbackAfterWrites: Act = async (scene, { primary, standby }) => {
+  setHook(scene, "route", standby, "hangs");
+  await scene.beginMove(standby);
+  await scene.writers.served(standby);
+  setHook(scene, "route", standby, "fails");
+  await rolledBack(scene, primary);
+  setHook(scene, "route", standby, "works");
+};
+
+export const standbyThenPrimaryDie: Act = async (scene, { primary, standby }) => {
+  await powerOff(scene, standby);
+  await scene.writers.served(primary);
+  // An asynchronous standby may take over until the primary has missed it, or is too far ahead.
+  if (scene.setup.lossBytes !== null) {
+    await scene.servers[primary].fill(1.2 * scene.setup.lossBytes);
+    await scene.see("the standby is unfit", (report) => dataAt(report, standby)?.unfit);
+  }
+  await powerOff(scene, primary);
+  await boot(scene, standby);
+  await scene.see("the primary is seen down", ({ sites }) =>
+    sites.some(({ site, verdict }) => site === primary && verdict === "down"),
+  );
+  await sleep(2 * LEASE_MS);
+  assert.equal((await scene.requestMove(standby)).kind, "refused");
+  assert.equal(await scene.servers[standby].isWritable(), false, "the standby was promoted");
+  await boot(scene, primary);
+  await scene.writers.served(primary);
+};

@@ -1,0 +1,216 @@
+/** A deployment whose service is a database, with the files that the guide describes, and an operator's commands. */
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { parseDocument } from "yaml";
+import { siteId } from "../../../../src/core/base/ids.js";
+import type { AdminRequest, AdminResponse, GroupReport } from "../../../../src/core/model/admin.js";
+import { isSafeToRetry } from "../../../../src/core/model/code.js";
+import type { SiteData } from "../../../../src/core/model/data.js";
+import { LEASE_DEFAULTS } from "../../../../src/core/model/lease.js";
+import type { AuditRecord } from "../../../../src/core/model/state.js";
+import { until } from "../../../support/until.js";
+import { THIS } from "../../../upgrade/packages.js";
+import { Deployment, PLACE, PLACES, type Place } from "../tickets/deployment.js";
+import { HOSTS, type HostName, type TicketsNetwork } from "../tickets/network.js";
+import { GROUP } from "../tickets/scene.js";
+import { clockMs } from "../tickets/watched.js";
+import type { Kind, Server } from "./kind.js";
+import { Writers } from "./writers.js";
+
+export type Servers = Readonly<Record<HostName, Server>>;
+
+export interface Setup {
+  /** Null: `loss: none`. */
+  readonly lossBytes: number | null;
+  /** Further keys of the group. */
+  readonly group?: object;
+  /** What exists before Pointsman starts. Default: a primary at a, and nothing at b. */
+  readonly databases?: (servers: Servers, on: Deployment) => Promise<void>;
+  /** For sites with several hosts: how many further machines there are, and the group's `sites`. */
+  readonly others?: number;
+  readonly sites?: (network: TicketsNetwork) => object;
+}
+
+export const other = (site: HostName): HostName => (site === "a" ? "b" : "a");
+
+export function dataAt({ data }: GroupReport, site: HostName): SiteData | undefined {
+  return data?.sites.find((one) => one.site === site);
+}
+
+export class DataScene {
+  readonly on: Deployment;
+  readonly kind: Kind;
+  readonly setup: Setup;
+  readonly servers: Servers;
+  readonly writers: Writers;
+  /** The `Diverged.id` of each `rejoin --discard`. */
+  readonly discarded = new Set<string>();
+  /** The switches up to this entry of the log are accounted for. */
+  judgedIndex = 0;
+
+  private constructor(on: Deployment, kind: Kind, setup: Setup, servers: Servers) {
+    this.on = on;
+    this.kind = kind;
+    this.setup = setup;
+    this.servers = servers;
+    this.writers = new Writers(on.network, kind.client);
+  }
+
+  /** `root`: the built checkout or package that is deployed. */
+  static async create(kind: Kind, bin: string, setup: Setup, root = THIS): Promise<DataScene> {
+    const servers = {} as Record<HostName, Server>;
+    const setUp = async (on: Deployment): Promise<void> => {
+      const { lab } = on.network;
+      const addresses = { a: lab.address(PLACE.a), b: lab.address(PLACE.b) };
+      for (const site of HOSTS) {
+        const [host, managementAddress] = [on.host(site), lab.managementAddress(PLACE[site])];
+        servers[site] = kind.server({ site, host, bin, addresses, managementAddress });
+        on.otherLogs.set(`database-${site}`, servers[site].log);
+        if (servers[site].otherLog) on.otherLogs.set(`manager-${site}`, servers[site].otherLog);
+        const file = host.outside("/etc/pointsman/agent.yaml");
+        const document = parseDocument(readFileSync(file, "utf8"));
+        document.setIn(["groups", GROUP, "database"], servers[site].settings);
+        writeFileSync(file, String(document));
+      }
+      await (setup.databases?.(servers, on) ?? servers.a.create());
+    };
+    const data = { loss: setup.lossBytes === null ? "none" : `${setup.lossBytes >> 20}MB` };
+    const on = await Deployment.create({
+      root,
+      delayMs: 10,
+      others: setup.others,
+      service: { port: kind.port, setUp },
+      edit: ({ groups }, network) => {
+        // The defaults would allow one move a minute.
+        groups[GROUP] = {
+          ...groups[GROUP],
+          data,
+          stability: "1s",
+          holdDown: "1s",
+          ...kind.group,
+          ...setup.group,
+          ...(setup.sites && { sites: setup.sites(network) }),
+        };
+      },
+    });
+    return new DataScene(on, kind, setup, servers);
+  }
+
+  /** Waits until the tie-breaker's report gives something. What it throws is shown if that never happens. */
+  see<T>(
+    what: string,
+    look: (report: GroupReport) => Promise<T | false> | T | false | null | undefined,
+    at: Place = "c",
+  ): Promise<T> {
+    const ask = async (): Promise<T> => {
+      const report = (await this.on.status(at)).groups[0] ?? assert.fail("no group");
+      const { standing, readiness, data, group } = report;
+      return (await look(report)) || assert.fail(JSON.stringify([group.ticket, standing, readiness, data]));
+    };
+    return until(what, ask, { everyMs: 100, timeoutMs: 60_000 });
+  }
+
+  report(): Promise<GroupReport> {
+    return this.see("the tie-breaker answers", (report) => report);
+  }
+
+  async history(afterIndex: number): Promise<readonly AuditRecord[]> {
+    const connection = await this.on.connect("c");
+    const query = { group: GROUP, since: { index: afterIndex, seq: null }, limit: 1000 };
+    const page = await connection.history(query, 5000).finally(() => connection.close());
+    return "records" in page ? page.records : assert.fail(page.message);
+  }
+
+  /** Runs the command, which must succeed, and returns its output. */
+  async pointsman(...words: string[]): Promise<string> {
+    const { exit, stdout, stderr } = await this.on.command("c", words);
+    assert.equal(exit, 0, `pointsman ${words.join(" ")}: ${stdout}${stderr}`);
+    return stdout;
+  }
+
+  /** Quicker than the command. The request must be accepted. */
+  async order(request: AdminRequest): Promise<void> {
+    const answer = await until("the leader takes the request", async () => {
+      const one = await this.on.ask("c", request);
+      return !(one.kind === "refused" && isSafeToRetry(one.code)) && one;
+    });
+    assert.equal(answer.kind, "accepted", JSON.stringify(answer));
+  }
+
+  /** What `pointsman agent check` prints at both hosts. */
+  async checkAgents(): Promise<string> {
+    const ended = await Promise.all(HOSTS.map((site) => this.on.host(site).type("pointsman agent check")));
+    return ended.map(({ output }) => output.replace(/\s+/g, " ")).join("\n");
+  }
+
+  /** The switches so far must have lost no row, whatever `loss` allows. */
+  async allowNoLoss(): Promise<void> {
+    this.judgedIndex = (await this.on.status("c")).raft.applied;
+  }
+
+  /** Waits until an old primary follows, waits for consent, or has failed to rejoin. */
+  rejoinTried(site: HostName): Promise<SiteData> {
+    return this.see(`${site} has tried to rejoin`, (report) => {
+      const data = dataAt(report, site);
+      return (
+        Boolean(data?.rejoinFailure ?? data?.facts?.following ?? data?.facts?.diverged?.isWaiting) && data
+      );
+    });
+  }
+
+  requestMove(to: HostName, despiteChecks = false): Promise<AdminResponse> {
+    return this.on.ask("c", {
+      kind: "switchover",
+      group: GROUP,
+      to: siteId(to),
+      despiteChecks,
+      by: "operator",
+      reason: "test",
+    });
+  }
+
+  /** Resolves once the switchover is decided. */
+  async beginMove(to: HostName): Promise<void> {
+    const answer = await this.requestMove(to);
+    assert.equal(answer.kind, "accepted", JSON.stringify(answer));
+  }
+
+  /** Runs `rejoin --discard`, once, if that site waits for it. */
+  async consent(report: GroupReport, site: HostName): Promise<void> {
+    const diverged = dataAt(report, site)?.facts?.diverged;
+    if (diverged?.isWaiting !== true || this.discarded.has(diverged.id)) return;
+    await this.pointsman("rejoin", GROUP, "--site", site, "--discard");
+    this.discarded.add(diverged.id);
+  }
+
+  /** Waits until new rows reach both sites and the group could fail over. Returns the primary. */
+  settle(): Promise<HostName> {
+    // Until the agents have renewed, "ready" may be from before the fault.
+    const fromMs = clockMs() + LEASE_DEFAULTS.wan.renewEveryMs;
+    this.writers.run();
+    return this.see("both sites get new rows, and the group is ready", async (report) => {
+      const { ticket, plan } = report.group;
+      if (ticket.status !== "held" || plan?.status === "running") return false;
+      const primary = ticket.site as string as HostName;
+      const standby = other(primary);
+      await this.consent(report, standby);
+      if (report.readiness?.state !== "ready" || dataAt(report, standby)?.unfit !== null) return false;
+      const row = this.writers.latest("outside", primary, fromMs);
+      if (row === undefined || this.writers.latest(primary, primary, fromMs) === undefined) return false;
+      const views = await Promise.all(PLACES.map((place) => this.on.status(place)));
+      if (views.some(({ groups }) => groups[0]?.readiness?.state !== "ready")) return false;
+      return (
+        !(await this.servers[standby].isWritable()) && (await this.servers[standby].has(row.id)) && primary
+      );
+    });
+  }
+
+  async destroy(): Promise<void> {
+    try {
+      for (const site of HOSTS) await this.on.agent(site).powerOff();
+      for (const site of HOSTS) await this.servers[site].destroy();
+    } finally {
+      await this.on.destroy();
+    }
+  }
+}

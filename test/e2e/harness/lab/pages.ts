@@ -1,0 +1,59 @@
+/** The commands on pages of the manual: blocks of shell, and `pointsman` commands in the text. */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { THIS } from "../../../upgrade/packages.js";
+import type { Machine } from "./machine.js";
+
+export class Pages {
+  private readonly commands: { page: string; text: string; isUsed: boolean }[];
+
+  /** Reads every page in that folder of the manual. */
+  constructor(folder: string, except: readonly string[] = []) {
+    const path = join(THIS, "docs", folder);
+    const pages = readdirSync(path)
+      .map((file) => file.replace(".md", ""))
+      .filter((page) => !except.includes(page));
+    this.commands = pages.flatMap((page) => {
+      const found = readFileSync(join(path, `${page}.md`), "utf8").matchAll(
+        /```(?:sh|console)\n(.*?)```|`((?:sudo )?pointsman [^`]*)`/gs,
+      );
+      return [...found].map(([, block, inline]) => ({
+        page,
+        text: (block ?? inline ?? "").trim(),
+        isUsed: false,
+      }));
+    });
+  }
+
+  /** The first block or command of the page that contains `part`. */
+  take(page: string, part: string): string {
+    const command = this.commands.find((one) => one.page === page && one.text.includes(part));
+    assert.ok(command !== undefined, `${page} has no command with "${part}"`);
+    command.isUsed = true;
+    return command.text;
+  }
+
+  /** Types it, with the reader's own names for the page's, and confirms any question. Every line must succeed. */
+  type(
+    machine: Machine,
+    page: string,
+    part: string,
+    own: Readonly<Record<string, string>> = {},
+  ): Promise<string> {
+    const text = Object.entries(own).reduce(
+      (all, [from, to]) => all.replaceAll(from, to),
+      this.take(page, part),
+    );
+    return machine
+      .type(`set -e\n${text}`, (line) => (/\[y\/N\]|\[Y\/n\]/.test(line) ? "y" : undefined))
+      .succeeds();
+  }
+
+  expectAllUsed(): void {
+    assert.deepEqual(
+      this.commands.filter(({ isUsed }) => !isUsed),
+      [],
+    );
+  }
+}
