@@ -9,6 +9,7 @@
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { GroupConfig, TargetKey } from "../../src/core/model/config.js";
 import type { ProbeResult } from "../../src/core/model/observation.js";
+import type { Fault } from "../../src/core/model/readiness.js";
 import type { Plan, StepKey, StepName, StepOutcome } from "../../src/core/model/state.js";
 
 /** `flapping`: alternates between up and refused every `FLAP_MS`. */
@@ -104,6 +105,8 @@ export class Outside {
   readonly edited = new Set<string>();
   /** The groups whose routes read back a wrong value. */
   readonly misread = new Set<string>();
+  /** Further faults that every preflight check of a group finds. */
+  readonly faults = new Map<string, readonly Fault[]>();
   /** How many answers were contradictions. */
   #contradictions = 0;
   /** By target and witness: the callback for when an open connection is closed. */

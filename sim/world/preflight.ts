@@ -39,6 +39,7 @@ export function preflightFaults(
       ? fault("route", "nobody", "route_mismatch", "the route points elsewhere")
       : []),
     ...atNames(),
+    ...(outside.faults.get(group.id) ?? []),
     ...hooks.flatMap((step) => fault(step, "this_witness", "hook_failed", `the rehearsal of ${step} fails`)),
   ];
 }

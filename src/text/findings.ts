@@ -7,6 +7,7 @@ import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { isCriticalFault } from "../core/model/agent-faults.js";
 import { REJOIN_WAITS } from "../core/model/data.js";
 import { PRIMARY_SILENT } from "../core/model/failsafe.js";
+import { isMisdirected } from "../core/model/legacy-text.js";
 import type { SiteVerdict } from "../core/model/observation.js";
 import { type Obstacle, PRIMARY_UNKNOWN } from "../core/model/readiness.js";
 import { hasProblem } from "../core/model/status-filter.js";
@@ -148,11 +149,6 @@ function observedFindings(
     ...(group.mode === "hold" ? [`${formatHold(group, nowMs)}: ${group.holdReason}`] : []),
     ...(hasUnrecognized(report) ? [UNRECOGNIZED_WARNING] : []),
   ].map(warning);
-}
-
-/** A name does not have the primary's records. `foreign_change` also covers records that only block the next switch. */
-export function isMisdirected({ code, message }: Obstacle): boolean {
-  return code === "names_differ" || (code === "foreign_change" && /^\S+ has .*, expected /.test(message));
 }
 
 /** Whether the group has a problem, or a state that this release does not recognise. */

@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import type { TlsReport, Token } from "../core/model/access.js";
+import { certificateTarget } from "../core/model/legacy-text.js";
 import type { CredentialWarning } from "../core/model/notify.js";
 import { SERVICE_CERTIFICATE } from "../core/model/readiness.js";
 import type { State } from "../core/model/state.js";
@@ -89,8 +90,8 @@ export function serviceWarnings({ witnesses, notifications }: State): Credential
     .flatMap(({ stale, preflights = {} }) => (stale ? [] : Object.values(preflights)))
     .flatMap((report) => report.faults.filter(({ code }) => code === SERVICE_CERTIFICATE));
   const warnings = new Map<string, CredentialWarning>();
-  for (const { message: text } of faults) {
-    const [subject = ""] = text.split(": ");
+  for (const fault of faults) {
+    const [subject, text] = [certificateTarget(fault), fault.message];
     const key = `service ${createHash("sha256").update(text.slice(subject.length)).digest("hex").slice(0, 16)}`;
     warnings.set(key, { key, subject, text });
   }

@@ -67,6 +67,8 @@ const preflight = shape<Preflight>({
       site: orNull(text),
       stops: oneOf(FAULT_SCOPES),
       stopsPlannedMove: optional(flag),
+      isMisdirected: since(13, optional(flag)),
+      target: since(13, optional(text)),
       code: text,
       message: text,
     }),

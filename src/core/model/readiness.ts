@@ -23,6 +23,10 @@ export interface Fault {
   readonly stops: (typeof FAULT_SCOPES)[number];
   /** A failover skips the server, but a planned move needs every one. */
   readonly stopsPlannedMove?: true;
+  /** A managed name has records that Pointsman did not write, so clients may not reach the primary. */
+  readonly isMisdirected?: true;
+  /** The check that the fault is about. */
+  readonly target?: TargetKey;
   /** The code with which the step would fail. */
   readonly code: string;
   /** Names what is broken, and the remedy; no full stop. The same text for as long as the fault lasts. */
@@ -44,17 +48,13 @@ export function isRouteFinding({ code }: Pick<Fault, "code">): boolean {
   return ROUTE_FINDINGS.some((one) => one === code);
 }
 
-/** The code of the warning about a service's certificate. Its message is `TARGET: WARNING`. */
+/** The code of the warning about a service's certificate. */
 export const SERVICE_CERTIFICATE = "service_certificate";
 
 /** A check gives this witness no verdict, or would give none if its target failed. */
 export function noVerdictFault(target: TargetKey, site: SiteId, why: string): Fault {
-  // Other witnesses find the target at the start of the message.
-  return { step: "precheck", site, stops: "nobody", code: "no_verdict", message: `${target} ${why}` };
-}
-
-export function isNoVerdictOn(target: TargetKey): (fault: Fault) => boolean {
-  return ({ code, message }) => code === "no_verdict" && message.startsWith(`${target} `);
+  // Older witnesses find the target at the start of the message.
+  return { step: "precheck", site, stops: "nobody", code: "no_verdict", target, message: `${target} ${why}` };
 }
 
 /** What an agent found wrong with its host; it concerns a switch to the agent's site. */
@@ -128,13 +128,14 @@ export function isSamePreflight(one = UNCHECKED, other = UNCHECKED): boolean {
     one.checked === other.checked &&
     one.epoch === other.epoch &&
     one.faults.length === other.faults.length &&
-    one.faults.every(({ step, site, stops, stopsPlannedMove, code, message }, at) => {
+    one.faults.every(({ step, site, stops, stopsPlannedMove, isMisdirected, code, message }, at) => {
       const twin = other.faults[at];
       return (
         twin?.step === step &&
         twin.site === site &&
         twin.stops === stops &&
         twin.stopsPlannedMove === stopsPlannedMove &&
+        twin.isMisdirected === isMisdirected &&
         twin.code === code &&
         twin.message === message
       );
@@ -190,6 +191,8 @@ export interface Obstacle {
   readonly message: string;
   /** The witnesses that found it; empty: it follows from the replicated state. */
   readonly witnesses: readonly WitnessId[];
+  /** See `Fault`. An older witness omits it. */
+  readonly isMisdirected?: boolean;
 }
 
 /** How long clients would be without service. Unit: ms. */

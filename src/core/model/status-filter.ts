@@ -7,9 +7,12 @@
 
 import { atOnce, mapEach, type Work } from "../base/work.js";
 import type { GroupReport, StatusFilter, StatusReport } from "./admin.js";
+import { isCriticalFault } from "./agent-faults.js";
 import type { ClientStatus } from "./clients.js";
 import { lookup } from "./group.js";
+import { isMisdirected } from "./legacy-text.js";
 import { isNotUp } from "./observation.js";
+import type { Obstacle } from "./readiness.js";
 import type { GroupState } from "./state.js";
 
 /** For callers that ask only about the witness. Within a process only: on the wire an empty list is no filter. */
@@ -109,6 +112,8 @@ export function hasProblem({ group, sites, standing, readiness, failsafe, client
 function briefReport(report: GroupReport): GroupReport {
   const { group, sites, fence, standing, readiness, failsafe, clients, ownProbes } = report;
   const { plan, proposal } = group;
+  const isKept = (one: Obstacle, at: number): boolean =>
+    at === 0 || isCriticalFault(one) || isMisdirected(one);
   return {
     group: {
       ...group,
@@ -129,9 +134,8 @@ function briefReport(report: GroupReport): GroupReport {
     ...(readiness && {
       readiness: {
         ...readiness,
-        obstacles: readiness.obstacles.slice(0, 1),
-        // A wrong name is critical for `status --check`.
-        warnings: readiness.warnings.filter(({ code }, at) => at === 0 || code === "names_differ"),
+        obstacles: readiness.obstacles.filter(isKept),
+        warnings: readiness.warnings.filter(isKept),
       },
     }),
   };

@@ -55,7 +55,12 @@ export const clientStatus: MessageCodec<ClientStatus> = message<ClientStatus>({
 });
 
 const obstacles = list(
-  message<Obstacle>({ code: string, message: string, witnesses: list(branded(witnessId, string)) }),
+  message<Obstacle>({
+    code: string,
+    message: string,
+    witnesses: list(branded(witnessId, string)),
+    isMisdirected: optional(flag),
+  }),
 );
 
 /** Readiness. */

@@ -2,8 +2,9 @@
 import type { SiteId, WitnessId } from "../../base/ids.js";
 import { isRequiredOfPrimary, majority, targetKey } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
+import { isNoVerdictOn } from "../../model/legacy-text.js";
 import type { TargetVerdict } from "../../model/observation.js";
-import { isNoVerdictOn, type Obstacle, PRIMARY_UNKNOWN } from "../../model/readiness.js";
+import { type Obstacle, PRIMARY_UNKNOWN } from "../../model/readiness.js";
 import type { State } from "../../model/state.js";
 import { type PolicyInput, siteBecause } from "../../policy/policy.js";
 
@@ -18,7 +19,9 @@ export function whyUnnoticed(
   if (verdict === undefined) return null;
   const faultAt = (witness: WitnessId, { target }: TargetVerdict): string | undefined => {
     const { stale = true, preflights = {} } = lookup(state.witnesses, witness) ?? {};
-    return stale ? undefined : lookup(preflights, group.id)?.faults.find(isNoVerdictOn(target))?.message;
+    return stale
+      ? undefined
+      : lookup(preflights, group.id)?.faults.find((one) => isNoVerdictOn(target, one))?.message;
   };
   const required = verdict.targets.filter((one) => one.required && one.isNew !== true);
   if (verdict.verdict === "unknown") {

@@ -93,7 +93,7 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
     ...preflight.obstacles.filter((one) => !isFinding(one)),
     ...partners.flatMap((partner) =>
-      evaluatePreflights(state, partner, to, able).obstacles.map((one) => ({
+      evaluatePreflights(state, partner, to, able).obstacles.map(({ isMisdirected: _, ...one }) => ({
         ...one,
         message: `it moves together with ${partner.group.id}: ${one.message}`,
       })),
@@ -276,11 +276,16 @@ function evaluatePreflights(
   const warnings = new Map<string, Obstacle>();
   for (const { id, faults } of reports)
     for (const fault of faults) {
-      const { code, message } = fault;
+      const { code, message, isMisdirected } = fault;
       const isForAll = fault.stops === "any_witness" || unhindered.length === 0;
       const isObstacle = stops(fault) && (isForAll || usesUpAttempts(group, fault, stopping));
       const into = isObstacle || isFinding(fault) ? obstacles : warnings;
-      into.set(message, { code, message, witnesses: [...(into.get(message)?.witnesses ?? []), id] });
+      const known = into.get(message) ?? { code, message, witnesses: [] };
+      into.set(message, {
+        ...known,
+        witnesses: [...known.witnesses, id],
+        ...(isMisdirected && { isMisdirected }),
+      });
     }
   const found = [...obstacles.values()].map((one) => ({ ...one, passes: false }));
   if (found.length === 0 && !unhindered.some((one) => one.isChecked)) {

@@ -186,9 +186,8 @@ export class PreflightSchedule {
     const faultOf = (key: TargetKey, site: SiteId | null): Fault[] => {
       const text = this.expiring.get(key)?.text;
       if (text === undefined) return [];
-      return [
-        { step: "precheck", site, stops: "nobody", code: SERVICE_CERTIFICATE, message: `${key}: ${text}` },
-      ];
+      const message = `${key}: ${text}`;
+      return [{ step: "precheck", site, stops: "nobody", code: SERVICE_CERTIFICATE, target: key, message }];
     };
     const bySite = sites.map(({ site, targets }) =>
       targets.flatMap((one) =>

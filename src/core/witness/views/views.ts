@@ -11,7 +11,7 @@ import type { Command } from "../../model/command.js";
 import { type ClusterConfig, type GroupConfig, groupOfTarget, type TargetKey } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
 import { watchedOf } from "../../model/lease.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { FAULT_FACTS_VERSION, logVersionOf } from "../../model/log-version.js";
 import {
   type GroupView,
   isSameOpinion,
@@ -312,7 +312,7 @@ function changes(
       (seen) => targets.has(seen.target) && (whole || !isSameOpinion(record.observations[seen.target], seen)),
     );
     observations.push(...differing);
-    const report = groups.get(group)?.preflights?.[0];
+    const report = loggable(groups.get(group)?.preflights?.[0], state);
     const isNews =
       keepsPreflights &&
       Object.hasOwn(state.groups, group) &&
@@ -324,6 +324,12 @@ function changes(
   if (preflights.length > 0) return { kind: "observe", witness, abstaining, observations, preflights };
   if (!record.stale && record.abstaining === abstaining && observations.length === 0) return null;
   return { kind: "observe", witness, abstaining, observations };
+}
+
+/** The report without the fields that some member could not read yet. */
+function loggable(report: Preflight | undefined, state: State): Preflight | undefined {
+  if (report === undefined || logVersionOf(state) >= FAULT_FACTS_VERSION) return report;
+  return { ...report, faults: report.faults.map(({ isMisdirected: _, target: __, ...fault }) => fault) };
 }
 
 /** The record with each opinion that the view contradicts made unknown. `of`: see `currentRecords`. */

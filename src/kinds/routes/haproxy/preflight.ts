@@ -8,7 +8,7 @@ import {
   type PreflightContext,
   standbysOf,
 } from "../preflight-context.js";
-import { asForecast } from "../zone/judge-names.js";
+import { FORESEEN } from "../zone/switch.js";
 import { askHaproxy, type HaproxyView } from "./api.js";
 import type { HaproxyRoute } from "./spec.js";
 import { checkStandby } from "./standby.js";
@@ -76,13 +76,13 @@ async function findViewFaults(
 ): Promise<Fault[]> {
   const standbys = standbysOf(context).map(({ site }) => site);
   const mark = { epoch: context.epoch + 1, site: standbys[0] ?? "", group: context.group.id };
-  const problem = validateBackend(route, mark, view);
+  const problem = validateBackend(route, mark, view, FORESEEN);
   if (problem !== null) {
     const { code } = problem;
     const text =
       code === "stale_epoch"
         ? `backend ${route.backend} was switched in a newer epoch ("${view.mark}") than the group's (${context.epoch}): if no other cluster moves it, restart HAProxy`
-        : asForecast(problem.message);
+        : problem.message;
     return [
       { step: "route", site: null, stops: "any_witness", code, message: `HAProxy at ${socket}: ${text}` },
     ];

@@ -18,6 +18,7 @@ import { pause } from "../../../io/net/pause.js";
 import { done, failed, join, outcomeOf, type Part, unknown } from "../../../io/outcome.js";
 import { isPlannedMove, type StepContext } from "../../step-context.js";
 import { type EpochMark, formatEpochMark, readEpochMark, staleSwitch } from "../zone/epoch.js";
+import { REFUSED, type Tense } from "../zone/switch.js";
 import { askHaproxy, type HaproxyCommands, type HaproxyServer, type HaproxyView } from "./api.js";
 import type { HaproxyRoute } from "./spec.js";
 import { findUnlisted } from "./traffic.js";
@@ -129,9 +130,10 @@ export function validateBackend(
   { backend, servers }: HaproxyRoute,
   mark: EpochMark,
   view: HaproxyView,
+  tense?: Tense,
 ): StepOutcome | null {
   const order = { backend, mark, ready: [], maint: servers.flatMap(({ names }) => names) };
-  return validateMark(order, view) ?? validateServerNames(order, view);
+  return validateMark(order, view, tense) ?? validateServerNames(order, view);
 }
 
 interface Order {
@@ -164,7 +166,11 @@ function evaluateSwitch(order: Order, view: HaproxyView): StepOutcome | HaproxyC
 }
 
 /** Who changed the backend last, when that forbids this order. */
-function validateMark({ mark, backend }: Order, view: HaproxyView): StepOutcome | null {
+function validateMark(
+  { mark, backend }: Order,
+  view: HaproxyView,
+  { effect, repeat } = REFUSED,
+): StepOutcome | null {
   if (view.mark === null) return null;
   const found = readEpochMark(view.mark);
   if (
@@ -174,8 +180,8 @@ function validateMark({ mark, backend }: Order, view: HaproxyView): StepOutcome 
   ) {
     return failed(
       "foreign_change",
-      `backend ${backend} was switched by another group or cluster ("${view.mark}"), so nothing was overwritten: one backend belongs to ` +
-        "one group of one cluster. If the other one is gone, restart HAProxy, which clears this mark, and repeat the switch",
+      `backend ${backend} was switched by another group or cluster ("${view.mark}"), ${effect}: one backend belongs to ` +
+        `one group of one cluster. If the other one is gone, restart HAProxy, which clears this mark${repeat(",")}`,
       false,
     );
   }

@@ -11,6 +11,7 @@ import { findBypass, findCnameConflict } from "./other-records.js";
 import { knownRecords, recordsOf } from "./records.js";
 import {
   evaluateState,
+  FORESEEN,
   findDifference,
   type NameState,
   planSwitch,
@@ -66,11 +67,18 @@ function findOwnedFaults(
   states: readonly NameState[],
 ): Fault[] {
   const { group, routed, epoch, formerRecords = [] } = context;
-  const stop = (code: string, message: string): Fault[] => [
-    { step: "route", site: null, stops: "any_witness", code, message },
+  const stop = (code: string, message: string, isMisdirected?: true): Fault[] => [
+    {
+      step: "route",
+      site: null,
+      stops: "any_witness",
+      code,
+      message,
+      ...(isMisdirected && { isMisdirected }),
+    },
   ];
-  const verdict = evaluateState(nextSwitch(route, context), states);
-  if (verdict.kind === "foreign") return stop("foreign_change", asForecast(verdict.message));
+  const verdict = evaluateState(nextSwitch(route, context), states, FORESEEN);
+  if (verdict.kind === "foreign") return stop("foreign_change", verdict.message, verdict.isMisdirected);
   if (verdict.kind === "stale") {
     const record = `${epochRecordName(verdict.name)} TXT`;
     return stop(
@@ -89,11 +97,4 @@ function findOwnedFaults(
     `${state.name} has ${showFound(state.sets)}, but the primary ${routed.site} has ` +
     `${showSets(written.wanted.get(state.name))}: the next switch corrects it`;
   return [{ step: "route", site: null, stops: "nobody", code: "names_differ", message }];
-}
-
-/** A step's message about somebody else's change, for a switch that has not begun. */
-export function asForecast(message: string): string {
-  return message
-    .replace("so nothing was overwritten", "so a switch would not overwrite it")
-    .replace(/,? and repeat the switch$/, "");
 }

@@ -73,7 +73,7 @@ export type StateVerdict =
   /** A newer epoch was here: this order is stale. */
   | { readonly kind: "stale"; readonly name: string; readonly found: EpochMark }
   /** Records exist that no epoch of this group wrote. `message` names them and the remedy. */
-  | { readonly kind: "foreign"; readonly message: string }
+  | { readonly kind: "foreign"; readonly message: string; readonly isMisdirected?: true }
   | { readonly kind: "update" };
 
 const ADDRESS_TYPES: readonly number[] = [TYPE.A, TYPE.AAAA, TYPE.CNAME];
@@ -178,19 +178,25 @@ export function showFound(sets: Sets | undefined): string {
   return oneLine(showSets(sets), FOUND_SHOWN_MAX);
 }
 
-function foreign(order: Switch, state: NameState, expected: string): StateVerdict {
-  const epochName = epochRecordName(state.name);
-  return {
-    kind: "foreign",
-    message:
-      `${state.name} has ${showFound(state.sets)}, expected ${expected}: another program or person changed it, so nothing was ` +
-      `overwritten. Find out who did and why. Then put the expected records back, or delete them and ` +
-      `${epochName} TXT in zone ${order.zone}, and repeat the switch`,
-  };
+/** How a refusal is worded by the step that met it, and by a preflight check that foresees it. */
+export interface Tense {
+  readonly effect: string;
+  /** The end of the remedy, after `separator`. */
+  readonly repeat: (separator: string) => string;
 }
+export const REFUSED: Tense = {
+  effect: "so nothing was overwritten",
+  repeat: (separator) => `${separator} and repeat the switch`,
+};
+export const FORESEEN: Tense = { effect: "so a switch would not overwrite it", repeat: () => "" };
 
 /** Classifies one name apart from the question of "already". */
-function evaluateName(order: Switch, owned: OwnedName, state: NameState): StateVerdict {
+function evaluateName(
+  order: Switch,
+  owned: OwnedName,
+  state: NameState,
+  { effect, repeat }: Tense,
+): StateVerdict {
   const { mark } = order;
   const epochName = epochRecordName(owned.name);
   if (state.epochData.length === 0) {
@@ -207,9 +213,10 @@ function evaluateName(order: Switch, owned: OwnedName, state: NameState): StateV
     const shown = order.known.map(({ site, sets }) => `${showSets(sets.get(owned.name))} (site ${site})`);
     return {
       kind: "foreign",
+      isMisdirected: true,
       message:
-        `${state.name} has ${showFound(state.sets)}, expected nothing, or ${shown.join(", or ")}, so nothing was ` +
-        "overwritten. To replace them, set `adoptRecords: true` in the group and repeat the switch",
+        `${state.name} has ${showFound(state.sets)}, expected nothing, or ${shown.join(", or ")}, ${effect}. ` +
+        `To replace them, set \`adoptRecords: true\` in the group${repeat("")}`,
     };
   }
   const [only] = state.epochData;
@@ -220,8 +227,8 @@ function evaluateName(order: Switch, owned: OwnedName, state: NameState): StateV
     return {
       kind: "foreign",
       message:
-        `${epochName} TXT is ${texts}, which Pointsman did not write, so nothing was overwritten. ` +
-        "Find out who did, delete the record, and repeat the switch",
+        `${epochName} TXT is ${texts}, which Pointsman did not write, ${effect}. ` +
+        `Find out who did, delete the record${repeat(",")}`,
     };
   }
   if (found.group !== mark.group) {
@@ -229,8 +236,8 @@ function evaluateName(order: Switch, owned: OwnedName, state: NameState): StateV
       kind: "foreign",
       message:
         `${owned.name} belongs to group "${found.group}" (epoch ${found.epoch}, site ${found.site}), not to ` +
-        `"${mark.group}", so nothing was overwritten: two groups cannot move one name. If the group was renamed, ` +
-        `delete ${epochName} TXT and repeat the switch`,
+        `"${mark.group}", ${effect}: two groups cannot move one name. If the group was renamed, ` +
+        `delete ${epochName} TXT${repeat("")}`,
     };
   }
   if (found.epoch > mark.epoch) return { kind: "stale", name: owned.name, found };
@@ -239,7 +246,7 @@ function evaluateName(order: Switch, owned: OwnedName, state: NameState): StateV
       kind: "foreign",
       message:
         `epoch ${mark.epoch} of group "${mark.group}" points ${owned.name} to site ${found.site}, but this switch is to ` +
-        `${mark.site}, so nothing was overwritten: do two clusters use this group name, or were the data directories deleted?`,
+        `${mark.site}, ${effect}: do two clusters use this group name, or were the data directories deleted?`,
     };
   }
   const mine = order.known.filter((one) => one.site === found.site);
@@ -251,7 +258,14 @@ function evaluateName(order: Switch, owned: OwnedName, state: NameState): StateV
     mine.length === 0
       ? `the values of site ${found.site} (epoch ${found.epoch}), which is no longer in the group`
       : `${mine.map((one) => showSets(one.sets.get(owned.name))).join(", or ")} (site ${found.site}, epoch ${found.epoch})`;
-  return foreign(order, state, expected);
+  return {
+    kind: "foreign",
+    isMisdirected: true,
+    message:
+      `${state.name} has ${showFound(state.sets)}, expected ${expected}: another program or person changed it, ${effect}. ` +
+      "Find out who did and why. Then put the expected records back, or delete them and " +
+      `${epochName} TXT in zone ${order.zone}${repeat(",")}`,
+  };
 }
 
 /** The state of each owned name, in the order of the names. */
@@ -265,11 +279,11 @@ function withStates(order: Switch, states: readonly NameState[]): { owned: Owned
 }
 
 /** What the state of all names means; a newer epoch anywhere outranks everything, a foreign change comes second. */
-export function evaluateState(order: Switch, states: readonly NameState[]): StateVerdict {
+export function evaluateState(order: Switch, states: readonly NameState[], tense = REFUSED): StateVerdict {
   const evaluated = withStates(order, states).map(({ owned, state }) => ({
     owned,
     state,
-    verdict: evaluateName(order, owned, state),
+    verdict: evaluateName(order, owned, state, tense),
   }));
   const stale = evaluated.find((one) => one.verdict.kind === "stale");
   if (stale !== undefined) return stale.verdict;

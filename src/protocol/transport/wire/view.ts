@@ -16,6 +16,7 @@ import { FAULT_SCOPES, type Fault, type Preflight } from "../../../core/model/re
 import { STEP_ORDER } from "../../../core/model/step.js";
 import { GROUP_FAULTS_MAX, OBSERVATIONS_MAX } from "../../../io/limits/peers.js";
 import {
+  type Codec,
   count,
   epochCount,
   flag,
@@ -59,6 +60,11 @@ const look = message<Look>({
   problem: text,
 });
 
+const trueOrAbsent: Codec<true | undefined> = {
+  encode: (value) => value,
+  decode: (wire) => flag.decode(wire) || undefined,
+};
+
 const preflight = message<Preflight>({
   group: name,
   checked: flag,
@@ -68,7 +74,9 @@ const preflight = message<Preflight>({
       step: oneOf(STEP_ORDER),
       site: nullable(site),
       stops: oneOf(FAULT_SCOPES),
-      stopsPlannedMove: { encode: (value) => value, decode: (wire) => flag.decode(wire) || undefined },
+      stopsPlannedMove: trueOrAbsent,
+      isMisdirected: trueOrAbsent,
+      target: optional(name),
       code: text,
       message: text,
     }),
