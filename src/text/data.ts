@@ -1,7 +1,6 @@
 /** A group's databases as text, for `status` and the dashboard. Pure. */
 import type { DataReport, GroupReport } from "../core/model/admin.js";
 import {
-  DATA_TARGET,
   type DataFacts,
   type DataLoss,
   mayHaveLost,
@@ -15,6 +14,8 @@ import {
   formatBytes,
   formatTransactions,
 } from "../core/model/data-text.js";
+import { fitnessAt } from "../core/model/diagnose.js";
+import { isRejoinFailure, withoutQuoted } from "../core/model/legacy-text.js";
 import type { TargetVerdict } from "../core/model/observation.js";
 import type { Obstacle } from "../core/model/readiness.js";
 import type { Paint } from "./terminal.js";
@@ -83,13 +84,11 @@ export function withoutDataReasons(report: GroupReport): GroupReport {
   const answers = told.flatMap(({ site }) => fitnessAt(report, site)?.answer ?? []);
   const brief = <T extends { readonly message: string }>(one: T): T => ({
     ...one,
-    message: answers.reduce((text, answer) => text.replaceAll(` (${answer})`, ""), one.message),
+    message: answers.reduce(withoutQuoted, one.message),
   });
   const isTold = ({ code, message }: Obstacle): boolean =>
     told.some(({ facts, rejoinFailure }) =>
-      code === REJOIN_WAITS
-        ? facts?.diverged?.isWaiting
-        : rejoinFailure && message.includes("rejoin failed: "),
+      code === REJOIN_WAITS ? facts?.diverged?.isWaiting : rejoinFailure && isRejoinFailure(message),
     );
   // Witnesses that disagree are news.
   const isRepeat = (one: TargetVerdict): boolean =>
@@ -108,13 +107,6 @@ export function withoutDataReasons(report: GroupReport): GroupReport {
       },
     }),
   };
-}
-
-/** The majority's verdict on the site's data. */
-export function fitnessAt({ sites }: GroupReport, id: string): TargetVerdict | undefined {
-  return sites
-    .find(({ site }) => site === id)
-    ?.targets.find(({ target }) => target.endsWith(`/${DATA_TARGET}`));
 }
 
 export function formatAllowedLoss(lossBytes: number | null): string {

@@ -5,13 +5,13 @@
  * unknown, so the cell says `stale` or `abstains`.
  */
 import type { GroupReport } from "../core/model/admin.js";
+import { causeOfFailure } from "../core/model/legacy-text.js";
 import type { Evidence, SiteVerdict, TargetVerdict } from "../core/model/observation.js";
 import { IDLE_TEXT } from "../core/model/primary-checks.js";
 import type { WitnessRecord } from "../core/model/state.js";
 import { span } from "./format.js";
 import { type Cell, columns, indent } from "./table.js";
 import type { Paint } from "./terminal.js";
-import { reworded } from "./words.js";
 
 /** The lines of the matrix. `nowMs` is cluster time. */
 export function renderMatrix(
@@ -73,10 +73,8 @@ export function failingChecks(
       const causes = new Map<string, string[]>();
       for (const { witness, evidence } of seen) {
         // Witnesses count their probes differently.
-        const cause = evidence.text
-          .replace(/^no answer.*? in a row[^(]*\((.*)\), a healthy target .*/, "$1")
-          .replace(/, \d+ in a row$/, "");
-        causes.set(reworded(cause), [...(causes.get(reworded(cause)) ?? []), witness]);
+        const cause = causeOfFailure(evidence.text);
+        causes.set(cause, [...(causes.get(cause) ?? []), witness]);
       }
       const why = [...causes].map(([cause, who]) => `${cause} (${who.join(", ")})`).join("; ");
       const state =

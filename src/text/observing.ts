@@ -1,6 +1,8 @@
 /** A group in mode `observe`, in the same words wherever it is shown. Pure. */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { observedSite } from "../core/model/diagnose.js";
 import { agentTarget } from "../core/model/lease.js";
+import { withheldMove } from "../core/model/legacy-text.js";
 import type { TargetVerdict } from "../core/model/observation.js";
 import { formatExpected } from "./readiness.js";
 
@@ -17,21 +19,23 @@ export interface Observed {
   readonly outlook: string;
 }
 
-/** Null unless the group only observes. A hold hides that mode, but not its obstacle. */
-export function observedOf({ group, sites, standing, readiness }: GroupReport): Observed | null {
-  if (readiness?.obstacles[0]?.code !== "observing") return null;
+/** Null unless the group only observes. */
+export function observedOf(report: GroupReport): Observed | null {
+  const site = observedSite(report);
+  return site === null ? null : describeObserved(report, site);
+}
+
+export function describeObserved({ group, sites, standing, readiness }: GroupReport, site: string): Observed {
   const known = group.observed?.site ?? null;
-  const assumed = /^site (\S+) is assumed/.exec(readiness.obstacles[1]?.message ?? "")?.[1];
-  const site = known ?? assumed ?? sites[0]?.site ?? "";
   const isDown = sites.some((one) => one.site === site && one.verdict === "down");
   const serving = isDown
     ? `${known === null ? "preferred" : "serving"} site ${site} is DOWN`
     : `${known === null ? "presumably " : ""}served by ${site}`;
-  const { to, outage } = readiness;
-  const withheld = /^would have failed over from \S+ (to [^,]+)/.exec(standing.message)?.[1];
+  const { to = null, outage = null } = readiness ?? {};
+  const withheld = withheldMove(standing);
   const outlook =
     withheld !== undefined
-      ? `would have failed over ${withheld}`
+      ? `would have failed over to ${withheld.to}${withheld.needsFitData ? " if its data is fit" : ""}`
       : to === null || outage === null
         ? "could not fail over now"
         : `would fail over to ${to} ${formatExpected(outage)}`;

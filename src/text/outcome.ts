@@ -1,8 +1,8 @@
 /** The result of a recent move, with which headlines begin. Pure. */
 
 import type { GroupReport } from "../core/model/admin.js";
+import { isTakeover } from "../core/model/legacy-text.js";
 import type { Plan } from "../core/model/state.js";
-import { TAKEOVER_REASON } from "../core/model/takeover.js";
 import { briefLoss } from "./data.js";
 import { named, span } from "./words.js";
 
@@ -36,23 +36,16 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
   if (verb === undefined || !isUp || plan.from === plan.to) return null;
   const brief = briefLoss(plan.loss);
   const loss = brief === null ? "" : ` (${brief})`;
-  if (plan.kind === "failover" && plan.reason.startsWith(TAKEOVER_REASON))
-    return {
-      group: id,
-      what: `came back at ${plan.to} by a takeover${loss}`,
-      tookMs: null,
-      standby: missingStandby(report),
-    };
+  const outcome = (what: string, tookMs: number | null): Outcome => ({
+    group: id,
+    what: what + loss,
+    tookMs,
+    standby: missingStandby(report),
+  });
+  if (isTakeover(plan)) return outcome(`came back at ${plan.to} by a takeover`, null);
   // The site had the ticket last, so this only ends an earlier switch that failed.
-  if (plan.kind === "failover" && plan.from === null)
-    return {
-      group: id,
-      what: `resumed service at ${plan.to}${loss}`,
-      tookMs: null,
-      standby: missingStandby(report),
-    };
-  const tookMs = plan.endedAtMs - plan.startedAtMs;
-  return { group: id, what: `${verb} ${plan.to}${loss}`, tookMs, standby: missingStandby(report) };
+  if (plan.kind === "failover" && plan.from === null) return outcome(`resumed service at ${plan.to}`, null);
+  return outcome(`${verb} ${plan.to}`, plan.endedAtMs - plan.startedAtMs);
 }
 
 /** "No standby until a returns", if all other sites are down; else null. */
@@ -71,6 +64,12 @@ export function formatOutcomes(outcomes: readonly Outcome[]): string {
       times.length === 0 ? "" : ` ${alike.length === 1 ? "in" : "within"} ${span(Math.max(...times))}`;
     return `${named(alike.map(({ group }) => group))} ${what}${took}`;
   });
+  const standby = sharedStandby(outcomes);
+  return moves.join("; ") + (standby === null ? "" : `. ${standby}`);
+}
+
+/** The remark on a missing standby, if it is the same for all these moves. */
+export function sharedStandby(outcomes: readonly Outcome[]): string | null {
   const [standby = null, ...differing] = new Set(outcomes.map((one) => one.standby));
-  return moves.join("; ") + (standby === null || differing.length > 0 ? "" : `. ${standby}`);
+  return differing.length > 0 ? null : standby;
 }

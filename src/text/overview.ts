@@ -3,8 +3,9 @@
  * same state, so that a dead site fits on a screen. Pure; it accepts both brief and full group reports.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { primaryOf } from "../core/model/diagnose.js";
 import { isNotUp } from "../core/model/observation.js";
-import { groupFindings, isTroubled, primaryOf } from "./findings.js";
+import { groupFindings, isTroubled } from "./findings.js";
 import { unservedOf } from "./service.js";
 
 /** Up to this number of groups, each is shown individually. */

@@ -36,20 +36,20 @@ export function formatObstacle({ code, message, witnesses }: Obstacle): string {
   return `${message}${witnesses.length === 0 ? "" : ` (found by ${witnesses.join(", ")})`} [${code}]`;
 }
 
-/** The answer, then each further obstacle, warning and caution in a line of its own. `said`: the line above. */
-export function renderReadiness(readiness: Readiness, paint: Paint, said?: string): string[] {
+/**
+ * The answer, then each further obstacle, warning and caution on its own line, after `margin`.
+ * `shown`: a sentence that is printed above, and is not repeated.
+ */
+export function renderReadiness(readiness: Readiness, paint: Paint, shown?: string, margin = "  "): string[] {
   const obstacles = readiness.obstacles.map((one) =>
-    one.message === said ? { ...one, message: "see above" } : one,
+    one.message === shown ? { ...one, message: "see above" } : one,
   );
-  const colour =
-    readiness.state === "not_ready" || hasUnrecognized(readiness.state)
-      ? paint.yellow
-      : (text: string): string => text;
+  const colour = readiness.state === "not_ready" || hasUnrecognized(readiness.state) ? paint.yellow : String;
   return [
     colour(formatReadiness({ ...readiness, obstacles })),
-    ...obstacles.slice(1).map((one) => colour(`  also: ${formatObstacle(one)}`)),
-    ...readiness.warnings.map((one) => paint.yellow(`  warning: ${formatObstacle(one)}`)),
-    ...(readiness.cautions ?? []).map((one) => `  caution: ${formatObstacle(one)}`),
+    ...obstacles.slice(1).map((one) => colour(`${margin}also: ${formatObstacle(one)}`)),
+    ...readiness.warnings.map((one) => paint.yellow(`${margin}warning: ${formatObstacle(one)}`)),
+    ...(readiness.cautions ?? []).map((one) => `${margin}caution: ${formatObstacle(one)}`),
   ];
 }
 

@@ -1,12 +1,13 @@
 /**
  * Audit records and watch messages as lines: time, log position, group, epoch, kind and message, with details below.
  */
+
+import { reworded } from "../core/model/legacy-text.js";
 import type { AuditRecord } from "../core/model/state.js";
 import type { WatchMessage } from "../protocol/admin/wire.js";
 import { instant } from "./format.js";
 import { columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
-import { reworded } from "./words.js";
 
 /** A table of records, oldest first; with `details` the evidence and output of each below it. */
 export function renderRecords(

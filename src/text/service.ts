@@ -1,5 +1,6 @@
 /** Whether a group's clients are served, in words that claim no more than the answering witness knows. Pure. */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { withoutOdds } from "../core/model/legacy-text.js";
 import { named, span } from "./words.js";
 
 /** A cluster without a leader for a shorter time is about to elect one. Unit: ms. */
@@ -45,7 +46,7 @@ export function unservedOf(report: GroupReport, status: StatusReport): Unserved 
   if (probe?.opinion === "down")
     return doubt(
       "probably not served",
-      `${status.witness} sees its last primary, ${probe.site}, down (${probe.text.replace(/, a healthy target .*/, "")})`,
+      `${status.witness} sees its last primary, ${probe.site}, down (${withoutOdds(probe.text)})`,
     );
   if (group.ticket.status === "revoked")
     return doubt("possibly not served", "the leader was lost while no site was primary");
@@ -76,14 +77,17 @@ export function unservedLines(status: StatusReport): string[] {
   return unservedHeadlines(all).map(({ headline, evidence }) => `${headline}: ${evidence}`);
 }
 
+/** The `client` check is slow to raise an alarm, but agents let nobody in without a ticket. */
+export function areClientsServed({ clients, group: { ticket } }: GroupReport): boolean {
+  return clients?.state === "served" && !(ticket.status === "revoked" && ticket.lease !== undefined);
+}
+
 /** "served (http https://www.example.com/)"; null without a `client` check. */
-export function formatClients({ clients, group: { ticket } }: GroupReport): string | null {
-  if (clients === undefined) return null;
-  const { state, forMs, check, message } = clients;
-  // The check is slow to raise an alarm, but agents let nobody in without a ticket.
-  if (state === "served" && ticket.status === "revoked" && ticket.lease !== undefined)
-    return "probably not served: no site is primary";
-  if (state === "served") return `served (${check})`;
+export function formatClients(report: GroupReport): string | null {
+  if (report.clients === undefined) return null;
+  const { state, forMs, check, message } = report.clients;
+  if (areClientsServed(report)) return `served (${check})`;
+  if (state === "served") return "probably not served: no site is primary";
   if (state !== "not_served") return `${state}: ${message}`;
   return `NOT SERVED${forMs === null ? "" : ` for at least ${span(forMs)}`} (${check})`;
 }

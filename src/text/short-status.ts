@@ -3,33 +3,33 @@
  * evidence and its remedy. Only what is known to be healthy or a repetition is left out. Pure.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { primaryOf } from "../core/model/diagnose.js";
+import {
+  planWaits,
+  reworded,
+  withoutEvidence,
+  withoutHold,
+  withoutPrimaryDown,
+} from "../core/model/legacy-text.js";
 import type { Obstacle } from "../core/model/readiness.js";
 import { dataLines, dataPoints, shortDataLines, withoutDataReasons } from "./data.js";
 import { failsafeLines, leaderlessLine } from "./failsafe.js";
-import { isTroubled, primaryOf } from "./findings.js";
+import { isTroubled } from "./findings.js";
 import { lastLed, renderNextSteps, renderOwnProbes } from "./leaderless.js";
 import { failingChecks } from "./matrix.js";
 import { isAwaitedAgent, nextSetupStep, type Observed, observedOf, WITNESSES_MIN } from "./observing.js";
-import { outcomeOf } from "./outcome.js";
+import { outcomeOf, sharedStandby } from "./outcome.js";
 import { FEW_GROUPS, worstFirst } from "./overview.js";
 import { renderPlan, stepTrouble } from "./plan.js";
 import { formatExpected, formatObstacle, renderReadiness } from "./readiness.js";
-import { formatClients, isLed } from "./service.js";
-import {
-  clientLines,
-  formatPolicyStatus,
-  formatPrimary,
-  groupFields,
-  noGroupLines,
-  overviewLines,
-  pastLines,
-} from "./status.js";
-import { countLines, formatFailover, headlines, primaryLines } from "./summary.js";
+import { areClientsServed, isLed } from "./service.js";
+import { clientLines, formatPrimary, groupFields, noGroupLines, overviewLines, pastLines } from "./status.js";
+import { countLines, formatFailover, headlineOutcomes, headlines, primaryLines } from "./summary.js";
 import { indent } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
 import { tlsLines } from "./tls.js";
 import { clusterWarnings, groupWarnings } from "./warnings.js";
-import { plural, reworded, span } from "./words.js";
+import { plural, span } from "./words.js";
 
 /** Cautions are permanent, so each gets at most one line. */
 const CAUTIONS: Readonly<Record<string, string>> = {
@@ -42,10 +42,10 @@ const CAUTIONS: Readonly<Record<string, string>> = {
 /** If `report` has its groups in brief, `full` has those that `overviewOf` shows. */
 export function renderShortStatus(report: StatusReport, full: StatusReport, paint: Paint): string {
   const [status, details] = [printable(report), printable(full)];
-  const news = headlines(status, paint);
-  const render = (one: GroupReport): string[] => groupLines(one, details, paint, news.join());
+  const isStandbyShown = sharedStandby(headlineOutcomes(status)) !== null;
+  const render = (one: GroupReport): string[] => groupLines(one, details, paint, isStandbyShown);
   const lines = [
-    ...news,
+    ...headlines(status, paint),
     ...(isLed(status) || leaderlessLine(status) !== null
       ? []
       : [paint.red("NO LEADER; no failover is possible")]),
@@ -95,16 +95,20 @@ function clusterLines(status: StatusReport, paint: Paint): string[] {
   ];
 }
 
-/** `news`: the headlines above. */
-function groupLines(whole: GroupReport, status: StatusReport, paint: Paint, news: string): string[] {
+/** `isStandbyShown`: the headline says that the groups that have moved have no standby. */
+function groupLines(
+  whole: GroupReport,
+  status: StatusReport,
+  paint: Paint,
+  isStandbyShown: boolean,
+): string[] {
   const report = withoutDataReasons(whole);
   const { group, sites, failsafe, readiness } = report;
   const hasLeader = isLed(status);
   const observed = observedOf(report);
   const isDown =
     hasLeader && sites.some(({ site, verdict }) => site === primaryOf(report) && verdict === "down");
-  const isServed =
-    hasLeader && !isDown && !observed?.isDown && formatClients(report)?.startsWith("served") === true;
+  const isServed = hasLeader && !isDown && !observed?.isDown && areClientsServed(report);
   const head = [
     `GROUP ${paint.bold(group.id)}`,
     `${hasLeader ? "" : `${lastLed(status)}: `}${formatPrimary(report, paint)}${isDown ? paint.red(" is DOWN") : ""}`,
@@ -113,7 +117,10 @@ function groupLines(whole: GroupReport, status: StatusReport, paint: Paint, news
   ].join("   ");
   const clients = isServed ? [] : clientLines(report, paint);
   if (hasLeader && observed !== null)
-    return [head, ...indent([...clients, ...observedLines(whole, observed, status, paint)], 2)];
+    return [
+      head,
+      ...indent([...clients, ...observedLines(withShortReasons(whole), observed, status, paint)], 2),
+    ];
   const isFailsafeTold = hasLeader
     ? ["available", "pending", "off"].includes(failsafe?.state ?? "") ||
       readiness?.warnings.some(({ code }) => code === "failsafe_unavailable")
@@ -122,9 +129,8 @@ function groupLines(whole: GroupReport, status: StatusReport, paint: Paint, news
     ...clients,
     ...(hasLeader
       ? [
-          ...[...policyLines(report, status, paint), ...readinessLines(report, status, paint, news)].map(
-            withoutEvidence,
-          ),
+          ...policyLines(withShortReasons(report), status, paint),
+          ...readinessLines(withShortReasons(report), status, paint, isStandbyShown),
           ...failingChecks(report, status.witnesses, status.clusterTimeMs).map(paint.yellow),
         ]
       : [...pastLines(report, status, paint), ...renderOwnProbes(report, status, paint)]),
@@ -153,42 +159,46 @@ function observedLines(
   const problems = [
     ...groupWarnings(report, clusterTimeMs),
     ...(standing.noteworthy && !isTold ? [standing.message] : []),
-    ...obstacles.map(formatObstacle),
+    ...obstacles.map((one) => formatObstacle({ ...one, message: withoutPrimaryDown(one.message) })),
     ...dataPoints(report).flatMap(({ tone, text }) => (tone === "care" ? `database at ${text}` : [])),
   ];
   return [
     `changes nothing; ${outlook}`,
-    ...problems.map((text) => paint.yellow(`! ${withoutEvidence(text)}`)),
+    ...problems.map((text) => paint.yellow(`! ${text}`)),
     ...failingChecks({ ...report, sites }, witnesses, clusterTimeMs).map(paint.yellow),
   ];
 }
 
-/** The group's first line and `failingChecks` say these things. */
-function withoutEvidence(text: string): string {
-  return text
-    .replace(/ \([^()]* seen down by [^()]*\)/g, "")
-    .replace(/: site \S+ is primary and down; site \S+ is up and stable/, "")
-    .replace(/(?<=! |^)site \S+ is primary and down(, and|;) /, "");
+/** Shortens the witness's sentences, because the group's first line and `failingChecks` show the evidence. */
+function withShortReasons(report: GroupReport): GroupReport {
+  const { group, standing, readiness } = report;
+  const short = <T extends { readonly message: string }>(one: T): T => ({
+    ...one,
+    message: withoutEvidence(one.message),
+  });
+  return {
+    ...report,
+    group: { ...group, plan: group.plan && { ...group.plan, reason: withoutEvidence(group.plan.reason) } },
+    standing: short(standing),
+    ...(readiness && { readiness: { ...readiness, obstacles: readiness.obstacles.map(short) } }),
+  };
 }
 
 /** What the group does or waits for, unless it is at rest. */
 function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport, paint: Paint): string[] {
   const { group, standing } = report;
   const { plan } = group;
-  const warnings = groupWarnings(report, nowMs).filter((text) => !text.startsWith("no site is primary"));
+  const warnings = groupWarnings(report, nowMs, true);
   if (standing.code === "rejected") warnings.push(`to switch after all: pointsman approve ${group.id}`);
   const isAtRest = primaryOf(report) !== null && ["primary_up", "hold"].includes(standing.code);
+  const { awaited, blockedBy } = planWaits(standing);
   const why =
     standing.action === "plan"
-      ? [...standing.message.matchAll(/, (when .*); begun |\. It is waiting: (.*)/g)].map(
-          ([, when, what]) => what ?? `it goes on ${when}`,
-        )
-      : [`${formatPolicyStatus(report).replace(/^on hold; /, "")} [${standing.code}]`];
+      ? [awaited && `it goes on when ${awaited}`, blockedBy].filter((text) => text !== undefined)
+      : [`${withoutPrimaryDown(withoutHold(group, standing.message))} [${standing.code}]`];
   const told =
     group.mode === "hold" ? [...warnings, ...(isAtRest ? [] : why)] : [...(isAtRest ? [] : why), ...warnings];
-  const once = (text: string): string =>
-    standing.code === "awaits_approval" ? text.replace(/^a switch .* your answer/, "to answer") : text;
-  const lines = told.map((text) => paint.yellow(`! ${once(text)}`));
+  const lines = told.map((text) => paint.yellow(`! ${text}`));
   if (plan === null || (plan.status === "done" && outcomeOf(report, nowMs) === null)) return lines;
   if (plan.status !== "done" || plan.kind === "rollback") {
     const [first = "", ...rest] = renderPlan(plan, nowMs, paint, told.join("\n"));
@@ -204,22 +214,32 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
 }
 
 /** Whether it would fail over, without the obstacles that the lines above have named. */
-function readinessLines(report: GroupReport, status: StatusReport, paint: Paint, news: string): string[] {
+function readinessLines(
+  report: GroupReport,
+  status: StatusReport,
+  paint: Paint,
+  isStandbyShown: boolean,
+): string[] {
   const { readiness, standing } = report;
   if (readiness === undefined) return [`failover: ${formatFailover(report, status.clusterTimeMs, false)}`];
   const { state, to, outage, needsApproval, cautions: [caution, ...more] = [] } = readiness;
-  const lacksStandby = news.includes("No standby") && outcomeOf(report, status.clusterTimeMs) !== null;
+  const lacksStandby = isStandbyShown && outcomeOf(report, status.clusterTimeMs) !== null;
   const isTold = ({ code, message }: Obstacle): boolean =>
     message === standing.message ||
     ["hold", "plan_running"].includes(code) ||
     (code === "no_candidate" && lacksStandby);
   const obstacles = readiness.obstacles.filter((one) => !isTold(one));
-  const [first = "", ...rest] = renderReadiness({ ...readiness, obstacles, cautions: [] }, paint);
+  const [first = "", ...rest] = renderReadiness(
+    { ...readiness, obstacles, cautions: [] },
+    paint,
+    undefined,
+    "",
+  );
   const when = needsApproval || outage === null ? "after your approval" : formatExpected(outage);
   const answer = state === "ready" ? `ready: would fail over to ${to} ${when}` : first;
   return [
     ...(obstacles.length === 0 && readiness.obstacles.length > 0 ? [] : [answer]),
-    ...rest.map((line) => line.replace("  ", "")),
+    ...rest,
     ...(caution === undefined
       ? []
       : [

@@ -6,6 +6,7 @@
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { reworded, withoutHoldReason } from "../core/model/legacy-text.js";
 import { isNotUp } from "../core/model/observation.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { dataLines, withoutDataReasons } from "./data.js";
@@ -24,7 +25,6 @@ import { indent } from "./table.js";
 import { type Paint, PLAIN, printable } from "./terminal.js";
 import { tlsLines } from "./tls.js";
 import { clusterWarnings, groupWarnings } from "./warnings.js";
-import { reworded } from "./words.js";
 
 /** Maximum number of lines for groups that have problems and are not shown in full. */
 const LISTED_MAX = 10;
@@ -190,12 +190,7 @@ export function clientLines(report: GroupReport, paint: Paint): string[] {
 
 /** Why the group stays or moves. */
 export function formatPolicyStatus(report: GroupReport): string {
-  return withoutHold(report, report.standing.message);
-}
-
-/** A message without the hold's reason, which has its own warning. */
-export function withoutHold({ group }: GroupReport, sentence: string): string {
-  return group.holdReason === null ? sentence : sentence.replace(` (${group.holdReason})`, "");
+  return withoutHoldReason(report.group, report.standing.message);
 }
 
 /** "primary lyon", or why there is none. */

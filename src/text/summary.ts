@@ -4,18 +4,19 @@
  */
 import { shortened } from "../core/base/shortened.js";
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { primaryOf, successorOf } from "../core/model/diagnose.js";
+import { reworded } from "../core/model/legacy-text.js";
 import { PROFILES } from "../schema/defaults.js";
 import { leaderlessLine } from "./failsafe.js";
-import { findingsOf, isTroubled, primaryOf, successorOf } from "./findings.js";
+import { describePassed, findingsOf, isTroubled } from "./findings.js";
 import { plural, span } from "./format.js";
 import { lastLed, renderNextSteps } from "./leaderless.js";
 import { observedOf } from "./observing.js";
-import { formatOutcomes, outcomeOf } from "./outcome.js";
+import { formatOutcomes, type Outcome, outcomeOf } from "./outcome.js";
 import { FEW_GROUPS } from "./overview.js";
 import { readinessInBrief } from "./readiness.js";
 import { isLed, unservedLines } from "./service.js";
 import { type Paint, printable } from "./terminal.js";
-import { reworded } from "./words.js";
 
 /** Typical values, for a witness of an older release, which reports neither readiness nor its timings. */
 const { stabilityMs: STABILITY_MS, holdDownMs: HOLD_DOWN_MS } = PROFILES.wan;
@@ -38,12 +39,17 @@ export function renderSummary(report: StatusReport, paint: Paint): string[] {
 
 /** What is not served, or else what has just moved. */
 export function headlines(status: StatusReport, paint: Paint): string[] {
+  const outcomes = headlineOutcomes(status);
+  if (outcomes.length > 0) return [paint.bold(`${formatOutcomes(outcomes)}.`)];
   const leaderless = leaderlessLine(status);
-  const lines = [...unservedLines(status), ...(leaderless === null ? [] : [leaderless])].map(paint.red);
-  const outcomes = status.groups.flatMap((one) => outcomeOf(one, status.clusterTimeMs) ?? []);
-  // Good news must not hide bad news.
-  const isBad = !isLed(status) || lines.length > 0 || findingsOf(status)[0]?.level === "critical";
-  return isBad || outcomes.length === 0 ? lines : [paint.bold(`${formatOutcomes(outcomes)}.`)];
+  return [...unservedLines(status), ...(leaderless === null ? [] : [leaderless])].map(paint.red);
+}
+
+/** The recent moves, unless that good news would hide bad news. */
+export function headlineOutcomes(status: StatusReport): Outcome[] {
+  const isBad =
+    !isLed(status) || unservedLines(status).length > 0 || findingsOf(status)[0]?.level === "critical";
+  return isBad ? [] : status.groups.flatMap((one) => outcomeOf(one, status.clusterTimeMs) ?? []);
 }
 
 export function countLines(status: StatusReport): string[] {
@@ -114,8 +120,9 @@ export function formatFailover(report: GroupReport, nowMs: number, isMany: boole
   if (group.plan?.status === "running") return `under way to ${group.plan.to}`;
   if (report.readiness !== undefined) return readinessInBrief(report.readiness);
   if (group.ticket.site === null) return "impossible, there is no primary yet";
-  const { site, obstacles } = successorOf(report);
-  if (site === null) return `impossible, ${obstacles.join(", ") || "there is no other site"}`;
+  const { site, passed } = successorOf(report);
+  if (site === null)
+    return `impossible, ${passed.map(describePassed).join(", ") || "there is no other site"}`;
   if (group.mode === "hold") return "impossible, on hold";
   if (fence === "agent" && group.ticket.ungated !== undefined)
     return `impossible before all agents at ${group.ticket.site} have run`;

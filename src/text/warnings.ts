@@ -3,6 +3,8 @@
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { type Condition, type ConditionCode, findCondition } from "../core/model/condition.js";
+import { diagnose } from "../core/model/diagnose.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { instant, listed, span } from "./format.js";
 import { formatHold } from "./hold.js";
@@ -97,52 +99,52 @@ export function refusedConfigWarning(refusal: string): string {
   return `the new configuration file is not used yet: ${refusal}. The leader applies the file automatically once nothing blocks it`;
 }
 
-/** Warnings about one group, apart from its policy status, which has its own line. `nowMs`: cluster time. */
-export function groupWarnings(report: GroupReport, nowMs: number | null = null): string[] {
-  const { group } = report;
-  const warnings: string[] = [];
-  if (hasUnrecognized(report)) warnings.push(UNRECOGNIZED_WARNING);
-  if (group.mode === "hold") {
-    const end = group.hold?.untilMs === undefined ? `\`pointsman resume ${group.id}\`` : "it ends";
-    warnings.push(
-      `${formatHold(group, nowMs)}, no automatic switch before ${end}: ${group.holdReason ?? "no reason was kept"}`,
-    );
-  }
-  const { proposal } = group;
-  if (proposal !== null && proposal.rejected === null) {
-    warnings.push(
-      `a switch to ${proposal.to} waits for your answer: pointsman approve ${group.id} --to ${proposal.to}, or pointsman reject ${group.id} --reason WHY`,
-    );
-  }
-  if (group.ticket.status === "revoked") {
-    warnings.push(
-      `no site is primary: the ticket was taken from ${group.ticket.site ?? "nobody"}, and no site has it yet`,
-    );
-  }
-  const { routed, ticket } = group;
-  if (ticket.status === "held" && routed !== null && routed.site !== ticket.site) {
-    warnings.push(
-      `traffic was last sent to ${routed.site} (epoch ${routed.epoch}), not to the primary ${ticket.site}`,
-    );
-  }
-  const problem = group.outdated?.problem;
-  if (problem !== undefined) {
-    warnings.push(
-      `the changed records are not written yet, and the leader keeps trying [${problem.code}]: ${problem.message}`,
-    );
-  }
-  const failingNew = report.sites.flatMap(({ targets }) =>
-    targets.filter(({ isNew, verdict }) => isNew === true && verdict === "down"),
-  );
-  if (failingNew.length > 0) {
-    warnings.push(
-      `${failingNew.length === 1 ? "a new check has" : "new checks have"} not passed yet: ${listed(failingNew.map(({ target }) => target))}. The primary site does not count as down because of that, but a site that fails one cannot take over. Is the address right?`,
-    );
-  }
-  if (group.failedSites.length > 0) {
-    warnings.push(
-      `${listed(group.failedSites)} failed to take over. To let the group move there again: pointsman resume ${group.id}`,
-    );
-  }
-  return warnings;
+/**
+ * Warnings about one group, apart from its policy status, which has its own line. `nowMs`: cluster time.
+ * `isShort`: leave out what the group's first line and its policy status say.
+ */
+export function groupWarnings(report: GroupReport, nowMs: number | null = null, isShort = false): string[] {
+  const { group, standing } = report;
+  const conditions = diagnose(report, nowMs);
+  const on = <Code extends ConditionCode>(
+    code: Code,
+    describe: (one: Condition<Code>) => string,
+  ): string | null => {
+    const found = findCondition(conditions, code);
+    return found === undefined ? null : describe(found);
+  };
+  return [
+    hasUnrecognized(report) ? UNRECOGNIZED_WARNING : null,
+    on("on_hold", ({ remedy }) => {
+      const end = group.hold?.untilMs === undefined ? `\`${remedy}\`` : "it ends";
+      return `${formatHold(group, nowMs)}, no automatic switch before ${end}: ${group.holdReason ?? "no reason was kept"}`;
+    }),
+    on("awaits_approval", ({ facts, remedy }) => {
+      const isShown = isShort && standing.code === "awaits_approval";
+      return `${isShown ? "to answer" : `a switch to ${facts.to} waits for your answer`}: ${remedy}, or pointsman reject ${group.id} --reason WHY`;
+    }),
+    !isShort && findCondition(conditions, "ticket_revoked")
+      ? `no site is primary: the ticket was taken from ${group.ticket.site ?? "nobody"}, and no site has it yet`
+      : null,
+    on(
+      "routed_elsewhere",
+      ({ facts }) =>
+        `traffic was last sent to ${facts.site} (epoch ${facts.epoch}), not to the primary ${group.ticket.site}`,
+    ),
+    on(
+      "records_outdated",
+      ({ facts }) =>
+        `the changed records are not written yet, and the leader keeps trying [${facts.code}]: ${facts.message}`,
+    ),
+    on(
+      "new_checks_fail",
+      ({ facts }) =>
+        `${facts.length === 1 ? "a new check has" : "new checks have"} not passed yet: ${listed(facts)}. The primary site does not count as down because of that, but a site that fails one cannot take over. Is the address right?`,
+    ),
+    on(
+      "sites_failed",
+      ({ facts, remedy }) =>
+        `${listed(facts)} failed to take over. To let the group move there again: ${remedy}`,
+    ),
+  ].filter((text) => text !== null);
 }

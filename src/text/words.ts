@@ -1,4 +1,4 @@
-/** Durations, lists and stored texts in human-readable messages. The dashboard's page loads this file too. */
+/** Durations and lists in human-readable messages. The dashboard's page loads this file too. */
 
 const NAMED_MAX = 4;
 
@@ -31,25 +31,4 @@ export function named(names: readonly string[]): string {
 /** "1 witness", "2 witnesses". */
 export function plural(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
-}
-
-/**
- * Texts from the log in plain words; they are state, so they cannot be changed there. Evidence is written once, when an
- * opinion changes, so a duration in it would pass for the length of the outage. Safe to apply to JSON.
- */
-export function reworded(text: string): string {
-  return text
-    .replace(
-      /\b([Ii])nitial(?= of \S+ to | to \S| \(none\))/g,
-      (_, first) => `${first === "I" ? "F" : "f"}irst switch`,
-    )
-    .replace(/\bno answer for [\d.]+ \w+: (?=\d+ unanswered)/g, "no answer: ")
-    .replace(/\bhas not reported for \d+ ms|\bis not heard of(?=;)/g, "is silent")
-    .replace(/\bhas let no traffic in for [\d.]+ \w+/g, "lets no traffic in")
-    .replace(/\bat most once in (\de\d+)/g, (_, odds) => `at most once in ${largeNumber(Number(odds))}`);
-}
-
-/** Never above a billion: the estimate is no better than that. */
-function largeNumber(count: number): string {
-  return count >= 1e9 ? "a billion" : count >= 1e6 ? `${count / 1e6} million` : `${count / 1e3},000`;
 }

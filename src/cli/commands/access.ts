@@ -3,6 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Argument, type Command, Option } from "commander";
 import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
+import { asksForForce } from "../../core/model/legacy-text.js";
 import { certificatesIn, readTlsFile } from "../../io/tls/credentials.js";
 import { DAY_MS, readIdentity } from "../../io/tls/verify.js";
 import { instant } from "../../text/format.js";
@@ -109,7 +110,7 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
 
 /** Scripts know a missing `--force` as a usage error, whether the command or the witness finds it. */
 function asUsageError(error: Error): never {
-  throw error.message.includes("--force") ? new CliError(EXIT.usage, "usage", error.message) : error;
+  throw asksForForce(error.message) ? new CliError(EXIT.usage, "usage", error.message) : error;
 }
 
 /** The log version of release 0.2.0, whose witnesses revoke whatever they are asked to. */

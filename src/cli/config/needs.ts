@@ -1,6 +1,7 @@
 /** What each witness needs before it can use the secrets of a configuration that its trial has refused. Pure. */
 import { parseConfig } from "../../config/config.js";
 import { SERVICE_USER } from "../../config/service-user.js";
+import { isAboutSecret, namedLocalFile } from "../../core/model/legacy-text.js";
 import { type SecretUse, usesIn } from "../../io/allow/uses.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
 import { printable } from "../../text/terminal.js";
@@ -22,9 +23,9 @@ export function needsOf(document: string, { items }: Pick<ConfigTrial, "items">)
   const secrets = new Map(uses.map((use) => [`${use.place} ${use.destinations}`, use]));
   const needs = new Map<string, readonly string[]>();
   for (const { witness, text } of printable(items.flatMap(({ results }) => results))) {
-    const local = /under allow\.secrets in (.+?)(?:\. That file|$)/.exec(text)?.[1] ?? LOCAL_FILE;
+    const local = namedLocalFile(text) ?? LOCAL_FILE;
     for (const use of secrets.values())
-      if ([" may not be", " cannot be read"].some((words) => ` ${text}`.includes(` ${use.place}${words}`)))
+      if (isAboutSecret(text, use.place))
         needs.set(witness, [...new Set(needs.get(witness)).add(lineFor(use, witness, local))]);
   }
   return [...needs].map(([witness, lines]) => ({ witness, lines }));
@@ -45,14 +46,17 @@ function lineFor({ place, destinations }: SecretUse, witness: string, local: str
 
 /** Witnesses that need the same share a paragraph. */
 export function renderNeeds(needs: readonly Need[]): string {
+  const isCommand = (line: string): boolean => !line.startsWith("#");
   const witnesses = new Map<string, string[]>();
   for (const { witness, lines } of needs) {
     // Chained, or a pasted second command would be read as the first one's secret.
-    const text = `  ${lines.toSorted().join("\n  ")}`.replace(/^( {2}pointsman .*)\n/gm, "$1 &&\n");
+    const commands = lines.filter(isCommand).toSorted().join(" &&\n  ");
+    const comments = lines.filter((line) => !isCommand(line)).toSorted();
+    const text = `  ${[...comments, commands].filter((part) => part !== "").join("\n  ")}`;
     witnesses.set(text, [...(witnesses.get(text) ?? []), witness]);
   }
   const text = [...witnesses].map(([lines, all]) => `On ${listed(all)}, as root:\n${lines}`).join("\n");
-  return text.includes("config allow")
+  return needs.some(({ lines }) => lines.some(isCommand))
     ? `${text}\nThat asks for the secret if its file is missing, saves it (owner ${SERVICE_USER}, mode 600),\nand lists it under allow.secrets in the local file. No restart is needed.`
     : text;
 }

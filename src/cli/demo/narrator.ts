@@ -2,6 +2,8 @@
  * Prints a condensed view of the audit records for the demo. The observations of one log entry share a line, unless
  * something is down, which is printed in full. A step is printed when it ends; its start is printed only if it is slow.
  */
+
+import { readObservation, withoutPlan } from "../../core/model/legacy-text.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { wrap } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
@@ -76,12 +78,12 @@ export class Narrator {
 function sentence(record: AuditRecord): string {
   const text = printable(record.message);
   if (record.kind !== "step_begun" && record.kind !== "step_finished") return text;
-  return `  ${text.slice(text.indexOf("): ") + 3)}`;
+  return `  ${withoutPlan(text)}`;
 }
 
 /** Observations of up or unknown targets arrive in bursts. */
 function isQuiet(record: AuditRecord): boolean {
-  return record.kind === "observation" && !record.message.includes(" seen down ");
+  return record.kind === "observation" && readObservation(record.message)?.opinion !== "down";
 }
 
 function colourOf(record: AuditRecord, paint: Paint): (text: string) => string {
@@ -95,7 +97,7 @@ function colourOf(record: AuditRecord, paint: Paint): (text: string) => string {
     case "plan_rolled_back":
       return paint.red;
     case "observation":
-      return record.message.includes(" seen down ") ? paint.red : String;
+      return isQuiet(record) ? String : paint.red;
     case "note":
     case "hold":
       return paint.yellow;

@@ -5,6 +5,7 @@
  * cover a host that is only cut off.
  */
 import type { StatusReport, WriteRequest } from "../../core/model/admin.js";
+import { withoutStrayRemedy } from "../../core/model/legacy-text.js";
 import { listed } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
@@ -53,7 +54,7 @@ async function vouch(status: StatusReport, group: string, { json }: PlanOptions,
     .flatMap(({ readiness }) => readiness?.obstacles ?? [])
     .filter(({ code }) => code === "agent_stray");
   // The rest of the message recommends this very command.
-  for (const message of new Set(strays.map((one) => one.message.split(", so no other site")[0] ?? "")))
+  for (const message of new Set(strays.map((one) => withoutStrayRemedy(one.message))))
     cli.note(`This covers a silent stray too: ${printable(message)}.`);
   const none = strays.length === 0 ? "none seems silent now" : "no other seems silent now";
   const now = silent.length === 0 ? none : `now: ${printable(listed(silent))}`;

@@ -4,6 +4,7 @@
  */
 
 import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/admin.js";
+import { reworded } from "../../core/model/legacy-text.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
 import { AGENT_OLD_MS, failsafeLines } from "../../text/failsafe.js";
 import { listed, span } from "../../text/format.js";
@@ -16,7 +17,6 @@ import { formatPrimary } from "../../text/status.js";
 import { renderSummary } from "../../text/summary.js";
 import { type Cell, columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
-import { reworded } from "../../text/words.js";
 
 /** Every group that agents hold, with a line for each of them. */
 export function renderAgents(report: StatusReport, paint: Paint): string {

@@ -6,6 +6,7 @@
  * status, if available, adds the evidence behind each opinion and distinguishes stale from abstaining witnesses.
  */
 import type { Explanation, StatusReport } from "../../core/model/admin.js";
+import { reworded, withoutHoldReason } from "../../core/model/legacy-text.js";
 import type { SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
 import { IDLE_TEXT } from "../../core/model/primary-checks.js";
 import type { WitnessRecord } from "../../core/model/state.js";
@@ -23,12 +24,10 @@ import {
   formatPolicyStatus,
   formatPrimary,
   renderStatus,
-  withoutHold,
 } from "../../text/status.js";
 import { indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { groupWarnings, refusedConfigWarning } from "../../text/warnings.js";
-import { reworded } from "../../text/words.js";
 
 /** The whole answer. `status`: of the same witness, or null. */
 export function renderExplanation(
@@ -103,7 +102,7 @@ export function renderExplanation(
       ...indent(reach, 2),
     );
   lines.push("", title("What would have to change"));
-  const missing = explanation.missing.map((line) => withoutHold(report, line));
+  const missing = explanation.missing.map((line) => withoutHoldReason(report.group, line));
   lines.push(
     ...(missing.length === 0
       ? ["  nothing: the group is about to move"]

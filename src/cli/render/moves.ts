@@ -1,11 +1,11 @@
 /** The output of `pointsman history GROUP --moves`: each move's time, kind, reason and steps. */
 
 import { describeLoss } from "../../core/model/data-text.js";
+import { reworded } from "../../core/model/legacy-text.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
 import { instant, span } from "../../text/format.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
-import { reworded } from "../../text/words.js";
 
 /** The lines of the moves, oldest first. */
 export function renderMoves(moves: readonly Move[], paint: Paint): string[] {

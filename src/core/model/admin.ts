@@ -442,6 +442,18 @@ export interface PolicyStatus {
   readonly evidence: readonly string[];
   /** Something is wrong although nothing is done: worth a note in the log. */
   readonly noteworthy: boolean;
+  /** The failover that an observed group would have begun. An older witness omits this and the fields below. */
+  readonly withheld?: WithheldMove;
+  /** The progress of another group that the running plan waits for. */
+  readonly awaited?: string;
+  /** Why the running plan's fence cannot end yet. */
+  readonly blockedBy?: string;
+}
+
+export interface WithheldMove {
+  readonly to: string;
+  /** The site's database is not evaluated while the group is observed. */
+  readonly needsFitData: boolean;
 }
 
 /**

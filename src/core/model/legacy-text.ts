@@ -6,7 +6,10 @@
  * legacy-text.test.ts checks each pattern against the code that writes the sentence.
  * The dashboard's page loads this file, so it imports only types.
  */
+import type { PolicyStatus, WithheldMove } from "./admin.js";
+import type { Opinion } from "./observation.js";
 import type { Fault, Obstacle } from "./readiness.js";
+import type { AuditRecord, GroupState, Plan } from "./state.js";
 
 // Faults and obstacles
 
@@ -24,4 +27,178 @@ export function isNoVerdictOn(check: string, { code, target, message }: Fault): 
 /** The check that a `service_certificate` fault is about. */
 export function certificateTarget({ target, message }: Fault): string {
   return target ?? message.split(": ")[0] ?? "";
+}
+
+/** The site that is assumed to serve an observed group. */
+export function assumedSite({ site, message }: Obstacle): string | undefined {
+  return site ?? /^site (\S+) is assumed/.exec(message)?.[1];
+}
+
+export const isRejoinFailure = (fault: string): boolean => fault.includes("rejoin failed: ");
+export const offersDiscard = (obstacle: string): boolean => obstacle.includes("--discard");
+export const withoutStrayRemedy = (fault: string): string => fault.replace(/, so no other site.*/s, "");
+
+// The policy's sentences, which plans, proposals and notes store
+
+export function withheldMove({ withheld, message }: PolicyStatus): WithheldMove | undefined {
+  const [, to, ifFit] = /^would have failed over from \S+ to ([^\s,]+)( if its data)?/.exec(message) ?? [];
+  return withheld ?? (to === undefined ? undefined : { to, needsFitData: ifFit !== undefined });
+}
+
+export function planWaits({
+  awaited,
+  blockedBy,
+  message,
+}: PolicyStatus): Record<"awaited" | "blockedBy", string | undefined> {
+  return {
+    awaited: awaited ?? /, when (.*); begun /.exec(message)?.[1],
+    blockedBy: blockedBy ?? /\. It is waiting: (.*)/.exec(message)?.[1],
+  };
+}
+
+/** Removes the failing checks with their witnesses, and the plain reason for a failover. */
+export function withoutEvidence(sentence: string): string {
+  return sentence
+    .replace(/ \([^()]* seen down by [^()]*\)/g, "")
+    .replace(/: site \S+ is primary and down; site \S+ is up and stable/, "");
+}
+
+export function withoutPrimaryDown(sentence: string): string {
+  return sentence.replace(/^site \S+ is primary and down(, and|;) /, "");
+}
+
+/** An observed group has no primary. */
+export const asObserved = (reason: string): string => reason.replace("is primary and down", "is down");
+
+/** Removes a text that the sentence quotes in parentheses. */
+export const withoutQuoted = (sentence: string, text: string): string =>
+  sentence.replaceAll(` (${text})`, "");
+
+export function withoutHoldReason({ holdReason }: GroupState, sentence: string): string {
+  return holdReason === null ? sentence : sentence.replace(` (${holdReason})`, "");
+}
+
+export function withoutHold(group: GroupState, sentence: string): string {
+  return withoutHoldReason(group, sentence).replace(/^on hold; /, "");
+}
+
+/** A plan has no other sign of a drill or a takeover than the start of its reason. */
+export const DRILL_REASON = "drill, move ";
+export const TAKEOVER_REASON = "takeover without a majority of the witnesses";
+
+export function isDrill({ kind, reason }: Plan): boolean {
+  return kind === "switchover" && reason.startsWith(DRILL_REASON);
+}
+
+export function isTakeover({ kind, reason }: Plan): boolean {
+  return kind === "failover" && reason.startsWith(TAKEOVER_REASON);
+}
+
+/** "route failed after 1 attempt [foreign_change]", without the long sentence after the code. */
+export const withoutStepMessage = (endReason: string): string => endReason.replace(/(\[\w+\]): .*/, "$1");
+
+// A witness's evidence on a target
+
+/** Removes the chance of a false alarm. */
+export const withoutOdds = (evidence: string): string => evidence.replace(/, a healthy target .*/, "");
+
+/** Removes everything that only says how long the failure has lasted. */
+export function withoutCounters(evidence: string): string {
+  return withoutOdds(evidence).replace(
+    /, \d+ (in a row|with those of[^(]*(?= \())|\d+ unanswered| for [\d.]+ \w+/g,
+    "",
+  );
+}
+
+/** A few results that have settled nothing are no news; a long silence after a refusal is. */
+export function withoutLatestResults(evidence: string): string {
+  return evidence.replace(/; since then (?!\d{2,} unanswered).*/, "");
+}
+
+/** The probe's own words, such as "connection refused". */
+export function causeOfFailure(evidence: string): string {
+  const cause = /^no answer.*? in a row[^(]*\((.*)\), a healthy target /.exec(evidence)?.[1] ?? evidence;
+  return reworded(cause.replace(/, \d+ in a row$/, ""));
+}
+
+// Audit records
+
+export function readObservation(
+  message: string,
+): (Record<"witness" | "site" | "target" | "evidence", string> & { readonly opinion: Opinion }) | null {
+  const [, site = "", target = "", seen = "unknown", witness, evidence = ""] =
+    /^site (\S+) of \S+: target (.+?) (?:seen (up|down)|no longer judged) by (\S+) \((.*)\)$/s.exec(
+      message,
+    ) ?? [];
+  return witness === undefined ? null : { witness, site, target, opinion: seen as Opinion, evidence };
+}
+
+/** `counts`: the witness's opinions count from this record on. */
+export function readWitnessChange(message: string): { witness: string; counts: boolean } | null {
+  const [, witness, isBack] =
+    /^witness (\S+) (?:is not heard of|(?:is heard again, and )?abstains|(is heard|judges) again)/.exec(
+      message,
+    ) ?? [];
+  return witness === undefined ? null : { witness, counts: isBack !== undefined };
+}
+
+/** The group, its old site and its new site; empty for any other decision. */
+export function readFailover(decision: string): string[] {
+  return /^failover of (\S+) from (\S+) to (\S+),/.exec(decision)?.slice(1) ?? [];
+}
+
+export const namesEpoch = (decision: string, epoch: number): boolean => decision.includes(`epoch ${epoch},`);
+
+/** A step's record without the description of its plan. */
+export const withoutPlan = (message: string): string => message.slice(message.indexOf("): ") + 3);
+
+export const isStepDone = ({ step, message }: AuditRecord): boolean => message.includes(`: ${step} done: `);
+
+export function calledOffText(replaced: number): string {
+  return `is removed: the replacement of node ${replaced} is called off`;
+}
+
+export function isCalledOff({ kind, message }: AuditRecord, witness: string, replaced: number): boolean {
+  return (
+    kind === "member" &&
+    message.startsWith(`member ${witness} (`) &&
+    message.includes(calledOffText(replaced))
+  );
+}
+
+/**
+ * Texts from the log in plain words; they are state, so they cannot be changed there. Evidence is written once, when an
+ * opinion changes, so a duration in it would pass for the length of the outage. Safe to apply to JSON.
+ */
+export function reworded(text: string): string {
+  return text
+    .replace(
+      /\b([Ii])nitial(?= of \S+ to | to \S| \(none\))/g,
+      (_, first) => `${first === "I" ? "F" : "f"}irst switch`,
+    )
+    .replace(/\bno answer for [\d.]+ \w+: (?=\d+ unanswered)/g, "no answer: ")
+    .replace(/\bhas not reported for \d+ ms|\bis not heard of(?=;)/g, "is silent")
+    .replace(/\bhas let no traffic in for [\d.]+ \w+/g, "lets no traffic in")
+    .replace(/\bat most once in (\de\d+)/g, (_, odds) => `at most once in ${largeNumber(Number(odds))}`);
+}
+
+/** Never above a billion: the estimate is no better than that. */
+function largeNumber(count: number): string {
+  return count >= 1e9 ? "a billion" : count >= 1e6 ? `${count / 1e6} million` : `${count / 1e3},000`;
+}
+
+// Replies from witnesses and agents
+
+export const asksForForce = (refusal: string): boolean => refusal.includes("--force");
+
+/** An agent's remark on how it counted a balancer's sessions, or nothing. */
+export const countCaveat = (reply: string): string => /; but .*/.exec(reply)?.[0] ?? "";
+
+/** Whether the trial of a configuration found the secret at `place` forbidden or unreadable. */
+export function isAboutSecret(result: string, place: string): boolean {
+  return ["may not be", "cannot be read"].some((words) => ` ${result}`.includes(` ${place} ${words}`));
+}
+
+export function namedLocalFile(result: string): string | undefined {
+  return /under allow\.secrets in (.+?)(?:\. That file|$)/.exec(result)?.[1];
 }

@@ -282,9 +282,6 @@ export const RETRY_AFTER_MS_MAX = { routine: 600_000, critical: 60_000 } as cons
 /** Critical notices are gathered for `gatherMs` at most. `burst` messages go at once, and then one per `gapMs`. */
 export const CRITICAL_PACE = { gatherMs: 1000, burst: 4, gapMs: 15_000 } as const;
 
-/** How the reason of a drill's switchovers begins. The cluster has no other sign of a drill. */
-export const DRILL_REASON = "drill, move ";
-
 export function severityOf(event: NotifyEvent): Severity {
   const rank = ALL_EVENTS.indexOf(event);
   if (rank <= ALL_EVENTS.indexOf("proposal")) return "critical";

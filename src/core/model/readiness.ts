@@ -193,6 +193,8 @@ export interface Obstacle {
   readonly witnesses: readonly WitnessId[];
   /** See `Fault`. An older witness omits it. */
   readonly isMisdirected?: boolean;
+  /** With `initial_unclear`: the site that is assumed to serve. An older witness omits it. */
+  readonly site?: string;
 }
 
 /** How long clients would be without service. Unit: ms. */

@@ -7,10 +7,9 @@
 
 import { atOnce, mapEach, type Work } from "../base/work.js";
 import type { GroupReport, StatusFilter, StatusReport } from "./admin.js";
-import { isCriticalFault } from "./agent-faults.js";
 import type { ClientStatus } from "./clients.js";
+import { hasProblem, isOrdinary } from "./diagnose.js";
 import { lookup } from "./group.js";
-import { isMisdirected } from "./legacy-text.js";
 import { isNotUp } from "./observation.js";
 import type { Obstacle } from "./readiness.js";
 import type { GroupState } from "./state.js";
@@ -87,33 +86,11 @@ function isAt({ ticket, plan, observed }: GroupState, site: string): boolean {
   );
 }
 
-/** False only for a group that is at rest on its primary, with every target up and nothing in the way of a failover. */
-export function hasProblem({ group, sites, standing, readiness, failsafe, clients }: GroupReport): boolean {
-  const { ticket, plan, proposal, routed } = group;
-  return (
-    (clients !== undefined && clients.state !== "served") ||
-    (ticket.status !== "held" && group.mode !== "observe") ||
-    (routed !== null && routed.site !== ticket.site) ||
-    (plan !== null && plan.status !== "done") ||
-    group.mode === "hold" ||
-    (proposal !== null && proposal.rejected === null) ||
-    group.failedSites.length > 0 ||
-    standing.action === "switch" ||
-    standing.noteworthy ||
-    failsafe?.state === "in_use" ||
-    failsafe?.state === "waiting" ||
-    readiness?.state === "not_ready" ||
-    (readiness?.warnings.length ?? 0) > 0 ||
-    sites.some(({ verdict, targets }) => verdict !== "up" || targets.some(isNotUp))
-  );
-}
-
 /** Without evidence, steps and the targets that are up: enough to say what is wrong, and how bad it is. */
 function briefReport(report: GroupReport): GroupReport {
   const { group, sites, fence, standing, readiness, failsafe, clients, ownProbes } = report;
   const { plan, proposal } = group;
-  const isKept = (one: Obstacle, at: number): boolean =>
-    at === 0 || isCriticalFault(one) || isMisdirected(one);
+  const isKept = (one: Obstacle, at: number): boolean => at === 0 || !isOrdinary(one);
   return {
     group: {
       ...group,

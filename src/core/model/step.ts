@@ -138,3 +138,11 @@ export function isUnreadable({ code }: { readonly code: string }): boolean {
 
 /** The code of the note that a step has had its usual attempts, and is still being retried. */
 export const STEP_RETRIED = "step_retried";
+
+const NO_ROUTE_CHECKED = "none of the group's routes can be checked";
+export const NOTHING_TO_VERIFY = `nothing to verify: ${NO_ROUTE_CHECKED}`;
+
+/** An outcome's message for use beside the result of another part of the step, which did have something to verify. */
+export function asClause({ message }: { readonly message: string }): string {
+  return message === NOTHING_TO_VERIFY ? NO_ROUTE_CHECKED : message;
+}

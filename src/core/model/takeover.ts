@@ -13,9 +13,6 @@ import type { GroupState, PlanKind, State } from "./state.js";
 /** The log version that brought takeovers. */
 export const TAKEOVER_VERSION = 11;
 
-/** Begins the reason of each of its plans. */
-export const TAKEOVER_REASON = "takeover without a majority of the witnesses";
-
 /** What the state keeps of the last takeover. */
 export interface Takeover {
   /** No two witnesses choose the same one. */

@@ -5,6 +5,7 @@ import { hasAllWrites } from "../model/data.js";
 import { isLeased } from "../model/group.js";
 import { agentHookMs, agentTarget, holdersOf } from "../model/lease.js";
 import type { StepKey, StepName, StepOutcome, StepRecord } from "../model/state.js";
+import { asClause } from "../model/step.js";
 import { isTakeoverPlan } from "../model/takeover.js";
 import { deadlineMs, leaderRuns } from "./steps.js";
 import type { PlanInput } from "./types.js";
@@ -42,7 +43,7 @@ export function outcomeWithAgents(
   if (theirs === null && isFence) return null;
   if (theirs !== null)
     return theirs.kind === "done"
-      ? { ...outcome, message: `${outcome.message.replace("nothing to verify: ", "")}; ${theirs.message}` }
+      ? { ...outcome, message: `${asClause(outcome)}; ${theirs.message}` }
       : theirs;
   const allowedMs = deadlineMs(group, key.step);
   return nowMs < (record.begunAtMs ?? 0) + allowedMs ? null : overdue(key.step, allowedMs);

@@ -6,6 +6,7 @@ import type { GroupConfig } from "../model/config.js";
 import { DATA_STOP_MS } from "../model/data.js";
 import { takenFrom } from "../model/group.js";
 import { stopMsOf } from "../model/lease.js";
+import { isStepDone } from "../model/legacy-text.js";
 import { movesOf } from "../model/move.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import type { AuditRecord, GroupState, StepName } from "../model/state.js";
@@ -62,7 +63,7 @@ function durations(history: readonly AuditRecord[], group: string, step: StepNam
     const begun = own[i - 1];
     const isRun =
       record.kind === "step_finished" && begun?.kind === "step_begun" && begun.epoch === record.epoch;
-    return isRun && record.message.includes(`: ${step} done: `) ? [record.atMs - begun.atMs] : [];
+    return isRun && isStepDone(record) ? [record.atMs - begun.atMs] : [];
   });
   return took.slice(-RUNS_MAX);
 }

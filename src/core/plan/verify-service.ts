@@ -1,5 +1,6 @@
 /** The part of `verify` that waits for the new primary's checks with `required: primary`. */
 import type { Plan, StepOutcome, StepRecord } from "../model/state.js";
+import { asClause } from "../model/step.js";
 import { deadlineMs } from "./steps.js";
 import type { PlanInput } from "./types.js";
 
@@ -19,7 +20,7 @@ export function outcomeWithService(
   if (open === undefined)
     return {
       ...outcome,
-      message: `the service passes its checks at ${plan.to}; ${outcome.message.replace("nothing to verify: ", "")}`,
+      message: `the service passes its checks at ${plan.to}; ${asClause(outcome)}`,
     };
   const allowedMs = deadlineMs(group, step);
   if (nowMs < (begunAtMs ?? 0) + allowedMs) return null;

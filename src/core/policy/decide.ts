@@ -41,6 +41,10 @@ export function decide(input: PolicyInput): Decision {
 /** What status shows: why the group moves or stays at this moment. */
 export function standing(input: PolicyInput): PolicyStatus {
   const decision = decide(input);
+  if (decision.kind === "stay" && decision.withheld !== undefined) {
+    const withheld = { to: decision.withheld.to, needsFitData: input.group.data !== undefined };
+    return { ...decision.standing, withheld };
+  }
   if (decision.kind !== "switch") return decision.standing;
   return {
     action: "switch",

@@ -25,6 +25,8 @@ export function runningPlanStatus(input: PolicyInput, plan: Plan): PolicyStatus 
     message: `${describePlan(plan)}${awaited === null ? "" : `, when ${awaited}`}; begun ${duration(input.nowMs - plan.startedAtMs)} ago, because ${plan.reason}${why === null ? "" : `. It is waiting: ${why}`}`,
     evidence: plan.evidence,
     noteworthy: false,
+    ...(awaited !== null && { awaited }),
+    ...(why !== null && { blockedBy: why }),
   };
 }
 

@@ -2,9 +2,10 @@
 
 import type { SiteId } from "../base/ids.js";
 import { runningPlan, takenFrom } from "../model/group.js";
+import { TAKEOVER_REASON } from "../model/legacy-text.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
 import { isServiceDown } from "../model/primary-checks.js";
-import { TAKEOVER_REASON, type TakeoverRequest } from "../model/takeover.js";
+import type { TakeoverRequest } from "../model/takeover.js";
 import type { Move } from "./approval.js";
 import { type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";
 import { allEvidence } from "./decisions.js";

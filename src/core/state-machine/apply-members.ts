@@ -11,6 +11,7 @@ import { type NodeId, nodeId } from "../base/ids.js";
 import type { Command } from "../model/command.js";
 import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
+import { calledOffText, isCalledOff } from "../model/legacy-text.js";
 import { logVersionOf } from "../model/log-version.js";
 import {
   diskHolder,
@@ -173,15 +174,7 @@ export function memberRemove(state: State, stamp: Stamp, command: Of<"member_rem
 
 /** When a replacement of the voter under its own name was last called off, as far as the history goes; else null. */
 export function calledOffAtMs({ history }: State, { witness, node }: Member): number | null {
-  const record = history.findLast(
-    ({ kind, message }) =>
-      kind === "member" && message.startsWith(`member ${witness} (`) && message.includes(calledOffText(node)),
-  );
-  return record?.atMs ?? null;
-}
-
-function calledOffText(replaced: NodeId): string {
-  return `is removed: the replacement of node ${replaced} is called off`;
+  return history.findLast((record) => isCalledOff(record, witness, node))?.atMs ?? null;
 }
 
 /** A member is bound to its disk, once. */

@@ -5,8 +5,8 @@
  * Invariant: one message never both opens and resolves an incident, so its requests may arrive in any order.
  */
 
-import { isCriticalFault } from "../model/agent-faults.js";
-import { PRIMARY_SILENT } from "../model/failsafe.js";
+import type { ConditionCode } from "../model/condition.js";
+import { diagnoseRecorded } from "../model/diagnose.js";
 import { lookup } from "../model/group.js";
 import {
   ALL_EVENTS,
@@ -20,38 +20,18 @@ import {
   type ReceiverConfig,
   wantsGroup,
 } from "../model/notify.js";
-import { PRIMARY_UNKNOWN } from "../model/readiness.js";
-import type { GroupState, State } from "../model/state.js";
-import { STEP_RETRIED } from "../model/step.js";
+import type { State } from "../model/state.js";
 import { formerVoters } from "../model/takeover.js";
 import { calmAtMs } from "./flapping.js";
 
-/** The codes of notes on a group that should move but does not. */
-export const BLOCKED: ReadonlySet<string | null> = new Set([
-  "agents_missing",
-  "all_down",
-  "hold_down",
-  "budget_spent",
-  "no_candidate",
-  "hold_blocks",
-  "would_fail_over",
-  "partner_blocks",
-  STEP_RETRIED,
-  PRIMARY_SILENT,
-]);
-
-/** Whether what an event reported of a group is still true. */
-const CONDITIONS: Readonly<Partial<Record<NotifyEvent, (group: GroupState) => boolean>>> = {
-  not_served: ({ notServed }) => notServed !== undefined,
-  switch_failed: ({ plan }) => plan?.status !== "done" || plan.kind === "rollback",
-  switch_blocked: ({ notedCode, notReady, agentFaults = [] }) =>
-    BLOCKED.has(notedCode) ||
-    notedCode === PRIMARY_UNKNOWN ||
-    notReady === PRIMARY_UNKNOWN ||
-    agentFaults.some(isCriticalFault),
-  proposal: ({ proposal }) => proposal !== null && proposal.rejected === null,
-  on_hold: ({ mode }) => mode === "hold",
-  not_ready: ({ notReady }) => notReady !== undefined,
+/** The condition of a group that keeps each event's incident open. */
+const CONDITIONS: Readonly<Partial<Record<NotifyEvent, ConditionCode>>> = {
+  not_served: "noted_not_served",
+  switch_failed: "no_switch_succeeded",
+  switch_blocked: "noted_blocked",
+  proposal: "awaits_approval",
+  on_hold: "on_hold",
+  not_ready: "noted_not_ready",
 };
 
 /** The incidents that these events open, or add to. */
@@ -91,7 +71,8 @@ function lasts(
     if (event === "witness_lost")
       return lookup(state.witnesses, id)?.stale ?? formerVoters(state).some(({ witness }) => witness === id);
     const group = lookup(state.groups, id);
-    return group !== undefined && CONDITIONS[event]?.(group) === true && wantsGroup(receiver, id);
+    const conditions = group === undefined ? [] : diagnoseRecorded(group);
+    return conditions.some(({ code }) => code === CONDITIONS[event]) && wantsGroup(receiver, id);
   };
   if (subject !== OTHER_SUBJECTS) return isTrueOf(subject);
   const own = subjectsOf(open, event);

@@ -7,12 +7,13 @@
 
 import { type AgentFault, isCriticalFault } from "../model/agent-faults.js";
 import type { Command } from "../model/command.js";
+import { BLOCKED } from "../model/diagnose.js";
 import { lookup } from "../model/group.js";
+import { isDrill } from "../model/legacy-text.js";
 import { logVersionOf } from "../model/log-version.js";
 import {
   ALL_EVENTS,
   CRITICAL_PACE,
-  DRILL_REASON,
   isCritical,
   isFailover,
   isPager,
@@ -36,7 +37,7 @@ import { formerVoters } from "../model/takeover.js";
 import { faultText, newFaults } from "./apply-agents.js";
 import type { AuditEvent, Stamp } from "./change.js";
 import { countChange } from "./flapping.js";
-import { BLOCKED, endedIncidents } from "./incidents.js";
+import { endedIncidents } from "./incidents.js";
 
 /** The maximum number of notices waiting for one receiver. */
 const NOTICES_MAX = 200;
@@ -180,11 +181,8 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
   // Choosing the first primary moves nothing, so only its failure is reported.
   if (plan.kind === "initial" && event !== "switch_failed") return [];
   const move = { kind: plan.kind, from: plan.from, to: plan.to, epoch: plan.epoch };
-  const isDrill =
-    plan.kind === "switchover" &&
-    plan.reason.startsWith(DRILL_REASON) &&
-    logVersionOf(state) >= PAGING_VERSION;
-  return [{ event, ...told, switch: isDrill ? { ...move, drill: true } : move }];
+  const isMarked = isDrill(plan) && logVersionOf(state) >= PAGING_VERSION;
+  return [{ event, ...told, switch: isMarked ? { ...move, drill: true } : move }];
 }
 
 /** `isPaging`, here and below: the log has `PAGING_VERSION`. */

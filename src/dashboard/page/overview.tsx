@@ -319,7 +319,8 @@ function groupRow(row: Row, { now, cluster }: Data): VNode {
 
 /** Omits seconds, so that an idle page does not flicker. */
 function ago(ms: number): string {
-  return ms < 60_000 ? "just now" : `${span(ms).replace(/ \d+ s$/, "")} ago`.replace(/ m ago$/, " min ago");
+  const minutes = Math.floor(ms / 60_000);
+  return minutes < 1 ? "just now" : `${minutes < 60 ? `${minutes} min` : span(ms)} ago`;
 }
 
 function responding({ witnesses, needed }: ClusterView): string {

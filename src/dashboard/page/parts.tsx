@@ -1,7 +1,7 @@
 /** Shared components: icons, times, panels and lists. Each state has a colour, a shape and a label. */
 
 import { type ComponentChildren, Fragment, h, type VNode } from "preact";
-import { reworded } from "../../text/words.js";
+import { reworded } from "../../core/model/legacy-text.js";
 import type { Answer, Point, RecordView, Tone, WitnessView } from "../server/view.js";
 import { page, withKey } from "./live.js";
 

@@ -43,8 +43,8 @@ export function clusterView(input: ClusterInput): ClusterView {
         : []),
       // The headline already reports a missing leader.
       ...whyNotReady(status)
-        .filter((reason) => !reason.startsWith("no_leader"))
-        .map((reason) => `${witness} is not ready. ${sentence(reason.replace(/^\w+: /, ""))}`),
+        .filter(([code]) => code !== "no_leader")
+        .map(([, message]) => `${witness} is not ready. ${sentence(message)}`),
     ],
     witnesses: [
       ...config.witnesses.map((voter) => witnessView(input, voter, true)),

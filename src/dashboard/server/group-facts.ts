@@ -3,17 +3,19 @@
  */
 
 import type { GroupReport } from "../../core/model/admin.js";
+import { type ConditionCode, findCondition } from "../../core/model/condition.js";
 import { describeChoices } from "../../core/model/data-text.js";
+import { diagnose, primaryOf } from "../../core/model/diagnose.js";
 import { PRIMARY_SILENT } from "../../core/model/failsafe.js";
 import type { PromiseStatus } from "../../core/model/failsafe-status.js";
 import { currentStep, runningPlan } from "../../core/model/group.js";
 import { agentTarget } from "../../core/model/lease.js";
-import { isMisdirected } from "../../core/model/legacy-text.js";
+import { withoutPlan } from "../../core/model/legacy-text.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
 import { awaitedStop } from "../../core/policy/plan-status.js";
 import { withoutDataReasons } from "../../text/data.js";
-import { groupFindings, primaryOf } from "../../text/findings.js";
+import { groupFindings } from "../../text/findings.js";
 import { listed, plural, span } from "../../text/format.js";
 import { formatHold } from "../../text/hold.js";
 import { shortTarget } from "../../text/matrix.js";
@@ -190,7 +192,7 @@ function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan
     state: "moving",
     status: `${status}, attempt ${step.attempt}`,
     headline: `${headline}, but ${name} keeps failing`,
-    detail: `After ${plural(Math.max(1, failed), "attempt")}: ${stopped(failure.message.slice(failure.message.indexOf("): ") + 3))}`,
+    detail: `After ${plural(Math.max(1, failed), "attempt")}: ${stopped(withoutPlan(failure.message))}`,
     advice: `Correct what makes ${name} fail. It is retried automatically.`,
     output: lastLines(failure.detail),
     progress,
@@ -221,11 +223,14 @@ function observing(
   };
 }
 
+/** Words the condition that a person should look at first. */
 function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean, nowMs: number): Wording {
   const { group, standing } = report;
-  const { id, plan, proposal, ticket } = group;
+  const { id, plan, ticket } = group;
+  const conditions = diagnose(report, nowMs);
+  const find = <Code extends ConditionCode>(code: Code) => findCondition(conditions, code);
   const why = sentence(formatPolicyStatus(report));
-  if (standing.action === "switch")
+  if (find("about_to_move"))
     return {
       ...PLAIN,
       state: "moving",
@@ -233,7 +238,8 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       headline: `${id} is about to move`,
       detail: why,
     };
-  if (proposal !== null && proposal.rejected === null) {
+  const proposal = find("awaits_approval")?.facts;
+  if (proposal !== undefined) {
     return {
       ...PLAIN,
       state: "approval",
@@ -243,9 +249,10 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       advice: `Approve the ${proposal.plan} to ${proposal.to}, or reject it.`,
     };
   }
-  if (plan?.status === "failed") return failedPlan(report, plan);
-  const [worst] = groupFindings(report, nowMs);
-  if (ticket.status === "none" && !standing.noteworthy && group.mode !== "hold")
+  const failed = find("plan_failed");
+  if (failed !== undefined) return failedPlan(report, failed.facts);
+  const [worst] = groupFindings(report, nowMs, conditions);
+  if (ticket.status === "none" && !standing.noteworthy && !find("on_hold"))
     return {
       ...PLAIN,
       state: "warning",
@@ -253,8 +260,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       headline: `${id} has no primary yet`,
       detail: why,
     };
-  const { obstacles = [], warnings = [] } = report.readiness ?? {};
-  const misdirected = [...obstacles, ...warnings].find(isMisdirected);
+  const misdirected = find("misdirected")?.facts;
   if (misdirected !== undefined)
     return {
       ...PLAIN,
@@ -275,7 +281,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
     };
   }
   const served = `${id} is served from ${ticket.site}`;
-  if (group.mode === "hold") {
+  if (find("on_hold")) {
     const detail = `${stopped(group.holdReason ?? "No reason was kept")} If ${ticket.site} fails, it will not be moved.`;
     const held = formatHold(group, nowMs);
     const status = `${held}: ${group.holdReason ?? "no reason was kept"}`;
@@ -293,7 +299,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
   };
   const again = outcome === null ? "" : " again";
   const problems = sentence(readiness?.problems.join("; ") ?? "");
-  const waiting = report.data?.sites.find(({ facts }) => facts?.diverged?.isWaiting)?.site;
+  const waiting = find("rejoin_waits")?.facts.site;
   if (waiting !== undefined)
     return {
       ...PLAIN,
@@ -303,7 +309,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       detail: readiness?.problems.length ? problems : "",
       advice: `Site ${waiting} has writes that the primary lacks, possibly acknowledged: ${describeChoices(id, waiting)}.`,
     };
-  if (readiness?.state === "not_ready")
+  if (find("not_ready"))
     return {
       ...PLAIN,
       state: "warning",

@@ -2,8 +2,10 @@
 
 import type { Explanation, GroupReport } from "../../core/model/admin.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
+import { primaryOf } from "../../core/model/diagnose.js";
 import type { FailsafeStatus } from "../../core/model/failsafe-status.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
+import { withoutHoldReason } from "../../core/model/legacy-text.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
 import type { GroupState, State } from "../../core/model/state.js";
@@ -13,13 +15,12 @@ import { resume } from "../../core/state-machine/apply-group.js";
 import { policyInputOf } from "../../core/witness/policy-input.js";
 import { judgeAbort } from "../../core/witness/requests/validate-write.js";
 import { dataPoints, withoutDataReasons } from "../../text/data.js";
-import { primaryOf } from "../../text/findings.js";
 import { listed, span } from "../../text/format.js";
 import { shortTarget } from "../../text/matrix.js";
 import { observedOf } from "../../text/observing.js";
 import { renderOutage } from "../../text/readiness.js";
 import { formatClients } from "../../text/service.js";
-import { formatPolicyStatus, withoutHold } from "../../text/status.js";
+import { formatPolicyStatus } from "../../text/status.js";
 import { groupFacts, INTERRUPTING } from "./group-facts.js";
 import { healthHistory } from "./health-history.js";
 import { lanesOf } from "./lanes.js";
@@ -237,7 +238,7 @@ function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"
           {
             tone: "wait",
             text: "Before it would move",
-            notes: missing.map((line) => withoutHold(report, line)),
+            notes: missing.map((line) => withoutHoldReason(report.group, line)),
           },
         ];
   return {

@@ -59,19 +59,25 @@ export function answerOf(
   const isFromLost = ({ origin }: AnswerGroup): boolean => origin !== null && lost.includes(origin);
   const activeSet = new Set(active);
   const moved = groups.filter((one) => one.row.justMoved && isFromLost(one) && !activeSet.has(one));
-  const counts = [
-    counted(moved.length, "has moved", "have moved"),
-    counted(moving.length, "is moving", "are moving"),
-    counted(waiting.length, "waits for you", "wait for you"),
-    counted(stuck.length, "is not being moved", "are not being moved"),
-  ].filter((text) => text !== null);
+  const parts = (
+    [
+      [moved.length, "has moved", "have moved"],
+      [moving.length, "is moving", "are moving"],
+      [waiting.length, "waits for you", "wait for you"],
+      [stuck.length, "is not being moved", "are not being moved"],
+    ] as const
+  ).filter(([count]) => count > 0);
   const all = active.length + moved.length;
   const doing =
     all === 1
       ? active[0]?.headline
       : lost.length === 1 && active.every(isFromLost)
-        ? `Of its ${all} groups, ${listed(counts)}`
-        : listed(counts).replace(/^\d+/, (count) => plural(Number(count), "group"));
+        ? `Of its ${all} groups, ${listed(parts.map(([count, one, many]) => plural(count, one, many)))}`
+        : listed(
+            parts.map(([count, one, many], at) =>
+              at === 0 ? plural(count, `group ${one}`, `groups ${many}`) : plural(count, one, many),
+            ),
+          );
   const headline = `${cause}${doing}.`;
   const [failed] = unservedHeadlines(groups.flatMap((one) => one.unserved ?? []));
   if (failed !== undefined) {
@@ -124,10 +130,10 @@ function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause
   const unready = warned.filter(({ row }) => row.readiness?.state === "not_ready");
   const ready = groups.filter(({ row }) => row.readiness?.state === "ready").length;
   const silent = cluster.witnesses.filter(({ responds }) => !responds).map(({ id }) => id);
-  const observed = counted(groups.filter(({ row }) => row.isObserved).length, "is", "are");
+  const observed = groups.filter(({ row }) => row.isObserved).length;
   const text =
     only === undefined
-      ? `${ready} could fail over now${observed === null ? "" : `, and ${observed} only observed`}.`
+      ? `${ready} could fail over now${observed === 0 ? "" : `, and ${plural(observed, "is", "are")} only observed`}.`
       : `Could it fail over now? ${capital(only.row.readiness?.text ?? "not known")}.`;
   const care = (title: string, headline: string): Answer => ({
     tone: "care",
@@ -155,10 +161,6 @@ function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause
     return care(plural(warnings, "warning"), `${served}, with ${plural(warnings, "warning")}.`);
   if (cause !== "") return care("Site down", `${served}.`);
   return { tone: "fine", title: "✓ Nothing is wrong", headline: `Nothing is wrong. ${served}.`, text };
-}
-
-function counted(count: number, one: string, many: string): string | null {
-  return count === 0 ? null : `${count} ${count === 1 ? one : many}`;
 }
 
 function capital(text: string): string {

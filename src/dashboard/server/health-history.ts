@@ -12,6 +12,7 @@ import {
   isRequiredOfPrimary,
   targetKey,
 } from "../../core/model/config.js";
+import { readObservation, readWitnessChange } from "../../core/model/legacy-text.js";
 import type { Opinion } from "../../core/model/observation.js";
 import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
 import {
@@ -25,12 +26,6 @@ import type { Sighting } from "./view.js";
 
 /** Only the newest changes are replayed. */
 const CHANGES_MAX = 400;
-
-const OBSERVATION =
-  /^site (\S+) of \S+: target (.+?) (seen up|seen down|no longer judged) by (\S+) \((.*)\)$/s;
-const OPINIONS: Readonly<Record<string, Opinion>> = { "seen up": "up", "seen down": "down" };
-const CONDITION =
-  /^witness (\S+) (is not heard of|is heard again, and abstains|abstains|is heard again|judges again)/;
 
 export interface HealthHistory {
   /** Oldest first. */
@@ -100,14 +95,11 @@ export function healthHistory(state: State, config: ClusterConfig, group: GroupC
 function changeOf(record: AuditRecord): Change | null {
   const { atMs, wallMs, message } = record;
   if (record.kind === "witness") {
-    const [, witness, condition] = CONDITION.exec(message) ?? [];
-    const counts = condition === "is heard again" || condition === "judges again";
-    return witness === undefined ? null : { record, witness, counts };
+    const change = readWitnessChange(message);
+    return change && { record, ...change };
   }
-  const [, site = "", target = "", seen = "", witness, evidence = ""] = OBSERVATION.exec(message) ?? [];
-  if (witness === undefined) return null;
-  const opinion = OPINIONS[seen] ?? "unknown";
-  return { record, witness, sighting: { atMs, wallMs, witness, site, target, opinion, evidence } };
+  const seen = readObservation(message);
+  return seen && { record, witness: seen.witness, sighting: { atMs, wallMs, ...seen } };
 }
 
 type Replayed = Omit<WitnessRecord, "stale" | "observations"> & {

@@ -2,10 +2,10 @@
 import { memoize } from "../../core/base/memoize.js";
 import { unknownGroupText } from "../../core/model/admin.js";
 import { lookup } from "../../core/model/group.js";
+import { reworded } from "../../core/model/legacy-text.js";
 import type { State } from "../../core/model/state.js";
 import type { Present } from "../../core/witness/policy-input.js";
 import { explain, reportOf } from "../../core/witness/status/report.js";
-import { reworded } from "../../text/words.js";
 import { type ClusterInput, clusterView } from "./cluster-view.js";
 import { groupView } from "./group-view.js";
 import { leaderlessFacts, leaderlessGroup, leaderlessOverview } from "./leaderless.js";

@@ -7,6 +7,16 @@ import type { RecordView } from "./view.js";
 
 const DETAIL_LINES_MAX = 12;
 const LINE_MAX = 400;
+/** For these codes the manual advises nothing, or only a look at what the page shows anyway. */
+const NO_ADVICE = [
+  "target_down",
+  "target_unknown",
+  "target_unfit",
+  "foreign_change",
+  "cancelled",
+  "hook_failed",
+  "webhook_timeout",
+];
 
 /** Capitalises the text and adds a full stop. Not for text that begins with a name. */
 export function sentence(text: string): string {
@@ -25,12 +35,11 @@ export function brief(text: string): string {
 
 /** What docs/reference/errors.md advises for the code of a step; null: nothing that helps on this page. */
 export function remedyOf(code: string): string | null {
+  if (NO_ADVICE.includes(code)) return null;
   for (const { columns, rows } of STEPS) {
     const row = rows.find(([codes]) => (typeof codes === "string" ? codes === code : codes.includes(code)));
     const cell = columns.includes(REMEDY) ? row?.[1 + columns.indexOf(REMEDY)] : undefined;
-    // The page shows what these commands would print.
-    if (typeof cell === "string")
-      return /^(`pointsman |see \[|nothing)/.test(cell) ? null : cell.replace(/\[([^\]]*)\]\([^)]*\)/g, "$1");
+    if (typeof cell === "string") return cell.replace(/\[([^\]]*)\]\([^)]*\)/g, "$1");
   }
   return null;
 }

@@ -60,6 +60,7 @@ const obstacles = list(
     message: string,
     witnesses: list(branded(witnessId, string)),
     isMisdirected: optional(flag),
+    site: optional(string),
   }),
 );
 

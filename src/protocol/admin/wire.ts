@@ -15,6 +15,7 @@ import type {
   PolicyStatus,
   StatusReport,
   StatusSelection,
+  WithheldMove,
 } from "../../core/model/admin.js";
 import type { HoldTimes } from "../../core/model/hold.js";
 import type { Maintenance } from "../../core/model/maintenance.js";
@@ -273,6 +274,9 @@ const standing = message<PolicyStatus>({
   message: string,
   evidence: list(string),
   noteworthy: flag,
+  withheld: optional(message<WithheldMove>({ to: string, needsFitData: flag })),
+  awaited: optional(string),
+  blockedBy: optional(string),
 });
 
 export const groupReport: MessageCodec<GroupReport> = message<GroupReport>({

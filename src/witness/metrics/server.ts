@@ -193,7 +193,8 @@ async function answer(handlers: Handlers, request: IncomingMessage, response: Se
     return end(response, 404, "not found: try /metrics, /healthz or /readyz\n");
   if (path === "/readyz") {
     const status = await handlers.status();
-    const reasons = typeof status === "string" ? [status] : whyNotReady(status);
+    const reasons =
+      typeof status === "string" ? [status] : whyNotReady(status).map((reason) => reason.join(": "));
     return end(response, reasons.length === 0 ? 200 : 503, `${reasons.join("\n") || "ok"}\n`);
   }
   const refusal = handlers.refusalOf(request);

@@ -14,6 +14,7 @@ import { getServers } from "node:dns";
 import { setMaxListeners } from "node:events";
 import { canForget, isZoneRoute, type RouteConfig, type ZoneRoute } from "../../core/model/route.js";
 import type { StepOutcome } from "../../core/model/state.js";
+import { NOTHING_TO_VERIFY } from "../../core/model/step.js";
 import type { TsigKey } from "../../io/dns/tsig.js";
 import { done, failed, join, type Part } from "../../io/outcome.js";
 import { SecretError } from "../../io/secrets/secret.js";
@@ -106,8 +107,7 @@ export async function verifyStep(
     probe === undefined ? [] : [partOf("new address", tools, () => probeAddress(probe, target, limits))];
   for (const one of route.filter(isReadable))
     parts.push(partOf(labelOf(one), tools, () => verifyMove(one, context, limits.timeoutMs)));
-  if (parts.length + balancers.length + probes.length === 0)
-    return done("nothing to verify: none of the group's routes can be checked");
+  if (parts.length + balancers.length + probes.length === 0) return done(NOTHING_TO_VERIFY);
   const answers = await Promise.all([...parts, ...balancers, ...probes]);
   if (answers.every(({ outcome }) => outcome.kind === "done")) return join(answers);
   const causes = [...(await Promise.all(faults)), ...repairs];

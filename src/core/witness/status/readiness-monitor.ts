@@ -7,6 +7,7 @@
 import type { GroupConfig } from "../../model/config.js";
 import { REJOIN_WAITS } from "../../model/data.js";
 import { lookup } from "../../model/group.js";
+import { offersDiscard } from "../../model/legacy-text.js";
 import { logVersionOf } from "../../model/log-version.js";
 import { PRIMARY_UNKNOWN, READINESS_SINCE_VERSION } from "../../model/readiness.js";
 import { policyInputOf } from "../policy-input.js";
@@ -88,7 +89,7 @@ export class ReadinessNotes {
       const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
       const reason =
         worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
-      const isTold = waiting === undefined || reason.includes("--discard");
+      const isTold = waiting === undefined || offersDiscard(reason);
       const message = isTold ? reason : `${waiting.message}; ${reason}`;
       this.context.propose(key, { kind: "readiness", group: id, code, message });
     }

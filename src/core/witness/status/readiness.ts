@@ -122,7 +122,9 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
  * There are no preflight results, because those checks write test records and run rehearsals.
  */
 function whileObserving(state: State, input: PolicyInput): Readiness {
-  const { to, outage, obstacles } = readinessOf(state, asIfEnabled(input));
+  const enabled = asIfEnabled(input);
+  const { to, outage, obstacles } = readinessOf(state, enabled);
+  const site = enabled.state.ticket.site ?? "";
   const own = `the group only observes: \`pointsman enable ${input.group.id}\``;
   const doubt = whyServingUnclear(input);
   return {
@@ -132,7 +134,7 @@ function whileObserving(state: State, input: PolicyInput): Readiness {
     outage,
     obstacles: [
       { code: "observing", message: own, witnesses: [] },
-      ...(doubt === null ? [] : [{ code: "initial_unclear", message: doubt, witnesses: [] }]),
+      ...(doubt === null ? [] : [{ code: "initial_unclear", message: doubt, witnesses: [], site }]),
       ...obstacles.filter(({ code }) => code !== "unchecked" && code !== "plan_running"),
     ],
     warnings: [],

@@ -6,6 +6,7 @@
  */
 import type { LogIndex } from "../../base/ids.js";
 import type { TargetKey } from "../../model/config.js";
+import { withoutCounters, withoutLatestResults } from "../../model/legacy-text.js";
 import { type GroupView, isSameOpinion, type Observation } from "../../model/observation.js";
 import type { WitnessRecord } from "../../model/state.js";
 
@@ -42,8 +43,7 @@ export class NewReasons {
         const { words, numbers } = FIRST_PAUSE_MS;
         const pace = known?.index === index ? known : { index, words: after(words), numbers: after(numbers) };
         this.paces.set(seen.target, pace);
-        // A few results that have settled nothing are no news; a long silence after a refusal is.
-        const text = seen.evidence.text.replace(/; since then (?!\d{2,} unanswered).*/, "");
+        const text = withoutLatestResults(seen.evidence.text);
         const change = changeOf(evidence.text, text);
         if (change === null || monoMs < pace[change].dueMs || due.length >= max) continue;
         pace[change] = after(2 * pace[change].pauseMs);
@@ -57,12 +57,4 @@ function changeOf(before: string, after: string): Change | null {
   const [one, other] = [withoutCounters(before), withoutCounters(after)];
   if (one === other) return null;
   return one.replace(/[\d.]+/g, "") === other.replace(/[\d.]+/g, "") ? "numbers" : "words";
-}
-
-/** Drops what witnesses add about the length of a failure. */
-function withoutCounters(text: string): string {
-  return text.replace(
-    /, \d+ (in a row|with those of[^(]*(?= \())|\d+ unanswered| for [\d.]+ \w+|, a healthy target.*/g,
-    "",
-  );
 }

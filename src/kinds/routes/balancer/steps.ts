@@ -3,6 +3,7 @@
  * The agents compare the epochs.
  */
 
+import { countCaveat } from "../../../core/model/legacy-text.js";
 import type { StepOutcome } from "../../../core/model/state.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
@@ -48,7 +49,7 @@ export async function drainByAgents(
   const until = Deadline.in(drain.timeoutMs);
   return askEach(route, context, ask, "drain", drain.timeoutMs + LAST_COUNT_MS, ({ sessions, message }) => {
     // The agent says so if it had to count more than the balancer's own sessions.
-    const left = `${sessions} sessions are left${/; but .*/.exec(message)?.[0] ?? ""}`;
+    const left = `${sessions} sessions are left${countCaveat(message)}`;
     if (sessions <= drain.sessions) return done(`drained: ${left}`);
     return until.leftMs === 0 ? done(`draining timed out: ${left}`) : null;
   });

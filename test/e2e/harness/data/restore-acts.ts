@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { GroupReport } from "../../../../src/core/model/admin.js";
 import { DISCARD_MAX } from "../../../../src/core/model/data.js";
-import { BLOCKED } from "../../../../src/core/state-machine/incidents.js";
+import { BLOCKED } from "../../../../src/core/model/diagnose.js";
 import type { HostName } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import { clockMs } from "../tickets/watched.js";
