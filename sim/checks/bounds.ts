@@ -42,18 +42,20 @@ export function watchBounds(world: World): void {
   });
 }
 
+/** A build of the first release has no accessor for its pending requests, so the checker reads its fields. */
+interface FirstWitness {
+  readonly requests: Record<"proposed" | "passed" | "reads", ReadonlyMap<string, unknown>>;
+  readonly requestHandler: { readonly postponed: readonly unknown[] };
+}
+
 /** The number of pending requests at this witness, from clients and peers. */
 function waitingAt({ witness }: Process): number {
   if (witness === null) return 0;
-  // The first release has a different name for forwarded requests.
-  const {
-    proposed,
-    passed,
-    forwarded = passed,
-    reads,
-  } = witness["requests"] as unknown as Record<string, ReadonlyMap<string, unknown>>;
-  const { postponed } = witness["requestHandler"] as unknown as { readonly postponed: readonly unknown[] };
-  return (proposed?.size ?? 0) + (forwarded?.size ?? 0) + (reads?.size ?? 0) + postponed.length;
+  if (witness.waitingRequests !== undefined) return witness.waitingRequests;
+  const { requests, requestHandler } = witness as unknown as FirstWitness;
+  return (
+    requests.proposed.size + requests.passed.size + requests.reads.size + requestHandler.postponed.length
+  );
 }
 
 function checkWritten(process: Process, { entries }: Extract<Effect, { kind: "persist" }>): void {

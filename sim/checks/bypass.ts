@@ -28,9 +28,9 @@ export function watchBypass(world: World, hosts: Hosts): void {
     const { config, groups } = process.witness?.state ?? {};
     const { lease, ungated } = groups?.[group]?.ticket ?? {};
     const sites = config?.groups.find(({ id }) => id === group)?.sites ?? [];
-    const isSteady = !process.paused && process.witness?.["context"].role.leader === null;
+    const isSteady = !process.paused && process.witness?.context.role.leader === null;
     return (
-      (isSteady || process.witness?.["context"].isReady === true) &&
+      (isSteady || process.witness?.context.isReady === true) &&
       !process.paused &&
       lease !== undefined &&
       ungated === undefined &&

@@ -66,7 +66,7 @@ export function watchConfig(world: World, clients: Clients): void {
       if (witness === null || state?.config == null) return;
       checkVersion(id, state.config);
       // The first release does not expose which configuration it uses for probing.
-      const { version } = isFirstRelease(release) ? state.config : witness["detector"].config;
+      const { version } = isFirstRelease(release) ? state.config : witness.probedConfig;
       if (version !== state.config.version)
         throw new Violation(
           LOST,

@@ -42,7 +42,7 @@ function watchEvaluations(world: World): void {
     if (witness === null || !set.every(needsNothing)) return;
     const facts = [
       witness,
-      witness["context"].role,
+      witness.context.role,
       ...set.flatMap((one) => [one.state, ...recordsOf(witness.state, one.group)]),
     ];
     const last = evaluated.get(group.id);
@@ -54,18 +54,13 @@ function watchEvaluations(world: World): void {
         `${id} has evaluated ${group.id} ${last.count} times without any change to it`,
       );
   };
-  const wrap = (process: Process): void => {
-    const conductor = isFirstRelease(process.release) ? undefined : process.witness?.["conductor"];
-    if (conductor === undefined) return;
-    const decide = conductor["decide"].bind(conductor);
-    conductor["decide"] = (input: PolicyInput, isComplete: boolean) => {
-      onEvaluated(process, input);
-      return decide(input, isComplete);
-    };
+  const listen = (process: Process): void => {
+    if (!isFirstRelease(process.release))
+      process.witness?.watchEvaluations((input) => onEvaluated(process, input));
   };
-  for (const process of world.processes) wrap(process);
+  for (const process of world.processes) listen(process);
   world.watch({
-    onStart: wrap,
+    onStart: listen,
     onInput: (_, input) => {
       // A probe that failed may change a view, and leave the state as it is.
       if (input.kind === "probed" && input.result.kind !== "ok")

@@ -28,7 +28,7 @@ export function watchElections(world: World): void {
 
   const elected = ({ witness }: Process, term: number, leader: number): void => {
     if (witness === null) return;
-    const { voters, votersOutgoing }: ConfState = witness["context"].raft.configuration;
+    const { voters, votersOutgoing }: ConfState = witness.context.raft.configuration;
     for (const half of [voters, votersOutgoing]) {
       const by = half.filter((node) => votes.get(`${term} ${node}`) === leader);
       if (half.length > 0 && by.length * 2 <= half.length)
@@ -97,7 +97,7 @@ interface End {
 
 function endOf({ witness }: Process): End | null {
   // Before it has read its disk it has no log.
-  const replica = witness?.["context"].replica ?? null;
+  const replica = witness?.context.replica ?? null;
   if (replica === null) return null;
   const { node }: { readonly node: RawNode } = replica;
   const { lastIndex: index } = node.status();

@@ -34,7 +34,7 @@ export function watchHolds(world: World, clients: Clients): void {
   };
 
   const onTick = ({ id, witness }: Process): void => {
-    const context = witness?.["context"];
+    const context = witness?.context;
     if (context?.isReady !== true || context.state.appliedIndex !== newest?.appliedIndex) return;
     const [late] =
       [...ends].find(

@@ -104,7 +104,7 @@ export class LeaderAlarms {
     const isChange = hasLeader !== listener.hasLeader;
     listener.hasLeader = hasLeader;
     listener.silentMs = hasLeader ? 0 : listener.silentMs + gapMs;
-    const { voters, adopted } = witness["context"].raft;
+    const { voters, adopted } = witness.context.raft;
     listener.blamedMs = hasLeader || !voters.includes(adopted.node) ? 0 : listener.blamedMs + gapMs;
     for (const { id: receiver } of witness.config.notify ?? []) {
       const line = listener.lines.get(receiver);

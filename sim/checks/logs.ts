@@ -92,12 +92,12 @@ export function watchLogs(world: World): void {
     onState: (process) => {
       const { id, witness } = process;
       if (witness === null) return;
-      const now: Voters = witness["context"].raft.configuration;
+      const now: Voters = witness.context.raft.configuration;
       const before = counted.get(process) ?? now;
       counted.set(process, now);
       if (!isSameVote(before, now) && leads(process)) {
         const open = (former.get(process) ?? []).filter(({ upTo }) => upTo > decided.index);
-        former.set(process, [...open, { by: before, upTo: witness["context"].raft.status().commit }]);
+        former.set(process, [...open, { by: before, upTo: witness.context.raft.status().commit }]);
       }
       if (witness.state.appliedIndex <= decided.index) return;
       const { appliedIndex: index, appliedTerm: term } = witness.state;

@@ -20,9 +20,7 @@ export function watchRouteSlots(world: World): void {
   if (config.groups.length <= limit) return;
   const running = new Map<Process, Set<string>>();
   const hadSlots = new Map<Process, readonly string[]>();
-  const slotsAt = ({ witness }: Process): readonly string[] => [
-    ...(witness?.["conductor"]["slots"]["holders"].keys() ?? []),
-  ];
+  const slotsAt = ({ witness }: Process): readonly string[] => witness?.groupsWithRouteSlots ?? [];
   const nameOf = ({ group, epoch, step, attempt }: StepKey): string => `${group} ${epoch} ${step} ${attempt}`;
   const priorityOf = (group: string): number => findGroup(config, group)?.priority ?? 0;
 
@@ -32,7 +30,7 @@ export function watchRouteSlots(world: World): void {
       const { id, plan, ticket } = group;
       const step = plan?.status === "running" && plan.aborted === null ? plan.steps[plan.cursor] : undefined;
       const isNext = step?.step === "route" && step.status === "pending" && ticket.epoch === plan?.epoch;
-      const isFree = witness?.state.groups[id] === group && !witness["context"].isProposed(`group ${id}`);
+      const isFree = witness?.state.groups[id] === group && !witness.context.isProposed(`group ${id}`);
       return isNext && isFree ? [id] : [];
     });
 

@@ -19,7 +19,7 @@ export function watchStates(world: World): () => void {
   const appliedBy = new Map<Process, { readonly incarnation: number; readonly index: number }>();
 
   const checkVoters = ({ id, witness }: Process, index: number): void => {
-    const voters = JSON.stringify(witness?.["context"].raft.configuration);
+    const voters = JSON.stringify(witness?.context.raft.configuration);
     const others = votersAt.get(index) ?? voters;
     votersAt.set(index, others);
     if (voters !== others)

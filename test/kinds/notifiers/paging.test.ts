@@ -9,7 +9,7 @@ import type { Command } from "../../../src/core/model/command.js";
 import type { ClusterConfig } from "../../../src/core/model/config.js";
 import { NOTIFY_EVENTS } from "../../../src/core/model/notify.js";
 import type { PlanKind } from "../../../src/core/model/state.js";
-import { AlarmIncidents } from "../../../src/core/witness/alerts/alarm-incidents.js";
+import { AlarmIncidents } from "../../../src/core/witness/alerts/client-alarm.js";
 import {
   A,
   B,

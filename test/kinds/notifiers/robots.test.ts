@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { receiverReports } from "../../../src/core/witness/alerts/notifier.js";
+import { receiverReports } from "../../../src/core/witness/status/report.js";
 import { type Scene, sceneOf, secretFileOf } from "./receiver.js";
 
 const HOLD = { kind: "hold", group: "shop", by: "ann", reason: "" } as const;

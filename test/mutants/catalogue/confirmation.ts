@@ -38,7 +38,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
   [
     "the end of a kept connection is ignored",
     TOO_LATE,
-    witness("witness", "return this.detector.askAgain(input.target, context.monoMs);", "return;"),
+    witness("witness", "return this.#observer.detector.askAgain(input.target, context.monoMs);", "return;"),
   ],
   [
     "a target is probed early only once, ever",

@@ -49,6 +49,6 @@ export const DATA_REPORTS: readonly Mutant[] = [
     "a switch is blamed for what turns up after a clean rejoin",
     TOLD,
     "blames no switch",
-    witness("leases/rejoin-findings", " || hasRejoined", ""),
+    witness("leases/data-records", " || hasRejoined", ""),
   ),
 ];

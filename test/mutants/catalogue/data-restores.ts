@@ -23,7 +23,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: the log keeps only the first record of a branch",
     BACK,
     "the log alone",
-    witness("leases/source-records", "nowMs - reached.atMs >= RECORD_EVERY_MS", "false"),
+    witness("leases/data-records", "nowMs - reached.atMs >= RECORD_EVERY_MS", "false"),
   ),
   bug(
     "Z27",
@@ -108,7 +108,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: a checkpoint counts as a write",
     RECOVERS,
     "an idle one none",
-    witness("leases/source-records", "activity !== reached.activity", "true"),
+    witness("leases/data-records", "activity !== reached.activity", "true"),
   ),
   bug(
     "Z38",
@@ -178,7 +178,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: a new source begins without a record",
     BACK,
     "no reading of it",
-    witness("leases/sync-requests", ", ...record", ""),
+    witness("leases/data-records", ", ...record", ""),
   ),
   bug(
     "Z48",

@@ -415,8 +415,8 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       witness(
         "witness",
-        "if (entry.index <= this.publishedIndex)\n            return;",
-        "if (entry.index <= this.publishedIndex || !this.context.isLeader)\n            return;",
+        "if (entry.index <= this.#publishedIndex)\n            return;",
+        "if (entry.index <= this.#publishedIndex || !this.#context.isLeader)\n            return;",
       ),
     ],
   },

@@ -547,7 +547,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F10: leading does not reset the time",
     ...FENCED,
     scenario: election("elected again"),
-    edits: [witness("witness", "if (context.isLeader)\n                this.leaderQuiet.onLeader();", "")],
+    edits: [witness("witness", "if (context.isLeader)\n                this.#leaderQuiet.onLeader();", "")],
   },
   {
     id: "S62",
@@ -561,7 +561,9 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F10: hearing a leader does not reset the time",
     ...FENCED,
     scenario: election("only its voter heard"),
-    edits: [witness("witness", "this.leaderQuiet.onLeader();\n        this.membership", "this.membership")],
+    edits: [
+      witness("witness", "this.#leaderQuiet.onLeader();\n        this.#membership", "this.#membership"),
+    ],
   },
   {
     id: "S64",

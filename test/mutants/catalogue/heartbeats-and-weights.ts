@@ -46,7 +46,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, needs: Needs, ...e
     "beats are not passed on",
     "S5 LostBeatsMoveNothing",
     "heartbeats",
-    witness("witness", "this.beatRelay.onTick();", ""),
+    witness("views/observer", "this.#beatRelay.onTick();", ""),
   ],
   [
     "a standby whose beat is overdue counts as heard",

@@ -192,7 +192,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     from: "own, found by a second reader",
     breaks: "I12 AckDurability",
     edits: [
-      witness("witness", "if (raft.renames(message))\n            this.settle(raft);", ""),
+      witness("witness", "if (raft.renames(message))\n            this.#settle(raft);", ""),
       witness("replica/replica", "assert(!this.node.hasReady(),", "assert(true,"),
     ],
   },

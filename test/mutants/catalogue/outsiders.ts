@@ -70,11 +70,7 @@ export const OUTSIDERS: readonly Mutant[] = [
     from: OWN,
     breaks: "S8 Bounds",
     edits: [
-      witness(
-        "requests/pending-requests",
-        "return this.proposed.size + this.forwarded.size + this.reads.size + elsewhere >= WAITING_MAX;",
-        "return false;",
-      ),
+      witness("requests/pending-requests", "return this.size + elsewhere >= WAITING_MAX;", "return false;"),
     ],
   },
   {
@@ -97,7 +93,7 @@ export const OUTSIDERS: readonly Mutant[] = [
     breaks: "S8",
     edits: [
       witness(
-        "witness",
+        "views/observer",
         "stallMs: Math.max(4 * timings.tickMs, timings.electionMinMs),",
         "stallMs: timings.tickMs,",
       ),

@@ -77,8 +77,8 @@ export const STORAGE: readonly Mutant[] = [
     edits: [
       witness(
         "witness",
-        "this.tickDebtMs = stalled ? tickMs : this.tickDebtMs + gapMs;",
-        "this.tickDebtMs += gapMs;",
+        "this.#tickDebtMs = stalled ? tickMs : this.#tickDebtMs + gapMs;",
+        "this.#tickDebtMs += gapMs;",
       ),
     ],
   },
@@ -87,6 +87,9 @@ export const STORAGE: readonly Mutant[] = [
     what: "a witness does not learn that it is no longer the leader",
     from: "hashicorp #384",
     breaks: "S3 NoStaleOrder",
-    edits: [witness("witness", "this.conductor.end();\n            this.tickets.end();", "")],
+    edits: [
+      witness("leader", "this.cancelSteps();", "this.#recordUpdates.end();"),
+      witness("leases/agents", "this.leaseGrantor.end();", ""),
+    ],
   },
 ];

@@ -54,7 +54,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "only the new leader tells the old one",
     STOPS,
     "second survivor",
-    witness("witness", "this.generations.onTick();", ""),
+    witness("witness", "this.#generations.onTick();", ""),
   ],
   [
     "a superseded witness does not store its new node id",

@@ -13,7 +13,6 @@ import {
   CREDENTIAL_WARNINGS_MAX,
   type CredentialWarning,
   claimableAtMs,
-  countEvents,
   type DeliveryKey,
   type DeliveryResult,
   type NotifyCommand,
@@ -22,12 +21,10 @@ import {
   PAGING_VERSION,
   REPORT_WITHIN_MS,
   type ReceiverConfig,
-  type ReceiverReport,
   retryPauseMs,
   START_WITHIN_MS,
   urgentAtMs,
 } from "../../model/notify.js";
-import type { State } from "../../model/state.js";
 import { changeNotifications } from "../../state-machine/apply-notify.js";
 import type { WitnessContext } from "../witness-context.js";
 
@@ -228,23 +225,4 @@ export function dashboardUrl({ state, self }: Pick<WitnessContext, "state" | "se
 /** The receiver; no receiver has an empty name. */
 function topicOf(command: NotifyCommand): string {
   return command.kind === "notify_warn" ? "" : command.receiver;
-}
-
-/** The notifications pending for each receiver in the replicated configuration. */
-export function receiverReports({ config, notifications }: State): ReceiverReport[] {
-  return (config?.notify ?? []).map(({ id }) => {
-    const outbox = notifications?.outboxes.find(({ receiver }) => receiver === id);
-    const message = outbox?.message ?? null;
-    return {
-      receiver: id,
-      owed: (outbox === undefined ? [] : [outbox, ...messagesOf(outbox)]).reduce(
-        (sum, one) => sum + countEvents(one),
-        0,
-      ),
-      failing:
-        message === null || message.error === null
-          ? null
-          : { sinceWallMs: message.wallMs, attempts: message.attempts, error: message.error },
-    };
-  });
 }

@@ -6,9 +6,10 @@
  * another witness is better placed (preference.ts). All but the first two are best effort: a failed transfer costs
  * nothing, and the leader carries on.
  */
+
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type WitnessId } from "../../base/ids.js";
 import { memoize } from "../../base/memoize.js";
-import { refuse } from "../../model/admin.js";
+import { type AdminResponse, refuse } from "../../model/admin.js";
 import type { Command } from "../../model/command.js";
 import type { GroupConfig } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
@@ -19,7 +20,6 @@ import { isUnreadable, lacksMeans, type StepName } from "../../model/step.js";
 import { TRIES_OF_ONE, whoTried } from "../../model/turns.js";
 import type { ProgressStatus } from "../../raft/types.js";
 import { ANY_DECISION } from "../replica/proposals.js";
-import type { Origin, PendingRequests } from "../requests/pending-requests.js";
 import type { WitnessContext } from "../witness-context.js";
 import { StrandedWitnesses } from "./stranded.js";
 
@@ -51,7 +51,7 @@ const progressingGroups = memoize((groups: State["groups"]) =>
 /** A transfer that an operator asked for. */
 interface RequestedTransfer {
   readonly id: string;
-  readonly origin: Origin;
+  readonly answer: (response: AdminResponse) => void;
   readonly to: WitnessId;
   /** It waits for running plans, and Raft has not been asked yet. */
   readonly isWaiting: boolean;
@@ -61,7 +61,6 @@ interface RequestedTransfer {
 
 export class LeadershipTransfer {
   private readonly context: WitnessContext;
-  private readonly requests: PendingRequests;
   private readonly stranded: StrandedWitnesses;
   private requested: RequestedTransfer | null = null;
   private leadingSinceMonoMs: number | null = null;
@@ -79,9 +78,8 @@ export class LeadershipTransfer {
   /** Who should lead; empty when none is better than another. */
   private preferred: readonly WitnessId[] = [];
 
-  constructor(context: WitnessContext, requests: PendingRequests) {
+  constructor(context: WitnessContext) {
     this.context = context;
-    this.requests = requests;
     this.stranded = new StrandedWitnesses(context.timings.viewTimeoutMs);
   }
 
@@ -108,17 +106,16 @@ export class LeadershipTransfer {
   }
 
   /** An operator asks this leader to hand over to `to`. Answered when `to` leads or has failed to take over in time. */
-  onAsked(id: string, origin: Origin, to: WitnessId): void {
+  onAsked(id: string, to: WitnessId, answer: (response: AdminResponse) => void): void {
     const { raft, state, self, options, monoMs, timings } = this.context;
-    const refused = (code: "unknown_witness" | "busy", message: string): void =>
-      this.requests.answer(id, origin, refuse(code, message));
     if (raft.nodeOf(to) === null) {
       const known = (state.config ?? options.config).witnesses.map((witness) => witness.id).join(", ");
-      return refused("unknown_witness", `no witness ${to}; there are: ${known}`);
+      return answer(refuse("unknown_witness", `no witness ${to}; there are: ${known}`));
     }
-    if (to === self) return this.accept(id, origin, `${to} leads already`);
-    if (this.requested !== null) return refused("busy", `a transfer to ${this.requested.to} is under way`);
-    this.requested = { id, origin, to, isWaiting: true, deadlineMonoMs: monoMs + timings.electionMaxMs };
+    if (to === self) return answer(this.accepted(`${to} leads already`));
+    if (this.requested !== null)
+      return answer(refuse("busy", `a transfer to ${this.requested.to} is under way`));
+    this.requested = { id, answer, to, isWaiting: true, deadlineMonoMs: monoMs + timings.electionMaxMs };
     this.startRequested();
   }
 
@@ -137,27 +134,25 @@ export class LeadershipTransfer {
   onTick(): void {
     this.startRequested();
     if (this.requested === null || this.context.monoMs < this.requested.deadlineMonoMs) return;
-    const { id, origin, to } = this.requested;
+    const { answer, to } = this.requested;
     this.requested = null;
     const message = `${to} did not take over in time: is it up and caught up?`;
-    this.requests.answer(id, origin, refuse("not_ready", message));
+    answer(refuse("not_ready", message));
   }
 
   /** Called when this witness's role or leader changes. */
   onRole(): void {
     const { leader, term } = this.context.role;
     if (this.requested === null || leader !== this.requested.to) return;
-    const { id, origin, to } = this.requested;
+    const { answer, to } = this.requested;
     this.requested = null;
-    this.accept(id, origin, `${to} leads now, in term ${term}`);
+    answer(this.accepted(`${to} leads now, in term ${term}`));
   }
 
   /** Called on shutdown: a client waiting for a transfer is told that the outcome is unknown. */
   halt(): void {
-    if (this.requested === null) return;
-    const { id, origin } = this.requested;
     const message = "this witness stopped before it saw who leads next: look at status";
-    this.requests.answer(id, origin, refuse("unknown_outcome", message));
+    this.requested?.answer(refuse("unknown_outcome", message));
   }
 
   /**
@@ -370,8 +365,7 @@ export class LeadershipTransfer {
     });
   }
 
-  private accept(id: string, origin: Origin, message: string): void {
-    const index = this.context.state.appliedIndex;
-    this.requests.answer(id, origin, { kind: "accepted", index, epoch: null, message });
+  private accepted(message: string): AdminResponse {
+    return { kind: "accepted", index: this.context.state.appliedIndex, epoch: null, message };
   }
 }

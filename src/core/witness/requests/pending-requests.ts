@@ -89,9 +89,13 @@ export class PendingRequests {
     this.patienceMs = options.patienceMs;
   }
 
+  get size(): number {
+    return this.proposed.size + this.forwarded.size + this.reads.size;
+  }
+
   /** Whether the limit on pending requests is reached. `elsewhere`: the number pending outside this class. */
   isFull(elsewhere: number): boolean {
-    return this.proposed.size + this.forwarded.size + this.reads.size + elsewhere >= WAITING_MAX;
+    return this.size + elsewhere >= WAITING_MAX;
   }
 
   /** True when the write is known already: it was answered again, or still waits for its decision. */

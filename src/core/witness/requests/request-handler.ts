@@ -97,6 +97,11 @@ export class RequestHandler {
     this.knowledge = parts.knowledge;
   }
 
+  /** The number of unanswered requests, from clients and peers. */
+  get waitingCount(): number {
+    return this.requests.size + this.postponed.length;
+  }
+
   /** Called on becoming leader. */
   begin(): void {
     this.firstLedTerm ??= this.context.role.term;
@@ -245,7 +250,7 @@ export class RequestHandler {
     const answer = (response: AdminResponse): void => this.requests.answer(id, origin, response);
     const refusal = this.refusalOfWrites();
     if (refusal !== null) return answer(refusal);
-    if (write.kind === "transfer") return this.leadershipTransfer.onAsked(id, origin, write.to);
+    if (write.kind === "transfer") return this.leadershipTransfer.onAsked(id, write.to, answer);
     const { state, self, raft } = this.context;
     // Checked before validation: a switchover that succeeded the first time would be refused as "already there".
     const known = write.session === undefined ? null : recall(state.sessions, write.session);

@@ -44,8 +44,7 @@ import type { Panels } from "../leases/failsafe-members.js";
 import { decideCommand, leavesDownSite, type Present, policyInputOf } from "../policy-input.js";
 import { withLoggedSilence } from "../status/failsafe-status.js";
 import { readinessOf } from "../status/readiness.js";
-import { judgeRejoin } from "./validate-rejoin.js";
-import { refuseOutdatedSource } from "./validate-restore.js";
+import { judgeRejoin, refuseOutdatedSource } from "./validate-rejoin.js";
 
 /** Writes that name a group. */
 export type GroupWrite = Exclude<

@@ -1,6 +1,13 @@
 /** The part of readiness that asks whether the primary's failure would be noticed at all. */
+import { checkSpecOf } from "../../../kinds/checks/specs.js";
 import type { SiteId, WitnessId } from "../../base/ids.js";
-import { isRequiredOfPrimary, majority, targetKey } from "../../model/config.js";
+import {
+  isRequiredOfPrimary,
+  isSingleProbe,
+  majority,
+  type TargetConfig,
+  targetKey,
+} from "../../model/config.js";
 import { lookup } from "../../model/group.js";
 import { isNoVerdictOn } from "../../model/legacy-text.js";
 import type { TargetVerdict } from "../../model/observation.js";
@@ -54,4 +61,57 @@ export function whyUnnoticed(
   return unseen(
     `if all of site ${primary} failed, no majority would see it down: ${best.target} gives no verdict at ${best.unable.join(", ")}`,
   );
+}
+
+/**
+ * A monitoring server that is lost with the primary's site gives no verdict. Depending on one for a failover to `to` is
+ * an obstacle if the server is known to be at that site, and otherwise a caution.
+ */
+export function monitorReadiness(
+  input: PolicyInput,
+  primary: SiteId,
+  to: SiteId | null,
+): { readonly obstacles: readonly Obstacle[]; readonly cautions: readonly Obstacle[] } {
+  const { sites, fence } = input.group;
+  const checksAt = (id: SiteId | null) => sites.find(({ site }) => site === id)?.targets ?? [];
+  const ofPrimary = checksAt(primary).filter(isRequiredOfPrimary).map(monitorOf);
+  const ofStandby = checksAt(to).flatMap((one) =>
+    one.required || one.forPromotion ? (monitorOf(one) ?? []) : [],
+  );
+  // An agent, or one direct check, is enough to see the site down.
+  const needed =
+    fence.kind === "agent" || ofPrimary.includes(null) ? [] : ofPrimary.flatMap((one) => one ?? []);
+  const isLost = (host: string): boolean => isOnlyAt(input, host, primary);
+  const found = (code: string, message: string): Obstacle[] => [{ code, message, witnesses: [] }];
+  const lost = (code: string, host: string, what: string) => ({
+    obstacles: found(
+      code,
+      `if all of site ${primary} failed, so would the monitor at ${host}, and nobody would see ${what}`,
+    ),
+    cautions: [],
+  });
+  const [first] = needed;
+  if (first !== undefined && needed.every(isLost))
+    return lost("primary_unseen", first, "the site down: add a required check that asks the service itself");
+  const standbys = ofStandby.find(isLost);
+  if (standbys !== undefined)
+    return lost("standby_unseen", standbys, `${to} up: ask a monitor at another site`);
+  const caution = `only monitors watch site ${primary}, so nothing fails over if they, or their data, are lost with it: add a required check that asks the service itself`;
+  return { obstacles: [], cautions: first === undefined ? [] : found("primary_unseen", caution) };
+}
+
+function monitorOf({ probe }: TargetConfig): string | null {
+  return (isSingleProbe(probe) ? checkSpecOf(probe).monitor?.(probe) : undefined) ?? null;
+}
+
+/** Whether the configuration names that host for a witness or a check of `site`, and for none elsewhere. */
+function isOnlyAt({ config, group }: PolicyInput, host: string, site: SiteId): boolean {
+  const isHost = (address: string): boolean => address.replace(/^\[|\]?:\d+$/g, "").toLowerCase() === host;
+  const asks = ({ probe }: TargetConfig): boolean =>
+    isSingleProbe(probe) && checkSpecOf(probe).host?.(probe) === host;
+  const places = [
+    ...config.witnesses.filter(({ peers }) => peers.some(isHost)),
+    ...group.sites.filter(({ targets }) => targets.some(asks)),
+  ];
+  return places.length > 0 && places.every((place) => place.site === site);
 }

@@ -7,10 +7,16 @@
  */
 
 import type { SiteId, WitnessId } from "../../base/ids.js";
-import { type GroupConfig, majority } from "../../model/config.js";
+import { shortened } from "../../base/shortened.js";
+import { AGENT_FAULTS_VERSION, removedHolders } from "../../model/agent-faults.js";
+import { type GroupConfig, majority, targetKey } from "../../model/config.js";
+import { DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/data.js";
+import { awaitedHolders } from "../../model/failsafe.js";
 import type { Hearing } from "../../model/failsafe-status.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
+import { agentsAt, agentTarget } from "../../model/lease.js";
 import { logVersionOf } from "../../model/log-version.js";
+import { isUnderMaintenance } from "../../model/maintenance.js";
 import type { TargetVerdict } from "../../model/observation.js";
 import { primaryChecks } from "../../model/primary-checks.js";
 import {
@@ -37,14 +43,18 @@ import {
   type PolicyInput,
   standing,
   whenHoldEnds,
+  whyFenceWaits,
   whyServingUnclear,
 } from "../../policy/policy.js";
-import { agentFaultsOf, awaitedAgents } from "./agent-readiness.js";
-import { whyUnnoticed } from "./detectability.js";
-import { failsafeReadiness } from "./failsafe-status.js";
-import { monitorReadiness } from "./monitors.js";
+import { monitorReadiness, whyUnnoticed } from "./detectability.js";
+import { failsafeReadiness, withLoggedSilence } from "./failsafe-status.js";
 import { expectedOutage } from "./outage.js";
-import { expectedRejoin } from "./rejoin-readiness.js";
+
+const NAMED_MAX = 5;
+/** A rejoin that takes longer is worth telling people about. Unit: ms. */
+const REJOIN_MS = 60_000;
+/** Time for the witnesses to re-evaluate the databases after a move. Unit: ms. */
+const JUDGED_MS = 3000;
 
 /** An obstacle, and whether it clears by itself. */
 interface Found extends Obstacle {
@@ -312,4 +322,46 @@ function usesUpAttempts(group: GroupConfig, fault: Fault, stopping: readonly (re
   // A second witness always retries a server that the first could not reach.
   if (failing === 1 && isOutOfReach(fault)) return false;
   return failing * TRIES_OF_ONE >= attemptLimit(group, fault.step);
+}
+
+/** Describes the rejoin that follows every move, unless it is overdue or the hosts' `faults` show it is stuck. */
+function expectedRejoin(input: PolicyInput, faults: readonly Obstacle[]): string | null {
+  const { group, state, verdicts, nowMs } = input;
+  const endedAtMs = state.plan?.endedAtMs ?? null;
+  if (group.data === undefined || endedAtMs === null || nowMs - endedAtMs > REJOIN_MS) return null;
+  if (faults.some(({ code }) => code === REJOIN_WAITS || code === STANDBY_IMPOSTOR)) return null;
+  const rejoining = verdicts.find(({ site, targets }) => {
+    if (site === state.ticket.site || state.failedSites.includes(site) || isUnderMaintenance(input, site))
+      return false;
+    const named = (name: string) => targets.find(({ target }) => target === targetKey(group.id, site, name));
+    const data = named(DATA_TARGET);
+    const hasAgents = agentsAt(group, site).every((agent) => named(agentTarget(agent))?.verdict === "up");
+    return hasAgents && data?.verdict !== "up" && (data?.sinceMs ?? 0) <= endedAtMs + JUDGED_MS;
+  });
+  return rejoining === undefined ? null : `the database at ${rejoining.site} has yet to rejoin and catch up`;
+}
+
+/** The logged agent faults of the group and its partners. They are obstacles whatever the group is doing. */
+function agentFaultsOf(input: PolicyInput): readonly Obstacle[] {
+  const faults = [input, ...(input.partners ?? [])].flatMap(({ state }) => state.agentFaults ?? []);
+  const byMessage = new Map(faults.map(({ code, message }) => [message, { code, message, witnesses: [] }]));
+  return [...byMessage.values()];
+}
+
+/** The agents of the primary that a fence would wait for. `passes`: the leader retires them by itself. */
+function awaitedAgents(cluster: State, logged: PolicyInput): readonly (Obstacle & { passes: boolean })[] {
+  const { partners = [], ...own } = withLoggedSilence(cluster, logged);
+  return [own, ...partners].flatMap((input): (Obstacle & { passes: boolean })[] => {
+    const { group, state, isSilent = () => false } = input;
+    const removed = removedHolders(group, state);
+    const awaited = awaitedHolders(state, isSilent);
+    const why = awaited.length === 0 ? null : whyFenceWaits(input);
+    if (why !== null) {
+      const code = awaited.some((agent) => removed.includes(agent)) ? "agent_removed" : "promise_unheard";
+      return [{ code, message: why, witnesses: [], passes: false }];
+    }
+    if (removed.length === 0 || logVersionOf(cluster) < AGENT_FAULTS_VERSION) return [];
+    const message = `the last lease of ${shortened(removed, NAMED_MAX)}, which ${group.id} no longer lists, has yet to expire`;
+    return [{ code: "agent_removed", message, witnesses: [], passes: true }];
+  });
 }

@@ -1,6 +1,7 @@
 /**
  * Status and explanations of one witness, computed from its applied state.
  */
+
 import { assert } from "../../base/assert.js";
 import type { NodeId, WitnessId } from "../../base/ids.js";
 import { mapEach, type Work } from "../../base/work.js";
@@ -18,6 +19,7 @@ import { type DataStatus, mayHaveLost } from "../../model/data.js";
 import { lookup } from "../../model/group.js";
 import { leaseTerms } from "../../model/lease.js";
 import { keepsMoves, movesOf } from "../../model/move.js";
+import { countEvents, type ReceiverReport } from "../../model/notify.js";
 import type { State } from "../../model/state.js";
 import { type Candidate, filteredStatus, NO_GROUPS } from "../../model/status-filter.js";
 import { setOf } from "../../model/together.js";
@@ -29,7 +31,6 @@ import {
   standing,
 } from "../../policy/policy.js";
 import { type LeaderView, memberReports } from "../../state-machine/judge-members.js";
-import { receiverReports } from "../alerts/notifier.js";
 import type { PeerPace } from "../members/peer-pace.js";
 import { type Present, policyInputOf } from "../policy-input.js";
 import type { Replica } from "../replica/replica.js";
@@ -208,3 +209,20 @@ export const ROLES = {
   StateCandidate: "candidate",
   StateLeader: "leader",
 } as const;
+
+/** The notifications pending for each receiver in the replicated configuration. */
+export function receiverReports({ config, notifications }: State): ReceiverReport[] {
+  return (config?.notify ?? []).map(({ id }) => {
+    const outbox = notifications?.outboxes.find(({ receiver }) => receiver === id);
+    const message = outbox?.message ?? null;
+    const digests = [outbox, message, outbox?.overtaken].flatMap((one) => one ?? []);
+    return {
+      receiver: id,
+      owed: digests.reduce((sum, one) => sum + countEvents(one), 0),
+      failing:
+        message === null || message.error === null
+          ? null
+          : { sinceWallMs: message.wallMs, attempts: message.attempts, error: message.error },
+    };
+  });
+}

@@ -86,6 +86,8 @@ function keyText(key: StepKey): string {
 const targetsOf = memoize((config: ClusterConfig) => new Set(allWatched(config).map(({ key }) => key)));
 
 export class Conductor {
+  /** Called before each evaluation of a group, so that the simulator can count them. */
+  onEvaluation: ((input: PolicyInput) => void) | null = null;
   private readonly context: Context;
   private readonly parts: Parts;
   private leadingSince: Moment | null = null;
@@ -114,6 +116,10 @@ export class Conductor {
   constructor(context: Context, parts: Parts) {
     this.context = context;
     this.parts = parts;
+  }
+
+  get groupsWithRouteSlots(): readonly string[] {
+    return this.slots.admitted;
   }
 
   /** Called on becoming leader, or on being confirmed as leader after a pause. Only views from now on count. */
@@ -262,6 +268,7 @@ export class Conductor {
     this.slots.release(group.id);
     // A partner's pending proposal may be the decision for all of them.
     if (input.partners?.some((one) => this.context.isProposed(`group ${one.group.id}`))) return;
+    this.onEvaluation?.(input);
     const isDone = this.decide(input, isComplete);
     if (isDone && isAtRest(input) && current.ticket.ungated === undefined)
       this.due.setWaiting(group.id, false);

@@ -43,6 +43,11 @@ export class RouteSlots {
   /** A group came or went since `admit` was called last. */
   private hasChanged = false;
 
+  /** The groups that have a slot. */
+  get admitted(): readonly string[] {
+    return [...this.holders.keys()];
+  }
+
   /** Whether the group may begin that attempt of its route step now. If not, it waits until `admit` names it. */
   acquire(group: GroupConfig, attempt: number): boolean {
     if (this.holders.has(group.id) || serversOf(group).length === 0) return true;

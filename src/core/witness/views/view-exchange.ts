@@ -16,7 +16,6 @@ import type { Observation, ViewContent, ViewRequest } from "../../model/observat
 import type { Preflight } from "../../model/readiness.js";
 import type { HeardView } from "../../policy/policy.js";
 import type { PeerMessage } from "../contract.js";
-import type { LeadershipTransfer } from "../members/leadership-transfer.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { ClientProbes } from "./client-probes.js";
 import type { PrimaryDiscovery } from "./discovery.js";
@@ -50,14 +49,21 @@ const PAUSE_SHARE_MAX = 0.25;
 /** The first log version in which every member understands parts. */
 const PARTS_SINCE_VERSION = 3;
 
+/** Called on the leader when `relay` passes on a view that `witness` made under an older configuration. */
+export type OutdatedViewListener = (witness: WitnessId, configVersion: number, relay: WitnessId) => void;
+
+interface ObserverParts {
+  readonly detector: Detector;
+  readonly views: Views;
+  readonly discovery: Pick<PrimaryDiscovery, "looksAt">;
+  readonly preflights: Pick<PreflightSchedule, "reportsOf">;
+  readonly clientProbes: Pick<ClientProbes, "observationsOf">;
+  readonly onOutdatedView: OutdatedViewListener;
+}
+
 export class ViewExchange {
   private readonly context: WitnessContext;
-  private readonly detector: Detector;
-  private readonly views: Views;
-  private readonly discovery: Pick<PrimaryDiscovery, "looksAt">;
-  private readonly preflights: Pick<PreflightSchedule, "reportsOf">;
-  private readonly leadershipTransfer: Pick<LeadershipTransfer, "onOutdatedView">;
-  private readonly clients: Pick<ClientProbes, "observationsOf">;
+  private readonly observer: ObserverParts;
   private readonly smallView: number;
   private sentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** When a change was last sent. The clock moves only with a tick. */
@@ -74,22 +80,9 @@ export class ViewExchange {
   /** What is left of `PAUSE_TICKS`. */
   private ticksToWait = 0;
 
-  constructor(
-    context: WitnessContext,
-    detector: Detector,
-    views: Views,
-    discovery: Pick<PrimaryDiscovery, "looksAt">,
-    preflights: Pick<PreflightSchedule, "reportsOf">,
-    leadershipTransfer: Pick<LeadershipTransfer, "onOutdatedView">,
-    clients: Pick<ClientProbes, "observationsOf">,
-  ) {
+  constructor(context: WitnessContext, observer: ObserverParts) {
     this.context = context;
-    this.detector = detector;
-    this.views = views;
-    this.clients = clients;
-    this.discovery = discovery;
-    this.preflights = preflights;
-    this.leadershipTransfer = leadershipTransfer;
+    this.observer = observer;
     this.smallView = context.options.smallView ?? SMALL_VIEW;
   }
 
@@ -107,19 +100,19 @@ export class ViewExchange {
   onTick(): void {
     const { monoMs, timings, isLeader } = this.context;
     if (this.ticksToWait > 0) this.ticksToWait--;
-    for (const request of this.views.takeRequests(monoMs - timings.tickMs - 1))
+    for (const request of this.observer.views.takeRequests(monoMs - timings.tickMs - 1))
       for (const to of isLeader ? this.others() : [request.witness])
         this.context.send(to, { kind: "view_request", request });
   }
 
   /** An opinion has changed, and may be sent now. */
   get hasChangeToSend(): boolean {
-    if (!this.detector.changed || this.context.monoMs === this.changedAtMonoMs) return false;
+    if (!this.observer.detector.changed || this.context.monoMs === this.changedAtMonoMs) return false;
     return this.isSmall || this.mayUseParts;
   }
 
   private get isSmall(): boolean {
-    return allWatched(this.detector.config).length <= this.smallView;
+    return allWatched(this.observer.detector.config).length <= this.smallView;
   }
 
   private get mayUseParts(): boolean {
@@ -139,7 +132,7 @@ export class ViewExchange {
     const isAsked =
       this.missingAfterSeq !== null && monoMs - this.resentAtMonoMs >= timings.viewIntervalMs / 2;
     if (!isDue && !isAsked && !this.hasChangeToSend) return false;
-    if (this.detector.takeChanged()) this.changedAtMonoMs = monoMs;
+    if (this.observer.detector.takeChanged()) this.changedAtMonoMs = monoMs;
     const afterSeq = isAsked ? this.missingAfterSeq : null;
     if (isAsked) [this.missingAfterSeq, this.resentAtMonoMs] = [null, monoMs];
     const isWhole = splitter === null;
@@ -168,7 +161,7 @@ export class ViewExchange {
    */
   heard(): readonly HeardView[] {
     const { self, role, isLeader, monoMs, timings } = this.context;
-    const newest = this.views.newest(monoMs);
+    const newest = this.observer.views.newest(monoMs);
     if (isLeader || role.leader === null) return newest;
     const recent = newest.filter(({ ageMs }) => ageMs < timings.viewTimeoutMs);
     const missing = this.others().filter((id) => !recent.some(({ witness }) => witness === id));
@@ -178,16 +171,17 @@ export class ViewExchange {
   }
 
   private whole(): ViewMessage {
-    const { detector, discovery } = this;
+    const { detector, discovery } = this.observer;
     this.splitting = null;
     const looks = detector.config.groups.flatMap(({ id }) => discovery.looksAt(id));
-    const preflights = detector.config.groups.flatMap(({ id }) => this.preflights.reportsOf(id));
-    const clients = detector.config.groups.flatMap(({ id }) => this.clients.observationsOf(id));
+    const preflights = detector.config.groups.flatMap(({ id }) => this.observer.preflights.reportsOf(id));
+    const clients = detector.config.groups.flatMap(({ id }) => this.observer.clientProbes.observationsOf(id));
     return { kind: "view", view: withClients(withPreflights(detector.view(looks), preflights), clients) };
   }
 
   private parts(splitter: ViewSplitter, afterSeq: number | null, isDue: boolean): readonly ViewMessage[] {
-    const { detector, smallView } = this;
+    const { detector } = this.observer;
+    const { smallView } = this;
     const sizes = { repeat: isDue ? smallView : 0, size: PART_FACTOR * smallView };
     return splitter
       .split(detector.nextHeader(), { touched: detector.takeTouched(), afterSeq, ...sizes })
@@ -195,7 +189,7 @@ export class ViewExchange {
   }
 
   private splitter(): ViewSplitter {
-    const { config } = this.detector;
+    const { config } = this.observer.detector;
     if (this.splitting?.config !== config) this.splitting = { config, splitter: this.splitterFor(config) };
     return this.splitting.splitter;
   }
@@ -206,7 +200,8 @@ export class ViewExchange {
    * would be ignored.
    */
   private splitterFor(config: ClusterConfig): ViewSplitter {
-    const { detector, discovery, preflights, splitting } = this;
+    const { detector, discovery, preflights } = this.observer;
+    const { splitting } = this;
     const groups = config.groups.map(({ id }) => id);
     const takesRequests = this.context.monoMs >= this.arrivedByMonoMs;
     if (takesRequests && splitting?.config.groups.every(({ id }) => findGroup(config, id) !== undefined)) {
@@ -229,7 +224,7 @@ export class ViewExchange {
     return new ViewSplitter(groups, (group) =>
       withClients(
         withPreflights(detector.viewOf(group, discovery.looksAt(group)), preflights.reportsOf(group)),
-        this.clients.observationsOf(group),
+        this.observer.clientProbes.observationsOf(group),
       ),
     );
   }
@@ -249,7 +244,7 @@ export class ViewExchange {
     if (isOutdated && lookup(state.witnesses, witness)?.stale !== true) return false;
     const { leader } = role;
     if (isOutdated && leader === self && from !== witness)
-      this.leadershipTransfer.onOutdatedView(witness, configVersion, from);
+      this.observer.onOutdatedView(witness, configVersion, from);
     const isNew = !isOutdated && this.keep(message);
     if (witness === from && leader !== null && leader !== self && leader !== from) this.send(leader, message);
     return isNew;
@@ -266,7 +261,8 @@ export class ViewExchange {
   }
 
   private keep(message: ViewMessage): boolean {
-    const { views, context } = this;
+    const { views } = this.observer;
+    const { context } = this;
     return message.kind === "view"
       ? views.onView(message.view, context.monoMs)
       : views.onPart(message.part, context.monoMs);

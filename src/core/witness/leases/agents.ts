@@ -1,0 +1,108 @@
+/**
+ * A witness's dealings with agents. Every witness takes their reports as evidence of health and relays them to the
+ * leader. The leader grants leases, and logs what the reports say about the agents and their databases.
+ */
+
+import type { WitnessId } from "../../base/ids.js";
+import type { DataWatch } from "../../health/health.js";
+import type { AgentReport } from "../../model/agent.js";
+import { standingOf } from "../../model/agent-faults.js";
+import type { GroupConfig } from "../../model/config.js";
+import type { WitnessContext } from "../witness-context.js";
+import { AgentFaults } from "./agent-faults.js";
+import { AgentProcesses } from "./agent-processes.js";
+import { repliesWithoutLeader, replyToCopy } from "./agent-reply.js";
+import { DataRecords } from "./data-records.js";
+import { Panels } from "./failsafe-members.js";
+import { Tickets } from "./lease-grantor.js";
+import { PowerOff } from "./power-off.js";
+import { Retirement } from "./retirement.js";
+
+/** `isHeardDirectly`: the report was not relayed, and its agent is no stranger to this cluster. */
+type HealthListener = (report: AgentReport, isHeardDirectly: boolean) => void;
+
+export class Agents {
+  readonly leaseGrantor: Tickets;
+  readonly failsafeMembers: Panels;
+  readonly processes: AgentProcesses;
+  readonly powerOff: PowerOff;
+  readonly #context: WitnessContext;
+  readonly #faults: AgentFaults;
+  readonly #retirement: Retirement;
+  readonly #dataRecords: DataRecords;
+  readonly #onHealth: HealthListener;
+
+  constructor(context: WitnessContext, data: DataWatch, onHealth: HealthListener) {
+    this.#context = context;
+    this.#onHealth = onHealth;
+    this.leaseGrantor = new Tickets(context, (group) => data.forAgents(group));
+    this.processes = new AgentProcesses(context, this.leaseGrantor);
+    this.#faults = new AgentFaults(context, this.processes, this.leaseGrantor);
+    this.failsafeMembers = new Panels(context, this.leaseGrantor, {
+      hasStray: (group) => this.#faults.hasStray(group),
+      isCopyReporting: (name) => this.processes.isCopyReporting(name),
+    });
+    this.#retirement = new Retirement(context, this.leaseGrantor, this.failsafeMembers);
+    this.#dataRecords = new DataRecords(context, data);
+    this.powerOff = new PowerOff(context, this.failsafeMembers);
+  }
+
+  /** Called on the leader, with the groups that it has just evaluated. */
+  propose(evaluated: readonly GroupConfig[]): void {
+    this.processes.update();
+    this.#faults.update();
+    this.failsafeMembers.update();
+    this.#dataRecords.proposeCompared();
+    this.#retirement.update();
+    this.#dataRecords.proposeSynced();
+    this.#dataRecords.proposeReached();
+    this.powerOff.update(evaluated);
+  }
+
+  /** Called on losing leadership. */
+  end(): void {
+    this.leaseGrantor.end();
+    this.#retirement.end();
+  }
+
+  /**
+   * `from` is the witness that relayed the report, if any. Returns true if this witness leads and the report is new.
+   */
+  onReport(from: WitnessId | null, report: AgentReport): boolean {
+    const { role, isLeader, state } = this.#context;
+    const { processes, leaseGrantor } = this;
+    if (!processes.onReport(report)) return false;
+    if (processes.showsHealth(report))
+      this.#onHealth(report, from === null && !processes.isStranger(report.agent));
+    if (isLeader) return this.#asLeader(from, report);
+    if (from !== null) return false;
+    if (role.leader !== null) this.#context.send(role.leader, { kind: "agent_report", report });
+    const replies = role.leader === null ? repliesWithoutLeader(state, report) : [];
+    if (replies.length > 0) leaseGrantor.answerAside(report, replies, null);
+    return false;
+  }
+
+  #asLeader(from: WitnessId | null, report: AgentReport): boolean {
+    const { state } = this.#context;
+    const { processes, leaseGrantor } = this;
+    const { agent, groups } = report;
+    const standing = standingOf(state, report);
+    if (standing !== "counts") {
+      this.#faults.onReport(report);
+      // A host that may be about to take the name over keeps what it has.
+      if (standing === "copy" || processes.isBesideOriginal(report))
+        leaseGrantor.answerAside(
+          report,
+          groups.map(({ group }) => replyToCopy(state, agent, group)),
+          from,
+        );
+      return false;
+    }
+    const known = leaseGrantor.contactOf(agent)?.report;
+    leaseGrantor.onReport(report, from);
+    // Every witness relays a copy, which is no reason to evaluate the waiting groups again.
+    if (leaseGrantor.contactOf(agent)?.report === known) return false;
+    this.#faults.onReport(report);
+    return true;
+  }
+}

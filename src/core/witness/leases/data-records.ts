@@ -1,0 +1,120 @@
+/** The leader logs what the agents report about their databases, so that these facts outlive every process. */
+import type { DataWatch } from "../../health/health.js";
+import type { GroupConfig } from "../../model/config.js";
+import { isSourceInDoubt, REACHED_VERSION, type Reached, type SourceReading } from "../../model/data.js";
+import { newestOf, shortfall } from "../../model/data-history.js";
+import { lookup } from "../../model/group.js";
+import { logVersionOf } from "../../model/log-version.js";
+import { isUntold, replacedIn, SET_ASIDE_VERSION } from "../../model/set-aside.js";
+import { syncRefusal } from "../../state-machine/apply-data.js";
+import type { WitnessContext } from "../witness-context.js";
+
+/** Minimum time between two records of the same branch. Unit: ms. */
+const RECORD_EVERY_MS = 60_000;
+/** Time for a write that has changed `activity` to show in the history too. Unit: ms. */
+const SETTLE_MS = 2000;
+
+type Context = Pick<WitnessContext, "state" | "moment" | "propose" | "isProposed">;
+
+export class DataRecords {
+  readonly #context: Context;
+  readonly #data: DataWatch;
+  /** By group: when a `reached` command became due, and the activity that it will cover. */
+  readonly #due = new Map<string, { readonly sinceMonoMs: number; readonly activity: string }>();
+
+  constructor(context: Context, data: DataWatch) {
+    this.#context = context;
+    this.#data = data;
+  }
+
+  /** Logs each finding of a rejoin, once. */
+  proposeCompared(): void {
+    if (logVersionOf(this.#context.state) < SET_ASIDE_VERSION) return;
+    for (const group of this.#data.groups) {
+      const current = lookup(this.#context.state.groups, group.id);
+      const key = `compared ${group.id}`;
+      if (current?.source === undefined || this.#context.isProposed(key)) continue;
+      const { source } = current;
+      for (const { site } of group.sites) {
+        // Any of a site's servers may have a finding, not only the one that speaks for it.
+        const servers = this.#data.currentFactsAt(group, site);
+        const diverged = servers
+          .flatMap((one) => one.diverged ?? [])
+          .find((one) => isUntold(current, site, one));
+        const hasRejoined =
+          replacedIn(current, site) !== undefined &&
+          servers.some(({ following }) => following === source.site);
+        if (diverged !== undefined || hasRejoined)
+          this.#context.propose(key, {
+            kind: "compared",
+            group: group.id,
+            site,
+            ...(diverged && { diverged }),
+          });
+      }
+    }
+  }
+
+  /** Logs the change to the synced sites that the primary's agent has requested. */
+  proposeSynced(): void {
+    for (const group of this.#data.groups) {
+      const current = lookup(this.#context.state.groups, group.id);
+      const key = `synced ${group.id}`;
+      if (current?.ticket.site == null || this.#context.isProposed(key)) continue;
+      const { request, facts } = this.#data.claimAt(group, current.ticket.site) ?? {};
+      if (request === undefined || request.token === request.after || syncRefusal(current, request) !== null)
+        continue;
+      const isFirstRecord =
+        current.source?.site !== current.ticket.site && logVersionOf(this.#context.state) >= REACHED_VERSION;
+      const record = isFirstRecord && facts?.history && { branches: newestOf(facts.history) };
+      this.#context.propose(key, { kind: "synced", group: group.id, ...request, ...record });
+    }
+  }
+
+  /**
+   * Logs how far each source has got, so that an older copy of its database is recognised even after every process has
+   * restarted (docs/internals/protocol.md, C8). An idle database adds nothing to the log.
+   */
+  proposeReached(): void {
+    for (const group of this.#data.groups) if (!this.#record(group)) this.#due.delete(group.id);
+  }
+
+  /** Returns true while a record is due and has to wait. */
+  #record(group: GroupConfig): boolean {
+    const { state, moment } = this.#context;
+    const [current, reading] = [lookup(state.groups, group.id), this.#data.readingOf(group.id)];
+    const key = `reached ${group.id}`;
+    if (current?.source === undefined || reading?.branches === undefined) return false;
+    if (isSourceInDoubt(current) || current.source.token === 0 || this.#context.isProposed(key)) return false;
+    const { reached, source } = current;
+    const { epoch, branches, followers } = reading;
+    const { role, activity = "" } = this.#data.claimAt(group, source.site)?.facts ?? {};
+    const isLive = role === "primary" && reading.ageMs < SETTLE_MS;
+    if (!isDue(reached, reading, isLive ? activity : null, moment.nowMs)) return false;
+    const due = this.#due.get(group.id) ?? { sinceMonoMs: moment.monoMs, activity };
+    this.#due.set(group.id, due);
+    if (moment.monoMs - due.sinceMonoMs < SETTLE_MS) return true;
+    const command = { group: group.id, epoch, branches, followers, activity: due.activity };
+    this.#context.propose(key, { kind: "reached", ...command });
+    return false;
+  }
+}
+
+/** `activity`: null if the source is no longer read. Its last reading is then recorded at once, before it is lost. */
+function isDue(
+  reached: Reached | undefined,
+  { branches = [], followers }: SourceReading,
+  activity: string | null,
+  nowMs: number,
+): boolean {
+  if (reached === undefined || reached.abandons !== undefined) return true;
+  const hasGrown = shortfall(reached.branches, branches) > 0;
+  // Another leader may have recorded a later reading than this one has heard.
+  if (activity === null) return hasGrown && shortfall(branches, reached.branches.slice(-1)) === 0;
+  return (
+    branches.at(-1)?.id !== reached.branches.at(-1)?.id ||
+    shortfall(branches, reached.branches) > 0 ||
+    followers.some(({ site }) => !reached.followers.some((one) => one.site === site)) ||
+    (hasGrown && activity !== reached.activity && nowMs - reached.atMs >= RECORD_EVERY_MS)
+  );
+}
