@@ -61,6 +61,21 @@ function lint(planted: readonly (readonly [file: string, text: string])[]): stri
   return files.map((file) => findings.filter((line) => line.includes(`${file},`)).join("\n"));
 }
 
+/** Imports that a folder of core/witness may not make, even for a type. */
+const FORBIDDEN_IN_WITNESS = [
+  ["replica", "../members/membership.js"],
+  ["members", "../requests/pending-requests.js"],
+  ["leases", "../switching/reconciler.js"],
+  ["status", "../alerts/notifier.js"],
+  ["status", "../takeover/takeover.js"],
+  ["alerts", "../requests/request-handler.js"],
+  ["views", "../witness.js"],
+  ["switching", "../leader.js"],
+  ["requests", "../witness.js"],
+  ["views", "../../health/verdict.js"],
+  ["switching", "../../plan/steps.js"],
+];
+
 const FORBIDDEN: readonly (readonly [string, string, string, RegExp])[] = [
   [
     "a node: module in the core",
@@ -128,6 +143,15 @@ const FORBIDDEN: readonly (readonly [string, string, string, RegExp])[] = [
     'import { stepsOf } from "../plan/steps.js";\nexport const x = stepsOf;\n',
     /only through the file named after each/,
   ],
+  ...FORBIDDEN_IN_WITNESS.map(
+    ([folder, path]) =>
+      [
+        `core/witness/${folder} importing ${path}`,
+        `src/core/witness/${folder}/x.ts`,
+        `import type { X } from "${path}";\nexport type Y = X;\n`,
+        /only its lower layer/,
+      ] as const,
+  ),
   [
     "a driver importing the simulator",
     "src/witness/steps/x.ts",
@@ -201,5 +225,14 @@ test("no function of the core is asynchronous, named or not", () => {
       .replace(/\/\/.*$/gm, "")
       .replace(/"(?:[^"\\\n]|\\.)*"|`[^`]*`/g, '""');
     assert.doesNotMatch(code, /\b(?:async|await)\b/, file);
+  }
+});
+
+test("no folder of core/witness has more than 20 files of its own", () => {
+  const entries = readdirSync(join(ROOT, "src/core/witness"), { recursive: true, withFileTypes: true });
+  const parents = entries.filter((entry) => entry.isFile()).map((file) => file.parentPath);
+  for (const folder of new Set(parents)) {
+    const count = parents.filter((parent) => parent === folder).length;
+    assert.ok(count <= 20, `${folder} has ${count} files: merge some, or divide the folder`);
   }
 });
