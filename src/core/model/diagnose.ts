@@ -92,7 +92,9 @@ function addChecks(found: Conditions, { sites, clients }: GroupReport): void {
 }
 
 /** An observed group has no primary and never moves, and neither is a problem. */
-function addObserved(found: Conditions, { sites, standing, readiness }: GroupReport, site: string): void {
+function addObserved(found: Conditions, report: GroupReport, site: string): void {
+  const { sites, standing, readiness, failsafe } = report;
+  if (failsafe?.state === "waiting") found.add("failsafe_waits", failsafe, NOTICE);
   const verdict = sites.find((one) => one.site === site)?.verdict;
   if (verdict === "down") return found.add("serving_down", { site });
   if (verdict !== "up") found.add("serving_unknown", { site });
