@@ -1,5 +1,5 @@
 # Three witnesses and two sites of three services each, on one machine, to look at and to break.
-# examples/docker/README.md says how; `npm run compose:check` plays it. For real use put each witness on a host of its own.
+# examples/docker/README.md says how; `npm run prove -- compose` plays it. For real use put each witness on a host of its own.
 #
 # Addresses are fixed because examples/docker/pointsman.yaml names them, as real witnesses' addresses are.
 # `version` is for docker-compose 1.x; Compose v2 ignores it, and says so.

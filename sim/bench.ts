@@ -1,6 +1,6 @@
 /**
- * `npm run bench:sim`: simulator speed, in CPU time of one core. Measures five idle witnesses with the timings of the
- * default profile, and the full mix of faults with every checker, as in a sweep. Medians of five rounds.
+ * `npm run bench -- sim`: simulator speed, in CPU time of one core. Measures five idle witnesses with the timings of
+ * the default profile, and the full mix of faults with every checker, as in a sweep. Medians of five rounds.
  */
 import { documentOf, SMALL_CLUSTER } from "./document.js";
 import { runSimulation } from "./run.js";

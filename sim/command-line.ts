@@ -1,5 +1,5 @@
 /**
- * Option parsing for the developer programs (`npm run sim`, `soak`, `bench:…`). `--help` prints the comment at the top
+ * Option parsing for the developer programs (`npm run sim`, `bench`, `prove`). `--help` prints the comment at the top
  * of the program's own file, which is the only description of its options. An unknown option prints the same text and
  * exits with code 2.
  */

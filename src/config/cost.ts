@@ -1,5 +1,5 @@
 /**
- * What a configuration costs each witness, estimated from figures that `npm run bench:scale` measures. Every witness
+ * What a configuration costs each witness, estimated from figures that `npm run bench -- scale` measures. Every witness
  * probes every target, so more witnesses do not share the cost.
  */
 

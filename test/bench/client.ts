@@ -1,5 +1,5 @@
 /**
- * One client process of `npm run bench:raft`: connects, and puts on the load that it is ordered to (send.ts).
+ * One client process of `npm run bench -- raft`: connects, and puts on the load that it is ordered to (send.ts).
  *
  * Started with IPC: `{address, system, identityFile}` in argv, then orders in, results out.
  */

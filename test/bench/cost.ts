@@ -1,6 +1,6 @@
 /**
- * `npm run bench:cost`: processor time and memory of the witnesses, at rest and for each write, on a machine that does
- * other things too. `--against DIR` compares with another checkout that is built: so a change is judged.
+ * `npm run bench -- cost`: processor time and memory of the witnesses, at rest and for each write, on a machine that
+ * does other things too. `--against DIR` compares with another checkout that is built: so a change is judged.
  *
  *   --against DIR  the other checkout; it needs the command `run` and the admin API's Exercise
  *   --tls          the witnesses of this checkout require TLS

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:data -- KIND`: whether a database keeps its data through faults. Real witnesses, agents and servers in
+ * `npm run bench -- data KIND`: whether a database keeps its data through faults. Real witnesses, agents and servers in
  * network namespaces, 10 ms apart, with profile `wan` and a tcp check with `confirm: 300ms`. Numbered rows are written
  * through the virtual address, and inside each site past the gate. Needs root, and what .ci/long installs.
  *

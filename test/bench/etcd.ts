@@ -1,5 +1,5 @@
 /**
- * Three members of Debian's `etcd-server` on loopback, as the yardstick of `npm run bench:raft`.
+ * Three members of Debian's `etcd-server` on loopback, as the yardstick of `npm run bench -- raft`.
  *
  * Invariant: each process is ended by `destroy`, by its pid, and the directory goes with it.
  */

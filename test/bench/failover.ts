@@ -1,7 +1,7 @@
 /**
- * `npm run bench:failover`: how long a failover takes, and what packet loss does to it, with real processes in network
- * namespaces. Needs root, `ip`, `nft`, `ping`, `arping`, faketime, perl, keepalived, curl and the git history; the DNS
- * parts need `named`. Lists take commas.
+ * `npm run bench -- failover`: how long a failover takes, and what packet loss does to it, with real processes in
+ * network namespaces. Needs root, `ip`, `nft`, `ping`, `arping`, faketime, perl, keepalived, curl and the git history;
+ * the DNS parts need `named`. Lists take commas.
  *
  *   --only PARTS   agents (a virtual address moves), dns (names at a BIND), silent (the same, and the site is cut off),
  *                  loss (nothing may move). Default: agents; with --rounds, --minutes or --loss, all

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:scale -- GROUPS --agents`: many groups under agents, idle and when the primary site is cut off with
+ * `npm run bench -- scale GROUPS --agents`: many groups under agents, idle and when the primary site is cut off with
  * the leader. Three witnesses and two agents run as `pointsman init` sets them up; each group has its own virtual
  * address, and one check at each site. Needs root, `ip`, `nft` and `arping`.
  *

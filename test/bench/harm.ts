@@ -1,8 +1,8 @@
 /**
- * `npm run bench:harm`: what ordinary events cost the clients of a healthy service, and whether real faults still fail
- * over as quickly as in release 0.2.0. Real processes in network namespaces, 15 ms apart, with the files and
- * certificates that `pointsman init` writes, started as the supplied units say. A client connects every 20 ms.
- * Needs root, `ip`, `nft`, `ping`, `arping`, perl, /dev/net/tun, overlayfs, a loop device and the git history.
+ * `npm run bench -- harm`: what ordinary events cost the clients of a healthy service, and whether real faults still
+ * fail over as quickly as in release 0.2.0. Real processes in network namespaces, 15 ms apart, with the files and
+ * certificates that `pointsman init` writes, started as the supplied units say. A client connects every 20 ms. Needs
+ * root, `ip`, `nft`, `ping`, `arping`, perl, /dev/net/tun, overlayfs, a loop device and the git history.
  *
  *   --events NAMES  with commas, or `harm` or `failovers` for all of a kind; a wrong name lists them (default: all)
  *   --plays N       of each event (default 3)

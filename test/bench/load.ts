@@ -1,5 +1,5 @@
 /**
- * The measuring side of `npm run bench:raft`: client processes, what processes cost, and statistics.
+ * The measuring side of `npm run bench -- raft`: client processes, what processes cost, and statistics.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:raft`: what one replicated write costs, beside etcd on the same machine in the same run.
+ * `npm run bench -- raft`: what one replicated write costs, beside etcd on the same machine in the same run.
  *
  *   --rounds N    of each system at each number of clients, alternating (default 5)
  *   --seconds N   of each round (default 4)

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:scale -- GROUPS`: what many groups cost, and how long they take to move. Three real witnesses with
+ * `npm run bench -- scale GROUPS`: what many groups cost, and how long they take to move. Three real witnesses with
  * profile `wan`; each group has two sites with three targets, and one name. Needs root, `ip`, `nft` and `haproxy`.
  *
  *   --agents         groups with agents instead; add --help for its options
@@ -80,7 +80,7 @@ const options: SceneOptions = {
 const phases = values.phases.split(",").map((word) => oneOf("phases", word, [...PHASES, "none"]));
 const fate = oneOf("leader", values.leader, ["killed", "alive", "both"]);
 const restSeconds = Number(values.rest);
-if (groups < 1) refuse("the first word is the number of groups: npm run bench:scale -- 300");
+if (groups < 1) refuse("the first word is the number of groups: npm run bench -- scale 300");
 if (![restSeconds, options.limit].every((value) => Number.isInteger(value) && value >= 1))
   refuse("--rest and --limit take whole seconds from 1");
 if (!/^\d+$/.test(values.viewers) || options.viewers > DASHBOARD_STREAMS_MAX)

@@ -1,5 +1,5 @@
 /**
- * The load of `npm run bench:raft` and `bench:cost`: keeps so many requests under way for so long, and tells how long
+ * The load of the benchmarks `raft` and `cost`: keeps so many requests under way for so long, and tells how long
  * each took.
  *
  * Both systems are driven by the same loop over one HTTP/2 connection (node:http2; gRPC's framing is five

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { CODE_TABLES, codesPage, explainCode } from "../../src/cli/codes/page.js";
+import { CODE_TABLES, explainCode } from "../../src/cli/codes/page.js";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const LISTED = new Set(CODE_TABLES.flatMap(({ rows }) => rows.flatMap(([codes]) => codes)));
@@ -16,10 +16,6 @@ function sources(folder: string): string {
     .map((file) => readFileSync(`${ROOT}/${folder}/${file}`, "utf8"))
     .join("\n");
 }
-
-it("is what docs/reference/errors.md says; `npm run docs:errors` writes it anew", () => {
-  assert.equal(readFileSync(`${ROOT}/docs/reference/errors.md`, "utf8"), codesPage());
-});
 
 it("has a cell for each column, and none that breaks its row", () => {
   for (const { heading, columns, rows } of CODE_TABLES)

@@ -1,5 +1,6 @@
 /**
- * Nothing that comes from outside stops a witness: a short run of `npm run hostile`, without its limits on time.
+ * Nothing that comes from outside stops a witness: a short run of `npm run bench -- hostile`, without its limits on
+ * time.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +14,7 @@ for (const tls of [false, true])
   }, async (t) => {
     const report = await playHostile(20_000, 20_000, (line) => t.diagnostic(line), tls);
     assert.equal(report.overlapMs, 0, "two hosts served at once");
-    // Finds memory that grows without a limit; `npm run hostile` checks the real figure.
+    // Finds memory that grows without a limit; `npm run bench -- hostile` checks the real figure.
     assert.ok(report.peakMb < 250, JSON.stringify(report));
     assert.ok(report.failovers > 0, JSON.stringify(report));
   });

@@ -1,6 +1,6 @@
 /**
  * Agents are reloaded, restarted and killed as their unit in examples/systemd does it, while a client connects
- * every 20 ms. The lease is long, so that no act depends on the machine's speed; `bench:harm` measures the gaps.
+ * every 20 ms. The lease is long, so that no act depends on the machine's speed; bench/harm.ts measures the gaps.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

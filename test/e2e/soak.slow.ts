@@ -1,4 +1,4 @@
-/** A short soak in every run of the tests; the long one is `npm run soak -- --rounds 50`. */
+/** A short soak in every run of the tests; the long one is `npm run prove -- soak --rounds 50`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { soak } from "./harness/soak-run.js";

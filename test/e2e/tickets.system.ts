@@ -2,7 +2,7 @@
  * Tickets on real processes: witnesses, agents, nftables and a client in network namespaces, through what a lease is
  * made for. In every act the kernels of both hosts are asked every 20 ms whether they would serve: never two.
  *
- * `npm run tickets -- --rounds 10` plays all of it longer, prints the numbers, and fails on a needless move.
+ * `npm run bench -- tickets --rounds 10` plays all of it longer, prints the numbers, and fails on a needless move.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

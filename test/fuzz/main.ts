@@ -1,6 +1,6 @@
 /**
- * npm run fuzz -- [--minutes M] [--runs N] [--seed S] [--only WORD]: tries every reader of outside input with damaged
- * input, each in a process of its own, two at a time.
+ * npm run prove -- fuzz [--minutes M] [--runs N] [--seed S] [--only WORD]: tries every reader of outside input with
+ * damaged input, each in a process of its own, two at a time.
  *
  *   --minutes M  the time for all of them, shared (default 1)
  *   --runs N     each reader gets at least so many inputs; one that needs a socket, a disk or a process, fewer

@@ -1,6 +1,6 @@
 /**
- * Every reader of outside input with a few inputs, the same each time. `npm run fuzz` takes as many as there is time
- * for.
+ * Every reader of outside input with a few inputs, the same each time. `npm run prove -- fuzz` takes as many as there
+ * is time for.
  */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";

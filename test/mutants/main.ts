@@ -1,6 +1,6 @@
 /**
- * `npm run mutants`: plants each bug of the catalogue in a copy of the code and hunts it; prints a line for each, one
- * line of JSON at the end. Ends with 1 when one was not caught.
+ * `npm run prove -- mutants`: plants each bug of the catalogue in a copy of the code and hunts it; prints a line for
+ * each, one line of JSON at the end. Ends with 1 when one was not caught.
  *
  *   --only WORD      a mutant's number, a family's letter, or a word of what it is; several with commas
  *   --arena NAME     with commas: `system` (the simulator), `raft` (Raft alone), `written` (the tests of the core, for

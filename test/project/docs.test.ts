@@ -10,12 +10,14 @@ import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { buildProgram } from "../../src/cli/program.js";
 import { terminal } from "../../src/text/terminal.js";
+import { SCRIPTS } from "../scripts.js";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const NOT_OURS = new Set(["node_modules", "dist", ".git"]);
 
 /** All files of the project, relative to its root. */
 const FILES = walk(ROOT).map((file) => relative(ROOT, file));
+const TEXTS = FILES.filter((file) => !/\.(png|tgz)$/.test(file));
 const DOCUMENTS = FILES.filter((file) => file.endsWith(".md"));
 /** Files that people read and copy commands from. */
 const COMMANDS = FILES.filter(
@@ -64,11 +66,10 @@ test("every relative link of a document leads to a file, and every anchor to a h
 });
 
 test("every page and anchor that a message, a script or an example names exists", () => {
-  const texts = FILES.filter((file) => !/\.(png|tgz)$/.test(file));
   const named = [
-    ...found(texts, /\bdocs\/([\w/-]+\.md(?:#[\w-]+)?)/g),
+    ...found(TEXTS, /\bdocs\/([\w/-]+\.md(?:#[\w-]+)?)/g),
     ...found(
-      texts.filter((file) => file.startsWith("src/")),
+      TEXTS.filter((file) => file.startsWith("src/")),
       /\]\(([\w/-]+\.md(?:#[\w-]+)?)\)/g,
     ),
   ];
@@ -97,14 +98,16 @@ test("the README and the manual stay short enough to read", () => {
   assert.ok(words(manual) <= 35_000, `the manual has ${words(manual)} words`);
 });
 
-test("every npm script that a document names is in package.json", () => {
+test("every npm script that a file names exists, and so does the program named after it", () => {
   const { scripts } = JSON.parse(textOf("package.json")) as { scripts: Record<string, string> };
-  const named = found(COMMANDS, /\bnpm run (?:-s )?([\w:-]+)/g);
-  assert.ok(named.length > 3, `only ${named.length} scripts found`);
-  assert.deepEqual(
-    named.filter(({ what }) => !(what in scripts)),
-    [],
-  );
+  const named = found(TEXTS, /\bnpm run (?:-s )?([a-z][\w:-]*\b(?: -- [a-z][\w:-]*\b)?)/g);
+  assert.ok(named.length > 100, `only ${named.length} scripts found`);
+  const missing = named.filter(({ what }) => {
+    const [script = "", name] = what.split(" -- ");
+    if (!(script in scripts)) return true;
+    return name !== undefined && !SCRIPTS[script]?.some((program) => program.name === name);
+  });
+  assert.deepEqual(missing, []);
 });
 
 test("every verb and flag of pointsman that a document names exists", () => {

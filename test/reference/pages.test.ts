@@ -9,6 +9,6 @@ for (const [path, generate] of Object.entries(PAGES)) {
   test(`${path} is up to date`, async () => {
     const file = new URL(path, ROOT);
     const written = existsSync(file) ? readFileSync(file, "utf8") : null;
-    assert.ok(written === (await generate()), `${path} is stale: run \`npm run docs:reference\``);
+    assert.ok(written === (await generate()), `${path} is stale: run \`npm run docs\``);
   });
 }

@@ -1,5 +1,6 @@
-/** The generated pages of the manual. `npm run docs:reference` writes them. */
+/** The generated pages of the manual. `npm run docs` writes them. */
 
+import { codesPage } from "../../src/cli/codes/page.js";
 import { commandsPage } from "./commands.js";
 import { KEY_PAGES } from "./keys.js";
 import { limitsPage } from "./limits.js";
@@ -10,6 +11,7 @@ import { rpcsPage } from "./rpcs.js";
 export const PAGES: Record<string, () => string | Promise<string>> = {
   ...KEY_PAGES,
   "docs/reference/commands.md": commandsPage,
+  "docs/reference/errors.md": codesPage,
   "docs/reference/limits.md": limitsPage,
   "docs/reference/metrics.md": metricsPage,
   "docs/reference/rpcs.md": rpcsPage,

@@ -1,4 +1,4 @@
-/** `npm run docs:reference`: writes every generated page of the manual. */
+/** `npm run docs`: writes every generated page of the manual. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { ROOT } from "./markdown.js";
 import { PAGES } from "./pages.js";

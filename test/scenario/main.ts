@@ -1,5 +1,5 @@
 /**
- * `npm run scenarios -- DIR|FILE…`: runs scenario files (our own when none are named) and says where the
+ * `npm run prove -- scenarios DIR|FILE…`: runs scenario files (our own when none are named) and says where the
  * core agrees with them.
  *
  * Each file gets one line; each step that differs is shown with both outputs. The last line is `N passed, N

@@ -1,5 +1,5 @@
 /**
- * `npm run upgrade:samples`: makes the latest release's archive in `samples/`, once for each release. Needs root.
+ * `npm run golden -- samples`: makes the latest release's archive in `samples/`, once for each release. Needs root.
  * The release's own witnesses, agents, command and library write the files; samples/README.md lists them.
  */
 import assert from "node:assert/strict";

@@ -28,7 +28,7 @@ function unpack(archive: string, directory: string): void {
 
 for (const release of Object.values(RELEASES)) {
   test(`the files that ${release.version} wrote open whole`, async (t) => {
-    assert.ok(existsSync(samplesOf(release)), "the release has no samples: npm run upgrade:samples");
+    assert.ok(existsSync(samplesOf(release)), "the release has no samples: npm run golden -- samples");
     const directory = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
     t.after(() => rmSync(directory, { recursive: true, force: true }));
     unpack(samplesOf(release), directory);

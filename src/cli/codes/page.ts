@@ -16,7 +16,7 @@ const OPENING = `# Errors, refusals and exit codes
 
 Every refusal and failure has a stable code: programs can rely on it, and you can look it up here or with \`pointsman codes CODE\`.
 Messages may change between releases; codes do not.
-This page is generated from the source by \`npm run docs:errors\`.
+This page is generated from the source by \`npm run docs\`.
 
 **Some requests may take effect even though they return an error.**
 These are requests that end as \`unknown_outcome\`, and steps whose outcome is \`unknown\`: check before you repeat them.

@@ -1,5 +1,5 @@
 /**
- * The document of `npm run bench:scale`: many groups, each with two sites, three targets a site and one name.
+ * The document of `npm run bench -- scale`: many groups, each with two sites, three targets a site and one name.
  * Every group has addresses of its own, so that no two probes ask the same thing.
  */
 import { parse, stringify } from "yaml";

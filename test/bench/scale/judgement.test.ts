@@ -1,4 +1,4 @@
-/** `npm run bench:scale` is a proof, so it must count rightly and be able to fail. */
+/** `npm run bench -- scale` is a proof, so it must count rightly and be able to fail. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Progress } from "./progress.js";

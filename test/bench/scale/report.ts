@@ -1,4 +1,4 @@
-/** The figures of one run of `npm run bench:scale`: what is wrong with them, and their column of a table. */
+/** The figures of one run of `npm run bench -- scale`: what is wrong with them, and their column of a table. */
 import type { Moves, Spread } from "./events.js";
 import type { Answer, Rest, WitnessAtRest } from "./rest.js";
 import type { Loss } from "./services.js";

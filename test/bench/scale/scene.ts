@@ -1,6 +1,6 @@
 /**
- * What `npm run bench:scale` runs on: three witnesses, the services of two sites and perhaps a BIND, all in one network
- * namespace, where a packet filter can silence a site and no port belongs to anybody else.
+ * What `npm run bench -- scale` runs on: three witnesses, the services of two sites and perhaps a BIND, all in one
+ * network namespace, where a packet filter can silence a site and no port belongs to anybody else.
  */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";

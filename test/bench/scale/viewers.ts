@@ -1,4 +1,4 @@
-/** People who watch the leader's dashboard during `npm run bench:scale`, and what they cost it. */
+/** People who watch the leader's dashboard during `npm run bench -- scale`, and what they cost it. */
 import { get } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { WITNESSES } from "../../e2e/harness/document.js";

@@ -1,5 +1,5 @@
 /**
- * `npm run compose:check`: brings docker-compose.yml up for real, stops a service of the primary, and sees
+ * `npm run prove -- compose`: brings docker-compose.yml up for real, stops a service of the primary, and sees
  * the name move.
  *
  * Runs wherever Docker is (Compose v2 or docker-compose 1.29), under a project name and published ports of
@@ -8,7 +8,7 @@
  * Exit code 0 if all held, 1 if not. Without Docker it says why it skips and exits 0, or 1 where CI is
  * "true".
  *
- * Arguments go to `docker build` (`npm run compose:check -- --network host`). POINTSMAN_IMAGE names an image
+ * Arguments go to `docker build` (`npm run prove -- compose --network host`). POINTSMAN_IMAGE names an image
  * to use instead.
  */
 import { type SpawnSyncReturns, spawnSync } from "node:child_process";

@@ -1,7 +1,7 @@
 /**
- * `npm run changes`: random changes by `pointsman config apply` on a real cluster with a real BIND, while one group
- * fails over again and again and leaders are killed in the middle of a change. Ends with 1 if a change is lost or made
- * twice, a group moves without a cause, a name is wrong, or the witnesses differ. The last line is JSON.
+ * `npm run bench -- changes`: random changes by `pointsman config apply` on a real cluster with a real BIND, while one
+ * group fails over again and again and leaders are killed in the middle of a change. Ends with 1 if a change is lost or
+ * made twice, a group moves without a cause, a name is wrong, or the witnesses differ. The last line is JSON.
  *
  *   --changes N   default 100
  *   --seed N      of the choices; default 1

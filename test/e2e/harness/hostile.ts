@@ -1,6 +1,6 @@
 /**
- * `npm run hostile -- --minutes 10`: nothing that comes from outside stops a witness. Needs root, `ip`, `nft`, `ping`,
- * `arping` and faketime.
+ * `npm run bench -- hostile --minutes 10`: nothing that comes from outside stops a witness. Needs root, `ip`, `nft`,
+ * `ping`, `arping` and faketime.
  *
  * Real witnesses check a service that answers with the worst of each kind, ask a name server that answers garbage, and
  * have strangers at every port. A failover is made once a minute.

@@ -1,5 +1,5 @@
 /**
- * `npm run soak -- --rounds N [--seed S]`: kill -9 of all witnesses at random moments, round after round, and
+ * `npm run prove -- soak --rounds N [--seed S]`: kill -9 of all witnesses at random moments, round after round, and
  * what was acknowledged must be there. Progress on standard error, one line of JSON at the end, exit code 0
  * or 1.
  */

@@ -1,6 +1,6 @@
 /**
  * kill -9 at random instants during load with snapshots, compactions and installs: everything acknowledged is
- * there, in order, and the state is the replayed one. More rounds: `npm run storage:crash -- --rounds 200`.
+ * there, in order, and the state is the replayed one. More rounds: `npm run prove -- storage:crash --rounds 200`.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 /**
- * `npm run storage:crash [-- --rounds 200]`: the rounds of crash-rounds.ts on a real disk. Prints one line of
+ * `npm run prove -- storage:crash [--rounds 200]`: the rounds of crash-rounds.ts on a real disk. Prints one line of
  * JSON.
  */
 import { mkdtempSync, rmSync } from "node:fs";

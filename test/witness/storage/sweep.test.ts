@@ -1,7 +1,7 @@
 /**
  * Flipped bits and cuts all over each file of a data directory that was compacted or got its log by an
- * install: found, or harmless, never silent. See sweep.ts; every bit and every length: `npm run
- * storage:exhaustive`.
+ * install: found, or harmless, never silent. See sweep.ts; every bit and every length:
+ * `npm run prove -- storage:exhaustive`.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";

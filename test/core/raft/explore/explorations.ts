@@ -1,5 +1,5 @@
 /**
- * The explorations that `npm run explore` goes through.
+ * The explorations that `npm run prove -- explore` goes through.
  *
  * Wide bounds for every kind of step would never be finished, so each exploration has wide bounds for a few kinds and
  * narrow ones for the others. Known bugs of Raft need little: 23 that SandTable found in 8 systems took 8 to 41 steps,

@@ -1,5 +1,5 @@
 /**
- * `npm run explore -- [options]`: every history of a small cluster, within bounds, checked at each step.
+ * `npm run prove -- explore [options]`: every history of a small cluster, within bounds, checked at each step.
  *
  * Without bounds on the command line it goes through a list of explorations (explorations.ts), each with its share of
  * `--seconds`. With any bound it runs that one. Progress goes to stderr if that is a terminal; stdout gets one line
@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { EXPLORATIONS } from "./explorations.js";
 import { DEFAULTS, type Finding, PLANTS, replay, run, type Settings } from "./run.js";
 
-const HELP = `npm run explore -- [options]
+const HELP = `npm run prove -- explore [options]
   --seconds N       how long (60); each exploration of the list gets its share
   --members N  --timeouts N  --heartbeats N  --proposals N  --crashes N  --lags N  --drops N
   --spares N  --changes N  --snapshots N
@@ -185,7 +185,7 @@ async function main(): Promise<number> {
   for (const finding of findings) {
     writeFileSync(values.out, `${JSON.stringify(finding, null, 2)}\n`);
     await replay(finding, (line) => console.error(line));
-    console.error(`kept in ${values.out}; again with: npm run explore -- --replay ${values.out}`);
+    console.error(`kept in ${values.out}; again with: npm run prove -- explore --replay ${values.out}`);
   }
   const sum = (of: (report: Report) => number) => reports.reduce((total, report) => total + of(report), 0);
   console.log(

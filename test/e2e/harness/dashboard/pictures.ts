@@ -1,5 +1,5 @@
 /**
- * `npm run docs:pictures`: takes the screenshots in docs/images with Chromium: real witnesses, and a rehearsal.
+ * `npm run docs -- pictures`: takes the screenshots in docs/images with Chromium: real witnesses, and a rehearsal.
  *
  *   --all DIR  takes every view instead, at 1400 and 400 pixels, light and dark, and puts the pictures there
  */

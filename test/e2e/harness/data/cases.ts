@@ -1,4 +1,4 @@
-/** The cases of `npm run bench:data`, by name. Neighbours with the same `setup` share a deployment. */
+/** The cases of `npm run bench -- data`, by name. Neighbours with the same `setup` share a deployment. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { nextBelow, type RandomState } from "../../../../src/core/base/random.js";

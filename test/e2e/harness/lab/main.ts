@@ -1,4 +1,4 @@
-/** `npm run lab [-- --address]`: starts the lab for trying things by hand, until standard input ends. */
+/** `npm run prove -- lab [--address]`: starts the lab for trying things by hand, until standard input ends. */
 import { createInterface } from "node:readline";
 import { MACHINES, MAIL_SERVER, NAME, VIP } from "./addresses.js";
 import { KEY_FILE, Lab } from "./lab.js";

@@ -1,6 +1,6 @@
 /**
- * `npm run tickets -- --rounds 10`: the acts of the agents' tests, again and again, and what they cost the client.
- * Needs root, `ip`, `nft`, `ping`, `arping` and faketime.
+ * `npm run bench -- tickets --rounds 10`: the acts of the agents' tests, again and again, and what they cost the
+ * client. Needs root, `ip`, `nft`, `ping`, `arping` and faketime.
  *
  * The last line is one JSON object: for each act how often it was played, the client's median and longest time without
  * an answer, and for how long two hosts served at once, which must be never. Exit code 1 when it was not so, or when
