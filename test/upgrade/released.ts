@@ -1,7 +1,7 @@
 /**
  * The releases that users have, as packages built from the git history.
  *
- * The next release needs an entry in `RELEASES`, a new `LATEST`, and its samples (make-samples.ts).
+ * The next release needs an entry in `RELEASES`, a new `LATEST`, a test file, and its samples (make-samples.ts).
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";

@@ -17,7 +17,7 @@ import { until } from "../support/until.js";
 import { directoryContents } from "./contents.js";
 import { commandIn, installThis } from "./packages.js";
 import { everyVerb, expectAll } from "./programs.js";
-import { installReleased, RELEASES, skipWithoutHistory } from "./released.js";
+import { installReleased, RELEASES, type Released, skipWithoutHistory } from "./released.js";
 import {
   expectNoErrors,
   expectNothingLost,
@@ -48,7 +48,9 @@ const ORDERS: readonly (readonly Turn[])[] = [
   ["follower", "leader", "follower"],
   ["follower", "follower", "leader"],
 ];
-for (const release of Object.values(RELEASES)) {
+
+/** Declares the tests of one release. Each release has its own file, to stay within the runner's time limit. */
+export function upgradeTests(release: Released): void {
   for (const order of ORDERS) {
     test(`a cluster of ${release.version} is upgraded witness by witness under load: ${order.join(", ")}`, {
       skip: skipWithoutHistory(release),
