@@ -23,7 +23,8 @@ import { type Cluster, type ClusterOptions, withCluster } from "../e2e/harness/c
 import { WITNESSES } from "../e2e/harness/document.js";
 import { builtIn, LOOPBACK } from "../e2e/harness/machine.js";
 import { UNIT_ENVIRONMENT } from "../e2e/harness/unit-environment.js";
-import { cpuSeconds, median, memoryMb } from "./load.js";
+import { median } from "../support/median.js";
+import { cpuSeconds, memoryMb } from "./load.js";
 import { connectTo, exerciseSend, type Send, write } from "./send.js";
 
 /** A witness settles for so long before it is watched: until V8 has compiled what runs at rest. Unit: s. */

@@ -26,6 +26,7 @@ import { Deployment, type DeploymentOptions } from "../e2e/harness/tickets/deplo
 import { HOSTS } from "../e2e/harness/tickets/network.js";
 import { clockMs } from "../e2e/harness/tickets/watched.js";
 import { mountFrozenDisk } from "../support/frozen-disk.js";
+import { upperMedian } from "../support/median.js";
 import { netnsAvailable } from "../support/netns.js";
 import { commandIn, THIS } from "../upgrade/packages.js";
 import { installReleased, RELEASES } from "../upgrade/released.js";
@@ -85,9 +86,6 @@ function say(line: string): void {
 }
 
 /** Of an even number, the higher of the two. */
-function median(numbers: readonly number[]): number {
-  return numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? Number.NaN;
-}
 
 function sum(numbers: readonly number[]): number {
   return numbers.reduce((a, b) => a + b, 0);
@@ -167,7 +165,7 @@ async function measureHarm(profile: Profile, events: [string, HarmEvent][], prop
       const costsMs = all.map(({ costMs }) => costMs);
       const isLimited = !event.hasNoLimit && (profile === "wan" || event.isFreeWhenFast === true);
       const summary = {
-        medianMs: median(costsMs),
+        medianMs: upperMedian(costsMs),
         limitMs: isLimited ? LIMIT_MS : null,
         costsMs,
         failovers: sum(all.map((one) => one.failovers)),
@@ -209,7 +207,7 @@ async function measureFailovers(profile: Profile, name: string, fault: Fault): P
   }
   const summaryOf = (all: readonly Failover[]) => {
     const tookMs = all.map((one) => one.tookMs);
-    return { medianMs: median(tookMs), tookMs, overlapMs: sum(all.map((one) => one.overlapMs)) };
+    return { medianMs: upperMedian(tookMs), tookMs, overlapMs: sum(all.map((one) => one.overlapMs)) };
   };
   const [summary, other] = [summaryOf(ours), summaryOf(theirs)];
   const limitMs = fault.limitMs(other.medianMs, LEASE_MS[profile]);

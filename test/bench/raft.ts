@@ -25,8 +25,9 @@ import { Cluster } from "../e2e/harness/cluster.js";
 import { WITNESSES } from "../e2e/harness/document.js";
 import { LOOPBACK, type Machine } from "../e2e/harness/machine.js";
 import { UNIT_ENVIRONMENT } from "../e2e/harness/unit-environment.js";
+import { median } from "../support/median.js";
 import { Etcd, etcdVersion, missingEtcd } from "./etcd.js";
-import { Clients, cpuSeconds, median, memoryMb, percentile } from "./load.js";
+import { Clients, cpuSeconds, memoryMb, percentile } from "./load.js";
 
 const values = readOptions(import.meta.url, {
   rounds: { type: "string", default: "5" },

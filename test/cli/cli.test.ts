@@ -10,6 +10,7 @@ import type { RefusalCode } from "../../src/core/model/code.js";
 import type { Plan } from "../../src/core/model/state.js";
 import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
 import { freePort } from "../support/ports.js";
+import { SILENT_LOG } from "../support/silent-log.js";
 import { until } from "../support/until.js";
 import {
   EXPLANATION,
@@ -21,7 +22,6 @@ import {
   PROGRESS,
   record,
   SampleBackend,
-  SILENT_LOG,
   STATUS,
 } from "../witness/admin/samples.js";
 import { call, type Ended, killStarted, MAIN, run, start } from "./command.js";

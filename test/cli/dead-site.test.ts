@@ -5,9 +5,10 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
+import { SILENT_LOG } from "../support/silent-log.js";
 import { type SilentPort, silentPort } from "../support/silent-port.js";
 import { until } from "../support/until.js";
-import { SampleBackend, SILENT_LOG } from "../witness/admin/samples.js";
+import { SampleBackend } from "../witness/admin/samples.js";
 import { call, killStarted, run, start } from "./command.js";
 
 describe("a dead site", () => {

@@ -16,13 +16,13 @@ import { renderOverview } from "../../src/text/status.js";
 import { checkStatus } from "../../src/text/summary.js";
 import { PLAIN } from "../../src/text/terminal.js";
 import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
+import { SILENT_LOG } from "../support/silent-log.js";
 import {
   GROUP,
   LYON,
   PARIS,
   PLAN,
   SampleBackend,
-  SILENT_LOG,
   STATUS,
   WALL_MS,
   WITNESSES,

@@ -11,7 +11,8 @@ import { NO_GROUPS } from "../../src/core/model/status-filter.js";
 import { Renderer } from "../../src/dashboard/server/renderer.js";
 import type { Frame, GroupView } from "../../src/dashboard/server/view.js";
 import { startAdminServer } from "../../src/witness/admin/server.js";
-import { SampleBackend, SILENT_LOG } from "../witness/admin/samples.js";
+import { SILENT_LOG } from "../support/silent-log.js";
+import { SampleBackend } from "../witness/admin/samples.js";
 import { run } from "./command.js";
 
 /** A cluster in which site a serves. Commands go to w-b, and virtual time passes with each request. */

@@ -6,7 +6,8 @@ import type { TestContext } from "node:test";
 import { refuse } from "../../src/core/model/admin.js";
 import type { ConfigBackend } from "../../src/protocol/admin/wire-config.js";
 import { startAdminServer } from "../../src/witness/admin/server.js";
-import { EXPLANATION, record, SampleBackend, SILENT_LOG, STATUS, WALL_MS } from "../witness/admin/samples.js";
+import { SILENT_LOG } from "../support/silent-log.js";
+import { EXPLANATION, record, SampleBackend, STATUS, WALL_MS } from "../witness/admin/samples.js";
 
 export const NEW_RECORD = {
   ...record(5, 0),

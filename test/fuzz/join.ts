@@ -13,6 +13,7 @@ import { isRefusal } from "../../src/protocol/admin/requests.js";
 import { invitationId, joinDelivery } from "../../src/protocol/admin/wire-join.js";
 import { FieldError, type WireObject } from "../../src/protocol/protobuf/codec.js";
 import { JoinRelay } from "../../src/witness/admin/join-relay.js";
+import { SILENT_LOG } from "../support/silent-log.js";
 import { anyBytes, anyText, damage, run, someChanges } from "./damage.js";
 import { type Reader, reader, thrown } from "./reader.js";
 
@@ -23,7 +24,7 @@ const request = sealRequest(secret, key, { step: "certify", host: "10.2.0.5", di
 const answer = sealAnswer(secret, request, { certificate: "honest" });
 const invitation = { id: invitationId(pass), name: "witness/w-b", stage: "joined", key: null } as const;
 const state = { ...EMPTY_STATE, access: { tokens: [], revocations: [], invitations: [invitation] } };
-const relay = new JoinRelay({ state: () => state }, new Logins(null, { info() {}, warn() {} }), () => ({
+const relay = new JoinRelay({ state: () => state }, new Logins(null, SILENT_LOG), () => ({
   kind: "anonymous",
 }));
 const [join, relayJoin] = [adminMethod("Join"), adminMethod("RelayJoin")];

@@ -27,6 +27,7 @@ import {
 import { offerMessage } from "../../src/protocol/transport/wire/snapshot.js";
 import { agentReply, agentReport, panelMessage } from "../protocol/transport/agent-words.js";
 import { fingerprint, snapMessage, stateOf } from "../protocol/transport/snapshots.js";
+import { SILENT_LOG } from "../support/silent-log.js";
 import { anyBytes, damagedBytes, run } from "./damage.js";
 import { reader } from "./reader.js";
 import { oneRecorded } from "./recorded.js";
@@ -209,7 +210,7 @@ function receive({ chunkBytes, order, damage, isSorted }: Transfer): readonly St
     limitBytes: 1_000_000,
     ageMs: 1000,
     nowMs: () => 0,
-    log: { debug() {}, info() {}, warn() {}, error() {} },
+    log: SILENT_LOG,
     answer: () => {},
     onSnapshot: ({ snapshot }) => got.push(snapshot?.data as State),
   });

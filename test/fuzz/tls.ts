@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { hashToken, Logins } from "../../src/io/tls/logins.js";
 import { readIdentity, verifyCertificate } from "../../src/io/tls/verify.js";
 import { TestAuthority } from "../support/certificates.js";
+import { SILENT_LOG } from "../support/silent-log.js";
 import { anyText, damage, run, someChanges } from "./damage.js";
 import { type Reader, reader } from "./reader.js";
 
@@ -16,7 +17,7 @@ ca.access = {
 };
 const trust = ca.client();
 const honest = new X509Certificate((await ca.issue("viewer/anna")).cert);
-const logins = new Logins(await ca.endpoint("witness/w1"), { info() {}, warn() {} });
+const logins = new Logins(await ca.endpoint("witness/w1"), SILENT_LOG);
 
 /** Null: OpenSSL would have ended the handshake. */
 function parsed(bytes: Buffer): X509Certificate | null {

@@ -7,6 +7,7 @@ import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document
 import { leads, World } from "../../sim/world.js";
 import { allTargets, type GroupConfig } from "../../src/core/model/config.js";
 import type { GroupState } from "../../src/core/model/state.js";
+import { upperMedian } from "../support/median.js";
 
 /** A cluster whose groups are all settled at site a, with the cost checkers attached. */
 function settled(shape: Partial<ClusterShape>) {
@@ -44,7 +45,7 @@ test("forty groups wait for a name server that takes two: the important ones fir
     const times = routes.flatMap((step, at) =>
       config.groups[at]?.priority === priority ? [step?.begunAtMs ?? 0] : [],
     );
-    return times.sort((a, b) => a - b)[times.length >> 1] ?? 0;
+    return upperMedian(times);
   };
   assert.ok(medianOf(2) < medianOf(1) && medianOf(1) < medianOf(0), `${[2, 1, 0].map(medianOf)}`);
 });

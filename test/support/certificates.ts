@@ -17,10 +17,10 @@ import {
   type Validity,
 } from "../../src/io/tls/issue.js";
 import { DAY_MS, USAGE, type Usage } from "../../src/io/tls/verify.js";
+import { SILENT_LOG } from "./silent-log.js";
 
 export const EXPIRED: Validity = { fromWallMs: Date.now() - 30 * DAY_MS, days: 10 };
 const VALID: Validity = { fromWallMs: Date.now() - DAY_MS, days: 100 };
-const SILENT = { info() {}, error() {} };
 
 export interface TestEndpoint extends TlsEndpoint {
   readonly directory: string;
@@ -132,5 +132,5 @@ function machineOf(name: string): { readonly kind: "witness" | "agent"; readonly
 }
 
 export function filesOf(directory: string, name: string): TlsFiles {
-  return new TlsFiles({ directory, ...machineOf(name), isOptional: false, log: SILENT });
+  return new TlsFiles({ directory, ...machineOf(name), isOptional: false, log: SILENT_LOG });
 }

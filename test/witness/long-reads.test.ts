@@ -12,7 +12,8 @@ import { statusReport } from "../../src/protocol/admin/wire.js";
 import { startAdminServer } from "../../src/witness/admin/server.js";
 import { startMetricsServer, Tallies } from "../../src/witness/metrics/server.js";
 import { Runtime } from "../../src/witness/runtime.js";
-import { GROUP, SampleBackend, SILENT_LOG, STATUS } from "./admin/samples.js";
+import { SILENT_LOG } from "../support/silent-log.js";
+import { GROUP, SampleBackend, STATUS } from "./admin/samples.js";
 
 const GROUPS = 30;
 

@@ -21,7 +21,8 @@ import { SKIPPED_INDICES } from "../../../src/core/state-machine/restore.js";
 import { type AdminServer, startAdminServer } from "../../../src/witness/admin/server.js";
 import { openStorage } from "../../../src/witness/storage/storage.js";
 import { withPrimary } from "../../core/model/fixture.js";
-import { record, SampleBackend, SILENT_LOG } from "../../witness/admin/samples.js";
+import { SILENT_LOG } from "../../support/silent-log.js";
+import { record, SampleBackend } from "../../witness/admin/samples.js";
 import { MAIN, run } from "../command.js";
 
 const EXAMPLE = fileURLToPath(

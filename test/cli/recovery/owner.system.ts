@@ -17,7 +17,8 @@ import { after, before, describe, it } from "node:test";
 import { stringify } from "yaml";
 import { startAdminServer } from "../../../src/witness/admin/server.js";
 import { withPrimary } from "../../core/model/fixture.js";
-import { SampleBackend, SILENT_LOG } from "../../witness/admin/samples.js";
+import { SILENT_LOG } from "../../support/silent-log.js";
+import { SampleBackend } from "../../witness/admin/samples.js";
 import { type Ended, run } from "../command.js";
 
 const NOBODY = 65534;

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { randomState } from "../../../src/core/base/random.js";
 import { PathLoss, RUN_MAX } from "../../../src/core/health/silence.js";
+import { upperMedian } from "../../support/median.js";
 import { scaled } from "../../support/scale.js";
 import { bernoulli, gilbertElliott, Host, type Line } from "./lossy-path.js";
 
@@ -192,7 +193,7 @@ function delaysOf(targets: number, silent: number): { median: number; worst: num
     delays.push(delay);
   }
   delays.sort((a, b) => a - b);
-  return { median: delays[Math.floor(delays.length / 2)] ?? 0, worst: delays.at(-1) ?? 0 };
+  return { median: upperMedian(delays), worst: delays.at(-1) ?? 0 };
 }
 
 test("a dead host is noticed fast on a clean line, and in bounded time on a bad one", (t) => {

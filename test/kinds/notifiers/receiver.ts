@@ -15,6 +15,7 @@ import { claimableAtMs, type ReceiverConfig } from "../../../src/core/model/noti
 import type { Finding } from "../../../src/schema/problem.js";
 import { Notifications } from "../../../src/witness/notifications.js";
 import { config, type Log, W, withPrimary } from "../../core/model/fixture.js";
+import { SILENT_LOG } from "../../support/silent-log.js";
 
 export interface Request<Body> {
   readonly url: URL;
@@ -44,8 +45,7 @@ export function secretFileOf(t: TestContext, content: string): string {
 }
 
 export function senderAt(witness: string): Notifications {
-  const quiet = { info: () => undefined, warn: () => undefined };
-  return new Notifications(witness, quiet as unknown as ConstructorParameters<typeof Notifications>[1]);
+  return new Notifications(witness, SILENT_LOG as unknown as ConstructorParameters<typeof Notifications>[1]);
 }
 
 /** `sectionOf`: the receiver as it is written in a file, given the server's URL. */

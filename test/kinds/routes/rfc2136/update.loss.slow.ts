@@ -7,6 +7,7 @@ import { execFile } from "node:child_process";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { median } from "../../../support/median.js";
 import { type NameServer, skipNameServer, startNameServer } from "../../../support/name-servers.js";
 import { NetLab, skipWithoutNetns } from "../../../support/netns.js";
 import type { RouteWork, RouteWorkReport } from "./route-worker.js";
@@ -48,9 +49,8 @@ describe("route step on a line that loses 30 % each way", {
     for (const step of report.steps) assert.equal(step.kind, "done", step.message);
     assert.deepEqual(report.left, [], "a socket or a timer outlived its step");
     const sorted = report.steps.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
-    const median = ((sorted[STEPS / 2 - 1] ?? 0) + (sorted[STEPS / 2] ?? 0)) / 2;
     const max = sorted.at(-1) ?? 0;
-    t.diagnostic(`median ${median} ms, max ${max} ms of ${sorted.join(" ")}`);
+    t.diagnostic(`median ${median(sorted)} ms, max ${max} ms of ${sorted.join(" ")}`);
   };
 
   test("without loss each step is done", async (t) => {

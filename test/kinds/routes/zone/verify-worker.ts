@@ -4,6 +4,7 @@
  */
 import type { PlanKind } from "../../../../src/core/model/state.js";
 import { createActuator } from "../../../../src/witness/steps/actuator.js";
+import { SILENT_LOG } from "../../../support/silent-log.js";
 import { configure, order } from "../../../witness/steps/fixture.js";
 
 /** What to do. */
@@ -20,7 +21,7 @@ const config = configure(lines);
 const actuator = createActuator({
   witness: "w-a",
   config: () => config,
-  log: { info: () => {}, warn: () => {} },
+  log: SILENT_LOG,
   secrets: () => Promise.resolve(Buffer.from(secret, "base64")),
 });
 const outcome = await actuator.run(order(config, "verify", { kind }));
