@@ -1,14 +1,13 @@
 /** The kept result of checking an agent's file is used again, but never in place of what the file says now. */
 import assert from "node:assert/strict";
-import { appendFileSync, chmodSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, chmodSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { loadAgentFile } from "../../src/agent/checked-file.js";
+import { scratchDirectory } from "../support/directories.js";
 
 test("a file is checked again only if it has changed, or the kept result cannot be trusted", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-checked-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = scratchDirectory(t, "checked");
   const [file, pidFile] = [join(folder, "agent.yaml"), join(folder, "pid")];
   const kept = `${pidFile}.checked`;
   const write = (site: string): void =>

@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,6 +17,7 @@ import type { DataFacts } from "../../src/core/model/data.js";
 import { LEASE_DEFAULTS } from "../../src/core/model/lease.js";
 import { done, failed } from "../../src/io/outcome.js";
 import type { Database } from "../../src/kinds/databases/contract.js";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { skipWithoutNetns } from "../support/netns.js";
 import { until } from "../support/until.js";
 
@@ -29,7 +29,7 @@ const FACTS: DataFacts = { role: "stopped", timeline: "", position: 0 };
 const LONG_MS = 600_000;
 
 function stage(t: TestContext, overrides: Partial<Database> = {}) {
-  const dataDir = mkdtempSync(join(tmpdir(), "pointsman-database-"));
+  const dataDir = temporaryDirectory("database");
   const config: AgentConfig = {
     cluster: randomUUID(),
     agent: "a",
@@ -54,7 +54,7 @@ function stage(t: TestContext, overrides: Partial<Database> = {}) {
   const guard = new DatabaseGuard(config, "shop");
   t.after(() => {
     guard.dismiss();
-    rmSync(dataDir, { recursive: true });
+    removeDirectory(dataDir);
   });
   const lines: string[] = [];
   const log = (_: unknown, line?: string): void => void lines.push(line ?? "");

@@ -1,22 +1,22 @@
 /** The highest epochs of an agent: kept over restarts, and a directory that is not its own is refused. */
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { EpochFile } from "../../src/agent/epoch-file.js";
 import { epoch } from "../../src/core/base/ids.js";
 import { StorageError } from "../../src/format/storage-error.js";
 import { EPOCHS_BYTES_MAX } from "../../src/io/limits/host.js";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 
 const OWNER = { cluster: "acme", agent: "a-1" };
 
 async function inDirectory(body: (directory: string) => Promise<void>): Promise<void> {
-  const directory = await mkdtemp(join(tmpdir(), "pointsman-epochs-"));
+  const directory = temporaryDirectory("epochs");
   try {
     await body(join(directory, "agent"));
   } finally {
-    await rm(directory, { recursive: true });
+    removeDirectory(directory);
   }
 }
 

@@ -1,10 +1,9 @@
 /** Which groups an agent's disk lets it start without a gate. */
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { epochPath, newGroups } from "../../src/agent/epoch-file.js";
+import { scratchDirectory } from "../support/directories.js";
 
 const OWNER = { cluster: "acme", agent: "b" };
 const CASES = [
@@ -18,8 +17,7 @@ const CASES = [
 
 for (const [name, content, expected] of CASES)
   test(`new groups with ${name}: ${expected.join(", ") || "none"}`, async (t) => {
-    const directory = await mkdtemp(join(tmpdir(), "pointsman-new-"));
-    t.after(() => rm(directory, { recursive: true }));
+    const directory = scratchDirectory(t, "new");
     if (content !== null) await writeFile(epochPath(directory), JSON.stringify({ ...OWNER, ...content }));
     assert.deepEqual(await newGroups(directory, OWNER, ["shop", "wiki"]), expected);
   });

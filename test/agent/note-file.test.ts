@@ -1,12 +1,12 @@
 /** Which saved notes count for a new process. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { loadNote, type SavedNote, saveNote } from "../../src/agent/note-file.js";
 import { logIndex } from "../../src/core/base/ids.js";
 import { LEASE_DEFAULTS } from "../../src/core/model/lease.js";
+import { scratchDirectory } from "../support/directories.js";
 
 const SAVED: SavedNote = {
   host: { turn: 77, watchdog: null, bird: [{ socket: "/run/bird.ctl", protocol: "vip" }] },
@@ -14,8 +14,7 @@ const SAVED: SavedNote = {
 };
 
 function saved(t: TestContext) {
-  const dataDir = mkdtempSync(join(tmpdir(), "pointsman-note-"));
-  t.after(() => rmSync(dataDir, { recursive: true }));
+  const dataDir = scratchDirectory(t, "note");
   const owner = { cluster: "acme", agent: "a-1", site: "a", dataDir };
   saveNote(owner, SAVED);
   return { owner, path: join(dataDir, "handover.json") };

@@ -6,9 +6,9 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { temporaryDirectory } from "../support/directories.js";
 import { freePort } from "../support/ports.js";
 import { until } from "../support/until.js";
 
@@ -40,7 +40,7 @@ export class Etcd {
 
   /** Starts three members with etcd's own default timings and durability, data below the temporary directory. */
   static async start(): Promise<Etcd> {
-    const directory = await mkdtemp(join(tmpdir(), "pointsman-etcd-"));
+    const directory = temporaryDirectory("etcd");
     const places: { name: string; client: string; peer: string }[] = [];
     for (const name of ["e1", "e2", "e3"]) {
       const [client, peer] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];

@@ -17,14 +17,14 @@
  * if the site still reaches the standby's agent. Two hosts may never serve at once.
  * The last line is one JSON object. Exit code 1: a limit was broken. POINTSMAN_E2E_KEEP names a folder for the logs.
  */
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readFileSync, symlinkSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
 import { Deployment, type DeploymentOptions } from "../e2e/harness/tickets/deployment.js";
 import { HOSTS } from "../e2e/harness/tickets/network.js";
 import { clockMs } from "../e2e/harness/tickets/watched.js";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { mountFrozenDisk } from "../support/frozen-disk.js";
 import { upperMedian } from "../support/median.js";
 import { netnsAvailable } from "../support/netns.js";
@@ -105,8 +105,8 @@ function optionsOf(from: string, profile: Profile): DeploymentOptions {
 
 /** Copies the files that the package has; the dependencies stay shared. */
 function copyOfBuild(): string {
-  const copy = mkdtempSync(join(tmpdir(), "pointsman-copy-"));
-  process.once("exit", () => rmSync(copy, { recursive: true, force: true }));
+  const copy = temporaryDirectory("copy");
+  process.once("exit", () => removeDirectory(copy));
   const { files } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
   for (const file of ["package.json", ...files.filter((one) => !one.startsWith("!"))])
     cpSync(join(root, file), join(copy, file), { recursive: true });

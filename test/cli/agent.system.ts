@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { skipWithoutNetns } from "../support/netns.js";
 import { Segment } from "../support/segment.js";
 import { until } from "../support/until.js";
@@ -23,10 +23,10 @@ function stage(
   group = "{ addresses: { address: 10.77.0.50/24, interface: eth0 } }",
 ): { segment: Segment; start: (...words: string[]) => Started } {
   const segment = Segment.create(1);
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-agent-"));
+  const directory = temporaryDirectory("agent");
   t.after(() => {
     segment.destroy();
-    rmSync(directory, { recursive: true, force: true });
+    removeDirectory(directory);
   });
   const file = join(directory, "agent.yaml");
   const identity = `cluster: acme\nsite: a\ndata: ${join(directory, "data")}\n`;

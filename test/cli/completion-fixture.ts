@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { temporaryDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { MAIN } from "./command.js";
 
@@ -22,7 +22,7 @@ const CASES = [
 
 /** `setup`: the line that loads the completion. */
 export async function completesIn(context: TestContext, shell: string, setup: string): Promise<void> {
-  const home = mkdtempSync(join(tmpdir(), "pointsman-completion-"));
+  const home = temporaryDirectory("completion");
   // Without the last folder, fish leaves a process behind that reads all manual pages.
   for (const name of ["bin", "state", ".local/share/fish/generated_completions"])
     mkdirSync(join(home, name), { recursive: true });

@@ -1,12 +1,12 @@
 /** `pointsman import`: what becomes of a keepalived.conf as people have them, and of one that is damaged. */
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import fc from "fast-check";
 import { parse } from "yaml";
 import { writeImported } from "../../src/cli/import/write.js";
+import { scratchDirectory } from "../support/directories.js";
 import { scaled } from "../support/scale.js";
 
 const CONF = `! Configuration File for keepalived
@@ -46,8 +46,7 @@ virtual_server 10.50.0.10 80 {
 `;
 
 function importText(t: TestContext, text: string | Buffer) {
-  const out = mkdtempSync(join(tmpdir(), "pointsman-import-"));
-  t.after(() => rmSync(out, { recursive: true, force: true }));
+  const out = scratchDirectory(t, "import");
   writeFileSync(join(out, "keepalived.conf"), text);
   const run = () => writeImported(join(out, "keepalived.conf"), { cluster: "main", sites: ["a", "b"] }, out);
   return { out, run, read: (name: string): string => readFileSync(join(out, name), "utf8") };

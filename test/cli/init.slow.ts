@@ -1,23 +1,14 @@
 /** The guided `init` on a host of its own, with a real BIND and real web servers. */
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { parse } from "yaml";
 import { ADVICE_CODES } from "../../src/schema/advice-codes.js";
 import { accept } from "../config/fixture.js";
 import { Host } from "../e2e/harness/tickets/host.js";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { selfSigned } from "../support/https-server.js";
 import {
   digShort,
@@ -97,7 +88,7 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
   }
 
   before(async () => {
-    directory = mkdtempSync(join(tmpdir(), "pointsman-init-"));
+    directory = temporaryDirectory("init");
     chmodSync(directory, 0o755);
     const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
     lab = NetLab.create({ sites: 1 });
@@ -130,7 +121,7 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     host.kill();
     await bind.close();
     lab.destroy();
-    rmSync(directory, { recursive: true, force: true });
+    removeDirectory(directory);
   });
 
   test("keeps all records of a name, and finds the algorithm of a bare secret", async () => {

@@ -1,12 +1,12 @@
 /** One witness as a real process, for the tests of `pointsman run`. */
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, afterEach } from "node:test";
+import { temporaryDirectory } from "../support/directories.js";
 import { freePort } from "../support/ports.js";
 import { killStarted, run, start } from "./command.js";
 
-const directory = await mkdtemp(join(tmpdir(), "pointsman-run-test-"));
+const directory = temporaryDirectory("run-test");
 afterEach(killStarted);
 after(() => rm(directory, { recursive: true, force: true }));
 

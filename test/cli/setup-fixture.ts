@@ -1,9 +1,9 @@
 /** An empty working directory for the tests of `pointsman init` and `pointsman tls`. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { run as runCommand, start } from "./command.js";
 
 export const INIT =
@@ -12,11 +12,11 @@ export const INIT =
 /** Moves this process into an empty folder until the test ends. */
 export function folder(t: TestContext) {
   const previous = process.cwd();
-  const cwd = mkdtempSync(join(tmpdir(), "pointsman-setup-"));
+  const cwd = temporaryDirectory("setup");
   process.chdir(cwd);
   t.after(() => {
     process.chdir(previous);
-    rmSync(cwd, { recursive: true });
+    removeDirectory(cwd);
   });
   const at = (path: string): string => join(cwd, path);
   /** A command that reads its standard input needs `input`, and is spawned. */

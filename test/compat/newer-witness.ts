@@ -1,11 +1,10 @@
 /** The real admin server over a backend that has a record kind, a role and a refusal code that no release knows. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { refuse } from "../../src/core/model/admin.js";
 import type { ConfigBackend } from "../../src/protocol/admin/wire-config.js";
 import { startAdminServer } from "../../src/witness/admin/server.js";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { SILENT_LOG } from "../support/silent-log.js";
 import { EXPLANATION, record, SampleBackend, STATUS, WALL_MS } from "../witness/admin/samples.js";
 
@@ -26,7 +25,7 @@ export async function startNewerWitness(t: TestContext, config?: ConfigBackend) 
     if (kind === "access") return { kind, report: { tokens, revocations: [] } };
     return refuse("future_code" as never, "refused for a new reason");
   };
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-newer-"));
+  const folder = temporaryDirectory("newer");
   const socket = join(folder, "admin.sock");
   const server = await startAdminServer({
     address: "127.0.0.1:0",
@@ -37,7 +36,7 @@ export async function startNewerWitness(t: TestContext, config?: ConfigBackend) 
   });
   t.after(async () => {
     await server.close(0);
-    rmSync(folder, { recursive: true, force: true });
+    removeDirectory(folder);
   });
   return { backend, port: `127.0.0.1:${server.port}`, socket };
 }

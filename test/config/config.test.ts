@@ -2,13 +2,13 @@
  * A sound document: what it becomes, with defaults, short forms and a hash that follows the meaning.
  */
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { hashConfig, loadConfig, parseConfig } from "../../src/config/config.js";
 import { formatProblem } from "../../src/schema/problem.js";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { accept, changed, GOOD, refuse } from "./fixture.js";
 
 const examples = fileURLToPath(new URL("../../../examples/", import.meta.url));
@@ -158,7 +158,7 @@ describe("a right document", () => {
 
 describe("a file that cannot be read", () => {
   test("is an error like any other: absent, a directory, a device, too long, not UTF-8", async () => {
-    const directory = await mkdtemp(join(tmpdir(), "pointsman-config-"));
+    const directory = temporaryDirectory("config");
     try {
       const at = (name: string): string => join(directory, name);
       await writeFile(at("long"), "#".repeat(1024 * 1024 + 1));
@@ -172,7 +172,7 @@ describe("a file that cannot be read", () => {
         assert.ok(formatProblem(error).startsWith(`${path}: `));
       }
     } finally {
-      await rm(directory, { recursive: true });
+      removeDirectory(directory);
     }
   });
 

@@ -1,23 +1,23 @@
 /** A file means the same when it is checked in a child process, whatever becomes of that process. */
 import assert from "node:assert/strict";
-import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { loadAgentConfig } from "../../src/config/agent-file.js";
 import { loadConfig } from "../../src/config/config.js";
 import { type ConfigFiles, loadInChild } from "../../src/config/load-in-child.js";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 
 const EXAMPLES = fileURLToPath(new URL("../../../examples/", import.meta.url));
 let directory = "";
 
 before(async () => {
-  directory = await mkdtemp(join(tmpdir(), "pointsman-child-"));
+  directory = temporaryDirectory("child");
   // Neither is a value of JSON, and what is refused is told with its value.
   await writeFile(join(directory, "odd.yaml"), "cluster: .nan\nversion: 123456789012345678901234567890\n");
 });
-after(() => rm(directory, { recursive: true, force: true }));
+after(() => removeDirectory(directory));
 
 const files = [
   ["cluster", () => join(EXAMPLES, "three-sites/pointsman.yaml"), "accepted"],

@@ -1,15 +1,15 @@
 /** The `client` check with real witnesses: in a drill, in an outage that only clients feel, and without a leader. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { DrillResult } from "../../src/cli/render/drill.js";
 import { AdminClient } from "../../src/client/admin-client.js";
+import { scratchDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
@@ -20,8 +20,7 @@ import { LOOPBACK } from "./harness/machine.js";
 const PROMOTE = `cd "$0"; if [ "$POINTSMAN_TO" = b ]; then touch closed; sleep 2; [ -e broken ] && exit 0; fi; rm -f closed`;
 
 test("what clients see is measured, reported, and reported without a leader", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-client-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = scratchDirectory(t, "client");
   const closed = join(directory, "closed");
   const pages: string[] = [];
   const server = createServer(async (request, response) => {

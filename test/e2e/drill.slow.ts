@@ -4,13 +4,13 @@
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { DrillResult } from "../../src/cli/render/drill.js";
 import { AdminClient } from "../../src/client/admin-client.js";
+import { scratchDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { withCluster } from "./harness/cluster.js";
 import { type CommandOptions, command, type Ended } from "./harness/command.js";
@@ -41,8 +41,7 @@ const GROUPS = [
 test("a drill moves there and back, and says where the group stands when it cannot", {
   concurrency: 2,
 }, async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-drill-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = scratchDirectory(t, "drill");
   const file = (name: string): string => join(directory, name);
   writeFileSync(file("promote"), PROMOTE, { mode: 0o755 });
   const service = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");

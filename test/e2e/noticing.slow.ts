@@ -1,10 +1,10 @@
 /** Failures that are noticed long before the next regular probe, with real witnesses, services and agents. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { withCluster } from "./harness/cluster.js";
 import { LOOPBACK } from "./harness/machine.js";
 import { VIP } from "./harness/tickets/network.js";
@@ -28,11 +28,11 @@ test("with `confirm`, a killed service is left although it is probed only once a
 test("a site is left when a process ends that its agent watches, although its service answers", {
   skip: skipTickets(),
 }, async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-watched-"));
+  const directory = temporaryDirectory("watched");
   const watched = { a: spawn("sleep", ["600"]), b: spawn("sleep", ["600"]) };
   t.after(() => {
     for (const child of Object.values(watched)) child.kill();
-    rmSync(directory, { recursive: true });
+    removeDirectory(directory);
   });
   for (const [host, { pid }] of Object.entries(watched)) writeFileSync(join(directory, host), `${pid}\n`);
   const scene = await TicketsScene.create({

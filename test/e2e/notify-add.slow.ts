@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { stringify } from "yaml";
 import { killStarted, run, start } from "../cli/command.js";
-import { scratchDirectory } from "../support/daemon.js";
+import { scratchDirectory } from "../support/directories.js";
 import { MAIL_USER, startMailServer } from "../support/mail-server.js";
 import { freePort } from "../support/ports.js";
 import { until } from "../support/until.js";

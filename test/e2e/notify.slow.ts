@@ -1,9 +1,7 @@
 /** Three real witnesses with TLS, a real mail server and webhooks: who hears of what, and how often. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { MAIL_USER, startMailServer } from "../support/mail-server.js";
 import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
@@ -24,7 +22,7 @@ function eventsAt({ received }: WebhookReceiver): string[] {
 }
 
 test("people hear of it", { timeout: 300_000 }, async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-notify-"));
+  const directory = temporaryDirectory("notify");
   const smtp = await startMailServer(directory);
   const [pager, chat, silent] = [
     await startWebhookReceiver("127.0.0.1"),
@@ -34,7 +32,7 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
   silent.holding = true;
   t.after(async () => {
     await Promise.all([smtp, pager, chat, silent].map((server) => server.close()));
-    rmSync(directory, { recursive: true, force: true });
+    removeDirectory(directory);
   });
   const { port, caFile, secretFile } = smtp;
   const from = "pm@example.test";

@@ -6,13 +6,14 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
-import { homedir, tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
+import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { AdminClient } from "../../src/index.js";
+import { temporaryDirectory } from "../support/directories.js";
 import { skipWithout } from "../support/programs.js";
 import { until } from "../support/until.js";
 import { pack } from "../upgrade/packages.js";
@@ -49,7 +50,7 @@ function run(file: string, args: readonly string[], cwd: string, env = process.e
 
 /** Packs what was compiled, and installs it with what it depends on, as `npm install --global` does. */
 before(async () => {
-  directory = await mkdtemp(join(tmpdir(), "pointsman-package-"));
+  directory = temporaryDirectory("package");
   tarball = pack(ROOT, directory);
   const prefix = join(directory, "prefix");
   const flags = [

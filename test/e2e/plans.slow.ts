@@ -3,11 +3,9 @@
  * that is stopped in the midst of a hook goes back to where it was.
  */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
 import { siteId } from "../../src/core/base/ids.js";
+import { scratchDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { type Cluster, withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
@@ -36,8 +34,7 @@ function proposed(cluster: Cluster, site: string): Promise<true> {
 test("nothing moves before a person approves it, and a plan that is stopped goes back", {
   timeout: 600_000,
 }, async (context) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-plans-"));
-  context.after(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = scratchDirectory(context, "plans");
   const hooks = new Hooks(directory);
   const route = [{ embedded: ZONE }];
   const webhook = await startWebhookReceiver("127.0.0.1");

@@ -4,12 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { parse } from "yaml";
+import { scratchDirectory } from "../support/directories.js";
 import { always, until } from "../support/until.js";
 import { commandIn, THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
@@ -109,8 +109,7 @@ function scene(
   const skip = skipTickets() || skipWithoutSystemd() || (!isInstalled && "needs Debian's postgresql-15");
   test(name, { skip, timeout: 900_000 }, async (t) => {
     assert.deepEqual(UNTESTED, []);
-    const cwd = mkdtempSync(join(tmpdir(), "pointsman-guide-"));
-    t.after(() => rmSync(cwd, { recursive: true }));
+    const cwd = scratchDirectory(t, "guide");
     await promisify(execFile)(
       "sh",
       ["-c", INIT.replace("pointsman", '"$0" "$1"'), process.execPath, commandIn(THIS)],

@@ -4,13 +4,13 @@
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer, type Server } from "node:http";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { siteId, witnessId } from "../../src/core/base/ids.js";
 import type { Readiness } from "../../src/core/model/readiness.js";
+import { temporaryDirectory } from "../support/directories.js";
 import { skipHaproxy, startHaproxy } from "../support/haproxy.js";
 import { skipNameServer } from "../support/name-servers.js";
 import { freePort } from "../support/ports.js";
@@ -42,7 +42,7 @@ async function service(t: TestContext) {
 }
 
 async function begin(t: TestContext) {
-  const directory = await mkdtemp(join(tmpdir(), "pointsman-preflight-"));
+  const directory = temporaryDirectory("preflight");
   const [healthy, webhook] = [await service(t), await service(t)];
   /** The primaries of the rows that fail over, by whether they are said to be ready. */
   const doomed = { ready: await service(t), unready: await service(t) };

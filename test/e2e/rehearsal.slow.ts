@@ -5,8 +5,7 @@
  */
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -16,6 +15,7 @@ import { connectAdmin } from "../../src/client/connection.js";
 import { loadConfig } from "../../src/config/config.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { GroupState, Plan } from "../../src/core/model/state.js";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { NetLab, skipWithoutNetns } from "../support/netns.js";
 import { until } from "../support/until.js";
 import { COMMAND } from "./harness/cluster.js";
@@ -61,7 +61,7 @@ async function groupAt(config: ClusterConfig, witness: string): Promise<GroupSta
 test("an isolated primary is left on real witnesses as the rehearsal said, and nothing moves back by itself", {
   skip: skipWithoutNetns(),
 }, async () => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-rehearsal-"));
+  const directory = temporaryDirectory("rehearsal");
   const lab = NetLab.create({ sites: SITES.length, addresses: 2, management: true });
   const children: ChildProcess[] = [];
   try {
@@ -110,6 +110,6 @@ test("an isolated primary is left on real witnesses as the rehearsal said, and n
   } finally {
     for (const child of children) child.kill("SIGKILL");
     lab.destroy();
-    rmSync(directory, { recursive: true, force: true });
+    removeDirectory(directory);
   }
 });

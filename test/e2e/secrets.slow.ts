@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
 import { parse, stringify } from "yaml";
 import { AdminClient } from "../../src/client/admin-client.js";
+import { scratchDirectory } from "../support/directories.js";
 import { ECHOES, pieceOf } from "../support/echoes.js";
 import { freePort } from "../support/ports.js";
 import { scaled } from "../support/scale.js";
@@ -36,8 +36,7 @@ const SOURCES = "exec http tcp monitor promote rehearse route announce powerdns 
 );
 
 test("no configured secret comes back from outside text", { timeout: 1_200_000 }, async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-secrets-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = scratchDirectory(t, "secrets");
   const file = (name: string, text: string): string => {
     writeFileSync(join(directory, "new"), text, { mode: 0o600 });
     renameSync(join(directory, "new"), join(directory, name));

@@ -4,10 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { other } from "./harness/tickets/acts.js";
 import type { HostName } from "./harness/tickets/network.js";
 import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
@@ -40,7 +40,7 @@ for (const { profile, seconds, leaseMs, renewEvery } of PLAYED)
   test(`a site whose gate takes ${seconds} s to change is left, profile: ${profile}`, {
     skip: skipTickets(),
   }, async () => {
-    const directory = mkdtempSync(join(tmpdir(), "pointsman-slow-"));
+    const directory = temporaryDirectory("slow");
     writeFileSync(join(directory, "nft"), wrapper(directory, seconds));
     chmodSync(join(directory, "nft"), 0o755);
     const scene = await TicketsScene.create({
@@ -69,6 +69,6 @@ for (const { profile, seconds, leaseMs, renewEvery } of PLAYED)
       throw error;
     } finally {
       await scene.destroy();
-      rmSync(directory, { recursive: true });
+      removeDirectory(directory);
     }
   });

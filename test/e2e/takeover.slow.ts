@@ -3,12 +3,12 @@
  * packaged layout with the files from `init`: agents, TLS, default timings, and witnesses that run as an ordinary user.
  */
 import assert from "node:assert/strict";
-import { chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chownSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { Page } from "playwright-core";
 import { NOTIFY_EVENTS } from "../../src/core/model/notify.js";
+import { scratchDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
@@ -42,8 +42,7 @@ const CONFIG = "/etc/pointsman/pointsman.yaml";
 type Pages = readonly ReceivedWebhook[];
 
 function withPager(t: TestContext, body: (on: Deployment, pages: Pages) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-pager-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = scratchDirectory(t, "pager");
   const secretFile = join(folder, "key");
   writeFileSync(secretFile, "routing-key", { mode: 0o600 });
   for (const path of [folder, secretFile]) chownSync(path, NOBODY, NOBODY);

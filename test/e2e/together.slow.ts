@@ -1,14 +1,14 @@
 /** Groups that move together, and `pointsman drain-site`, as they are typed and with real witnesses. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { DrainResult } from "../../src/cli/render/drain-site.js";
 import { AdminClient } from "../../src/client/admin-client.js";
+import { scratchDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
 import { type Cluster, withCluster } from "./harness/cluster.js";
@@ -40,8 +40,7 @@ async function withGroups(
   links: Readonly<Record<string, Section>>,
   play: (scene: Scene) => Promise<void>,
 ): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-together-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = scratchDirectory(t, "together");
   const file = (name: string): string => join(directory, name);
   writeFileSync(file("hook"), HOOK, { mode: 0o755 });
   writeFileSync(file("journal"), "");

@@ -2,10 +2,10 @@
  * The copy of the compiled code that contains a mutant, with what hunts it. Around it the project
  * looks as it always does, so that tests find their files.
  */
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { type Edit, edited } from "./mutant.js";
 
 const DIST = fileURLToPath(new URL("../../", import.meta.url));
@@ -14,7 +14,7 @@ const PARTS = ["src", "sim", "test"];
 
 /** Makes a copy with `edits` made to it; returns where it is, and what removes it. */
 export function copyWith(edits: readonly Edit[]): { readonly path: string; remove(): void } {
-  const root = mkdtempSync(join(tmpdir(), "pointsman-mutant-"));
+  const root = temporaryDirectory("mutant");
   for (const name of readdirSync(ROOT)) if (name !== "dist") symlinkSync(join(ROOT, name), join(root, name));
   const path = join(root, "dist");
   const isCode = (file: string): boolean => !/\.(map|d\.ts)$/.test(file);
@@ -23,5 +23,5 @@ export function copyWith(edits: readonly Edit[]): { readonly path: string; remov
     const at = join(path, file);
     writeFileSync(at, edited(file, readFileSync(at, "utf8"), edits));
   }
-  return { path, remove: () => rmSync(root, { recursive: true, force: true }) };
+  return { path, remove: () => removeDirectory(root) };
 }

@@ -1,13 +1,12 @@
 /** A configuration, a scenario and a temporary folder for rehearsals. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after } from "node:test";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "../support/directories.js";
 
 export const config = fileURLToPath(new URL("../../../examples/three-sites/topology.yaml", import.meta.url));
-export const folder = mkdtempSync(join(tmpdir(), "pointsman-rehearse-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+export const folder = scratchDirectory({ after }, "rehearse");
 
 export const MOVES = "at 1s isolate a\nexpect primary b within 15s\nat 20s end";
 

@@ -1,6 +1,5 @@
 /** A certificate authority for a test, with certificates that are right, and with every kind that is wrong. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { type Access, type IdentityKind, NO_ACCESS } from "../../src/core/model/access.js";
@@ -17,6 +16,7 @@ import {
   type Validity,
 } from "../../src/io/tls/issue.js";
 import { DAY_MS, USAGE, type Usage } from "../../src/io/tls/verify.js";
+import { removeDirectory, temporaryDirectory } from "./directories.js";
 import { SILENT_LOG } from "./silent-log.js";
 
 export const EXPIRED: Validity = { fromWallMs: Date.now() - 30 * DAY_MS, days: 10 };
@@ -30,12 +30,12 @@ export class TestAuthority {
   readonly authority: Authority;
   /** What all its endpoints take for the replicated state. */
   access: Access = NO_ACCESS;
-  readonly #root = mkdtempSync(join(tmpdir(), "pointsman-tls-"));
+  readonly #root = temporaryDirectory("tls");
   #impostorBase: Promise<TestEndpoint> | undefined;
 
   constructor(authority: Authority) {
     this.authority = authority;
-    process.once("exit", () => rmSync(this.#root, { recursive: true, force: true }));
+    process.once("exit", () => removeDirectory(this.#root));
   }
 
   static async create(validity: Validity = { ...EXPIRED, days: 1000 }): Promise<TestAuthority> {

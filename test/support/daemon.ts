@@ -1,17 +1,8 @@
 /** A server program of others that a test starts, freezes, kills and starts again. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { TestContext } from "node:test";
-
-/** A new directory, which is deleted when the test ends. */
-export function scratchDirectory(t: TestContext): string {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-daemon-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
+import { scratchDirectory } from "./directories.js";
 
 export class Daemon {
   /** Its working directory. */

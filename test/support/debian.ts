@@ -1,17 +1,16 @@
 /** Debian's packages, unpacked into a folder and not installed: programs and files that this machine must not have. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { scratchDirectory } from "./directories.js";
 
 /**
  * The folder, which goes with the test; null: the packages cannot be had here, and the test is skipped. In CI that is a
  * failure.
  */
 export function unpackDebian(t: TestContext, packages: readonly string[]): string | null {
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-debian-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = scratchDirectory(t, "debian");
   const archives = join(folder, "archives");
   mkdirSync(archives);
   const apt = (...args: string[]): void =>

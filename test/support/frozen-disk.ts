@@ -7,9 +7,9 @@
  */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { removeDirectory, temporaryDirectory } from "./directories.js";
 
 export interface FrozenDisk {
   readonly path: string;
@@ -36,7 +36,7 @@ const KEEPER = `trap '' HUP INT TERM; read -r _; fsfreeze --unfreeze "$0"; umoun
  * it must be, unless the kernel has no loop devices.
  */
 export function mountFrozenDisk(t: Owner): FrozenDisk | null {
-  const root = mkdtempSync(join(tmpdir(), "pointsman-frozen-"));
+  const root = temporaryDirectory("frozen");
   const [image, path] = [join(root, "image"), join(root, "mount")];
   writeFileSync(image, "");
   truncateSync(image, IMAGE_BYTES);
@@ -56,7 +56,7 @@ export function mountFrozenDisk(t: Owner): FrozenDisk | null {
       keeper.stdin.end();
       await ended;
     }
-    rmSync(root, { recursive: true, force: true });
+    removeDirectory(root);
   });
   if (!isMounted) {
     if (process.env["CI"] === "true" && existsSync("/dev/loop-control")) {

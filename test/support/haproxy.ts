@@ -7,11 +7,11 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { temporaryDirectory } from "./directories.js";
 import { freePort } from "./ports.js";
 
 const BINARY = "/usr/sbin/haproxy";
@@ -59,7 +59,7 @@ export interface Haproxy {
 export async function startHaproxy(options: HaproxyOptions): Promise<Haproxy> {
   const { servers, backend = "shop", serverWords = "disabled", level = "admin" } = options;
   const { host = "127.0.0.1", argvPrefix = [], sections = [] } = options;
-  const directory = await mkdtemp(join(tmpdir(), "pointsman-haproxy-"));
+  const directory = temporaryDirectory("haproxy");
   const front = await freePort();
   const api = await freePort();
   const path = join(directory, "admin.sock");

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { type KeyPair, sign } from "../../src/io/tls/issue.js";
 import { DAY_MS, USAGE } from "../../src/io/tls/verify.js";
-import { scratchDirectory } from "./daemon.js";
+import { scratchDirectory } from "./directories.js";
 
 export interface HttpsServer {
   /** Without a path: `https://127.0.0.1:PORT`. */

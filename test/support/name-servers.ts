@@ -14,6 +14,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { temporaryDirectory } from "./directories.js";
 import { freePort } from "./ports.js";
 
 /** The products that the tests know. */
@@ -357,7 +358,7 @@ export async function startSecondary(options: {
   readonly argvPrefix?: readonly string[];
 }): Promise<Secondary> {
   const { zone, host, port, primaryPort, argvPrefix = [] } = options;
-  const dir = await mkdtemp(join(tmpdir(), "pointsman-secondary-"));
+  const dir = temporaryDirectory("secondary");
   const config = join(dir, "server.conf");
   const lines = [
     `options { directory "${dir}"; listen-on port ${port} { ${host}; }; listen-on-v6 { none; }; pid-file none;`,

@@ -3,10 +3,10 @@
  * machine's.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { temporaryDirectory } from "./directories.js";
 
 export interface SmallDisk {
   readonly path: string;
@@ -19,7 +19,7 @@ export interface SmallDisk {
 
 /** Mounts a tmpfs for the test; null (after marking the test as skipped) where that is not possible. */
 export function mountSmallDisk(t: TestContext, size: string): SmallDisk | null {
-  const path = mkdtempSync(join(tmpdir(), "pointsman-mount-"));
+  const path = temporaryDirectory("mount");
   const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", `size=${size}`, "pointsman-test", path]);
   t.after(() => {
     if (mounted.status === 0) execFileSync("umount", ["--lazy", path]);

@@ -4,8 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseDocument, stringify } from "yaml";
 import type { AdminClient } from "../../src/index.js";
@@ -13,6 +12,7 @@ import type { Cluster } from "../e2e/harness/cluster.js";
 import { command } from "../e2e/harness/command.js";
 import { GROUP, NAME, type Section } from "../e2e/harness/document.js";
 import type { TicketsScene } from "../e2e/harness/tickets/scene.js";
+import { temporaryDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { withAgents } from "./agents-scene.js";
 import { SAMPLE_PARTS } from "./contents.js";
@@ -29,8 +29,8 @@ assert.ok(
 const rolling = new Rolling(LATEST, THIS, console.log);
 const root = rolling.roots.released;
 keepDataInMemory();
-const directory = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
-const copy = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
+const directory = temporaryDirectory("samples");
+const copy = temporaryDirectory("samples");
 const at = (name: string): string => join(directory, name);
 
 function withFeatures(document: Section): Section {

@@ -5,8 +5,8 @@
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { type Installed, installedIn, installInto, pack, THIS } from "./packages.js";
 
 export interface Released {
@@ -70,7 +70,7 @@ export function skipWithoutHistory(release: Released): string | false {
 export function packReleased(release: Released, folder: string): string {
   const missing = missingHistory(release);
   if (missing !== null) throw new Error(missing);
-  const root = mkdtempSync(join(tmpdir(), "pointsman-released-"));
+  const root = temporaryDirectory("released");
   const env = { ...process.env, PATH: `${join(root, "node_modules/.bin")}:${process.env["PATH"]}` };
   const run = (command: string, words: readonly string[], input?: Buffer): void => {
     execFileSync(command, words, { cwd: root, env, input: input ?? "", stdio: ["pipe", 2, 2] });
@@ -85,7 +85,7 @@ export function packReleased(release: Released, folder: string): string {
     run("sh", ["-c", release.build]);
     return pack(root, folder);
   } finally {
-    rmSync(root, { recursive: true, force: true });
+    removeDirectory(root);
   }
 }
 

@@ -3,11 +3,11 @@
  * epochs.
  */
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { scratchDirectory } from "../support/directories.js";
 import { SAMPLE_PARTS } from "./contents.js";
 import { THIS } from "./packages.js";
 import { RELEASES, samplesOf } from "./released.js";
@@ -29,8 +29,7 @@ function unpack(archive: string, directory: string): void {
 for (const release of Object.values(RELEASES)) {
   test(`the files that ${release.version} wrote open whole`, async (t) => {
     assert.ok(existsSync(samplesOf(release)), "the release has no samples: npm run golden -- samples");
-    const directory = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
-    t.after(() => rmSync(directory, { recursive: true, force: true }));
+    const directory = scratchDirectory(t, "samples");
     unpack(samplesOf(release), directory);
     const contents = Object.entries(
       JSON.parse(readFileSync(join(directory, "contents.json"), "utf8")) as object,

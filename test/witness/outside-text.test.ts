@@ -1,8 +1,7 @@
 /** Secrets of every form, repeated in every encoding, in every input that quotes outside text. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -14,6 +13,7 @@ import { protectSecret, redact } from "../../src/io/log/redact.js";
 import { protectSecretsOf } from "../../src/io/secrets/protect.js";
 import { withCleanText } from "../../src/witness/outside-text.js";
 import { twoSites } from "../sim/two-sites.js";
+import { scratchDirectory } from "../support/directories.js";
 import { ECHOES, pieceOf } from "../support/echoes.js";
 import { scaled } from "../support/scale.js";
 
@@ -110,8 +110,7 @@ test("credentials that nobody configured go by their shape, and prose stays", ()
 });
 
 test("secrets are known before their first use, and after a rotation; forbidden ones are not read", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-protect-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory(t, "protect");
   const path = join(directory, "secret");
   const notify = [join(directory, "missing"), path].map((one) => ({ secret: { kind: "file", path: one } }));
   const config = { ...twoSites(), notify: notify as never };

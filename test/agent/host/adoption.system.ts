@@ -3,13 +3,13 @@
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { HostNote } from "../../../src/agent/host/contract.js";
 import type { GroupResources, HostConfig } from "../../../src/config/host-config.js";
 import type { OpenDoor } from "../../../src/core/agent/contract.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
 import { until } from "../../support/until.js";
@@ -109,8 +109,7 @@ test("the turn is taken before the doors are read, so a frozen tool cannot open 
   const old = turn();
   const late = `delete element inet ${TABLE} turn { ${old} }; add element inet ${TABLE} turn { 7 }; flush chain inet ${TABLE} gate-web; add rule inet ${TABLE} gate-web meta protocol @lease-web-1 return; add rule inet ${TABLE} gate-web drop`;
   // An nft that lets the late change run at the worst moment: just before the listing is asked for.
-  const tools = mkdtempSync(join(tmpdir(), "pointsman-tools-"));
-  t.after(() => rmSync(tools, { recursive: true }));
+  const tools = scratchDirectory(t, "tools");
   const real = segment.run(1, "sh", ["-c", "command -v nft"]).trim();
   const script = `while read -r line; do case $line in "list table inet"*) ${real} '${late}' 2>${tools}/said;; esac; echo "$line"; done | ${real} -i`;
   writeFileSync(join(tools, "nft"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
@@ -217,8 +216,7 @@ test("a handover leaves the watchdog running while a gate is open, and disarms i
   skip,
 }, async (t) => {
   const { start } = scene(t);
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-watchdog-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = scratchDirectory(t, "watchdog");
   const watchdog = join(folder, "device");
   writeFileSync(watchdog, "");
   const first = await start([WEB], { watchdog });

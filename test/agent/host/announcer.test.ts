@@ -1,15 +1,15 @@
 /** The announcements of many addresses take turns. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Announcer } from "../../../src/agent/host/announcer.js";
 import type { VirtualAddress } from "../../../src/config/host-config.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
 
 test("routine repeats run ten at a time, and do not hold up the repeat of a new address", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-announcer-"));
+  const folder = temporaryDirectory("announcer");
   const log = join(folder, "log");
   writeFileSync(log, "");
   writeFileSync(join(folder, "arping"), `#!/bin/sh\necho "$*" >> ${log}\nexec sleep 100\n`, { mode: 0o755 });
@@ -21,7 +21,7 @@ test("routine repeats run ten at a time, and do not hold up the repeat of a new 
     fresh.stop();
     // The time limit ends the programs.
     t.mock.timers.runAll();
-    rmSync(folder, { recursive: true });
+    removeDirectory(folder);
   });
   const on = (address: string): VirtualAddress => ({ address, prefix: 24, interface: "absent0" });
   const sent = (network: string): number => readFileSync(log, "utf8").split(`-s ${network}`).length - 1;

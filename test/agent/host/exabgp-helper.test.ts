@@ -3,15 +3,15 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { readOrder } from "../../../src/agent/host/exabgp-order.js";
 import { hostMs } from "../../../src/agent/host/route.js";
 import { EXABGP_ORDER_BYTES_MAX } from "../../../src/io/limits/host.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
 
 const HELPER = fileURLToPath(new URL("../../../src/agent/host/exabgp-helper.js", import.meta.url));
@@ -21,9 +21,9 @@ const LONG_MS = 600_000;
 let folder = "";
 let count = 0;
 before(() => {
-  folder = mkdtempSync(join(tmpdir(), "pointsman-helper-"));
+  folder = temporaryDirectory("helper");
 });
-after(() => rmSync(folder, { recursive: true, force: true }));
+after(() => removeDirectory(folder));
 
 /** What ExaBGP sees of a helper. */
 class Helper {

@@ -2,17 +2,16 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ExabgpRoute } from "../../../src/agent/host/exabgp.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 
 test("one connection serves every renewal and collects nothing, and one that broke meanwhile is made anew", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-exabgp-"));
+  const folder = temporaryDirectory("exabgp");
   const path = join(folder, "helper.sock");
   const connections: Socket[] = [];
   const server = createServer((socket) => {
@@ -28,7 +27,7 @@ test("one connection serves every renewal and collects nothing, and one that bro
     process.off("warning", onWarning);
     route.close();
     server.close();
-    rmSync(folder, { recursive: true });
+    removeDirectory(folder);
   });
   for (let i = 0; i < 30; i++) await route.announce({ epoch: 1, untilMs: i });
   assert.equal(connections.length, 1);

@@ -3,8 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { runAgentHook } from "../../../src/agent/host/hooks.js";
@@ -12,10 +11,10 @@ import { Watchdog } from "../../../src/agent/host/watchdog.js";
 import type { HostConfig } from "../../../src/config/host-config.js";
 import type { HookOrder } from "../../../src/core/agent/contract.js";
 import { epoch } from "../../../src/core/base/ids.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { groupResources } from "./fixture.js";
 
-const folder = mkdtempSync(join(tmpdir(), "pointsman-hooks-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+const folder = scratchDirectory({ after }, "hooks");
 
 function configWith(name: HookOrder["name"], script: string, timeoutMs = 30_000): HostConfig {
   const hooks = {

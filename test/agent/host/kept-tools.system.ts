@@ -1,9 +1,9 @@
 /** The programs that an agent keeps running, its brief wait for strangers, and many groups on one host. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { temporaryDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
 import { until } from "../../support/until.js";
@@ -23,7 +23,7 @@ interface Scene {
 
 function scene(t: TestContext): Scene {
   const segment = Segment.create(2);
-  const tools = mkdtempSync(join(tmpdir(), "pointsman-kept-"));
+  const tools = temporaryDirectory("kept");
   t.after(() => {
     segment.destroy();
     rmSync(tools, { recursive: true, force: true, maxRetries: 3 });

@@ -4,12 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { unpackDebian } from "../../support/debian.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
 import { until } from "../../support/until.js";
@@ -39,8 +39,7 @@ function sh(host: number, script: string): string {
 
 /** A folder with that one program. */
 function front(t: TestContext, tool: string, script: string): string {
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-front-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = scratchDirectory(t, "front");
   writeFileSync(join(folder, tool), `#!/bin/sh\n${script}\n`);
   chmodSync(join(folder, tool), 0o755);
   return folder;

@@ -1,20 +1,12 @@
 /** The long-lived `nft`, which remembers all that it was ever told: so none lives for ever. */
 import assert from "node:assert/strict";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { homedir, tmpdir } from "node:os";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gateFeatures } from "../../../src/agent/host/gate-features.js";
 import { NftShell } from "../../../src/agent/host/nft-shell.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { until } from "../../support/until.js";
 
@@ -44,7 +36,7 @@ while line := readline.readline(b"nft> "):
 test("an nft that prints its prompt and what it reads is understood", {
   skip: skipWithoutNetns(),
 }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-readline-"));
+  const folder = temporaryDirectory("readline");
   writeFileSync(join(folder, "nft"), WITH_READLINE);
   chmodSync(join(folder, "nft"), 0o755);
   const before = process.env["PATH"];
@@ -53,7 +45,7 @@ test("an nft that prints its prompt and what it reads is understood", {
   t.after(() => {
     process.env["PATH"] = before;
     shell.close();
-    rmSync(folder, { recursive: true });
+    removeDirectory(folder);
   });
   await gateFeatures(shell);
   for (let i = 0; i < 3; i++) {
@@ -73,7 +65,7 @@ for (const [name, files, setUp, includes] of [
   ["works if nft cannot read the file", "files", "mount -t tmpfs none files", 2],
 ] as const)
   test(`a long transaction is all or nothing, and ${name}`, { skip: skipWithoutNetns() }, async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), "pointsman-include-"));
+    const folder = temporaryDirectory("include");
     mkdirSync(join(folder, "files"));
     const before = process.env["PATH"];
     const script = `cd ${folder}; ${setUp}; PATH='${before}'; tee input | nft -i`;
@@ -85,7 +77,7 @@ for (const [name, files, setUp, includes] of [
     t.after(() => {
       process.env["PATH"] = before;
       shell.close();
-      rmSync(folder, { recursive: true });
+      removeDirectory(folder);
     });
     const run = (last: string) =>
       shell.transact(`${"add table inet one; ".repeat(300)}${last}`, "list tables");

@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 import { stringify } from "yaml";
 import { COMMAND } from "../../e2e/harness/cluster.js";
 import type { Section } from "../../e2e/harness/document.js";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { mountFrozenDisk } from "../../support/frozen-disk.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";

@@ -1,17 +1,16 @@
 /** How an agent with many groups runs its preflight checks, and what it tells of them. */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { HostPreflight } from "../../../src/agent/host/preflight.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
 import { groupResources } from "./fixture.js";
 
 test("more hooks than fit into a round are all checked, and a fault of all groups is logged once", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-preflight-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = scratchDirectory(t, "preflight");
   const dataDir = join(folder, "data");
   const groups = Array.from({ length: 40 }, (_, at) => {
     const drain = { command: [join(folder, `drain-${at}`)], timeoutMs: 1000 };

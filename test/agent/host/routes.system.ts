@@ -4,8 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -13,6 +12,7 @@ import { askBird } from "../../../src/agent/host/bird.js";
 import { birdSessionFault } from "../../../src/agent/host/checks.js";
 import type { HostNote } from "../../../src/agent/host/contract.js";
 import type { GroupResources } from "../../../src/config/host-config.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
 import { until } from "../../support/until.js";
@@ -31,7 +31,7 @@ const daemons = new Map<number, ChildProcess>();
 before(() => {
   if (skip !== false) return;
   segment = Segment.create(3);
-  folder = mkdtempSync(join(tmpdir(), "pointsman-routes-"));
+  folder = temporaryDirectory("routes");
   const neighbour = (host: number): string =>
     `protocol bgp h${host} { passive yes; local ${segment.address(ROUTER)} as 65003; neighbor ${segment.address(host)} as 6500${host};
       hold time 240; ipv4 { import all; export none; }; }`;
@@ -47,7 +47,7 @@ before(() => {
 });
 after(() => {
   segment?.destroy();
-  if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
+  if (folder !== undefined) removeDirectory(folder);
 });
 
 function bird(host: number, protocols: string): void {

@@ -1,13 +1,13 @@
 /** `agent units` and the driver of services, against real systemd on one host. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Host } from "../../e2e/harness/tickets/host.js";
 import { INSTALLED, Systemd, skipWithoutSystemd } from "../../e2e/harness/tickets/systemd.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { NetLab } from "../../support/netns.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
@@ -87,7 +87,7 @@ class Machine extends Systemd {
 function onHost(name: string, body: (host: Machine) => Promise<void>): void {
   test(name, { skip: skipWithoutSystemd() }, async () => {
     const lab = NetLab.create({ sites: 2 });
-    const directory = mkdtempSync(join(tmpdir(), "pointsman-systemd-"));
+    const directory = temporaryDirectory("systemd");
     const host = await Host.boot(lab, 1, directory);
     const machine = new Machine(host);
     try {
@@ -99,7 +99,7 @@ function onHost(name: string, body: (host: Machine) => Promise<void>): void {
     } finally {
       machine.powerOff();
       lab.destroy();
-      rmSync(directory, { recursive: true, force: true });
+      removeDirectory(directory);
     }
   });
 }

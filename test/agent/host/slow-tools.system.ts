@@ -1,14 +1,14 @@
 /** A busy host, whose tools need longer than their usual limit: fence and agent wait for them. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { GroupResources } from "../../../src/config/host-config.js";
 import type { OpenDoor } from "../../../src/core/agent/contract.js";
 import { NFT_MS_MAX, TOOL_MS_MAX } from "../../../src/io/limits/host.js";
 import { MAIN } from "../../cli/command.js";
+import { temporaryDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
 import { until } from "../../support/until.js";
@@ -21,7 +21,7 @@ const WEB = groupResources({ addresses: [{ address: "10.77.0.50", prefix: 24, in
 
 function scene(t: TestContext) {
   const segment = Segment.create(1);
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-slow-"));
+  const folder = temporaryDirectory("slow");
   t.after(() => {
     segment.destroy();
     rmSync(folder, { recursive: true, force: true, maxRetries: 3 });

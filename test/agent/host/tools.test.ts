@@ -3,9 +3,8 @@
  */
 
 import assert from "node:assert/strict";
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Addresses } from "../../../src/agent/host/addresses.js";
@@ -20,6 +19,7 @@ import {
   TOOL_MS_MAX,
   TOOL_OUTPUT_BYTES_MAX,
 } from "../../../src/io/limits/host.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
 
 /** Runs timeouts at a tenth of their speed, and not at all while this process stalls. */
@@ -31,14 +31,14 @@ function slowClock(t: TestContext): void {
 
 /** Until the test ends that shell script is found under that name. Gives the folder, which it knows as $HERE. */
 function stand(t: TestContext, tool: string, script: string): string {
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-tools-"));
+  const folder = temporaryDirectory("tools");
   writeFileSync(join(folder, tool), `#!/bin/sh\nHERE=${folder}\n${script}\n`);
   chmodSync(join(folder, tool), 0o755);
   const before = process.env["PATH"];
   process.env["PATH"] = `${folder}:${before}`;
   t.after(() => {
     process.env["PATH"] = before;
-    rmSync(folder, { recursive: true, force: true });
+    removeDirectory(folder);
   });
   return folder;
 }
@@ -166,7 +166,7 @@ for (const [name, work] of Object.entries<() => Promise<unknown>>({
 
 test("a BIRD that never stops talking is told of, with its socket, in a message of bounded length", async (t) => {
   slowClock(t);
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-bird-"));
+  const folder = temporaryDirectory("bird");
   const path = join(folder, "bird.ctl");
   let text = "0001 BIRD ready.\n";
   const server = createServer((socket) => {
@@ -176,7 +176,7 @@ test("a BIRD that never stops talking is told of, with its socket, in a message 
   });
   t.after(() => {
     server.close();
-    rmSync(folder, { recursive: true });
+    removeDirectory(folder);
   });
   await new Promise<void>((resolve) => server.listen(path, resolve));
   text = "x".repeat(10_000);

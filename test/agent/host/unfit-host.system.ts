@@ -1,18 +1,17 @@
 /** The real nft refuses an unprivileged agent, which then names the capability that it needs. */
 
 import assert from "node:assert/strict";
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { scratchDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { refusal } from "./gate-refusal.js";
 
 test("an agent without the right to change the gate is told which right it needs", {
   skip: skipWithoutNetns(),
 }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-unfit-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = scratchDirectory(t, "unfit");
   // The real program, as a user who may not.
   const script = `#!/bin/sh\nPATH=${process.env["PATH"]}\nexec setpriv --reuid=65534 --clear-groups nft "$@"\n`;
   writeFileSync(join(folder, "nft"), script);

@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { findProcess } from "../../../src/agent/host/find-process.js";
 import { watchProcess } from "../../../src/agent/host/watch-process.js";
 import type { ProcessWatch } from "../../../src/config/host-config.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
 
 const RULE = { confirmMs: 0, isOnlyAtPrimary: false };
@@ -32,14 +32,14 @@ function replaceFile(path: string, text: string): void {
 
 function scene(t: TestContext) {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-watch-"));
+  const directory = temporaryDirectory("watch");
   const ending = new AbortController();
   const path = process.env["PATH"];
   process.env["PATH"] = directory;
   t.after(() => {
     ending.abort();
     process.env["PATH"] = path;
-    rmSync(directory, { recursive: true });
+    removeDirectory(directory);
   });
   /** Longer than the kernel keeps, and with what /proc itself uses to set names off. */
   const name = `${process.pid}) (x long-name`;

@@ -4,13 +4,13 @@
  */
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { other } from "../../e2e/harness/tickets/acts.js";
 import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "../../e2e/harness/tickets/network.js";
 import { clockMs, HTTP_PORT, PORT, serviceWords, Watched } from "../../e2e/harness/tickets/watched.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
 import type { Contestant } from "./contestant.js";
 
@@ -19,7 +19,7 @@ type Check = "process" | "http";
 
 export class Keepalived extends Watched implements Contestant {
   readonly watched: Watched = this;
-  readonly directory = mkdtempSync(join(tmpdir(), "pointsman-keepalived-"));
+  readonly directory = temporaryDirectory("keepalived");
   readonly periodMs: number;
   private readonly running = new Map<string, ChildProcess>();
 
@@ -81,7 +81,7 @@ export class Keepalived extends Watched implements Contestant {
     this.stopWatching();
     await Promise.all([...this.running.keys()].map((name) => this.end(name, "SIGTERM")));
     this.network.destroy();
-    rmSync(this.directory, { recursive: true, force: true });
+    removeDirectory(this.directory);
   }
 
   /** Both intervals are the shortest that Keepalived 2.2 accepts, and the highest priority has the shortest skew. */

@@ -1,11 +1,11 @@
 /** `pointsman agent check` on hosts that lack something: each lack is named, with what to do about it. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { AgentCheck } from "../../../src/cli/check/agent.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
 import { until } from "../../support/until.js";
@@ -20,11 +20,11 @@ let folder = "";
 before(() => {
   if (skip !== false) return;
   segment = Segment.create(1);
-  folder = mkdtempSync(join(tmpdir(), "pointsman-check-"));
+  folder = temporaryDirectory("check");
 });
 after(() => {
   segment?.destroy();
-  if (folder !== "") rmSync(folder, { recursive: true, force: true });
+  if (folder !== "") removeDirectory(folder);
 });
 
 interface Host {

@@ -1,14 +1,13 @@
 /** What chrony's and systemd-timesyncd's files allow, wherever they say it. */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { chronySlewPpm, timesyncdSlewPpm } from "../../../src/cli/check/clock-rate.js";
+import { scratchDirectory } from "../../support/directories.js";
 
 test("chrony's limit is found in its file or in one that it includes, and is 8.3 % where nobody names one", async (t) => {
-  const root = mkdtempSync(join(tmpdir(), "pointsman-chrony-"));
-  t.after(() => rmSync(root, { recursive: true }));
+  const root = scratchDirectory(t, "chrony");
   const file = join(root, "chrony.conf");
   const others = join(root, "conf.d");
   mkdirSync(others);
@@ -20,8 +19,7 @@ test("chrony's limit is found in its file or in one that it includes, and is 8.3
 });
 
 test("what systemd-timesyncd may do follows from how often it asks, wherever its files say that", async (t) => {
-  const root = mkdtempSync(join(tmpdir(), "pointsman-timesyncd-"));
-  t.after(() => rmSync(root, { recursive: true }));
+  const root = scratchDirectory(t, "timesyncd");
   const file = join(root, "timesyncd.conf");
   assert.equal(await timesyncdSlewPpm(file, join(root, "runs")), null);
   mkdirSync(join(root, "runs"));

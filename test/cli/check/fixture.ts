@@ -1,18 +1,18 @@
 /** Files and keys for the tests of `pointsman config check`. */
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after } from "node:test";
 import { checkConfig } from "../../../src/cli/check/config.js";
 import { changed } from "../../config/fixture.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";
 
 /** With --witness the check contacts the server of each route, so that has to be on loopback. */
 export const NAME_SERVER = `127.0.0.1:${await freePort()}`;
 
-export const directory = mkdtempSync(join(tmpdir(), "pointsman-check-"));
+export const directory = temporaryDirectory("check");
 chmodSync(directory, 0o755);
-after(() => rmSync(directory, { recursive: true }));
+after(() => removeDirectory(directory));
 
 export function file(name: string, content: string | Buffer): string {
   writeFileSync(join(directory, name), content);

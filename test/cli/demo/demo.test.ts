@@ -1,11 +1,10 @@
 /** The demo with its real processes. It prefers fixed ports, so these tests share a file and run in turn. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Lab } from "../../../src/cli/demo/lab.js";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { start } from "../command.js";
 import { startDemo } from "./fixture.js";
 
@@ -29,8 +28,7 @@ test("the script fails over, finishes a switchover whose leader is killed, and l
 });
 
 test("a lab that cannot start leaves neither processes nor a directory behind", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-test-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = scratchDirectory(t);
   const { TMPDIR, NODE_OPTIONS } = process.env;
   // Every process that it starts dies at once.
   Object.assign(process.env, { TMPDIR: directory, NODE_OPTIONS: "--no-such-option" });

@@ -2,17 +2,17 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after } from "node:test";
 import { Joiner } from "../../../src/cli/join/joiner.js";
 import { readToken } from "../../../src/cli/join/token.js";
 import { AdminClient } from "../../../src/client/admin-client.js";
+import { temporaryDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";
 import { until } from "../../support/until.js";
 import { call, type Ended, killStarted, type Running, run, start } from "../command.js";
 
-const root = mkdtempSync(join(tmpdir(), "pointsman-join-"));
+const root = temporaryDirectory("join");
 after(() => {
   killStarted();
   rmSync(root, { recursive: true, force: true, maxRetries: 5 });

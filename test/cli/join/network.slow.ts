@@ -1,12 +1,12 @@
 /** Joins across real networks: NAT, a firewall that blocks one direction, IPv6, and an agent with its gate. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
 import { AdminClient } from "../../../src/client/admin-client.js";
+import { temporaryDirectory } from "../../support/directories.js";
 import { NetLab, skipWithoutNetns } from "../../support/netns.js";
 import { until } from "../../support/until.js";
 import { call, MAIN, type Running, run } from "../command.js";
@@ -17,7 +17,7 @@ const skip = skipWithoutNetns();
 /** Four machines, each with the folder of its number; w-a runs on the first, at `host`. */
 async function machines(t: TestContext, host: string) {
   const net = NetLab.create({ sites: 4 });
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-join-"));
+  const folder = temporaryDirectory("join");
   t.after(async () => {
     await net.destroy();
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });

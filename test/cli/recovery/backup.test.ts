@@ -5,8 +5,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -21,6 +20,7 @@ import { SKIPPED_INDICES } from "../../../src/core/state-machine/restore.js";
 import { type AdminServer, startAdminServer } from "../../../src/witness/admin/server.js";
 import { openStorage } from "../../../src/witness/storage/storage.js";
 import { withPrimary } from "../../core/model/fixture.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { SILENT_LOG } from "../../support/silent-log.js";
 import { record, SampleBackend } from "../../witness/admin/samples.js";
 import { MAIN, run } from "../command.js";
@@ -31,7 +31,7 @@ const EXAMPLE = fileURLToPath(
 const TIMEOUT = ["--timeout", "5m"];
 
 describe("backup and restore", () => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-backup-"));
+  const directory = temporaryDirectory("backup");
   const file = join(directory, "state.pmbackup");
   const config = join(directory, "pointsman.yaml");
   const backend = new SampleBackend();
@@ -59,7 +59,7 @@ describe("backup and restore", () => {
 
   after(async () => {
     await server.close(0);
-    rmSync(directory, { recursive: true, force: true });
+    removeDirectory(directory);
   });
 
   it("writes the whole state, confirmed by a majority, and leaves nothing but the file", async () => {

@@ -1,22 +1,13 @@
 /** The offline commands on the packaged layout: the data directory is the witness's own, and its parent is root's. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import {
-  chmodSync,
-  chownSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, chownSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { stringify } from "yaml";
 import { startAdminServer } from "../../../src/witness/admin/server.js";
 import { withPrimary } from "../../core/model/fixture.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { SILENT_LOG } from "../../support/silent-log.js";
 import { SampleBackend } from "../../witness/admin/samples.js";
 import { type Ended, run } from "../command.js";
@@ -25,7 +16,7 @@ const NOBODY = 65534;
 const skip = process.getuid?.() !== 0 && process.env["CI"] !== "true" && "needs root";
 
 describe("a data directory of another user", { skip }, () => {
-  const parent = mkdtempSync(join(tmpdir(), "pointsman-owner-"));
+  const parent = temporaryDirectory("owner");
   const backup = join(parent, "backup");
   const config = join(parent, "pointsman.yaml");
   const where = (data: string): string[] => ["--config", config, "--witness", "w-b", "--data", data];
@@ -67,7 +58,7 @@ describe("a data directory of another user", { skip }, () => {
     chmodSync(parent, 0o755);
     chmodSync(backup, 0o644);
   });
-  after(() => rmSync(parent, { recursive: true, force: true }));
+  after(() => removeDirectory(parent));
 
   it("keeps its owner when root restores into it", async () => {
     assert.equal(rootsFiles(await restored("restored")), "");

@@ -3,8 +3,7 @@
  * to be dropped; the old directory is kept to the byte. Real processes are in test/e2e/restore.slow.ts.
  */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -16,13 +15,14 @@ import { SKIPPED_INDICES } from "../../../src/core/state-machine/restore.js";
 import type { StartupState } from "../../../src/format/startup-state.js";
 import { openStorage } from "../../../src/witness/storage/storage.js";
 import { W, withPrimary } from "../../core/model/fixture.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { type Ended, run } from "../command.js";
 
 const EXAMPLE = fileURLToPath(
   new URL("../../../../examples/two-sites-and-cloud-witness/pointsman.yaml", import.meta.url),
 );
 const IDENTITY = { cluster: "test", witness: W[1] };
-const directory = mkdtempSync(join(tmpdir(), "pointsman-recover-"));
+const directory = temporaryDirectory("recover");
 const config = join(directory, "pointsman.yaml");
 const laid = join(directory, "laid");
 const log = withPrimary();
@@ -68,7 +68,7 @@ before(async () => {
   writeFileSync(config, stringify({ ...document, cluster: "test", version: 2, witnesses }));
 });
 
-after(() => rmSync(directory, { recursive: true, force: true }));
+after(() => removeDirectory(directory));
 
 for (const committedOnly of [false, true]) {
   const what = committedOnly ? "drops them when told to" : "keeps entries that may have been decided";

@@ -9,9 +9,8 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
 import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
@@ -21,6 +20,7 @@ import { type AdminConnection, connectAdmin } from "../../../src/client/connecti
 import type { AdminRequest, AdminResponse, StatusReport } from "../../../src/core/model/admin.js";
 import type { AuditRecord, GroupState } from "../../../src/core/model/state.js";
 import { readIdentityFile } from "../../../src/io/tls/credentials.js";
+import { temporaryDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
 import {
   GROUP,
@@ -101,7 +101,7 @@ export class Cluster {
 
   /** Chooses ports, writes the document, starts the services and the witnesses. */
   static async start(options: ClusterOptions): Promise<Cluster> {
-    const directory = mkdtempSync(join(tmpdir(), "pointsman-e2e-"));
+    const directory = temporaryDirectory("e2e");
     const witnesses: WitnessPlace[] = [];
     for (const id of WITNESSES) {
       const place = await choosePlace(directory, id, options.machines[id], options.embeddedDns === true);

@@ -2,10 +2,10 @@
  * The main job's scene in network namespaces: site 1 and site 2 with a witness and three services each, site
  * 3 with the tie-breaker, site 4 with a real name server that a TSIG key may update.
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { queryDns } from "../../../src/io/dns-client/query.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import {
   digShort,
   type NameServer,
@@ -77,7 +77,7 @@ export async function withSites(
   options: ScenarioOptions,
   body: (scene: Scene) => Promise<void>,
 ): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-e2e-scene-"));
+  const directory = temporaryDirectory("e2e-scene");
   const lab = NetLab.create({ sites: 4, management: true });
   let nameServer: NameServer | null = null;
   let cluster: Cluster | null = null;
@@ -126,7 +126,7 @@ export async function withSites(
     await cluster?.destroy();
     await nameServer?.close();
     lab.destroy();
-    rmSync(directory, { recursive: true, force: true });
+    removeDirectory(directory);
   }
 }
 

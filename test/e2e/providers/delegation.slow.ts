@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parse, stringify } from "yaml";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { nameServerBinary, startNameServer } from "../../support/name-servers.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";

@@ -1,7 +1,6 @@
 /** What a witness allows a replicated configuration to run and to send, and that nothing gets past it. */
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -18,6 +17,7 @@ import { createProber } from "../../../src/kinds/checks/prober.js";
 import { runHookProgram } from "../../../src/kinds/hook.js";
 import { LocalFile, LocalRules } from "../../../src/witness/config/local.js";
 import { config, group } from "../../core/model/fixture.js";
+import { scratchDirectory } from "../../support/directories.js";
 
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const KEY = { kind: "file", path: "/etc/key" } as const;
@@ -151,8 +151,7 @@ test("programs are started, and secrets read, only where the guard stands", () =
 });
 
 test("what was applied while a witness was down is not run there, until its lists allow it", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-allow-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory(t, "allow");
   t.after(() => installGuard(null));
   const [program, mark, key] = [join(directory, "hook"), join(directory, "ran"), join(directory, "key")];
   writeFileSync(program, `#!/bin/sh\ntouch ${mark}\n`, { mode: 0o755 });

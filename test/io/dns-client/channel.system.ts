@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage } from "../../../src/io/dns/message.js";
+import { scratchDirectory } from "../../support/directories.js";
 
 /** Skips where no network namespace can be made; in CI it fails there instead. */
 const blackhole = {
@@ -22,8 +22,7 @@ test("a name that has an address of IPv6 alone is asked there", blackhole, async
     socket.send(encodeMessage({ ...decodeMessage(packet), isResponse: true }), from.port, from.address);
   });
   await new Promise<void>((resolve) => socket.bind(0, "::1", resolve));
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-dns-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = scratchDirectory(t, "dns");
   const [hosts, script] = [join(folder, "hosts"), join(folder, "ask.mjs")];
   writeFileSync(hosts, "::1 six.test\n");
   const query = JSON.stringify(new URL("../../../src/io/dns-client/query.js", import.meta.url).href);

@@ -4,12 +4,12 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { baseEnvironment, type CommandOptions, runCommand } from "../../../src/io/exec/run-command.js";
 import { OUTPUT_BURST } from "../../../src/io/limits/host.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
 
 const HOUR_MS = 3_600_000;
@@ -39,9 +39,9 @@ function pidIn(file: string): Promise<number> {
 describe("run-command", () => {
   let dir = "";
   before(() => {
-    dir = mkdtempSync(join(tmpdir(), "pointsman-exec-"));
+    dir = temporaryDirectory("exec");
   });
-  after(() => rmSync(dir, { recursive: true, force: true }));
+  after(() => removeDirectory(dir));
 
   test("exit code, output of both streams and JSON input come through", async () => {
     const result = await run('read line; echo "got $line"; echo oops >&2; exit 7', {

@@ -2,20 +2,20 @@
  * Why a program cannot be started, held against what the system does with the same file.
  */
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { commandAsList } from "../../../src/io/exec/command-as-list.js";
 import { baseEnvironment, runCommand } from "../../../src/io/exec/run-command.js";
 import { startFault } from "../../../src/io/exec/start-fault.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 
 describe("a program", () => {
   let directory = "";
   before(() => {
-    directory = mkdtempSync(join(tmpdir(), "start-fault-"));
+    directory = temporaryDirectory("start-fault");
   });
-  after(() => rmSync(directory, { recursive: true }));
+  after(() => removeDirectory(directory));
 
   const write = (name: string, text: string, mode = 0o755): string => {
     const path = join(directory, name);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { selfSigned } from "../../support/https-server.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { skipWithout } from "../../support/programs.js";

@@ -14,7 +14,7 @@ import { connectHttp } from "../../../src/io/http/exchange.js";
 import { postWebhook } from "../../../src/io/http/webhook.js";
 import { route53Zone } from "../../../src/kinds/routes/route53/api.js";
 import { expectEnd, listen } from "../../kinds/checks/kinds.fixture.js";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { selfSigned, startHttpsServer } from "../../support/https-server.js";
 import { freePort } from "../../support/ports.js";
 import { clearProxyVariables } from "../../support/proxy-variables.js";

@@ -9,7 +9,7 @@ import { describe, type TestContext, test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { exchangeHttp } from "../../../src/io/http/exchange.js";
 import { postWebhook } from "../../../src/io/http/webhook.js";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { selfSigned } from "../../support/https-server.js";
 
 const HEADERS_READ = "http.client.response.finish";

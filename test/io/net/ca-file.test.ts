@@ -1,17 +1,16 @@
 /** A `caFile` is read within bounds. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { rootCertificates } from "node:tls";
 import { CA_FILE_BYTES_MAX } from "../../../src/io/limits/files.js";
 import { trustOf } from "../../../src/io/net/trust.js";
+import { scratchDirectory } from "../../support/directories.js";
 
 test("a whole bundle is read; a FIFO and a huge file are refused", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-ca-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory(t, "ca");
   const [bundle, fifo, huge] = [join(directory, "bundle"), join(directory, "fifo"), join(directory, "huge")];
   writeFileSync(bundle, rootCertificates.join("\n"));
   await trustOf(bundle);

@@ -4,10 +4,10 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { scratchDirectory } from "../../support/directories.js";
 import { startHttpsServer } from "../../support/https-server.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 
@@ -16,8 +16,7 @@ const SOURCES = new URL("../../../src/", import.meta.url);
 test("checks, providers and webhooks trust the system's authorities, or those of a file", {
   skip: skipWithoutNetns(),
 }, async (context) => {
-  const dir = mkdtempSync(join(tmpdir(), "pointsman-trust-"));
-  context.after(() => rmSync(dir, { recursive: true, force: true }));
+  const dir = scratchDirectory(context, "trust");
   const { url, caFile } = await startHttpsServer(context, (_, answer) => answer.end("ok"));
   const script = `
     const { HttpProber } = await import("${SOURCES}kinds/checks/http/driver.js");

@@ -3,12 +3,12 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { resolveSecret, SecretError } from "../../../src/io/secrets/secret.js";
 import type { SecretRef } from "../../../src/kinds/spec.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 
 const bytes = Buffer.from("0123456789abcdef0123456789abcdef");
 const secret = bytes.toString("base64");
@@ -16,9 +16,9 @@ const secret = bytes.toString("base64");
 describe("a secret", () => {
   let directory = "";
   before(async () => {
-    directory = await mkdtemp(join(tmpdir(), "pointsman-secret-"));
+    directory = temporaryDirectory("secret");
   });
-  after(() => rm(directory, { recursive: true }));
+  after(() => removeDirectory(directory));
 
   const inFile = async (content: string | Buffer, mode = 0o600): Promise<SecretRef> => {
     const path = join(directory, "key");

@@ -1,8 +1,7 @@
 /** Files in the layouts of cert-manager and step-ca, made with OpenSSL: the check and a real login must agree. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { createSecureContext } from "node:tls";
@@ -16,10 +15,10 @@ import { Logins } from "../../../src/io/tls/logins.js";
 import { DAY_MS } from "../../../src/io/tls/verify.js";
 import { startAdminServer } from "../../../src/witness/admin/server.js";
 import { MemoryLog } from "../../protocol/transport/memory-log.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { SampleBackend } from "../../witness/admin/samples.js";
 
-const directory = mkdtempSync(join(tmpdir(), "pointsman-company-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = scratchDirectory({ after }, "company");
 const read = (file: string): string => readFileSync(join(directory, file), "utf8");
 const bundle = (names: string): string =>
   names

@@ -7,7 +7,7 @@ import { createServer, type ServerResponse } from "node:http";
 import { type TestContext, test } from "node:test";
 import type { BalancerAnswer, BalancerOrder, Server } from "../../../src/kinds/balancers/contract.js";
 import type { NginxConfig } from "../../../src/kinds/balancers/nginx/driver.js";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";

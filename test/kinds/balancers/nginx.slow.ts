@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
 import type { NginxConfig } from "../../../src/kinds/balancers/nginx/driver.js";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
 import { mountSmallDisk } from "../../support/small-disk.js";

@@ -1,14 +1,14 @@
 /** Which certificates of services draw a warning. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { sign, type Validity } from "../../../src/io/tls/issue.js";
 import { DAY_MS, USAGE } from "../../../src/io/tls/verify.js";
 import { createProber } from "../../../src/kinds/checks/prober.js";
 import { targetOf } from "../../config/fixture.js";
+import { temporaryDirectory } from "../../support/directories.js";
 import { ANSWER_MS, listen } from "./kinds.fixture.js";
 
 const left = (rest: number, days: number): Validity => ({
@@ -21,7 +21,7 @@ async function serve(t: TestContext, ofLeaf: Validity, ofCa = left(1000, 2000)) 
   const names = { uris: [], hosts: ["127.0.0.1"] };
   const ca = await sign(null, { ...names, commonName: "Company CA", usages: [] }, ofCa);
   const leaf = await sign(ca, { ...names, commonName: "shop", usages: [USAGE.server] }, ofLeaf);
-  const [directory, prober] = [mkdtempSync(join(tmpdir(), "pointsman-expiry-")), createProber()];
+  const [directory, prober] = [temporaryDirectory("expiry"), createProber()];
   t.after(() => rmSync(directory, { recursive: true }));
   t.after(() => prober.close());
   writeFileSync(join(directory, "ca.crt"), ca.cert);

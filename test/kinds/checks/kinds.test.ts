@@ -8,7 +8,7 @@ import { HealthImplementation } from "grpc-health-check";
 import { RCODE } from "../../../src/io/dns/rcode.js";
 import { encodeValue } from "../../../src/io/dns/rdata.js";
 import { recordOf, speaker } from "../../io/dns-client/speaker.js";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { startMailServer } from "../../support/mail-server.js";
 import { awaitEnd, certify, expectEnd, listen } from "./kinds.fixture.js";
 

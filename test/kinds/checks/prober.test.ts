@@ -2,11 +2,10 @@
  * Probes against real sockets and programs: every ending is one of four, in time.
  */
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import * as http from "node:http";
 import * as https from "node:https";
 import * as net from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,7 +14,7 @@ import type { ProbeResult } from "../../../src/core/model/observation.js";
 import type { HttpProbe } from "../../../src/kinds/checks/http/spec.js";
 import { createProber } from "../../../src/kinds/checks/prober.js";
 import { probeTcp } from "../../../src/kinds/checks/tcp/driver.js";
-import { scratchDirectory } from "../../support/daemon.js";
+import { removeDirectory, scratchDirectory, temporaryDirectory } from "../../support/directories.js";
 import { selfSigned } from "../../support/https-server.js";
 import { stoppedClock } from "../../support/loop-clock.js";
 import { freePort } from "../../support/ports.js";
@@ -309,13 +308,13 @@ describe("https", () => {
   let port = 0;
   let caFile = "";
   before(async () => {
-    dir = mkdtempSync(join(tmpdir(), "pointsman-probe-"));
+    dir = temporaryDirectory("probe");
     caFile = join(dir, "cert.pem");
     const options = await selfSigned(["shop.example", "127.0.0.1"]);
     writeFileSync(caFile, options.cert);
     port = await listen(https.createServer(options, (_, response) => response.end("secure")));
   });
-  after(() => rmSync(dir, { recursive: true, force: true }));
+  after(() => removeDirectory(dir));
   const url = () => `https://127.0.0.1:${port}/`;
   const tls = (options: Partial<HttpProbe["tls"]>) => ({
     tls: { verify: true, caFile: null, serverName: null, ...options },

@@ -1,7 +1,6 @@
 /** Two hosts with real systemd and a database's Debian unit. Each driver runs in the sandbox of the agent's unit. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -14,6 +13,7 @@ import { DATABASE_CONFIGS } from "../../../src/kinds/databases/configs.js";
 import { type DatabaseConfig, openDatabase } from "../../../src/kinds/databases/drivers.js";
 import { Host } from "../../e2e/harness/tickets/host.js";
 import { INSTALLED, Systemd } from "../../e2e/harness/tickets/systemd.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { NetLab } from "../../support/netns.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
@@ -91,13 +91,13 @@ export async function bootPair(
   keys: object,
 ): Promise<[Site, Site]> {
   const lab = NetLab.create({ sites: 2 });
-  const top = mkdtempSync(join(tmpdir(), "pointsman-debian-"));
+  const top = temporaryDirectory("debian");
   const a = new Site("a", await Host.boot(lab, 1, join(top, "a")));
   const b = new Site("b", await Host.boot(lab, 2, join(top, "b")));
   t.after(() => {
     for (const site of [a, b]) site.powerOff();
     lab.destroy();
-    rmSync(top, { recursive: true, force: true });
+    removeDirectory(top);
   });
   const { schema, build } = DATABASE_CONFIGS[kind];
   const hosts = { a: lab.address(1), b: lab.address(2) };

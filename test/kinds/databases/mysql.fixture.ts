@@ -1,7 +1,6 @@
 /** Real MySQL and MariaDB servers on loopback, each with its driver. */
 import assert from "node:assert/strict";
-import { chmodSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { DataJob } from "../../../src/core/agent/data-job.js";
@@ -14,6 +13,7 @@ import { type DatabaseKinds, openDatabase } from "../../../src/kinds/databases/d
 import { isHiddenServer } from "../../../src/kinds/databases/mysql/processes.js";
 import { killScript, ownersCommand } from "../../../src/kinds/databases/programs.js";
 import { exec, Instance, PRODUCTS, type ProductName } from "../../e2e/harness/data/mysql-instance.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
@@ -177,7 +177,7 @@ export function alone(name: string, play: Play, kinds: readonly ProductName[] = 
         skipWithout(join(bin, PRODUCTS[kind].server)) ||
         (process.getuid?.() !== 0 && process.env["CI"] !== "true" && "needs root");
       test(`${name} (${kind} ${version})`, { skip }, async (t) => {
-        const top = mkdtempSync(join(tmpdir(), "pointsman-mysql-"));
+        const top = temporaryDirectory("mysql");
         chmodSync(top, 0o755);
         const hosts: Record<string, string> = {};
         for (const id of "abc") hosts[id] = `127.0.0.1:${await freePort()}`;
@@ -185,7 +185,7 @@ export function alone(name: string, play: Play, kinds: readonly ProductName[] = 
         const sites = { a: site("a"), b: site("b"), c: site("c") };
         t.after(async () => {
           for (const one of Object.values(sites)) await one.database.close().then(() => one.kill());
-          rmSync(top, { recursive: true, force: true });
+          removeDirectory(top);
         });
         await sites.a.create();
         await play(sites, t);

@@ -1,8 +1,7 @@
 /** Real Patroni clusters on loopback, with Patroni's default timings, and a driver for each member. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import type { DataJob } from "../../../src/core/agent/data-job.js";
@@ -14,6 +13,7 @@ import type { Database } from "../../../src/kinds/databases/contract.js";
 import { openDatabase } from "../../../src/kinds/databases/drivers.js";
 import { findScript } from "../../../src/kinds/databases/patroni/daemon.js";
 import { KILL_SERVER } from "../../../src/kinds/databases/postgresql/processes.js";
+import { temporaryDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";
 import { until } from "../../support/until.js";
 import { asPostgres, BINS, exec } from "./postgresql.fixture.js";
@@ -159,7 +159,7 @@ export async function startNodes<Name extends string>(
   names: readonly [Name, ...Name[]],
   dcs: object = {},
 ): Promise<Record<Name, Node>> {
-  const top = mkdtempSync(join(tmpdir(), "pointsman-patroni-"));
+  const top = temporaryDirectory("patroni");
   const free = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
   const [client, peer] = [await free(), await free()];
   const urls = [

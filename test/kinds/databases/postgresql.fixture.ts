@@ -1,8 +1,7 @@
 /** Real PostgreSQL servers on loopback, each with its driver. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { appendFileSync, chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
@@ -14,6 +13,7 @@ import type { Database } from "../../../src/kinds/databases/contract.js";
 import { openDatabase } from "../../../src/kinds/databases/drivers.js";
 import type { PostgresqlConfig } from "../../../src/kinds/databases/postgresql/installation.js";
 import { KILL_SERVER } from "../../../src/kinds/databases/postgresql/processes.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
@@ -178,7 +178,7 @@ export function rejoinJob(source: Site, discard: string | null = null): DataJob 
 
 /** Site a is a running primary with the table `t`, which no job has touched. The others have no directory yet. */
 export async function startSites(t: TestContext, bin: string): Promise<Record<"a" | "b" | "c", Site>> {
-  const top = mkdtempSync(join(tmpdir(), "pointsman-pg-"));
+  const top = temporaryDirectory("pg");
   chmodSync(top, 0o755);
   await exec("install", "-d", "-o", "postgres", `${top}/pg`);
   const hosts: Record<string, string> = {};
@@ -193,7 +193,7 @@ export async function startSites(t: TestContext, bin: string): Promise<Record<"a
       await asPostgres("sh", "-c", `cd "$0" || exit 0; ${KILL_SERVER}`, data);
       await exec("umount", "-l", data).catch(() => {});
     }
-    rmSync(top, { recursive: true, force: true });
+    removeDirectory(top);
   });
   await preparePrimary(bin, sites.a.data, Number(sites.a.port));
   await sites.a.pgCtl("start");

@@ -1,15 +1,14 @@
 /** Counting the end of an append-only file, wherever its pieces and a crash cut it. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { commandsOf, type Tail, tailAfter } from "../../../src/kinds/databases/redis/aof.js";
 import { markCommand } from "../../../src/kinds/databases/redis/marker.js";
+import { scratchDirectory } from "../../support/directories.js";
 
-const directory = mkdtempSync(join(tmpdir(), "pointsman-aof-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = scratchDirectory({ after }, "aof");
 
 const command = (...words: (string | number)[]): string =>
   `*${words.length}\r\n${words.map((word) => `$${`${word}`.length}\r\n${word}\r\n`).join("")}`;

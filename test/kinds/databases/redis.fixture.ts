@@ -1,7 +1,6 @@
 /** Real Redis or Valkey servers on loopback, each with its driver. */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import type { DataJob } from "../../../src/core/agent/data-job.js";
@@ -13,6 +12,7 @@ import { killScript } from "../../../src/kinds/databases/programs.js";
 import { asBoth, PROCESSES } from "../../../src/kinds/databases/redis/seal.js";
 import type { RedisConfig } from "../../../src/kinds/databases/redis/server.js";
 import { open, PASSWORD } from "../../e2e/harness/data/redis-client.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";
 import { until } from "../../support/until.js";
 import { exec } from "./postgresql.fixture.js";
@@ -132,7 +132,7 @@ export class Site {
 
 /** A primary with the key `old` and its replica, set up by hand and then adopted. */
 export async function startPair(t: TestContext, kind: keyof typeof BINS): Promise<[Site, Site]> {
-  const top = mkdtempSync(join(tmpdir(), "pointsman-redis-"));
+  const top = temporaryDirectory("redis");
   const ports = { a: await freePort(), b: await freePort() };
   const hosts = { a: `127.0.0.1:${ports.a}`, b: `127.0.0.1:${ports.b}` };
   const secretFile = join(top, "secret");
@@ -160,7 +160,7 @@ repl-diskless-sync-delay 0\nrequirepass ${PASSWORD}\nmasterauth ${PASSWORD}\nuse
   const [a, b] = [prepare("a", ""), prepare("b", `replicaof 127.0.0.1 ${ports.a}`)];
   t.after(async () => {
     for (const site of [a, b]) await site.database.close().then(() => site.kill());
-    rmSync(top, { recursive: true });
+    removeDirectory(top);
   });
   await exec("chown", "-R", "redis:", top);
   await a.start();

@@ -1,10 +1,9 @@
 /** One attempt, from the text of the document to a real mail server, web server or command. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, type TestContext, test } from "node:test";
@@ -16,11 +15,11 @@ import { deliver } from "../../../src/kinds/notifiers/deliver.js";
 import type { Delivery } from "../../../src/kinds/notifiers/driver.js";
 import { alarmMessage, linesOf, type Message, messageOf } from "../../../src/kinds/notifiers/message.js";
 import type { Finding } from "../../../src/schema/problem.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { runningClock, stoppedClock } from "../../support/loop-clock.js";
 import { MAIL_PASSWORD, MAIL_USER, NOBODY, startMailServer } from "../../support/mail-server.js";
 
-const root = mkdtempSync(join(tmpdir(), "pointsman-notify-"));
-after(() => rmSync(root, { recursive: true, force: true }));
+const root = scratchDirectory({ after }, "notify");
 
 const WALL_MS = Date.UTC(2030, 0, 2, 3, 4, 5);
 const ID = `7.${WALL_MS}.ops.prod`;

@@ -8,7 +8,7 @@ import { readNotify } from "../../../src/config/notify.js";
 import { logIndex } from "../../../src/core/base/ids.js";
 import type { Log } from "../../../src/io/log/log.js";
 import { Notifications } from "../../../src/witness/notifications.js";
-import { scratchDirectory } from "../../support/daemon.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { stoppedClock } from "../../support/loop-clock.js";
 import { startMailServer } from "../../support/mail-server.js";
 

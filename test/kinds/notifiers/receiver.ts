@@ -1,10 +1,9 @@
 /** A receiver on loopback, fed by the real state machine and the real drivers, in the log's own time. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
@@ -15,6 +14,7 @@ import { claimableAtMs, type ReceiverConfig } from "../../../src/core/model/noti
 import type { Finding } from "../../../src/schema/problem.js";
 import { Notifications } from "../../../src/witness/notifications.js";
 import { config, type Log, W, withPrimary } from "../../core/model/fixture.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { SILENT_LOG } from "../../support/silent-log.js";
 
 export interface Request<Body> {
@@ -38,8 +38,7 @@ export interface Scene<Body> {
 }
 
 export function secretFileOf(t: TestContext, content: string): string {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-receiver-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = scratchDirectory(t, "receiver");
   writeFileSync(join(directory, "secret"), content, { mode: 0o600 });
   return join(directory, "secret");
 }

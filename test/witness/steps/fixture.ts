@@ -2,8 +2,7 @@
  * Orders for the actuator: a group of two sites, a plan from a to b, and the hooks as small shell scripts.
  */
 import assert from "node:assert/strict";
-import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { parseConfig } from "../../../src/config/config.js";
@@ -12,6 +11,7 @@ import type { ClusterConfig, GroupConfig } from "../../../src/core/model/config.
 import type { GroupState, Plan, PlanKind, StepName } from "../../../src/core/model/state.js";
 import type { Actuator, ActuatorOptions, StepOrder } from "../../../src/witness/steps/actuator.js";
 import { createActuator } from "../../../src/witness/steps/actuator.js";
+import { scratchDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";
 
 /** The configuration whose group `shop` has these lines more; `changes` replace pieces of its text. */
@@ -162,8 +162,7 @@ export function actuatorOf(
 
 /** A private directory that goes when the test ends. */
 export async function directoryOf(context: TestContext): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), "pointsman-actuator-"));
-  context.after(() => rm(directory, { recursive: true, force: true }));
+  const directory = scratchDirectory(context, "actuator");
   return directory;
 }
 

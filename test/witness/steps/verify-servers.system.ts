@@ -3,13 +3,13 @@
  * key alone, and NS records that name somebody else's server.
  */
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { StepOutcome } from "../../../src/core/model/state.js";
 import type { VerifyWork } from "../../kinds/routes/zone/verify-worker.js";
+import { scratchDirectory } from "../../support/directories.js";
 import {
   type NameServerKind,
   type NameServerOptions,
@@ -78,8 +78,7 @@ for (const kind of ["bind", "knot"] satisfies NameServerKind[]) {
       zone: "provider.test",
       records: [`ns9 IN A ${theirs?.host}`],
     });
-    const directory = await mkdtemp(join(tmpdir(), "pointsman-resolver-"));
-    context.after(() => rm(directory, { recursive: true, force: true }));
+    const directory = scratchDirectory(context, "resolver");
     const resolvConf = join(directory, "resolv.conf");
     await writeFile(resolvConf, `nameserver ${resolver?.host}\n`);
     const worker = fileURLToPath(new URL("../../kinds/routes/zone/verify-worker.js", import.meta.url));

@@ -2,10 +2,9 @@
  * `npm run prove -- storage:crash [--rounds 200]`: the rounds of crash-rounds.ts on a real disk. Prints one line of
  * JSON.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readOptions } from "../../../sim/command-line.js";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { crashRounds } from "./crash-rounds.js";
 
 async function main(): Promise<void> {
@@ -13,11 +12,11 @@ async function main(): Promise<void> {
   const rounds = Number(values.rounds);
   if (!Number.isInteger(rounds) || rounds < 1)
     throw new Error(`--rounds ${values.rounds}: give a number from 1`);
-  const root = mkdtempSync(join(tmpdir(), "pointsman-crash-"));
+  const root = temporaryDirectory("crash");
   const startedAt = performance.now();
   const result = await crashRounds(join(root, "data"), rounds, Math.random);
   // On a failure the directory stays, to be looked at.
-  rmSync(root, { recursive: true, force: true });
+  removeDirectory(root);
   const seconds = Math.round((performance.now() - startedAt) / 100) / 10;
   console.log(JSON.stringify({ check: "storage:crash", ...result, seconds }));
 }

@@ -8,12 +8,12 @@
  *
  * The copy is made by turning `#name` into `hidden_name`. On the way a bug of test/mutants may be planted.
  */
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { RawNode } from "../../../../src/core/raft/raft.js";
 import { type Edit, edited } from "../../../mutants/mutant.js";
+import { removeDirectory, temporaryDirectory } from "../../../support/directories.js";
 
 const CORE = fileURLToPath(new URL("../../../../src/core", import.meta.url));
 
@@ -22,7 +22,7 @@ export type RaftModule = typeof import("../../../../src/core/raft/raft.js");
 
 /** Loads a fresh copy. Of `edits` those are made that are for Raft. */
 export async function loadForkable(edits: readonly Edit[] = []): Promise<RaftModule> {
-  const copy = mkdtempSync(join(tmpdir(), "pointsman-explore-"));
+  const copy = temporaryDirectory("explore");
   try {
     cpSync(join(CORE, "base"), join(copy, "base"), { recursive: true });
     cpSync(join(CORE, "raft"), join(copy, "raft"), { recursive: true });
@@ -34,7 +34,7 @@ export async function loadForkable(edits: readonly Edit[] = []): Promise<RaftMod
     }
     return (await import(pathToFileURL(join(copy, "raft", "raft.js")).href)) as RaftModule;
   } finally {
-    rmSync(copy, { recursive: true, force: true });
+    removeDirectory(copy);
   }
 }
 

@@ -2,10 +2,10 @@
  * Three witnesses with dashboards, and groups that answer the loss of site a in different ways: shop moves, with a hook
  * that can be held; billing waits for approval, and cannot be drained; the failover of mail fails.
  */
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
+import { removeDirectory, temporaryDirectory } from "../../../support/directories.js";
 import { freePort } from "../../../support/ports.js";
 import { until } from "../../../support/until.js";
 import { Cluster } from "../cluster.js";
@@ -42,7 +42,7 @@ export async function startScene({
   others = [],
   electionSeconds = 2,
 }: SceneOptions): Promise<Scene> {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-dashboard-"));
+  const directory = temporaryDirectory("dashboard");
   const hooks = new Hooks(directory);
   const [script, fault] = [join(directory, "promote-mail"), join(directory, "fault")];
   symlinkSync(hooks.command[0] ?? "", join(directory, "promote-shop"));
@@ -84,7 +84,7 @@ export async function startScene({
   });
   const destroy = async (): Promise<void> => {
     await cluster.destroy();
-    rmSync(directory, { recursive: true, force: true });
+    removeDirectory(directory);
   };
   try {
     for (const id of WITNESSES) await cluster.startWitness(id, tls ? [] : ["--local-actions"]);

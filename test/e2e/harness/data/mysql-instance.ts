@@ -1,10 +1,11 @@
 /** A MySQL or MariaDB server as its administrator sets it up, for the cases and for the driver's own tests. */
 import { execFile, execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { hostname, tmpdir } from "node:os";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import mysql from "mysql2/promise";
+import { removeDirectory, temporaryDirectory } from "../../../support/directories.js";
 import { until } from "../../../support/until.js";
 
 export const PASSWORD = "only 'for\\ this-test";
@@ -58,8 +59,8 @@ export async function exec([program = "", ...args]: readonly string[]): Promise<
 const templates = new Map<string, Promise<string>>();
 
 async function makeTemplate({ kind, bin }: InstancePlace): Promise<string> {
-  const directory = mkdtempSync(join(tmpdir(), "pointsman-mysql-"));
-  process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("mysql");
+  process.on("exit", () => removeDirectory(directory));
   const {
     initialize: [program, ...words],
     small,

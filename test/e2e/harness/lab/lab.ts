@@ -10,6 +10,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { removeDirectory, temporaryDirectory } from "../../../support/directories.js";
 import type { Mail } from "../../../support/mail-server.js";
 import { startNameServer, testKey } from "../../../support/name-servers.js";
 import { NetLab } from "../../../support/netns.js";
@@ -71,12 +72,12 @@ export function packagedDeb(): Buffer {
 function buildDeb(): Buffer {
   const given = process.env["POINTSMAN_DEB"];
   if (given !== undefined) return readFileSync(given);
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-deb-"));
+  const folder = temporaryDirectory("deb");
   try {
     const line = '.ci/release/deb "$0/$(npm pack --silent --ignore-scripts --pack-destination "$0")" "$0"';
     return readFileSync(execFileSync("sh", ["-ec", line, folder], { cwd: THIS, encoding: "utf8" }).trim());
   } finally {
-    rmSync(folder, { recursive: true });
+    removeDirectory(folder);
   }
 }
 

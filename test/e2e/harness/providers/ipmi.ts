@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { scratchDirectory } from "../../../support/daemon.js";
+import { scratchDirectory } from "../../../support/directories.js";
 import type { NetLab } from "../../../support/netns.js";
 import { skipWithout } from "../../../support/programs.js";
 import { until } from "../../../support/until.js";

@@ -1,9 +1,9 @@
 /** Runs an example hook in place of the witness in its supplied unit, with its limits, under real systemd. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { temporaryDirectory } from "../../../support/directories.js";
 import type { NetLab } from "../../../support/netns.js";
 import { THIS } from "../../../upgrade/packages.js";
 import type { Ended } from "../command.js";
@@ -35,7 +35,7 @@ export interface Sandbox {
 
 /** `api` replaces the provider's URL in the hook. */
 export async function sandbox(t: TestContext, lab: NetLab, name: string, api = ""): Promise<Sandbox> {
-  const host = await Host.boot(lab, 1, mkdtempSync(join(tmpdir(), "pointsman-hook-")));
+  const host = await Host.boot(lab, 1, temporaryDirectory("hook"));
   const systemd = new Systemd(host);
   t.after(() => {
     systemd.powerOff();

@@ -15,7 +15,6 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parse, stringify } from "yaml";
 import { type AdminConnection, connectAdmin } from "../../../../src/client/connection.js";
@@ -27,6 +26,7 @@ import type {
   StatusReport,
 } from "../../../../src/core/model/admin.js";
 import { readIdentityFile } from "../../../../src/io/tls/credentials.js";
+import { temporaryDirectory } from "../../../support/directories.js";
 import { until } from "../../../support/until.js";
 import { commandIn } from "../../../upgrade/packages.js";
 import { command, type Ended } from "../command.js";
@@ -77,7 +77,7 @@ export interface DeploymentOptions {
 export class Deployment extends Watched {
   /** Files that are shown and kept with the units' logs, by name. */
   readonly otherLogs = new Map<string, string>();
-  private readonly directory = mkdtempSync(join(tmpdir(), "pointsman-deployed-"));
+  private readonly directory = temporaryDirectory("deployed");
   private readonly hosts = new Map<Place, Host>();
   private readonly units = new Map<string, Unit>();
   private readonly systemds = new Map<HostName, Systemd>();
