@@ -77,14 +77,11 @@ test("the field decides, whatever the sentence says, and only for the name's own
   assert.match(await printed("status mail --check"), /WARNING: mail: not ready.*reworded/);
 });
 
-test("beside an older member the fault is logged without its new fields, once, and is still critical", () => {
+test("beside an older member the fault is logged without its new field, once, and is still critical", () => {
   const release = { ...THIS_RELEASE, logVersion: FAULT_FACTS_VERSION - 1 };
   const world = new World({ seed: 1, config, loss: 0, delayMs: [1, 5], release });
   world.run(8000);
-  world.outside.faults.set(
-    "shop",
-    faultsWith(25).map((one) => ({ ...one, target: "shop/a/web" as never })),
-  );
+  world.outside.faults.set("shop", faultsWith(25));
   world.run(10_000);
   const witness = world.process("w-b").witness ?? assert.fail();
   const { appliedIndex } = witness.state;

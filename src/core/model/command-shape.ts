@@ -68,7 +68,6 @@ const preflight = shape<Preflight>({
       stops: oneOf(FAULT_SCOPES),
       stopsPlannedMove: optional(flag),
       isMisdirected: since(13, optional(flag)),
-      target: since(13, optional(text)),
       code: text,
       message: text,
     }),

@@ -20,13 +20,13 @@ export function isMisdirected({ code, message, isMisdirected }: Obstacle): boole
   return code === "foreign_change" && /^\S+ has (?!\S+ records, ).*(, expected |\.\.\.$)/.test(message);
 }
 
-export function isNoVerdictOn(check: string, { code, target, message }: Fault): boolean {
-  return code === "no_verdict" && (target === undefined ? message.startsWith(`${check} `) : target === check);
+export function isNoVerdictOn(check: string, { code, message }: Fault): boolean {
+  return code === "no_verdict" && message.startsWith(`${check} `);
 }
 
 /** The check that a `service_certificate` fault is about. */
-export function certificateTarget({ target, message }: Fault): string {
-  return target ?? message.split(": ")[0] ?? "";
+export function certificateTarget({ message }: Fault): string {
+  return message.split(": ")[0] ?? "";
 }
 
 /** The site that is assumed to serve an observed group. */

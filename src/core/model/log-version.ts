@@ -54,7 +54,7 @@ export const RETRY_NOTE_VERSION = 9;
 export const WAS_DOWN_VERSION = 11;
 /** The log version from which a new agent gets a lease before its gate is in effect. */
 export const BYPASS_VERSION = 11;
-/** The log version that brought a fault's `isMisdirected` and `target`. */
+/** The log version that brought a fault's `isMisdirected`. */
 export const FAULT_FACTS_VERSION = 13;
 
 /** The newest log version that this release can read and apply. */

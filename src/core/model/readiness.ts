@@ -25,8 +25,6 @@ export interface Fault {
   readonly stopsPlannedMove?: true;
   /** A managed name has records that Pointsman did not write, so clients may not reach the primary. */
   readonly isMisdirected?: true;
-  /** The check that the fault is about. */
-  readonly target?: TargetKey;
   /** The code with which the step would fail. */
   readonly code: string;
   /** Names what is broken, and the remedy; no full stop. The same text for as long as the fault lasts. */
@@ -48,13 +46,13 @@ export function isRouteFinding({ code }: Pick<Fault, "code">): boolean {
   return ROUTE_FINDINGS.some((one) => one === code);
 }
 
-/** The code of the warning about a service's certificate. */
+/** The code of the warning about a service's certificate. Its message is `TARGET: WARNING`. */
 export const SERVICE_CERTIFICATE = "service_certificate";
 
 /** A check gives this witness no verdict, or would give none if its target failed. */
 export function noVerdictFault(target: TargetKey, site: SiteId, why: string): Fault {
-  // Older witnesses find the target at the start of the message.
-  return { step: "precheck", site, stops: "nobody", code: "no_verdict", target, message: `${target} ${why}` };
+  // Other witnesses find the target at the start of the message.
+  return { step: "precheck", site, stops: "nobody", code: "no_verdict", message: `${target} ${why}` };
 }
 
 /** What an agent found wrong with its host; it concerns a switch to the agent's site. */

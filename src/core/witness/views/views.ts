@@ -326,10 +326,10 @@ function changes(
   return { kind: "observe", witness, abstaining, observations };
 }
 
-/** The report without the fields that some member could not read yet. */
+/** The report without the field that some member could not read yet. */
 function loggable(report: Preflight | undefined, state: State): Preflight | undefined {
   if (report === undefined || logVersionOf(state) >= FAULT_FACTS_VERSION) return report;
-  return { ...report, faults: report.faults.map(({ isMisdirected: _, target: __, ...fault }) => fault) };
+  return { ...report, faults: report.faults.map(({ isMisdirected: _, ...fault }) => fault) };
 }
 
 /** The record with each opinion that the view contradicts made unknown. `of`: see `currentRecords`. */

@@ -76,7 +76,6 @@ const preflight = message<Preflight>({
       stops: oneOf(FAULT_SCOPES),
       stopsPlannedMove: trueOrAbsent,
       isMisdirected: trueOrAbsent,
-      target: optional(name),
       code: text,
       message: text,
     }),
