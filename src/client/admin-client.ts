@@ -24,6 +24,7 @@ import type { NotifyTestReport } from "../core/model/notify.js";
 import type { TakeoverReport } from "../core/model/takeover.js";
 import { CALL_TIMEOUT_MS } from "../io/limits/tcp-ports.js";
 import type { Deadline } from "../io/net/deadline.js";
+import { readRequest, writeRequest } from "../protocol/admin/methods.js";
 import {
   beatQuery,
   historyQuery,
@@ -32,9 +33,7 @@ import {
   notifyTestQuery,
   type Place,
   readQuery,
-  readRequest,
   watchQuery,
-  writeRequest,
 } from "../protocol/admin/requests.js";
 import type { AcceptedResponse, HistoryPage, WatchMessage } from "../protocol/admin/wire.js";
 import {

@@ -7,58 +7,38 @@
  * read proxy variables from the environment; both are handled here.
  */
 
-import { Client, connectivityState, Metadata, type ServiceError, status } from "@grpc/grpc-js";
-import { type AdminRequest, type AdminResponse, isWrite, type Refusal, refuse } from "../core/model/admin.js";
+import {
+  type CallOptions,
+  Client,
+  connectivityState,
+  type deserialize,
+  Metadata,
+  type requestCallback,
+  type ServiceError,
+  type serialize,
+  status,
+} from "@grpc/grpc-js";
+import { type Refusal, refuse } from "../core/model/admin.js";
 import { isSafeToRetry } from "../core/model/code.js";
-import type { NotifyTestReport } from "../core/model/notify.js";
 import { Deadline } from "../io/net/deadline.js";
 import { dial } from "../io/net/dial.js";
 import { splitHostPort } from "../io/net/host-port.js";
 import type { Identity } from "../io/tls/verify.js";
-import { type BeatReceipt, beatReceipt } from "../protocol/admin/beat.js";
 import { fromGrpcStatus } from "../protocol/admin/grpc-status.js";
-import { type AdminMethodName, adminMethod } from "../protocol/admin/proto.js";
 import {
-  beatQuery,
-  type HistoryQuery,
-  historyQuery,
-  type NotifyTestQuery,
-  notifyTestQuery,
-  type WatchQuery,
-  watchQuery,
-  writeRequest,
-} from "../protocol/admin/requests.js";
+  type AdminMethodName,
+  type CodecMethodName,
+  type CoreMethodName,
+  METHODS,
+  type MethodRequest,
+  type MethodResponse,
+  methodFor,
+} from "../protocol/admin/methods.js";
+import { adminMethod } from "../protocol/admin/proto.js";
+import type { WatchQuery } from "../protocol/admin/requests.js";
 import { ADDED, VOCABULARY_KEY } from "../protocol/admin/vocabulary.js";
-import {
-  answerCodec,
-  type BackupChunk,
-  backupChunk,
-  type HistoryPage,
-  historyPage,
-  type WatchMessage,
-  watchMessage,
-} from "../protocol/admin/wire.js";
-import {
-  type ConfigAdoption,
-  type ConfigProposal,
-  type ConfigQuery,
-  type ConfigReport,
-  type ConfigTrial,
-  configAdoption,
-  configProposal,
-  configQuery,
-  configReport,
-  configTrial,
-} from "../protocol/admin/wire-config.js";
-import {
-  type JoinDelivery,
-  type JoinRequest,
-  joinDelivery,
-  joinRequest,
-  type RelayJoinRequest,
-  relayJoinRequest,
-} from "../protocol/admin/wire-join.js";
-import { notifyTestReport } from "../protocol/admin/wire-notify.js";
+import type { BackupChunk, WatchMessage } from "../protocol/admin/wire.js";
+import { type ConfigProposal, configProposal } from "../protocol/admin/wire-config.js";
 import type { Codec, WireObject } from "../protocol/protobuf/codec.js";
 import { abortableTarget } from "./abortable-target.js";
 import { type Login, WitnessCredentials } from "./connection-tls.js";
@@ -95,14 +75,19 @@ export class AdminClientError extends Error {
 /** The result of one exercise entry: applied at log `index`, or refused. */
 export type ExerciseAnswer = { readonly kind: "applied"; readonly index: number } | Refusal;
 
+/** A call with a single response. Refusals are values; other failures throw `AdminClientError`. */
+type Call<Name extends CodecMethodName, Request = MethodRequest<Name>> = (
+  request: Request,
+  timeoutMs: number,
+) => Promise<MethodResponse<Name> | Refusal>;
+
 /** One connection to one witness. */
 export interface AdminConnection {
   readonly address: string;
   /** The identity in the witness's certificate; absent without TLS. */
   readonly witness?: Identity | undefined;
-  /** Refusals are values; throws `AdminClientError` as described there. */
-  request(request: AdminRequest, timeoutMs: number): Promise<AdminResponse>;
-  history(query: HistoryQuery, timeoutMs: number): Promise<HistoryPage | Refusal>;
+  request: Call<CoreMethodName>;
+  history: Call<"History">;
   /**
    * Yields until the consumer breaks, `signal` aborts, or the stream ends. Returns the refusal with which the witness
    * ended it; throws `AdminClientError` when the connection broke.
@@ -115,16 +100,15 @@ export interface AdminConnection {
   backup(silenceMs: number): AsyncGenerator<BackupChunk, Refusal | null, undefined>;
   /** One result per entry, in order; a single refusal if the witness accepted none because it is not the leader. */
   exercise(entries: readonly Uint8Array[], timeoutMs: number): Promise<readonly ExerciseAnswer[] | Refusal>;
-  /** Has the witness send test messages. Throws `AdminClientError` if it does not respond. */
-  testNotify(query: NotifyTestQuery, timeoutMs: number): Promise<NotifyTestReport | Refusal>;
-  /** Sends one beat. Throws `AdminClientError` if the witness does not respond. */
-  beat(name: string, timeoutMs: number): Promise<BeatReceipt | Refusal>;
-  getConfig(query: ConfigQuery, timeoutMs: number): Promise<ConfigReport | Refusal>;
-  tryConfig(proposal: ConfigProposal, timeoutMs: number): Promise<ConfigTrial | Refusal>;
-  applyConfig(proposal: ConfigProposal, timeoutMs: number): Promise<AdminResponse>;
-  adoptConfig(adoption: ConfigAdoption, timeoutMs: number): Promise<AdminResponse>;
-  join(request: JoinRequest, timeoutMs: number): Promise<JoinDelivery | Refusal>;
-  relayJoin(request: RelayJoinRequest, timeoutMs: number): Promise<JoinDelivery | Refusal>;
+  testNotify: Call<"TestNotify">;
+  /** Sends the heartbeat with the given name. */
+  beat: Call<"Beat", string>;
+  getConfig: Call<"GetConfig">;
+  tryConfig: Call<"TryConfig", ConfigProposal>;
+  applyConfig: Call<"ApplyConfig", ConfigProposal>;
+  adoptConfig: Call<"AdoptConfig">;
+  join: Call<"Join">;
+  relayJoin: Call<"RelayJoin">;
   /** Ends the connection at once, with any call that is still running. */
   close(): void;
 }
@@ -285,97 +269,66 @@ function diagnoseAddress(address: string, deadline: Deadline, signal?: AbortSign
 }
 
 function connection(client: Client, address: string, metadata: Metadata): Omit<AdminConnection, "close"> {
-  function unary(
-    name: AdminMethodName,
-    wire: WireObject,
+  /** Starts a call with `send`, and decodes its single response. */
+  async function exchange<Name extends CodecMethodName>(
+    name: Name,
     timeoutMs: number,
-  ): Promise<WireObject | ServiceError> {
-    const method = adminMethod(name);
-    return new Promise((resolve) => {
-      client.makeUnaryRequest(
-        method.path,
-        method.requestSerialize,
-        method.responseDeserialize,
-        wire,
-        metadata,
-        { deadline: Date.now() + timeoutMs },
-        (error, answer) => resolve(error ?? answer ?? {}),
+    send: (options: CallOptions, callback: requestCallback<WireObject>) => void,
+  ): Promise<MethodResponse<Name> | Refusal> {
+    const { response, isWrite } = METHODS[name];
+    const answer = await new Promise<WireObject | ServiceError>((resolve) =>
+      send({ deadline: Date.now() + timeoutMs }, (error, wire) => resolve(error ?? wire ?? {})),
+    );
+    if (!(answer instanceof Error)) return readAnswer(address, response, answer);
+    const refusal = fromGrpcStatus(answer);
+    if (refusal !== null) return refusal;
+    if (isWrite && answer.code !== status.UNIMPLEMENTED) return lostWrite(answer, address, timeoutMs);
+    throw noResponseError(answer, address);
+  }
+
+  function unary<Name extends CodecMethodName>(name: Name): Call<Name> {
+    return async (request, timeoutMs) => {
+      const method = grpcArguments(name);
+      const wire = METHODS[name].request.encode(request);
+      return exchange(name, timeoutMs, (options, callback) =>
+        client.makeUnaryRequest(...method, wire, metadata, options, callback),
       );
-    });
+    };
   }
 
   /** Sends the configuration text in pieces, with all other fields in the first message. */
-  function propose(
-    name: AdminMethodName,
-    proposal: ConfigProposal,
-    timeoutMs: number,
-  ): Promise<WireObject | ServiceError> {
-    const method = adminMethod(name);
-    const document = Buffer.from(proposal.document);
-    return new Promise((resolve) => {
-      const call = client.makeClientStreamRequest(
-        method.path,
-        method.requestSerialize,
-        method.responseDeserialize,
-        metadata,
-        { deadline: Date.now() + timeoutMs },
-        (error, answer) => resolve(error ?? answer ?? {}),
-      );
-      for (let at = 0; at === 0 || at < document.length; at += PIECE_BYTES)
-        call.write({
-          ...(at === 0 ? configProposal.encode(proposal) : {}),
-          document: document.subarray(at, at + PIECE_BYTES),
-        });
-      call.end();
-    });
-  }
-
-  /** `writeMs` is the timeout of a write, or null for a read. */
-  function read<T>(answer: WireObject | ServiceError, codec: Codec<T>, writeMs: number | null): T | Refusal {
-    if (!(answer instanceof Error)) return readAnswer(address, codec, answer);
-    const refusal = fromGrpcStatus(answer);
-    if (refusal !== null) return refusal;
-    if (writeMs !== null && answer.code !== status.UNIMPLEMENTED) return lostWrite(answer, address, writeMs);
-    throw noResponseError(answer, address);
+  function upload<Name extends "TryConfig" | "ApplyConfig">(name: Name): Call<Name, ConfigProposal> {
+    return async (proposal, timeoutMs) => {
+      const method = grpcArguments(name);
+      const document = Buffer.from(proposal.document);
+      return exchange(name, timeoutMs, (options, callback) => {
+        const call = client.makeClientStreamRequest(...method, metadata, options, callback);
+        for (let at = 0; at === 0 || at < document.length; at += PIECE_BYTES)
+          call.write({
+            ...(at === 0 ? configProposal.encode(proposal) : {}),
+            document: document.subarray(at, at + PIECE_BYTES),
+          });
+        call.end();
+      });
+    };
   }
 
   return {
     address,
-
-    history: async (query, ms) =>
-      read(await unary("History", historyQuery.encode(query), ms), historyPage, null),
-    testNotify: async (query, ms) =>
-      read(await unary("TestNotify", notifyTestQuery.encode(query), ms), notifyTestReport, null),
-    beat: async (name, ms) => read(await unary("Beat", beatQuery.encode({ name }), ms), beatReceipt, null),
-    join: async (request, ms) =>
-      read(await unary("Join", joinRequest.encode(request), ms), joinDelivery, null),
-    relayJoin: async (request, ms) =>
-      read(await unary("RelayJoin", relayJoinRequest.encode(request), ms), joinDelivery, null),
-    getConfig: async (query, ms) =>
-      read(await unary("GetConfig", configQuery.encode(query), ms), configReport, null),
-    tryConfig: async (proposal, ms) => read(await propose("TryConfig", proposal, ms), configTrial, null),
-    applyConfig: async (proposal, ms) =>
-      read(await propose("ApplyConfig", proposal, ms), answerCodec("accepted"), ms),
-    adoptConfig: async (adoption, ms) =>
-      read(await unary("AdoptConfig", configAdoption.encode(adoption), ms), answerCodec("accepted"), ms),
-
-    async request(request, timeoutMs) {
-      const { method, wire } = writeRequest(request);
-      const answer = await unary(method, wire, timeoutMs);
-      return isWrite(request)
-        ? read(answer, answerCodec("accepted"), timeoutMs)
-        : read(answer, answerCodec(request.kind), null);
-    },
+    request: async (request, timeoutMs) => unary(methodFor(request))(request, timeoutMs),
+    history: unary("History"),
+    testNotify: unary("TestNotify"),
+    beat: (name, timeoutMs) => unary("Beat")({ name }, timeoutMs),
+    join: unary("Join"),
+    relayJoin: unary("RelayJoin"),
+    getConfig: unary("GetConfig"),
+    tryConfig: upload("TryConfig"),
+    applyConfig: upload("ApplyConfig"),
+    adoptConfig: unary("AdoptConfig"),
 
     async exercise(entries, timeoutMs) {
-      const method = adminMethod("Exercise");
-      const call = client.makeBidiStreamRequest(
-        method.path,
-        method.requestSerialize,
-        method.responseDeserialize,
-        metadata,
-        { deadline: Date.now() + timeoutMs },
-      );
+      const method = grpcArguments("Exercise");
+      const call = client.makeBidiStreamRequest(...method, metadata, { deadline: Date.now() + timeoutMs });
       for (const [tag, data] of entries.entries()) call.write({ requests: [{ tag, data }] });
       call.end();
       const answers: ExerciseAnswer[] = [];
@@ -396,19 +349,12 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
     },
 
     async *backup(silenceMs) {
-      const method = adminMethod("Backup");
-      const call = client.makeServerStreamRequest(
-        method.path,
-        method.requestSerialize,
-        method.responseDeserialize,
-        {},
-        metadata,
-      );
+      const call = client.makeServerStreamRequest(...grpcArguments("Backup"), {}, metadata);
       const timer = setTimeout(() => call.cancel(), silenceMs);
       try {
         for await (const wire of call) {
           timer.refresh();
-          yield readAnswer(address, backupChunk, wire);
+          yield readAnswer(address, METHODS.Backup.response, wire);
         }
         return null;
       } catch (error) {
@@ -420,19 +366,13 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
     },
 
     async *watch(query, signal) {
-      const method = adminMethod("Watch");
-      const call = client.makeServerStreamRequest(
-        method.path,
-        method.requestSerialize,
-        method.responseDeserialize,
-        watchQuery.encode(query),
-        metadata,
-      );
+      const { request, response } = METHODS.Watch;
+      const call = client.makeServerStreamRequest(...grpcArguments("Watch"), request.encode(query), metadata);
       const cancel = () => call.cancel();
       signal.addEventListener("abort", cancel, { once: true });
       if (signal.aborted) cancel();
       try {
-        for await (const wire of call) yield readAnswer(address, watchMessage, wire);
+        for await (const wire of call) yield readAnswer(address, response, wire);
         return null;
       } catch (error) {
         if (signal.aborted) return null;
@@ -445,7 +385,13 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
   };
 }
 
-/** The message of that name, as decoded by protobuf. */
+/** The first three arguments of every kind of call in grpc-js. */
+function grpcArguments(name: AdminMethodName): [string, serialize<WireObject>, deserialize<WireObject>] {
+  const { path, requestSerialize, responseDeserialize } = adminMethod(name);
+  return [path, requestSerialize, responseDeserialize];
+}
+
+/** A response of the Exercise stream, as decoded by protobuf. */
 interface ExerciseAnswers {
   readonly answers: readonly { readonly tag: number; readonly index?: string; readonly refused?: Refusal }[];
 }
@@ -474,12 +420,10 @@ function streamRefusal(error: unknown, address: string): Refusal {
 function lostWrite(error: ServiceError, address: string, timeoutMs: number): Refusal {
   const why =
     error.code === status.DEADLINE_EXCEEDED ? `no answer within ${Math.ceil(timeoutMs)} ms` : error.details;
-  return {
-    kind: "refused",
-    code: "unknown_outcome",
-    message: `${address} did not confirm the request: ${why}. It may have happened: check the status before trying again`,
-    leader: null,
-  };
+  return refuse(
+    "unknown_outcome",
+    `${address} did not confirm the request: ${why}. It may have happened: check the status before trying again`,
+  );
 }
 
 function noResponseError(error: ServiceError, address: string): AdminClientError {

@@ -17,6 +17,7 @@ import {
   type AdminResponse,
   type ExerciseRequest,
   isWrite,
+  refuse,
   type StatusFilter,
 } from "../core/model/admin.js";
 import type { AgentReply } from "../core/model/agent.js";
@@ -66,19 +67,11 @@ const BATCH_MAX = 512;
 
 const LATE_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-const STOPPING: AdminResponse = {
-  kind: "refused",
-  code: "stopping",
-  message: "this witness is stopping; ask another one",
-  leader: null,
-};
-const STOPPED_IN_WRITE: AdminResponse = {
-  kind: "refused",
-  code: "unknown_outcome",
-  message:
-    "this witness stopped before it answered; the request may have been decided: look at status and history",
-  leader: null,
-};
+const STOPPING: AdminResponse = refuse("stopping", "this witness is stopping; ask another one");
+const STOPPED_IN_WRITE: AdminResponse = refuse(
+  "unknown_outcome",
+  "this witness stopped before it answered; the request may have been decided: look at status and history",
+);
 
 /** A caller that is waiting for a response. */
 interface Client {

@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { renderExplanation } from "../../src/cli/render/explain.js";
+import type { AdminMethodName } from "../../src/protocol/admin/methods.js";
 import { openRefusalCode } from "../../src/protocol/admin/open-sets.js";
-import { type AdminMethodName, adminMethod } from "../../src/protocol/admin/proto.js";
+import { adminMethod } from "../../src/protocol/admin/proto.js";
 import { explanation, statusReport, watchMessage } from "../../src/protocol/admin/wire.js";
 import { readiness } from "../../src/protocol/admin/wire-readiness.js";
 import type { MessageCodec } from "../../src/protocol/protobuf/codec.js";

@@ -1,14 +1,14 @@
 /** What people and programs send to the admin port, and what a witness, or whoever answers in its stead, sends back. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { type AdminMethodName, adminMethod } from "../../src/protocol/admin/proto.js";
 import {
-  historyQuery,
-  type RequestMethod,
-  readQuery,
+  type AdminMethodName,
+  CORE_METHOD_NAMES,
+  type CoreMethodName,
   readRequest,
-  watchQuery,
-} from "../../src/protocol/admin/requests.js";
+} from "../../src/protocol/admin/methods.js";
+import { adminMethod } from "../../src/protocol/admin/proto.js";
+import { historyQuery, readQuery, watchQuery } from "../../src/protocol/admin/requests.js";
 import {
   backupChunk,
   explanation,
@@ -17,37 +17,11 @@ import {
   watchMessage,
 } from "../../src/protocol/admin/wire.js";
 import { membersReport } from "../../src/protocol/admin/wire-members.js";
-import type { Codec, WireObject } from "../../src/protocol/protobuf/codec.js";
-import { FieldError } from "../../src/protocol/protobuf/codec.js";
+import { type Codec, FieldError, type WireObject } from "../../src/protocol/protobuf/codec.js";
 import { EXPLANATION, MEMBERS_REPORT, record, STATUS } from "../witness/admin/samples.js";
 import { anyBytes, anyText, run } from "./damage.js";
 import { reader } from "./reader.js";
 
-const REQUESTS: readonly RequestMethod[] = [
-  "Status",
-  "Explain",
-  "Moves",
-  "Switchover",
-  "Hold",
-  "HoldFor",
-  "Takeover",
-  "Resume",
-  "Plan",
-  "Approve",
-  "Reject",
-  "Rejoin",
-  "Abort",
-  "TransferLeader",
-  "Members",
-  "GrantAccess",
-  "RevokeAccess",
-  "RecordInvitation",
-  "SetMaintenance",
-  "AddMember",
-  "PromoteMember",
-  "RemoveMember",
-  "ReplaceMember",
-];
 const QUERIES: readonly AdminMethodName[] = ["History", "Watch"];
 
 const name = anyText(fc.constantFrom("shop", "lyon", "w3"), ["-", ".", "\u202e"]);
@@ -95,7 +69,7 @@ const wire = fc.record(
   { requiredKeys: ["group", "to", "witness", "by"] },
 );
 const request = fc
-  .tuple(fc.constantFrom<AdminMethodName>(...REQUESTS, ...QUERIES), wire)
+  .tuple(fc.constantFrom<AdminMethodName>(...CORE_METHOD_NAMES, ...QUERIES), wire)
   .chain(([method, fields]) =>
     fc.record({
       method: fc.constant(method),
@@ -118,7 +92,7 @@ function judge({
     return null;
   }
   if (method === "History") return readQuery(historyQuery, fields);
-  return method === "Watch" ? readQuery(watchQuery, fields) : readRequest(method as RequestMethod, fields);
+  return method === "Watch" ? readQuery(watchQuery, fields) : readRequest(method as CoreMethodName, fields);
 }
 
 /** What may stand in the log and on the screens of all operators. */

@@ -5,7 +5,7 @@ import { leads, type World } from "../../sim/world.js";
 import type { AdminResponse } from "../../src/core/model/admin.js";
 import { HOLD_TIMES_VERSION } from "../../src/core/model/hold.js";
 import { THIS_RELEASE } from "../../src/core/model/log-version.js";
-import { writeRequest } from "../../src/protocol/admin/requests.js";
+import { methodFor } from "../../src/protocol/admin/methods.js";
 import { ask, begun } from "./log-version-fixture.js";
 
 const HOLD = { kind: "hold", group: "shop", by: "ci", reason: "deploy", forMs: 80_000 } as const;
@@ -37,7 +37,7 @@ for (const [who, lateMs] of [
   });
 
 test("a timed hold never reaches a witness that would ignore the time", () => {
-  assert.equal(writeRequest(HOLD).method, "HoldFor");
+  assert.equal(methodFor(HOLD), "HoldFor");
   const w = begun(2, [{ ...THIS_RELEASE, logVersion: HOLD_TIMES_VERSION - 1 }]);
   w.run(3000);
   w.watch({

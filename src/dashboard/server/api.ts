@@ -12,13 +12,8 @@ import {
 } from "../../io/limits/dashboard.js";
 import { BoundedBytes } from "../../io/net/bounded-bytes.js";
 import { historyAnswer } from "../../protocol/admin/history.js";
-import {
-  historyQuery,
-  isRefusal,
-  type RequestMethod,
-  readQuery,
-  readRequest,
-} from "../../protocol/admin/requests.js";
+import { type CoreMethodName, readRequest } from "../../protocol/admin/methods.js";
+import { historyQuery, isRefusal, readQuery } from "../../protocol/admin/requests.js";
 import type { WireObject } from "../../protocol/protobuf/codec.js";
 import { type Access, dropTokenCookie, refusalOfOrigin } from "./access.js";
 import type { Feed } from "./feed.js";
@@ -30,7 +25,7 @@ const JSON_TYPE = "application/json; charset=utf-8";
 /** The body of a request must arrive within this time. Unit: ms. */
 const BODY_MS = 10_000;
 
-const METHODS: ReadonlyMap<unknown, RequestMethod> = new Map<Act["kind"], RequestMethod>([
+const METHODS: ReadonlyMap<unknown, CoreMethodName> = new Map<Act["kind"], CoreMethodName>([
   ["switchover", "Switchover"],
   ["approve", "Approve"],
   ["reject", "Reject"],

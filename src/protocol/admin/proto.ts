@@ -1,53 +1,16 @@
-/** The methods of admin.proto. */
+/** Loads admin.proto for grpc-js. */
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import type { PackageDefinition } from "@grpc/proto-loader";
 import { assert } from "../../core/base/assert.js";
 import type { WireObject } from "../protobuf/codec.js";
 import { loadProto } from "../protobuf/loader.js";
+import type { AdminMethodName } from "./methods.js";
 
 /** Full name of the service; also its name for the health service. */
 export const ADMIN_SERVICE = "pointsman.v1.Admin";
 
 /** One method. It takes and returns the plain objects of protocol/protobuf/codec.ts. */
 export type AdminMethod = MethodDefinition<WireObject, WireObject>;
-
-export type AdminMethodName =
-  | "Status"
-  | "Explain"
-  | "History"
-  | "Moves"
-  | "Watch"
-  | "Backup"
-  | "Switchover"
-  | "Takeover"
-  | "Hold"
-  | "HoldFor"
-  | "Resume"
-  | "Rejoin"
-  | "SetMaintenance"
-  | "Plan"
-  | "Approve"
-  | "Reject"
-  | "Abort"
-  | "TransferLeader"
-  | "Exercise"
-  | "TestNotify"
-  | "Beat"
-  | "Members"
-  | "AddMember"
-  | "PromoteMember"
-  | "RemoveMember"
-  | "ReplaceMember"
-  | "GetConfig"
-  | "TryConfig"
-  | "ApplyConfig"
-  | "AdoptConfig"
-  | "ListAccess"
-  | "GrantAccess"
-  | "RevokeAccess"
-  | "RecordInvitation"
-  | "RelayJoin"
-  | "Join";
 
 let loaded: PackageDefinition | null = null;
 

@@ -1,5 +1,5 @@
 /**
- * Admin requests: one table, shared by the client that encodes them and the witness that decodes them.
+ * The codecs of admin requests, shared by the client that encodes them and the witness that decodes them.
  *
  * Protobuf only guarantees "a string", and anyone who can reach the port can put anything in it: a megabyte-long name,
  * a reason whose line breaks forge a log line, or text that reverses the writing direction on a terminal. Accepted
@@ -7,10 +7,15 @@
  * with the code `invalid`. Encoding does not validate; that is left to the witness.
  */
 
-import { assert } from "../../core/base/assert.js";
 import { siteId } from "../../core/base/ids.js";
 import { IDENTITY_KINDS } from "../../core/model/access.js";
-import type { AdminRequest, ConfigWrite, Refusal, StatusFilter } from "../../core/model/admin.js";
+import {
+  type AdminRequest,
+  type ConfigWrite,
+  type Refusal,
+  refuse,
+  type StatusFilter,
+} from "../../core/model/admin.js";
 import { RECEIVERS_MAX } from "../../core/model/notify.js";
 import type { SessionKey } from "../../core/model/state.js";
 import { STATUS_PATTERNS_MAX } from "../../io/limits/tcp-ports.js";
@@ -34,7 +39,6 @@ import {
   zeroIfMissing,
 } from "../protobuf/codec.js";
 import { type WriteTables, writeTables } from "../protobuf/writes.js";
-import type { AdminMethodName } from "./proto.js";
 import { takeoverConfirmation } from "./wire-takeover.js";
 
 /** Maximum length of a group, site or witness name. */
@@ -180,76 +184,36 @@ const statusFilter = message<StatusFilter>({
 });
 
 /** Excludes configuration writes, which clients send as text through separate calls. */
-type Kind = Exclude<AdminRequest, ConfigWrite>["kind"];
-type Fields<K extends Kind> = Omit<Extract<AdminRequest, { kind: K }>, "kind">;
-/** The calls of the service that carry an `AdminRequest`. */
-export type RequestMethod = Exclude<
-  AdminMethodName,
-  "History" | "Watch" | "Backup" | "Exercise" | `${string}Config`
->;
+export type RequestKind = Exclude<AdminRequest, ConfigWrite>["kind"];
+type Fields<K extends RequestKind> = Omit<Extract<AdminRequest, { kind: K }>, "kind">;
+/** A write whose message consists of its table and a session. */
+type SessionKind = Exclude<keyof WriteTables, "transfer">;
 
-function write<K extends Exclude<keyof WriteTables, "transfer">>(kind: K): MessageCodec<Fields<K>> {
-  return message({ ...tables[kind], session } as never);
-}
-
-/** By kind of request: the method that carries it, and its message. */
-const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fields<K>>] } = {
-  status: ["Status", message<Fields<"status">>({ linearizable: flag, filter: optional(statusFilter) })],
-  moves: ["Moves", message<Fields<"moves">>({ group: name })],
-  explain: ["Explain", message<Fields<"explain">>({ group: name })],
-  members: ["Members", message<Fields<"members">>({})],
-  plan: ["Plan", message<Fields<"plan">>({ group: name, to: branded(siteId, name) })],
-  switchover: ["Switchover", write("switchover")],
-  takeover: [
-    "Takeover",
-    message<Fields<"takeover">>({
-      to: branded(siteId, name),
-      despiteChecks: tables.switchover.despiteChecks,
-      confirmed: optional(takeoverConfirmation),
-      by: tables.switchover.by,
-    }),
-  ],
-  hold: ["Hold", write("hold")],
-  resume: ["Resume", write("resume")],
-  rejoin: ["Rejoin", write("rejoin")],
-  approve: ["Approve", write("approve")],
-  reject: ["Reject", write("reject")],
-  abort: ["Abort", write("abort")],
-  maintenance: ["SetMaintenance", write("maintenance")],
-  transfer: ["TransferLeader", message(tables.transfer)],
-  access: ["ListAccess", message<Fields<"access">>({})],
-  access_grant: ["GrantAccess", write("access_grant")],
-  access_revoke: ["RevokeAccess", write("access_revoke")],
-  access_invite: ["RecordInvitation", write("access_invite")],
-  member_add: ["AddMember", write("member_add")],
-  member_promote: ["PromoteMember", write("member_promote")],
-  member_remove: ["RemoveMember", write("member_remove")],
-  member_replace: ["ReplaceMember", write("member_replace")],
+const sessionless: { readonly [K in Exclude<RequestKind, SessionKind>]: MessageCodec<Fields<K>> } = {
+  status: message<Fields<"status">>({ linearizable: flag, filter: optional(statusFilter) }),
+  moves: message<Fields<"moves">>({ group: name }),
+  explain: message<Fields<"explain">>({ group: name }),
+  members: message<Fields<"members">>({}),
+  access: message<Fields<"access">>({}),
+  plan: message<Fields<"plan">>({ group: name, to: branded(siteId, name) }),
+  takeover: message<Fields<"takeover">>({
+    to: branded(siteId, name),
+    despiteChecks: tables.switchover.despiteChecks,
+    confirmed: optional(takeoverConfirmation),
+    by: tables.switchover.by,
+  }),
+  transfer: message(tables.transfer),
 };
-const kinds = new Map(Object.entries(requests).map(([kind, [method]]) => [method, kind as Kind])).set(
-  "HoldFor",
-  "hold",
-);
 
-/** Encodes a request and selects the method that carries it. */
-export function writeRequest(request: AdminRequest): {
-  readonly method: RequestMethod;
-  readonly wire: WireObject;
-} {
-  assert(
-    request.kind !== "config_apply" && request.kind !== "config_adopt",
-    "only witnesses make this request",
-  );
-  const [usual, codec] = requests[request.kind];
-  // An older witness would ignore a new field of Hold, and the hold would never end.
-  const method = request.kind === "hold" && request.forMs !== undefined ? "HoldFor" : usual;
-  return { method, wire: (codec as unknown as MessageCodec<AdminRequest>).encode(request) };
+function hasSession(kind: RequestKind): kind is SessionKind {
+  return !(kind in sessionless);
 }
 
-/** The request of a unary call, or why it is refused. */
-export function readRequest(method: RequestMethod, wire: WireObject): AdminRequest | Refusal {
-  const kind = kinds.get(method) as Kind;
-  return refuseIfInvalid(() => ({ kind, ...requests[kind][1].decode(wire) }) as AdminRequest);
+/** The codec for requests of the given kind. */
+export function requestCodec(kind: RequestKind): MessageCodec<AdminRequest> {
+  const fields = hasSession(kind) ? message({ ...tables[kind], session } as never) : sessionless[kind];
+  const { encode, decode } = fields as MessageCodec<object>;
+  return { encode, decode: (wire) => ({ kind, ...decode(wire) }) as AdminRequest };
 }
 
 /** Null selects all groups, and records without a group. */
@@ -290,10 +254,10 @@ export const historyQuery: MessageCodec<HistoryQuery> = message<HistoryQuery>({
 });
 
 export interface NotifyTestQuery {
-  /** Empty: all. */
+  /** An empty list selects all receivers. */
   readonly receivers: readonly string[];
   readonly by: string;
-  /** The other witnesses send one too. */
+  /** Whether the other witnesses also send a test message. */
   readonly everyWitness?: boolean | undefined;
 }
 
@@ -311,19 +275,15 @@ export const beatQuery: MessageCodec<{ readonly name: string }> = message<{ read
 
 /** The query, or why it is refused. */
 export function readQuery<T extends object>(codec: Codec<T>, wire: WireObject): T | Refusal {
-  return refuseIfInvalid(() => codec.decode(wire));
+  try {
+    return codec.decode(wire);
+  } catch (error) {
+    if (!(error instanceof FieldError)) throw error;
+    return refuse("invalid", error.message);
+  }
 }
 
 /** Whether the value is a refusal rather than a result. */
 export function isRefusal(value: object): value is Refusal {
   return "kind" in value && value.kind === "refused";
-}
-
-function refuseIfInvalid<T>(read: () => T): T | Refusal {
-  try {
-    return read();
-  } catch (error) {
-    if (!(error instanceof FieldError)) throw error;
-    return { kind: "refused", code: "invalid", message: error.message, leader: null };
-  }
 }

@@ -10,7 +10,7 @@ import { createHash, type Hash } from "node:crypto";
 import type { ServerWritableStream } from "@grpc/grpc-js";
 import { crc32c } from "../../core/base/crc32c.js";
 import type { Work } from "../../core/base/work.js";
-import type { AdminResponse } from "../../core/model/admin.js";
+import { type AdminResponse, refuse } from "../../core/model/admin.js";
 import { encodeState } from "../../core/model/snapshot.js";
 import type { State } from "../../core/model/state.js";
 import { reads } from "../../io/slices.js";
@@ -47,12 +47,7 @@ export async function serveBackup(
     const refusal =
       confirmed.kind === "refused"
         ? confirmed
-        : ({
-            kind: "refused",
-            code: "not_ready",
-            message: "no configuration is replicated yet: there is nothing to back up",
-            leader: null,
-          } as const);
+        : refuse("not_ready", "no configuration is replicated yet: there is nothing to back up");
     call.emit("error", toGrpcStatus(refusal, reader));
     return;
   }

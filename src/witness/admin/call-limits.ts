@@ -16,6 +16,7 @@ import {
   status,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { refuse } from "../../core/model/admin.js";
 import { ADMIN_CALLS_MAX, ADMIN_TURN_MS, ADMIN_UNREAD_BYTES_MAX } from "../../io/limits/tcp-ports.js";
 import { toGrpcStatus } from "../../protocol/admin/grpc-status.js";
 
@@ -189,13 +190,10 @@ class GuardedCall extends ServerInterceptingCall {
   refuse(): void {
     this.sendStatus(
       toGrpcStatus(
-        {
-          kind: "refused",
-          code: "busy",
-          message:
-            "this witness has too many open calls, most of them from this client; end some and try again",
-          leader: null,
-        },
+        refuse(
+          "busy",
+          "this witness has too many open calls, most of them from this client; end some and try again",
+        ),
         undefined,
       ),
     );

@@ -37,27 +37,24 @@ import {
 import type { StructuredLog } from "../../io/log/levels.js";
 import { reads } from "../../io/slices.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
+import type { Caller } from "../../io/tls/logins.js";
 import { formatDate } from "../../io/tls/verify.js";
-import { beatReceipt, type TakeBeat } from "../../protocol/admin/beat.js";
+import type { TakeBeat } from "../../protocol/admin/beat.js";
 import { type GrpcStatus, toGrpcStatus } from "../../protocol/admin/grpc-status.js";
 import { historyAnswer } from "../../protocol/admin/history.js";
-import type { AdminMethodName } from "../../protocol/admin/proto.js";
 import {
-  beatQuery,
-  historyQuery,
-  isRefusal,
-  type NotifyTestQuery,
-  notifyTestQuery,
-  type RequestMethod,
-  readQuery,
-  readRequest,
-  watchQuery,
-} from "../../protocol/admin/requests.js";
+  type AdminMethodName,
+  CORE_METHOD_NAMES,
+  type CodecMethodName,
+  type CoreMethodName,
+  METHODS,
+  type MethodRequest,
+  type MethodResponse,
+} from "../../protocol/admin/methods.js";
+import { isRefusal, type NotifyTestQuery, readQuery, watchQuery } from "../../protocol/admin/requests.js";
 import { statusBytes } from "../../protocol/admin/status-bytes.js";
 import { readerOf } from "../../protocol/admin/vocabulary.js";
-import { answerCodec, historyPage } from "../../protocol/admin/wire.js";
 import type { ConfigBackend } from "../../protocol/admin/wire-config.js";
-import { notifyTestReport } from "../../protocol/admin/wire-notify.js";
 import type { Reader, WireObject } from "../../protocol/protobuf/codec.js";
 import { callerOf } from "./authorize.js";
 import { serveBackup } from "./backup.js";
@@ -75,18 +72,22 @@ export interface AdminBackend {
   history(): readonly AuditRecord[];
   /** The replicated state as it is applied here; never mutated. */
   state(): State;
-  /** Absent: configuration calls are refused. */
+  /** Without this backend, configuration calls are refused. */
   readonly config?: ConfigBackend;
   /** Calls the listener with every published event from now on; the returned function unsubscribes. */
   subscribe(listener: (event: PublishedEvent) => void): () => void;
-  /** Sends test messages from this witness. Absent: it cannot. */
+  /** Sends test messages from this witness. If it is absent, tests are refused. */
   testNotify?(query: NotifyTestQuery): Promise<NotifyTestReport | Refusal>;
-  /** Absent: beats are refused. */
+  /** Accepts a heartbeat. If it is absent, heartbeats are refused. */
   readonly beat?: TakeBeat;
 }
 
-/** A buffer is a response that is serialized already. */
-type Answer = WireObject | Buffer | Refusal;
+/** Computes the response of a method. `signal` aborts when the caller stops waiting. */
+type Respond<Input, Name extends CodecMethodName> = (
+  input: Input,
+  signal: AbortSignal,
+  caller: Caller,
+) => Promise<MethodResponse<Name> | Refusal>;
 type UnaryCall = ServerUnaryCall<WireObject, WireObject>;
 type UploadCall = ServerReadableStream<WireObject, WireObject>;
 /** The handler of a call with a single response. */
@@ -99,12 +100,7 @@ type Handlers = Record<Exclude<AdminMethodName, StreamName | UploadName | "Exerc
   Record<UploadName, UnaryHandler<UploadCall>> &
   Record<StreamName, StreamHandler> & { Exercise: DuplexHandler };
 
-const STOPPING: Refusal = {
-  kind: "refused",
-  code: "stopping",
-  message: "this witness is stopping; ask another one",
-  leader: null,
-};
+const STOPPING: Refusal = refuse("stopping", "this witness is stopping; ask another one");
 
 /** The handlers of all methods for one backend, and the calls in progress. */
 export class AdminCalls {
@@ -132,47 +128,30 @@ export class AdminCalls {
     this.log = log;
     this.greeting.set("pointsman-version", version);
     const config = configCalls(backend.config, hasTls, tlsMode !== "require");
+    const coreHandlers = Object.fromEntries(
+      CORE_METHOD_NAMES.map((name) => [name, this.#decoding(name, this.#askCore.bind(this))]),
+    ) as Record<CoreMethodName, UnaryHandler>;
     this.handlers = {
-      Status: this.request("Status"),
-      Explain: this.request("Explain"),
-      History: this.unary("History", async (wire, _signal, _caller, reader) => this.history(wire, reader)),
-      Moves: this.request("Moves"),
+      ...coreHandlers,
+      History: this.#decoding("History", async (query) => historyAnswer(backend.history(), query)),
+      TestNotify: this.#decoding("TestNotify", async (query, _signal, caller) => {
+        const report = backend.testNotify?.({ ...query, by: askedBy(caller.name, query.by, hasTls) });
+        return report ?? refuse("invalid", "this witness does not send notifications");
+      }),
+      Beat: this.#decoding("Beat", async ({ name }, _signal, caller) => {
+        return backend.beat?.(name, caller) ?? refuse("invalid", "this witness takes no beats");
+      }),
+      GetConfig: this.#decoding("GetConfig", config.get),
+      TryConfig: this.#handler("TryConfig", (call, signal, { name }) => config.try(call, signal, name)),
+      ApplyConfig: this.#handler("ApplyConfig", (call, signal, { name }) => config.apply(call, signal, name)),
+      AdoptConfig: this.#handler("AdoptConfig", (call, signal, { name }) =>
+        config.adopt(call.request, signal, name),
+      ),
+      RelayJoin: this.#handler("RelayJoin", (call, signal) => relay.relay(call.request, signal)),
+      Join: this.#handler("Join", (call, signal) => relay.join(call.request, call.getPeer(), signal)),
       Watch: (call) => this.watch(call),
       Backup: (call) => this.backup(call),
-      Switchover: this.request("Switchover"),
-      Takeover: this.request("Takeover"),
-      Hold: this.request("Hold"),
-      HoldFor: this.request("HoldFor"),
-      Resume: this.request("Resume"),
-      Rejoin: this.request("Rejoin"),
-      SetMaintenance: this.request("SetMaintenance"),
-      Plan: this.request("Plan"),
-      Approve: this.request("Approve"),
-      Reject: this.request("Reject"),
-      Abort: this.request("Abort"),
-      TransferLeader: this.request("TransferLeader"),
       Exercise: (call) => this.exercise(call),
-      TestNotify: this.unary("TestNotify", (wire, _, caller, reader) =>
-        this.testNotify(backend, wire, caller, reader),
-      ),
-      Beat: this.answered<UnaryCall>("Beat", async (call) => beat(backend, call)),
-      GetConfig: this.unary("GetConfig", config.get),
-      TryConfig: this.answered<UploadCall>("TryConfig", config.try),
-      ApplyConfig: this.answered<UploadCall>("ApplyConfig", config.apply),
-      AdoptConfig: this.unary("AdoptConfig", config.adopt),
-      ListAccess: this.request("ListAccess"),
-      GrantAccess: this.request("GrantAccess"),
-      RevokeAccess: this.request("RevokeAccess"),
-      RecordInvitation: this.request("RecordInvitation"),
-      RelayJoin: this.unary("RelayJoin", (wire, signal) => relay.relay(wire, signal)),
-      Join: this.answered<UnaryCall>("Join", (call, signal) =>
-        relay.join(call.request, call.getPeer(), signal),
-      ),
-      Members: this.request("Members"),
-      AddMember: this.request("AddMember"),
-      PromoteMember: this.request("PromoteMember"),
-      RemoveMember: this.request("RemoveMember"),
-      ReplaceMember: this.request("ReplaceMember"),
     };
   }
 
@@ -186,33 +165,31 @@ export class AdminCalls {
     });
   }
 
-  /** A method that carries an `AdminRequest`. */
-  private request(method: RequestMethod): UnaryHandler {
-    return this.unary(method, async (wire, signal, caller, reader) => {
-      const read = readRequest(method, wire);
-      if (isRefusal(read)) return read;
-      const named = "by" in read ? { ...read, by: askedBy(caller, read.by, this.hasTls) } : read;
-      const request = named.kind === "access_revoke" ? withTime(named) : named;
-      if (isRefusal(request)) return request;
-      // It leaves no record in the history.
-      if (request.kind === "transfer")
-        this.log.info({ by: caller }, `${caller} requests a leadership transfer to ${request.to}`);
-      return encodeResponse(await answerOf(this.backend, request, signal), reader);
+  async #askCore(sent: AdminRequest, signal: AbortSignal, { name }: Caller): Promise<AdminResponse> {
+    const named = "by" in sent ? { ...sent, by: askedBy(name, sent.by, this.hasTls) } : sent;
+    const request = named.kind === "access_revoke" ? withTime(named) : named;
+    if (isRefusal(request)) return request;
+    // A transfer leaves no record in the history, so the log has to say who asked for it.
+    if (request.kind === "transfer")
+      this.log.info({ by: name }, `${name} requests a leadership transfer to ${request.to}`);
+    return answerOf(this.backend, request, signal);
+  }
+
+  /** Like `#handler`, but `respond` gets the decoded request, and only if it is valid. */
+  #decoding<Name extends CodecMethodName>(
+    method: Name,
+    respond: Respond<MethodRequest<Name>, Name>,
+  ): UnaryHandler {
+    return this.#handler(method, async (call, signal, caller) => {
+      const request = readQuery<MethodRequest<Name>>(METHODS[method].request, call.request);
+      return isRefusal(request) ? request : respond(request, signal, caller);
     });
   }
 
-  private unary(
-    method: string,
-    work: (wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader) => Promise<Answer>,
-  ): UnaryHandler {
-    return this.answered<UnaryCall>(method, (call, signal, caller, reader) =>
-      work(call.request, signal, caller, reader),
-    );
-  }
-
-  private answered<Call extends UnaryCall | UploadCall>(
-    method: string,
-    work: (call: Call, signal: AbortSignal, caller: string, reader?: Reader) => Promise<Answer>,
+  /** The handler of a method with a single response. It applies the limits, and encodes the result of `respond`. */
+  #handler<Name extends CodecMethodName, Call extends UnaryCall | UploadCall>(
+    method: Name,
+    respond: Respond<Call, Name>,
   ): UnaryHandler<Call> {
     return (call, callback) => {
       const reader = readerOf(call.metadata);
@@ -229,32 +206,16 @@ export class AdminCalls {
         // After a cancellation grpc-js drops whatever is sent, so this is harmless.
         answer();
       };
-      work(call, gone.signal, callerOf(call.metadata).name, reader).then(
-        (answer) =>
-          finish(() => (isRefusal(answer) ? callback(toGrpcStatus(answer, reader)) : callback(null, answer))),
-        (error: unknown) => finish(() => callback(this.fault(error, method))),
-      );
+      respond(call, gone.signal, callerOf(call.metadata))
+        .then((response) => encodeResponse(method, response, reader))
+        .then(
+          (answer) =>
+            finish(() =>
+              isRefusal(answer) ? callback(toGrpcStatus(answer, reader)) : callback(null, answer),
+            ),
+          (error: unknown) => finish(() => callback(this.fault(error, method))),
+        );
     };
-  }
-
-  private history(wire: WireObject, reader: Reader | undefined): WireObject | Refusal {
-    const query = readQuery(historyQuery, wire);
-    return isRefusal(query)
-      ? query
-      : historyPage.encode(historyAnswer(this.backend.history(), query), reader);
-  }
-
-  private async testNotify(
-    backend: AdminBackend,
-    wire: WireObject,
-    caller: string,
-    reader: Reader | undefined,
-  ): Promise<WireObject | Refusal> {
-    const query = readQuery(notifyTestQuery, wire);
-    if (isRefusal(query)) return query;
-    const report = await backend.testNotify?.({ ...query, by: askedBy(caller, query.by, this.hasTls) });
-    if (report === undefined) return refuse("invalid", "this witness does not send notifications");
-    return isRefusal(report) ? report : notifyTestReport.encode(report, reader);
   }
 
   private watch(call: ServerWritableStream<WireObject, WireObject>): void {
@@ -311,16 +272,14 @@ export class AdminCalls {
     this.exercises.add(running);
   }
 
-  /** Why a new call is refused; null: it is accepted. */
+  /** Why a new call is refused, or null if it is accepted. */
   private refusal(isFull: boolean): Refusal | null {
     if (this.isDraining) return STOPPING;
     if (!isFull) return null;
-    return {
-      kind: "refused",
-      code: "busy",
-      message: `this witness already serves ${this.active} calls, ${this.watches.size} watches and ${this.exercises.size} exercises, which is its limit; try again, or ask another witness`,
-      leader: null,
-    };
+    return refuse(
+      "busy",
+      `this witness already serves ${this.active} calls, ${this.watches.size} watches and ${this.exercises.size} exercises, which is its limit; try again, or ask another witness`,
+    );
   }
 
   private leave(): void {
@@ -337,14 +296,6 @@ export class AdminCalls {
       metadata: new Metadata(),
     };
   }
-}
-
-function beat(backend: AdminBackend, { request, metadata }: UnaryCall): WireObject | Refusal {
-  const query = readQuery(beatQuery, request);
-  if (isRefusal(query)) return query;
-  const taken =
-    backend.beat?.(query.name, callerOf(metadata)) ?? refuse("invalid", "this witness takes no beats");
-  return isRefusal(taken) ? taken : beatReceipt.encode(taken, readerOf(metadata));
 }
 
 /** How far the caller's clock may be ahead. Unit: ms. */
@@ -405,18 +356,25 @@ export function answerOf(
 }
 
 function unanswered(request: AdminRequest): Refusal {
-  const read = !isWrite(request);
-  return {
-    kind: "refused",
-    code: read ? "no_leader" : "unknown_outcome",
-    message: read
-      ? "the cluster gave no answer in time; retry without requiring a majority"
-      : "the cluster gave no answer in time; the request may have been committed: check the status before trying again",
-    leader: null,
-  };
+  if (!isWrite(request))
+    return refuse("no_leader", "the cluster gave no answer in time; retry without requiring a majority");
+  return refuse(
+    "unknown_outcome",
+    "the cluster gave no answer in time; the request may have been committed: check the status before trying again",
+  );
 }
 
-async function encodeResponse(response: AdminResponse, reader: Reader | undefined): Promise<Answer> {
-  if (response.kind === "status") return await reads.run(statusBytes(response.status, reader));
-  return response.kind === "refused" ? response : answerCodec(response.kind).encode(response, reader);
+/** A status can be megabytes long, so it is serialized here, in slices. gRPC serializes all other responses. */
+async function encodeResponse<Name extends CodecMethodName>(
+  method: Name,
+  response: MethodResponse<Name> | Refusal,
+  reader: Reader | undefined,
+): Promise<WireObject | Buffer | Refusal> {
+  if (isRefusal(response)) return response;
+  if (isStatus(response)) return reads.run(statusBytes(response.status, reader));
+  return METHODS[method].response.encode(response, reader);
+}
+
+function isStatus(response: object): response is Extract<AdminResponse, { kind: "status" }> {
+  return "kind" in response && response.kind === "status";
 }

@@ -3,33 +3,34 @@ import { isUtf8 } from "node:buffer";
 import { type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
 import { CONFIG_BYTES_MAX } from "../../io/limits/files.js";
 import { isRefusal, readQuery } from "../../protocol/admin/requests.js";
-import { answerCodec } from "../../protocol/admin/wire.js";
 import {
   type ConfigBackend,
   type ConfigProposal,
+  type ConfigTrial,
   configAdoption,
   configProposal,
-  configQuery,
-  configReport,
-  configTrial,
   documentPiece,
 } from "../../protocol/admin/wire-config.js";
-import type { Reader, WireObject } from "../../protocol/protobuf/codec.js";
+import type { WireObject } from "../../protocol/protobuf/codec.js";
 import { askedBy } from "./roles.js";
 
-type Answer = Promise<WireObject | Refusal>;
+type ConfigCall<Request, Response> = (
+  request: Request,
+  signal: AbortSignal,
+  caller: string,
+) => Promise<Response | Refusal>;
 
-/** Each takes the request, an abort signal, the caller's name, and the vocabulary that the caller can read. */
+/** The calls that change or try a configuration decode their own requests, because they check the caller first. */
 export interface ConfigCalls {
-  get(wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader): Answer;
-  try(stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string, reader?: Reader): Answer;
-  apply(stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string, reader?: Reader): Answer;
-  adopt(wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader): Answer;
+  readonly get: ConfigBackend["get"];
+  readonly try: ConfigCall<AsyncIterable<WireObject>, ConfigTrial>;
+  readonly apply: ConfigCall<AsyncIterable<WireObject>, AdminResponse>;
+  readonly adopt: ConfigCall<WireObject, AdminResponse>;
 }
 
 const NO_BACKEND = refuse("not_ready", "this server does not store a configuration");
 
-/** `isOpen`: unauthenticated callers are admitted. */
+/** `isOpen` says whether the server admits unauthenticated callers. */
 export function configCalls(
   backend: ConfigBackend | undefined,
   hasTls: boolean,
@@ -40,30 +41,21 @@ export function configCalls(
     return isRefusal(read) ? read : { ...read, by: askedBy(caller, read.by, hasTls) };
   };
   return {
-    async get(wire, signal, _caller, reader) {
-      const query = readQuery(configQuery, wire);
-      const report = isRefusal(query) ? query : ((await backend?.get(query, signal)) ?? NO_BACKEND);
-      return isRefusal(report) ? report : configReport.encode(report, reader);
-    },
-    async try(stream, signal, caller, reader) {
+    get: async (query, signal) => backend?.get(query, signal) ?? NO_BACKEND,
+    async try(stream, signal, caller) {
       const proposal = await proposalOf(stream, signal, caller);
-      const trial = isRefusal(proposal) ? proposal : ((await backend?.try(proposal, signal)) ?? NO_BACKEND);
-      return isRefusal(trial) ? trial : configTrial.encode(trial, reader);
+      return isRefusal(proposal) ? proposal : (backend?.try(proposal, signal) ?? NO_BACKEND);
     },
-    async apply(stream, signal, caller, reader) {
+    async apply(stream, signal, caller) {
       const proposal = await proposalOf(stream, signal, caller);
-      return isRefusal(proposal) ? proposal : encoded(reader, await backend?.apply(proposal, signal));
+      return isRefusal(proposal) ? proposal : (backend?.apply(proposal, signal) ?? NO_BACKEND);
     },
-    async adopt(wire, signal, caller, reader) {
+    async adopt(wire, signal, caller) {
       const read = refusalOfCaller(caller, isOpen) ?? readQuery(configAdoption, wire);
       if (isRefusal(read)) return read;
-      return encoded(reader, await backend?.adopt({ ...read, by: askedBy(caller, read.by, hasTls) }, signal));
+      return backend?.adopt({ ...read, by: askedBy(caller, read.by, hasTls) }, signal) ?? NO_BACKEND;
     },
   };
-}
-
-function encoded(reader: Reader | undefined, response: AdminResponse = NO_BACKEND): WireObject | Refusal {
-  return response.kind === "refused" ? response : answerCodec(response.kind).encode(response, reader);
 }
 
 /** A configuration names programs to run, so this stays restricted even when, without TLS, all other calls are open. */

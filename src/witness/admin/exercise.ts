@@ -9,7 +9,7 @@
 
 import { setMaxListeners } from "node:events";
 import { Metadata, type ServerDuplexStream, status } from "@grpc/grpc-js";
-import type { AdminResponse, ExerciseRequest, Refusal } from "../../core/model/admin.js";
+import { type AdminResponse, type ExerciseRequest, type Refusal, refuse } from "../../core/model/admin.js";
 import { type GrpcStatus, toGrpcStatus } from "../../protocol/admin/grpc-status.js";
 import { openRefusalCode } from "../../protocol/admin/open-sets.js";
 import { readerOf } from "../../protocol/admin/vocabulary.js";
@@ -155,10 +155,5 @@ function outcomeOf(response: AdminResponse, reader: Reader | undefined): WireObj
 }
 
 function tooLarge(bytes: number): Refusal {
-  return {
-    kind: "refused",
-    code: "invalid",
-    message: `data has ${bytes} bytes: give at most ${DATA_BYTES_MAX}`,
-    leader: null,
-  };
+  return refuse("invalid", `data has ${bytes} bytes: give at most ${DATA_BYTES_MAX}`);
 }

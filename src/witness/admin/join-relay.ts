@@ -14,7 +14,7 @@ import type { Logins } from "../../io/tls/logins.js";
 import { isRefusal, readQuery } from "../../protocol/admin/requests.js";
 import {
   invitationId,
-  joinDelivery,
+  type JoinDelivery,
   joinRequest,
   NO_BODY,
   relayJoinRequest,
@@ -50,7 +50,7 @@ export class JoinRelay {
   }
 
   /** The call Join, from `address:port`. */
-  async join(wire: WireObject, remote: string, signal: AbortSignal): Promise<WireObject | Refusal> {
+  async join(wire: WireObject, remote: string, signal: AbortSignal): Promise<JoinDelivery | Refusal> {
     const source = remote.replace(/:\d+$/, "").replace(/^::ffff:(?=\d+\.)/, "");
     const reject = (refusal: Refusal): Refusal =>
       this.#logins.reject({ port: "admin", address: source }, refusal);
@@ -61,8 +61,12 @@ export class JoinRelay {
     const id = invitationId(request.pass);
     const invitation = this.#find(id);
     if (invitation === undefined) return reject(refuse("no_identity", "the invitation is not known"));
-    const deliver = (body: Uint8Array): WireObject =>
-      joinDelivery.encode({ ...(this.#find(id) ?? invitation), body, tag: 0, source });
+    const deliver = (body: Uint8Array): JoinDelivery => ({
+      ...(this.#find(id) ?? invitation),
+      body,
+      tag: 0,
+      source,
+    });
     // The caller still gets the stage, which tells it why.
     if (!isPending(invitation))
       reject(refuse("no_identity", `the invitation for ${invitation.name} has ended (${invitation.stage})`));
@@ -90,7 +94,7 @@ export class JoinRelay {
   }
 
   /** The call RelayJoin. */
-  async relay(wire: WireObject, signal: AbortSignal): Promise<WireObject | Refusal> {
+  async relay(wire: WireObject, signal: AbortSignal): Promise<JoinDelivery | Refusal> {
     const request = readQuery(relayJoinRequest, wire);
     if (isRefusal(request)) return request;
     const { id, tag, body } = request;
@@ -104,11 +108,11 @@ export class JoinRelay {
         if (message.tag === tag) message.answer = body;
       }
       if (tag !== 0 || ticks === POLL_TICKS || signal.aborted || !isPending(invitation))
-        return joinDelivery.encode({ ...invitation, body: NO_BODY, tag: 0, source: "" });
+        return { ...invitation, body: NO_BODY, tag: 0, source: "" };
       const next = own.find(({ isTaken }) => !isTaken);
       if (next !== undefined) {
         next.isTaken = true;
-        return joinDelivery.encode({ ...invitation, ...next });
+        return { ...invitation, ...next };
       }
       await sleep(TICK_MS);
     }

@@ -4,59 +4,17 @@
  * The witness that receives a call checks the role before forwarding a write, as the leader only sees that witness.
  */
 import type { CallerRole } from "../../core/model/access.js";
-import { ADMIN_SERVICE, type AdminMethodName } from "../../protocol/admin/proto.js";
+import { roleOfMethod } from "../../protocol/admin/methods.js";
+import { ADMIN_SERVICE } from "../../protocol/admin/proto.js";
 import { TEXT_MAX } from "../../protocol/admin/requests.js";
 
-const NEEDED: Readonly<Record<AdminMethodName, CallerRole | null>> = {
-  Status: "viewer",
-  Explain: "viewer",
-  History: "viewer",
-  Moves: "viewer",
-  Watch: "viewer",
-  Plan: "viewer",
-  Members: "viewer",
-  // A nightly job must not be able to move traffic.
-  Backup: "viewer",
-  Switchover: "operator",
-  Hold: "operator",
-  HoldFor: "operator",
-  Resume: "operator",
-  Rejoin: "operator",
-  SetMaintenance: "operator",
-  Approve: "operator",
-  Reject: "operator",
-  Abort: "operator",
-  TransferLeader: "operator",
-  // It pages people.
-  TestNotify: "operator",
-  Beat: "heartbeat",
-  Takeover: "admin",
-  AddMember: "admin",
-  PromoteMember: "admin",
-  RemoveMember: "admin",
-  ReplaceMember: "admin",
-  Exercise: "admin",
-  GetConfig: "viewer",
-  TryConfig: "admin",
-  ApplyConfig: "admin",
-  AdoptConfig: "admin",
-  ListAccess: "admin",
-  GrantAccess: "admin",
-  RevokeAccess: "admin",
-  RecordInvitation: "admin",
-  RelayJoin: "admin",
-  // The caller has no certificate yet; join-relay.ts checks its invitation.
-  Join: null,
-};
-
-/** `path`: `/package.Service/Method`. Null: anybody may call it. */
+/** The role needed to call `path` (`/package.Service/Method`), or null if anybody may call it. */
 export function roleFor(path: string): CallerRole | null {
-  const [, service = "", method] = path.split("/");
+  const [, service = "", method = ""] = path.split("/");
   // Load balancers have no certificate.
   if (service === "grpc.health.v1.Health") return null;
   if (service.startsWith("grpc.reflection.")) return "viewer";
-  const needed = service === ADMIN_SERVICE ? NEEDED[method as AdminMethodName] : undefined;
-  return needed === undefined ? "admin" : needed;
+  return service === ADMIN_SERVICE ? roleOfMethod(method) : "admin";
 }
 
 /** Names that could be mistaken for an automatic decision or an authenticated caller. */

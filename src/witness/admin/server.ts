@@ -3,8 +3,8 @@
  * on one port and on the local socket.
  *
  * It knows nothing about Raft or policy: requests go to an `AdminBackend`, and responses come back as data
- * (core/model/admin.ts). calls.ts holds the handlers and watch.ts the event stream. In protocol/admin, requests.ts
- * validates input, wire.ts defines the messages and grpc-status.ts maps refusals. The client is client/connection.ts.
+ * (core/model/admin.ts). calls.ts holds the handlers and watch.ts the event stream. In protocol/admin, methods.ts
+ * lists the methods with their roles and codecs, and grpc-status.ts maps refusals. The client is client/connection.ts.
  *
  * Health: "" (the process) and "pointsman.v1.Admin" follow `setServing`, for load balancers and orchestrators.
  */

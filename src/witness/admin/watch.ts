@@ -8,7 +8,7 @@
  */
 
 import { Metadata, type ServerWritableStream, status } from "@grpc/grpc-js";
-import type { Refusal } from "../../core/model/admin.js";
+import { type Refusal, refuse } from "../../core/model/admin.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import {
@@ -129,12 +129,12 @@ export function serveWatch(
       queued = placeOf(event.record);
     }
     if (queue.length >= queueMax) {
-      end({
-        kind: "refused",
-        code: "busy",
-        message: `this watch fell ${queue.length} events behind and was ended; resume after index ${written.index}`,
-        leader: null,
-      });
+      end(
+        refuse(
+          "busy",
+          `this watch fell ${queue.length} events behind and was ended; resume after index ${written.index}`,
+        ),
+      );
       return;
     }
     queue.push(event);

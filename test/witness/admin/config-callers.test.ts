@@ -13,7 +13,7 @@ test("while anybody can create a token, a token does not change the configuratio
       calls.apply(empty(), signal, caller),
       calls.adopt({}, signal, caller),
     ];
-    return (await Promise.all(answers)).filter(({ code }) => code === "not_allowed").length;
+    return (await Promise.all(answers)).filter((one) => "code" in one && one.code === "not_allowed").length;
   };
   assert.equal(await refusals(true, "token ci"), 3);
   assert.equal(await refusals(true, "unproven from 127.0.0.1"), 3);
