@@ -7,10 +7,8 @@ const FAILED: ReadonlySet<AuditKind> = new Set(["plan_failed", "plan_rolled_back
 
 /** Starts announcing, for the lifetime of the witness. */
 export function announceFailures(runtime: Runtime, actuator: Actuator): void {
-  let isLeader = false;
   runtime.subscribe((event) => {
-    if (event.kind === "role") isLeader = event.role === "leader";
-    if (event.kind !== "audit" || !isLeader || !FAILED.has(event.record.kind)) return;
+    if (event.kind !== "audit" || !runtime.isLeader || !FAILED.has(event.record.kind)) return;
     const group = runtime.state().groups[event.record.group ?? ""];
     if (group?.plan?.epoch === event.record.epoch) void actuator.announceFailure(group);
   });

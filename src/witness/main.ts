@@ -19,6 +19,8 @@ import type { ClusterConfig, WitnessConfig } from "../core/model/config.js";
 import { lookup } from "../core/model/group.js";
 import { siteOfAgent, stopsOfAgent } from "../core/model/lease.js";
 import { balancerAgentsOf } from "../core/model/route.js";
+import type { State } from "../core/model/state.js";
+import type { Input } from "../core/witness/contract.js";
 import { Witness } from "../core/witness/witness.js";
 import type { StartupState } from "../format/startup-state.js";
 import { createLog, type Log, type LogFormat, type LogLevel } from "../io/log/log.js";
@@ -38,6 +40,7 @@ import { type Closer, closeAll, onStopSignal } from "../runtime/stop.js";
 import { reportTls, watchFiles } from "../runtime/tls.js";
 import { mergeWarnings } from "../schema/merge-warnings.js";
 import { formatPath, formatProblem } from "../schema/problem.js";
+import { refuseForwarded } from "./admin/pipeline.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./config/local.js";
 import { listeningOf } from "./config/own-settings.js";
 import { storedConfig } from "./config/stored.js";
@@ -47,27 +50,27 @@ import { logEvent } from "./event-log.js";
 import { announceFailures } from "./failure-announcer.js";
 import { Tallies } from "./metrics/server.js";
 import { Notifications } from "./notifications.js";
-import { refuseForwarded, switchoverPreflightOf } from "./preflight/switchover.js";
+import { switchoverPreflightOf } from "./preflight/switchover.js";
 import { logProxies } from "./proxy-notice.js";
 import { reconcileRoutes } from "./route-reconciler.js";
 import { Runtime } from "./runtime.js";
 import { type Served, startServers } from "./servers.js";
-import { createActuator } from "./steps/actuator.js";
+import { Actuator } from "./steps/actuator.js";
 import { openStorage } from "./storage/storage.js";
 import { tuneEngineForProbes } from "./v8-settings.js";
-import { WitnessWorld } from "./world.js";
+import { type Drivers, WitnessWorld } from "./world.js";
 
 export interface RunOptions {
-  /** May be absent where there is a local file, and the data directory has a configuration. */
+  /** The configuration file. It is optional if there is a local file and the data directory has a configuration. */
   readonly configFile?: string | undefined;
-  /** Absent: the one beside `configFile`, if there is one. */
+  /** Defaults to the local file beside `configFile`, if there is one. */
   readonly localFile?: string | undefined;
-  /** Which witness of the configuration this process is; absent: as the local file says. */
+  /** Which witness of the configuration this process is. Defaults to the name in the local file. */
   readonly witness?: string | undefined;
   readonly dataDir: string;
-  /** The file of an agent that lives in the same process; absent: none does. */
+  /** The file of an agent that lives in the same process, if any. */
   readonly agentFile?: string;
-  /** True: a browser on this machine may act in the dashboard without a login. */
+  /** Whether a browser on this machine may act in the dashboard without a login. */
   readonly localActions?: boolean;
   readonly logLevel?: LogLevel;
   readonly logFormat?: LogFormat;
@@ -78,7 +81,7 @@ interface Loaded {
   readonly identity: { readonly cluster: string; readonly witness: string };
   readonly localFile: LocalFile;
   readonly local: LocalConfig;
-  /** The configuration file; null: none was given. */
+  /** The configuration file, or null if none was given. */
   readonly own: (Pick<Settings, "config" | "hash"> & { readonly text: string }) | null;
   /** The agent that lives in this process, or null. */
   readonly agent: AgentConfig | null;
@@ -88,10 +91,10 @@ interface Loaded {
 interface Settings {
   readonly config: ClusterConfig;
   readonly hash: string;
-  /** Includes the addresses that it listens on. */
+  /** This witness's entry, with the addresses that it listens on. */
   readonly self: WitnessConfig;
   readonly applied: Served["applied"];
-  /** Absent: the configuration has no `tls`. */
+  /** The certificates, or undefined if the configuration has no `tls`. */
   readonly files: TlsFiles | undefined;
 }
 
@@ -162,7 +165,7 @@ async function load(
   return null;
 }
 
-/** The configuration file; null as with `load`. */
+/** Reads the configuration file. Returns null, and logs why, if it has errors. */
 async function loadOwn(configFile: string, witness: string, log: Log): Promise<Loaded["own"]> {
   const text = await readConfigText(configFile);
   if (typeof text !== "string") {
@@ -192,8 +195,8 @@ async function loadOwn(configFile: string, witness: string, log: Log): Promise<L
 }
 
 /**
- * Reads the settings from the data directory if the cluster stores the configuration, otherwise from the file; null as
- * with `load`.
+ * Reads the settings from the data directory if the cluster stores the configuration, otherwise from the file.
+ * Returns null, and logs why, if the witness cannot start with them.
  */
 async function settingsAtStart(
   { identity, own, local }: Loaded,
@@ -276,11 +279,8 @@ async function run(
   logProxies(log);
   const settings = await settingsAtStart(loaded, restored, log);
   if (settings === null) return EXIT_CONFIG;
-  const { config, hash, self, applied, files } = settings;
-  const open = modeWarning(config);
-  // Not fatal, so that setup scripts keep working, but nobody should start a cluster without TLS by accident.
-  if (open?.code === "no_tls" && restored.hardState.term === 0)
-    log.error({ code: open.code }, `this witness is new, and ${open.message}. ${open.remedy}`);
+  const { config, hash, self, files } = settings;
+  if (restored.hardState.term === 0) logMissingTls(config, log);
 
   // Peers and the leader tell a new incarnation from the former one by this number; it only has to differ.
   const incarnation = randomInt(2 ** 47);
@@ -288,16 +288,10 @@ async function run(
   tuneEngineForProbes(witnessCost(config));
   const witness = new Witness({ self: self.id, config, configHash: hash, seed, incarnation });
 
-  const prober = createProber({
-    primaryOf: (group) => {
-      const { ticket, observed } = lookup(witness.state.groups, group) ?? {};
-      return ticket?.status === "held" ? ticket.site : (observed?.site ?? null);
-    },
-    hasData: (group) => lookup(witness.state.groups, group)?.source !== undefined,
-  });
+  const prober = proberFor(witness);
   closers.push(() => prober.close());
   await loadRouteDrivers(config);
-  const actuator = createActuator({
+  const actuator = new Actuator({
     witness: self.id,
     config: () => witness.state.config,
     askBalancer: (...order) => transport.askBalancer(...order),
@@ -306,12 +300,10 @@ async function run(
   closers.push(() => actuator.close());
   // Agents may connect before the witness knows its own state.
   let isRestored = false;
+  const restoredState = (): State | null => (isRestored ? witness.state : null);
+  const currentConfig = (): ClusterConfig => restoredState()?.config ?? config;
   const tls = files &&
-    config.tls && {
-      ...config.tls,
-      files,
-      access: () => (isRestored ? witness.state.access : null) ?? NO_ACCESS,
-    };
+    config.tls && { ...config.tls, files, access: () => restoredState()?.access ?? NO_ACCESS };
   if (files !== undefined) closers.push(watchFiles(files, log));
   const transport = await openTransport({
     cluster: config.cluster,
@@ -329,21 +321,17 @@ async function run(
       const post = (): void => runtime.postSoon({ kind: "message", from, disk, logVersion, message });
       if (message.kind !== "forward" || message.write.kind !== "switchover") return post();
       // If the check itself fails, the steps will report any problem.
-      void refuseForwarded(message, preflight).then((refusal) => {
-        if (refusal === null) post();
-        else transport.send(from, refusal, { urgent: true });
+      void refuseForwarded(message, preflight).then((response) => {
+        if (response === null) post();
+        else
+          transport.send(from, { kind: "forwarded", request: message.request, response }, { urgent: true });
       }, post);
     },
     onSnapshotSent: (to, index, ok) => runtime.post({ kind: "snapshot_sent", to, index, ok }),
     agents: {
-      siteOf: (name) => {
-        const current = (isRestored ? witness.state.config : null) ?? config;
-        return (
-          siteOfAgent(current, name) ?? (balancerAgentsOf(current.groups).includes(name) ? ANY_SITE : null)
-        );
-      },
-      stopsOf: (name) => stopsOfAgent((isRestored ? witness.state.config : null) ?? config, name),
-      members: () => (isRestored && tls ? witness.state : null),
+      siteOf: (name) => siteOfAnyAgent(currentConfig(), name),
+      stopsOf: (name) => stopsOfAgent(currentConfig(), name),
+      members: () => (tls ? restoredState() : null),
       onReport: (report) => runtime.postSoon({ kind: "agent_report", report }),
       onRefused: (name, why) => runtime.postSoon({ kind: "agent_refused", agent: name, why }),
     },
@@ -358,65 +346,20 @@ async function run(
   const drivers = { storage, transport, prober, actuator, notifications, tallies, log };
   const world = new WitnessWorld(drivers);
   const runtime: Runtime = new Runtime(witness, world, `${self.id}-${incarnation}`);
-  runtime.onAgentReply((reply) => transport.reply(reply));
-  runtime.subscribe((event) => {
-    tallies.onEvent(event);
-    if (event.kind === "role") {
-      onTerm(event.term);
-      if (event.role !== "leader") transport.abandonSnapshots();
-    }
-    logEvent(log, event);
-  });
+  connectOutputs(runtime, drivers, onTerm);
   closers.push(reconcileRoutes(runtime, actuator));
   announceFailures(runtime, actuator);
   const preflight = switchoverPreflightOf(self.id, runtime, actuator);
-  const rules = new LocalRules(
-    loaded.localFile,
-    loaded.local,
-    own?.config ?? null,
-    () => (isRestored ? witness.state : null),
-    log,
-  );
-  const {
-    onMessage: onConfigMessage,
-    changes,
-    trials,
-  } = acceptConfigChanges(
+  const rules = new LocalRules(loaded.localFile, loaded.local, own?.config ?? null, restoredState, log);
+  const { onMessage: onConfigMessage, ...configApi } = acceptConfigChanges(
     { self: self.id, own, started: { config, self }, rules, runtime, drivers },
     closers,
   );
   const logins = new Logins(tls ?? null, log, await People.open(join(dataDir, "people.json")));
-  await startServers(
-    {
-      config,
-      dataDir,
-      localActions,
-      logins,
-      self,
-      applied,
-      witness,
-      runtime,
-      drivers,
-      preflight,
-      changes,
-      trials,
-      monoMs,
-    },
-    closers,
-  );
+  const parts = { witness, runtime, drivers, preflight, logins, monoMs };
+  await startServers({ ...settings, ...parts, ...configApi, dataDir, localActions }, closers);
 
-  const { hardState, base, entries, snapshot, adopted, diskId: disk, recovering } = restored;
-  runtime.post({
-    kind: "restored",
-    monoMs: monoMs(),
-    hardState,
-    base,
-    entries,
-    snapshot,
-    adopted,
-    disk,
-    recovering,
-  });
+  runtime.post(restoredInput(restored));
   isRestored = true;
   rules.warnOfForbidden();
   void protectSecretsOf(witness.state.config ?? config);
@@ -440,8 +383,65 @@ async function run(
       () => world.endAtOnce(EXIT_UNAVAILABLE),
     ),
   );
-  log.info({ data: dataDir, disk, admin: self.admin, peers: self.peers }, "witness started");
+  log.info({ data: dataDir, disk: restored.diskId, admin: self.admin, peers: self.peers }, "witness started");
   return await world.ended;
+}
+
+function proberFor(witness: Witness): Drivers["prober"] {
+  return createProber({
+    primaryOf: (group) => {
+      const { ticket, observed } = lookup(witness.state.groups, group) ?? {};
+      return ticket?.status === "held" ? ticket.site : (observed?.site ?? null);
+    },
+    hasData: (group) => lookup(witness.state.groups, group)?.source !== undefined,
+  });
+}
+
+/** Like `siteOfAgent`, but also knows the agents of balancers, which may run at any site. */
+function siteOfAnyAgent(config: ClusterConfig, name: string): string | null {
+  return siteOfAgent(config, name) ?? (balancerAgentsOf(config.groups).includes(name) ? ANY_SITE : null);
+}
+
+/** Passes the core's replies and events to the transport, the metrics and the log. */
+function connectOutputs(
+  runtime: Runtime,
+  { transport, tallies, log }: Drivers,
+  onTerm: (term: number) => void,
+): void {
+  runtime.onAgentReply((reply) => transport.reply(reply));
+  runtime.subscribe((event) => {
+    tallies.onEvent(event);
+    if (event.kind === "role") {
+      onTerm(event.term);
+      if (event.role !== "leader") transport.abandonSnapshots();
+    }
+    logEvent(log, event);
+  });
+}
+
+/** The core's first input: the contents of the data directory. */
+function restoredInput(restored: StartupState): Input {
+  const { hardState, base, entries, snapshot, adopted, diskId: disk, recovering } = restored;
+  return {
+    kind: "restored",
+    monoMs: monoMs(),
+    hardState,
+    base,
+    entries,
+    snapshot,
+    adopted,
+    disk,
+    recovering,
+  };
+}
+
+/**
+ * Nobody should start a cluster without TLS by accident. The error is not fatal, so that setup scripts keep working.
+ */
+function logMissingTls(config: ClusterConfig, log: Log): void {
+  const open = modeWarning(config);
+  if (open?.code === "no_tls")
+    log.error({ code: open.code }, `this witness is new, and ${open.message}. ${open.remedy}`);
 }
 
 function logRepairs({ notices, recovering }: StartupState, log: Log): void {

@@ -17,10 +17,9 @@ const WATCH_UPDATE_MS = 1000;
 /** Starts reconciling; the returned function stops it. */
 export function reconcileRoutes(runtime: Runtime, actuator: Actuator): Closer {
   const stopped = new AbortController();
-  let isLeader = false;
   const leadership: Leadership = {
     state: () => runtime.state(),
-    isLeader: () => isLeader && !stopped.signal.aborted,
+    isLeader: () => runtime.isLeader && !stopped.signal.aborted,
     async confirm() {
       const answer = await runtime.request(
         { kind: "status", linearizable: true, filter: NO_GROUPS },
@@ -42,20 +41,20 @@ export function reconcileRoutes(runtime: Runtime, actuator: Actuator): Closer {
   };
   const updates = setInterval(() => actuator.routeWatch.update(leadership), WATCH_UPDATE_MS);
   runtime.subscribe((event) => {
-    if (event.kind !== "role") return;
-    isLeader = event.role === "leader";
-    if (!isLeader) actuator.routeWatch.update(leadership);
+    if (event.kind === "role" && !runtime.isLeader) actuator.routeWatch.update(leadership);
   });
   const reconcile = async (): Promise<void> => {
     const groups = runtime.state().config?.groups ?? [];
-    if (!isLeader || !groups.some(({ route }) => route.some(canForget))) return;
+    if (!runtime.isLeader || !groups.some(({ route }) => route.some(canForget))) return;
     if ((await leadership.confirm()) === null) return;
     const before = runtime.state();
     // A group may wait seconds for its turn.
     await actuator.reconcile(Object.values(before.groups), ({ id, lastEpoch }) => {
       const now = runtime.state();
       return (
-        isLeader && now.config?.version === before.config?.version && now.groups[id]?.lastEpoch === lastEpoch
+        runtime.isLeader &&
+        now.config?.version === before.config?.version &&
+        now.groups[id]?.lastEpoch === lastEpoch
       );
     });
   };

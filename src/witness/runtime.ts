@@ -96,6 +96,7 @@ export class Runtime {
   /** This thread's total idle time and recent utilization, as last measured. */
   private waited = { atMs: 0, idleMs: 0, busy: 0 };
   private isStepping = false;
+  #isLeader = false;
   /** The queued inputs will be processed at the end of this turn of the event loop. */
   private isRunDue = false;
   private isHalted = false;
@@ -228,6 +229,11 @@ export class Runtime {
     return this.witness.state;
   }
 
+  /** Whether this witness leads, according to the last role that the core published. */
+  get isLeader(): boolean {
+    return this.#isLeader;
+  }
+
   /** Calls `listener` with every published event until the returned function is called. */
   subscribe(listener: Listener): () => void {
     this.listeners.add(listener);
@@ -356,6 +362,7 @@ export class Runtime {
       case "prompt_agent":
         return this.world.promptAgent(effect.agent);
       case "publish":
+        if (effect.event.kind === "role") this.#isLeader = effect.event.role === "leader";
         for (const listener of this.listeners) listener(effect.event);
         return;
       case "halt":

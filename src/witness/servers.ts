@@ -1,33 +1,24 @@
 /** A witness's servers: the admin API and, if configured, the name server, the metrics and the dashboard. */
 
 import { resolve } from "node:path";
-import type { AdminResponse } from "../core/model/admin.js";
-import type { ClusterConfig, WitnessConfig } from "../core/model/config.js";
+import type { WitnessConfig } from "../core/model/config.js";
 import type { Witness } from "../core/witness/witness.js";
 import type { Log } from "../io/log/log.js";
-import type { Logins } from "../io/tls/logins.js";
 import { beatTaker, type TakeBeat } from "../protocol/admin/beat.js";
 import type { ConfigBackend } from "../protocol/admin/wire-config.js";
 import { parseAddress } from "../protocol/transport/address.js";
-import type { Transport } from "../protocol/transport/transport.js";
 import { codeOf, messageOf } from "../runtime/failure.js";
 import type { Closer } from "../runtime/stop.js";
-import { reportTls } from "../runtime/tls.js";
 import { packageVersion } from "../version.js";
 import type { AdminBackend } from "./admin/calls.js";
-import { guardRevocations, type RevocationFacts } from "./admin/revocation.js";
+import { type PipelineParts, requestPipeline, withTls } from "./admin/pipeline.js";
 import { startAdminServer } from "./admin/server.js";
 import { startMetricsServer } from "./metrics/server.js";
 import { type DnsServer, startDnsServer } from "./name-server/server.js";
 import { ZoneView } from "./name-server/zone-data.js";
-import { answerAfterPreflight, type SwitchoverPreflight } from "./preflight/switchover.js";
-import type { Runtime } from "./runtime.js";
-import type { Drivers } from "./world.js";
 
 /** The servers' dependencies. */
-export interface Served {
-  /** What this witness was started with. */
-  readonly config: ClusterConfig;
+export interface Served extends PipelineParts {
   readonly self: WitnessConfig;
   /**
    * The servers whose addresses come from an applied configuration. A wrong one must not stop the witness from
@@ -37,11 +28,7 @@ export interface Served {
   readonly dataDir: string;
   /** As in `RunOptions`. */
   readonly localActions: boolean;
-  readonly logins: Logins;
   readonly witness: Witness;
-  readonly runtime: Runtime;
-  readonly drivers: Drivers;
-  readonly preflight: SwitchoverPreflight;
   readonly changes: ConfigBackend;
   readonly trials: Required<Pick<AdminBackend, "testNotify">>;
   readonly monoMs: () => number;
@@ -73,26 +60,10 @@ export function continueWithout(
 }
 
 async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBackend> {
-  const { self, runtime, drivers, preflight, logins, dataDir } = served;
-  const { transport, tallies, log } = drivers;
-  const facts: RevocationFacts = {
-    state: () => runtime.state(),
-    certificates: () =>
-      transport
-        .machines()
-        .flatMap(({ proof }) => (proof.kind === "verified" ? [proof.identity] : []))
-        .concat(logins.endpoint?.files.current?.identity ?? []),
-    acceptsExpired: logins.endpoint?.expired !== "refuse",
-  };
-  const guarded = guardRevocations(facts, (request, signal) => runtime.request(request, signal));
+  const { self, runtime, drivers, logins, dataDir } = served;
+  const { log } = drivers;
   const backend: AdminBackend = {
-    request: async (request, signal) => {
-      const ask: SwitchoverPreflight["ask"] = (asked) => guarded(asked, signal);
-      const answer = await answerAfterPreflight(request, { ...preflight, ask });
-      const response = withTls(withSnapshots(answer, transport.snapshots()), served);
-      tallies.onAnswer(request, response);
-      return response;
-    },
+    request: requestPipeline(served),
     testNotify: (query) => served.trials.testNotify(query),
     beat: beatsOf(served),
     config: served.changes,
@@ -122,29 +93,6 @@ function beatsOf({ self, runtime }: Served): TakeBeat {
     () => runtime.state().config,
     (name) => runtime.postSoon({ kind: "beat", name }),
   );
-}
-
-function withTls(response: AdminResponse, { config, logins, drivers, runtime }: Served): AdminResponse {
-  if (response.kind !== "status") return response;
-  return {
-    kind: "status",
-    status: {
-      ...response.status,
-      tls: reportTls(config, logins, drivers.transport.machines(), runtime.state().config ?? config),
-    },
-  };
-}
-
-/** Adds the progress of outgoing snapshots, which only the transport knows. */
-function withSnapshots(response: AdminResponse, sent: ReturnType<Transport["snapshots"]>): AdminResponse {
-  if (response.kind !== "members" || sent.length === 0) return response;
-  const members = response.report.members.map(({ member, progress }) => {
-    const under = sent.find(({ to }) => to === member.witness);
-    if (progress === null || under === undefined) return { member, progress };
-    const { confirmedBytes, totalBytes } = under;
-    return { member, progress: { ...progress, snapshot: { confirmedBytes, totalBytes } } };
-  });
-  return { kind: "members", report: { ...response.report, members } };
 }
 
 async function startNameServer(

@@ -7,11 +7,8 @@ import type { AdminResponse, PlanPreview } from "../../src/core/model/admin.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
 import type { Fault, PreflightResult } from "../../src/core/model/readiness.js";
 import { protectSecret } from "../../src/io/log/redact.js";
-import {
-  answerAfterPreflight,
-  refuseForwarded,
-  type SwitchoverPreflight,
-} from "../../src/witness/preflight/switchover.js";
+import { answerAfterPreflight, refuseForwarded } from "../../src/witness/admin/pipeline.js";
+import type { SwitchoverPreflight } from "../../src/witness/preflight/switchover.js";
 import { seen, W, withPrimary } from "../core/model/fixture.js";
 
 const B = siteId("b");
@@ -172,8 +169,7 @@ test("a switchover that a follower forwards is looked at as well", async () => {
     });
   const forwarded: SwitchoverPreflight["forwarded"] = new Map();
   const refusal = await refusalWith([OBSTACLE], true, forwarded);
-  assert.ok(refusal?.kind === "forwarded" && refusal.request === "w-b-1");
-  assert.ok(refusal.response.kind === "refused" && refusal.response.code === "not_eligible");
+  assert.equal(refusal?.code, "not_eligible");
   assert.equal(await refusalWith([], true, forwarded), refusal, "sent again, it has the same answer");
   assert.equal(await refusalWith([]), null);
   assert.equal(await refusalWith([OBSTACLE], false), null);

@@ -6,19 +6,20 @@
  */
 
 import { type WitnessId, witnessId } from "../../core/base/ids.js";
-import type {
-  AdminRequest,
-  AdminResponse,
-  ExerciseRequest,
-  PlanPreview,
-  PlanRefusal,
+import {
+  type AdminRequest,
+  type AdminResponse,
+  type ExerciseRequest,
+  type PlanPreview,
+  type PlanRefusal,
+  type Refusal,
+  refuse,
 } from "../../core/model/admin.js";
 import type { RefusalCode } from "../../core/model/code.js";
 import { findGroup } from "../../core/model/config.js";
 import { isLastPlanFailed, lookup } from "../../core/model/group.js";
 import { cutFaultText, type Fault, type PreflightResult } from "../../core/model/readiness.js";
 import type { State } from "../../core/model/state.js";
-import type { PeerMessage } from "../../core/witness/contract.js";
 import { leavesDownSite } from "../../core/witness/policy-input.js";
 import { redact } from "../../io/log/redact.js";
 import type { Subject } from "../../kinds/routes/preflight-context.js";
@@ -28,21 +29,15 @@ import { describeObstacles } from "../steps/precheck.js";
 import { isMissingFile, obstaclesOf } from "./planned-move.js";
 import { subjectOf, type Urgency } from "./preflight.js";
 
-type Forward = Extract<PeerMessage, { readonly kind: "forward" }>;
-
 /** The preflight check of this witness. */
 export function switchoverPreflightOf(
   witness: WitnessId,
   runtime: Runtime,
   actuator: SwitchoverPreflight["actuator"],
 ): SwitchoverPreflight {
-  let isLeader = false;
-  runtime.subscribe((event) => {
-    if (event.kind === "role") isLeader = event.role === "leader";
-  });
   return {
     witness,
-    isLeader: () => isLeader,
+    isLeader: () => runtime.isLeader,
     actuator,
     ask: (request) => runtime.request(request, new AbortController().signal),
     state: () => runtime.state(),
@@ -73,11 +68,8 @@ export interface SwitchoverPreflight {
   /** When this witness last transferred leadership because it could not switch, by group. Unit: ms, monotonic. */
   readonly transferredAt: Map<string, number>;
   /** The outcomes of the latest requests that followers forwarded, by id. Followers resend unanswered requests. */
-  readonly forwarded: Map<string, Promise<PeerMessage | null>>;
+  readonly forwarded: Map<string, Promise<Refusal | null>>;
 }
-
-/** Maximum number of forwarded requests that are remembered. */
-const FORWARDED_MAX = 100;
 
 /** Long enough for every witness to have had a turn, but probably not for a person to have fixed anything. Unit: ms. */
 const ROUND_MS = 30_000;
@@ -89,64 +81,68 @@ const FRESH: Urgency = { maxAgeMs: 0, waitMs: 3500 };
 const PLANNED: Urgency = { ...FRESH, mayWrite: true };
 /** While a site is not yet stable, `switchover --wait` asks for the plan twice a second. */
 const POLLED: Urgency = { ...FRESH, maxAgeMs: 5000 };
-/** Only missing files count then, and those are found at once. */
+/** With --despite-checks only missing files count, and the check finds them at once. */
 const DESPITE_CHECKS: Urgency = { ...FRESH, waitMs: 500 };
 
-/** There is no switch to check, or the names are being changed at this moment. */
+/** Refusals that make a check pointless: there is no switch, or the names are being changed at this moment. */
 const NOTHING_TO_CHECK: ReadonlySet<string> = new Set<RefusalCode>([
   "unknown_site",
   "already_primary",
   "plan_running",
 ]);
 
-/** Answers the request, after checking a switchover's prerequisites. */
-export async function answerAfterPreflight(
-  request: AdminRequest | ExerciseRequest,
+/** Adds the findings of a fresh check to the core's preview of a switchover. */
+export async function checkPlan(preview: PlanPreview, preflight: SwitchoverPreflight): Promise<PlanPreview> {
+  const { witness, isLeader } = preflight;
+  const subject = subjectToCheck(preview, preflight);
+  if (subject === null) return preview;
+  const { remedy = null } = preview.refusal ?? {};
+  const { obstacles, findings } = await findObstacles(
+    subject,
+    preview,
+    remedy === "wait" ? POLLED : PLANNED,
+    preflight,
+  );
+  const warned = withWarnings(
+    preview,
+    findings.filter((one) => one.stops === "nobody" && !obstacles.includes(one)),
+    witness,
+  );
+  if (obstacles.length === 0) return warned;
+  const isForLeaderToo = isLeader() || obstacles.some(({ stops }) => stops === "any_witness");
+  // The core's own refusal goes first, unless --despite-checks would overcome only that one.
+  const refusal = remedy === "despite_checks" && obstacles.some(isMissingFile) ? null : preview.refusal;
+  const outcome =
+    isForLeaderToo && refusal === null
+      ? { refusal: refusalFor(obstacles, witness) }
+      : { obstacle: `${witness}: ${describeObstacles(obstacles)}` };
+  // The readiness predates this check, and is out of date if it lacks these findings.
+  const { readiness, ...rest } = preview;
+  const named = [...(readiness?.obstacles ?? []), ...(readiness?.warnings ?? [])].map(({ code }) => code);
+  const isCurrent = obstacles.every(({ code }) => named.includes(code));
+  return { ...(isCurrent ? warned : rest), ...outcome };
+}
+
+/** Returns the refusal if this witness leads and could not carry out the switchover, or null if the core decides. */
+export async function checkSwitchover(
+  request: Extract<AdminRequest, { kind: "switchover" }>,
   preflight: SwitchoverPreflight,
-): Promise<AdminResponse> {
+): Promise<Refusal | null> {
   const { witness, isLeader, ask } = preflight;
-  if (request.kind !== "plan" && request.kind !== "switchover") return ask(request);
-  // A follower forwards it, and the leader runs the check.
-  if (request.kind === "switchover" && !isLeader()) return ask(request);
+  // A follower forwards the request, and the leader runs the check.
+  if (!isLeader()) return null;
   const { group, to } = request;
   const planned = await ask({ kind: "plan", group, to });
-  if (planned.kind !== "plan") return request.kind === "plan" ? planned : ask(request);
+  if (planned.kind !== "plan") return null;
   const { preview } = planned;
-  const subject = subjectIn(preflight, group);
-  if (subject === null || NOTHING_TO_CHECK.has(preview.refusal?.code ?? ""))
-    return request.kind === "plan" ? planned : ask(request);
+  const subject = subjectToCheck(preview, preflight);
+  if (subject === null) return null;
   const { remedy = null } = preview.refusal ?? {};
-  if (request.kind === "plan") {
-    const { obstacles, findings } = await findObstacles(
-      subject,
-      preview,
-      remedy === "wait" ? POLLED : PLANNED,
-      preflight,
-    );
-    const warned = withWarnings(
-      preview,
-      findings.filter((one) => one.stops === "nobody" && !obstacles.includes(one)),
-      witness,
-    );
-    if (obstacles.length === 0) return { kind: "plan", preview: warned };
-    const isForLeaderToo = isLeader() || obstacles.some(({ stops }) => stops === "any_witness");
-    // The core's own refusal goes first, unless --despite-checks would overcome only that one.
-    const refusal = remedy === "despite_checks" && obstacles.some(isMissingFile) ? null : preview.refusal;
-    const outcome =
-      isForLeaderToo && refusal === null
-        ? { refusal: refusalFor(obstacles, witness) }
-        : { obstacle: `${witness}: ${describeObstacles(obstacles)}` };
-    // The readiness predates this check, and is out of date if it lacks these findings.
-    const { readiness, ...rest } = preview;
-    const named = [...(readiness?.obstacles ?? []), ...(readiness?.warnings ?? [])].map(({ code }) => code);
-    const isCurrent = obstacles.every(({ code }) => named.includes(code));
-    return { kind: "plan", preview: { ...(isCurrent ? warned : rest), ...outcome } };
-  }
   const isDespite = request.despiteChecks === true;
   const isOff = request.primaryOff === true;
   // The preview knows neither flag. Any other refusal is up to the core, which also recognises a repeated write.
   const mayPass = (remedy === "despite_checks" && isDespite) || (remedy === "repair" && isOff);
-  if (remedy !== null && !mayPass) return ask(request);
+  if (remedy !== null && !mayPass) return null;
   const skipsDrain =
     (isDespite || isOff || request.primaryDown === true) &&
     leavesDownSite(preflight.state(), subject.group, preview.from);
@@ -161,14 +157,14 @@ export async function answerAfterPreflight(
   if (obstacles.length === 0) preflight.actuator.admit(subject, to);
   // If another switch began meanwhile, the findings are out of date.
   if (obstacles.length === 0 || !isLeader() || subjectIn(preflight, group)?.epoch !== subject.epoch)
-    return ask(request);
+    return null;
   const next = await transferLeadership(group, obstacles, preflight);
   if (next !== null) {
     const message = `${witness} was the leader and cannot carry out the switch (${describeObstacles(obstacles)}), so ${next} leads now; nothing was done, try again`;
-    return { kind: "refused", code: "not_ready", message, leader: next };
+    return refuse("not_ready", message, next);
   }
   const { code, message } = refusalFor(obstacles, witness);
-  return { kind: "refused", code, message, leader: null };
+  return refuse(code, message);
 }
 
 /** Adds the warnings of a fresh check, which reach the replicated readiness only later. */
@@ -180,6 +176,10 @@ function withWarnings(preview: PlanPreview, found: readonly Fault[], witness: st
     if (![...warnings, ...readiness.obstacles].some((known) => known.message === cutFaultText(message)))
       warnings.push({ code, message: cutFaultText(message), witnesses: [witnessId(witness)] });
   return { ...preview, readiness: { ...readiness, warnings } };
+}
+
+function subjectToCheck({ group, refusal }: PlanPreview, preflight: SwitchoverPreflight): Subject | null {
+  return NOTHING_TO_CHECK.has(refusal?.code ?? "") ? null : subjectIn(preflight, group);
 }
 
 function subjectIn(preflight: SwitchoverPreflight, id: string): Subject | null {
@@ -197,7 +197,7 @@ async function findObstacles(
 ): Promise<Record<"findings" | "obstacles", readonly Fault[]>> {
   const { group, config, epoch, routed, primary } = subject;
   const fresh = await actuator.freshPreflight(subject, urgency);
-  // These reach the caller without passing through the core.
+  // The findings reach the caller without passing through the core, so they are redacted here.
   const findings = fresh.map((one) => ({ ...one, message: redact(one.message) }));
   if (urgency !== DESPITE_CHECKS)
     report({ group: group.id, epoch, configVersion: config.version, faults: findings });
@@ -225,39 +225,6 @@ function refusalFor(obstacles: readonly Fault[], witness: string): Required<Plan
         remedy: "despite_checks",
         message: `${found}. Correct it, or add --despite-checks to try anyway`,
       };
-}
-
-/**
- * Handles a switchover forwarded by a follower. Returns the refusal if this witness is the leader and cannot carry it
- * out, or null if the core should answer.
- */
-export function refuseForwarded(
-  forward: Forward,
-  preflight: SwitchoverPreflight,
-): Promise<PeerMessage | null> {
-  const { forwarded } = preflight;
-  const answer = forwarded.get(forward.request) ?? checkForwarded(forward, preflight);
-  forwarded.set(forward.request, answer);
-  const [oldest] = forwarded.keys();
-  if (forwarded.size > FORWARDED_MAX && oldest !== undefined) forwarded.delete(oldest);
-  return answer;
-}
-
-async function checkForwarded(
-  { request, write }: Forward,
-  preflight: SwitchoverPreflight,
-): Promise<PeerMessage | null> {
-  if (write.kind !== "switchover" || !preflight.isLeader()) return null;
-  let isForCore = false;
-  const response = await answerAfterPreflight(write, {
-    ...preflight,
-    ask: (asked) => {
-      if (asked !== write) return preflight.ask(asked);
-      isForCore = true;
-      return Promise.resolve({ kind: "refused", code: "busy", message: "", leader: null });
-    },
-  });
-  return isForCore ? null : { kind: "forwarded", request, response };
 }
 
 /**

@@ -47,41 +47,12 @@ export interface StepOrder {
   readonly key: StepKey;
   readonly plan: Plan;
   readonly group: GroupConfig;
-  /** What the group's names say until now. */
+  /** Where the group's names have pointed until now. */
   readonly routed: Routed | null;
-  /** What else they may say, from earlier configurations. */
+  /** Other records that the names may still have from earlier configurations. */
   readonly formerRecords?: readonly FormerRecords[];
-  /** The longest that it may take, retries inside included. */
+  /** The step's time limit, including its own retries. */
   readonly deadlineMs: number;
-}
-
-export interface Actuator {
-  /** Carries the step out. Never rejects. The same key again, while it runs, gives the same promise. */
-  run(order: StepOrder): Promise<StepOutcome>;
-  /**
-   * Repeats the last switch of these groups where it was lost, and logs it (reconcile-routes.ts). Only for a leader
-   * that has just confirmed that it leads; of many groups some have to wait, and are left out unless `isCurrent` then
-   * says that it still leads and the group is as it was. Never rejects.
-   */
-  reconcile(groups: readonly GroupState[], isCurrent?: (group: GroupState) => boolean): Promise<void>;
-  /** Reads routes back between switches; both kinds of preflight check include its findings. */
-  readonly routeWatch: Pick<RouteWatch, "update">;
-  /** Notifies subscribers that the group's last plan failed; logs who could not be told. Never rejects. */
-  announceFailure(group: GroupState): Promise<void>;
-  /** Runs the group's `powerOff` hook. Never rejects. */
-  powerOff(order: PowerOffOrder): Promise<StepOutcome>;
-  /** Where the group's names point; touches nothing. Never rejects; ends within seconds of its turn. */
-  look(group: GroupConfig): Promise<Look>;
-  /** The routine preflight check of a group; null: it has no result yet. Never rejects. */
-  preflight(subject: Omit<Subject, "config">): Promise<readonly Fault[] | null>;
-  /** A fresh preflight check, for somebody who waits for it. Never rejects. */
-  freshPreflight(subject: Subject, urgency: Urgency): Promise<readonly Fault[]>;
-  /** The group's switchover to `to`, in the epoch after the subject's, has just been checked or needs no check. */
-  admit(subject: Subject, to: SiteId): void;
-  /** Stops what runs for that key, as far as it can be stopped; its outcome is `unknown`. */
-  cancel(key: StepKey): void;
-  /** Stops everything and waits for the end of it. */
-  close(): Promise<void>;
 }
 
 /** The part of a log that is used here. */
@@ -98,7 +69,7 @@ export interface ActuatorOptions {
   readonly log: ActuatorLog;
   /** Where secrets come from. Default: files and environment, as the configuration says. */
   readonly secrets?: Secrets;
-  /** Absent: no agent can be reached. */
+  /** Sends an order to a balancer's agent. Without it, no agent can be reached. */
   readonly askBalancer?: AskBalancer;
   /** How DNS is changed and checked. Default: `routeDns` and `verifyDns`. */
   readonly dns?: { readonly route: RouteDns; readonly verify: VerifyDns };
@@ -110,12 +81,12 @@ export interface ActuatorOptions {
  */
 const STOP_PATIENCE_MS = 2500;
 
-/** Time limit for notifying each one of a failure. Unit: ms. */
+/** Time limit for notifying each subscriber of a failure. Unit: ms. */
 const ANNOUNCE_FAILURE_MS = 30_000;
 
-/** Groups whose names or balancers one witness reads at a server at once: all witnesses do, beside the route steps. */
+/** How many groups one witness reads at a server at once. The server also serves other witnesses and route steps. */
 const CONCURRENT_READS = 16;
-/** A responsive server needs less than this for one of them. Unit: ms. */
+/** A responsive server needs less than this for one read. Unit: ms. */
 const READ_HOLD_MS = 500;
 /** Verifications of one zone that begin at once, and how long a server that agrees needs for one. Unit: ms. */
 const CONCURRENT_VERIFICATIONS = 32;
@@ -132,93 +103,212 @@ interface Attempt {
   readonly outcome: Promise<StepOutcome>;
 }
 
-/** An actuator. */
-export function createActuator(options: ActuatorOptions): Actuator {
-  const { log, askBalancer } = options;
-  const attempts = new Map<string, Attempt>();
-  const secrets = options.secrets ?? fileSecrets(log);
-  const dns = options.dns ?? sharedDns();
-  const reads = new Pacer(CONCURRENT_READS, READ_HOLD_MS);
-  const discoveries = new Map<GroupConfig, Promise<Look>>();
-  const firstReadings = new ResultCache(() => performance.now());
-  const routeWatch = new RouteWatch(options.witness, (fields, message) => log.warn(fields, message));
-  const completed = new CompletedRoutes();
-  const throttles: RouteTools["throttles"] = new Map();
-  let isClosed = false;
-  const controllers = new Set<AbortController>();
-  const preflights = new Preflights({
-    witness: options.witness,
-    secrets,
-    throttles,
-    askBalancer,
-    onBug: (err) => log.warn({ err }, "a preflight check ended with an internal error: please report it"),
-  });
-  const admitted = new Map<
-    string,
-    { readonly epoch: number; readonly to: SiteId; readonly until: Deadline }
-  >();
+interface Admission {
+  readonly epoch: number;
+  readonly to: SiteId;
+  readonly until: Deadline;
+}
+
+/** Acts on the outside world for one witness. No method rejects. */
+export class Actuator {
+  /** Reads routes back between switches; both kinds of preflight check include its findings. */
+  readonly routeWatch: RouteWatch;
+  readonly #witness: string;
+  readonly #config: ActuatorOptions["config"];
+  readonly #log: ActuatorLog;
+  readonly #verifyDns: VerifyDns;
+  readonly #sharedTools: Omit<RouteTools, "onBug">;
+  readonly #preflights: Preflights;
+  readonly #attempts = new Map<string, Attempt>();
+  readonly #admitted = new Map<string, Admission>();
+  readonly #discoveries = new Map<GroupConfig, Promise<Look>>();
+  readonly #reads = new Pacer(CONCURRENT_READS, READ_HOLD_MS);
+  readonly #firstReadings = new ResultCache(() => performance.now());
+  /** The controllers of all running work other than steps. */
+  readonly #controllers = new Set<AbortController>();
+  #isClosed = false;
+
+  constructor(options: ActuatorOptions) {
+    const { witness, log, askBalancer, secrets = fileSecrets(log), dns = sharedDns() } = options;
+    const throttles: RouteTools["throttles"] = new Map();
+    const completed = new CompletedRoutes();
+    this.#witness = witness;
+    this.#config = options.config;
+    this.#log = log;
+    this.#verifyDns = dns.verify;
+    this.#sharedTools = { routeDns: dns.route, secrets, completed, throttles, askBalancer };
+    this.routeWatch = new RouteWatch(witness, (fields, message) => log.warn(fields, message));
+    const { onBug } = this.#tools("a preflight check");
+    this.#preflights = new Preflights({ witness, secrets, throttles, askBalancer, onBug });
+  }
+
+  /** Carries the step out. While it runs, an order with the same key gets the same promise. */
+  run(order: StepOrder): Promise<StepOutcome> {
+    if (this.#isClosed) return Promise.resolve(failed("stopping", "this witness is stopping", true));
+    const name = nameOf(order.key);
+    const before = this.#attempts.get(name);
+    if (before !== undefined && before.attempt === order.key.attempt) return before.outcome;
+    const controller = newController();
+    const outcome = this.#start(order, controller, before);
+    const running: Attempt = { attempt: order.key.attempt, controller, outcome };
+    this.#attempts.set(name, running);
+    void outcome.then(() => {
+      if (this.#attempts.get(name) === running) this.#attempts.delete(name);
+    });
+    return outcome;
+  }
+
+  /**
+   * Repeats the last switch of these groups where it was lost, and logs it (reconcile-routes.ts). The caller must have
+   * just confirmed that it leads. A group may have to wait for its turn, and is then skipped unless `isCurrent` says
+   * that this witness still leads and the group is unchanged.
+   */
+  async reconcile(
+    groups: readonly GroupState[],
+    isCurrent: (group: GroupState) => boolean = () => true,
+  ): Promise<void> {
+    const config = this.#config();
+    if (this.#isClosed || config === null) return;
+    const tools = this.#tools("route reconciliation");
+    const repeated = await this.#untilClosed((signal) =>
+      reconcileRoutes(groups, config, this.#witness, tools, { reads: this.#reads, isCurrent, signal }),
+    );
+    for (const { group, message } of repeated) this.#log.warn({ group, code: "route_repeated" }, message);
+  }
+
+  /** Notifies subscribers that the group's last plan failed, and logs each notification that fails. */
+  async announceFailure({ id, plan, routed }: GroupState): Promise<void> {
+    const config = this.#config();
+    const group = config === null ? undefined : findGroup(config, id);
+    if (this.#isClosed || config === null || group === undefined || plan === null) return;
+    const key: StepKey = { group: id, epoch: plan.epoch, step: "announce", attempt: 1 };
+    const order: StepOrder = { key, plan, group, routed, deadlineMs: ANNOUNCE_FAILURE_MS };
+    const failures = await this.#untilClosed((signal) =>
+      announceFailure({ ...order, config, witness: this.#witness, signal }),
+    );
+    for (const { name, outcome } of failures) {
+      const { code, message, detail } = outcome;
+      // The command's output is logged because the history does not keep it.
+      const fields = { ...stepBindings(key), code, ...(detail === "" ? {} : { detail }) };
+      this.#log.warn(fields, `a failed switch could not be announced: ${name}: ${message}`);
+    }
+  }
+
+  /** Runs the group's `powerOff` hook. */
+  async powerOff(order: PowerOffOrder): Promise<StepOutcome> {
+    const config = this.#config();
+    if (this.#isClosed || config === null) return failed("stopping", "this witness is stopping", true);
+    const fields = { group: order.group.id, epoch: order.epoch };
+    this.#log.info(fields, `running the powerOff hook for site ${order.site}`);
+    const caller = { cluster: config.cluster, witness: this.#witness };
+    const outcome = await this.#untilClosed((signal) => runPowerOff(order, caller, signal));
+    // The hook's output is logged because the history does not keep it.
+    const { kind, code, message, detail } = outcome;
+    if (kind !== "done" && detail !== "") this.#log.warn({ ...fields, code, detail }, message);
+    return outcome;
+  }
+
+  /** Finds out where the group's names point, without changing anything. Ends within seconds of its turn. */
+  look(group: GroupConfig): Promise<Look> {
+    // The core repeats its request every few seconds, even while the discovery waits for its turn.
+    const found =
+      this.#discoveries.get(group) ?? this.#discover(group).finally(() => this.#discoveries.delete(group));
+    this.#discoveries.set(group, found);
+    return found;
+  }
+
+  /** The findings of the group's routine preflight check, or null if it has no result yet. */
+  async preflight(subject: Omit<Subject, "config">): Promise<readonly Fault[] | null> {
+    const config = this.#config();
+    if (this.#isClosed || config === null) return null;
+    const findings = await this.#preflights.routine({ ...subject, config });
+    if (this.#isClosed || findings === null) return null;
+    return [...this.routeWatch.faultsOf(subject.group), ...findings];
+  }
+
+  /** Runs a fresh preflight check, for a caller who is waiting. */
+  async freshPreflight(subject: Subject, urgency: Urgency): Promise<readonly Fault[]> {
+    const findings = await this.#preflights.fresh(subject, urgency);
+    return [...this.routeWatch.faultsOf(subject.group), ...findings];
+  }
+
+  /** Lets a switchover to `to` in the next epoch skip the check of servers, which it has passed or does not need. */
+  admit({ group, epoch }: Subject, to: SiteId): void {
+    this.#admitted.set(group.id, { epoch: epoch + 1, to, until: Deadline.in(ADMISSION_MS) });
+  }
+
+  /** Stops the attempt with this key, as far as it can be stopped; its outcome is `unknown`. */
+  cancel(key: StepKey): void {
+    const running = this.#attempts.get(nameOf(key));
+    if (running?.attempt === key.attempt) running.controller.abort("cancelled");
+  }
+
+  /** Stops all work, and waits for the steps and the route watch to end. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#preflights.close();
+    for (const controller of this.#controllers) controller.abort("closed");
+    const all = [...this.#attempts.values()];
+    for (const running of all) running.controller.abort("closed");
+    await Promise.all([this.routeWatch.close(), ...all.map((running) => running.outcome)]);
+  }
 
   /** Asks name servers and balancers whether the open steps would work; only before a planned move. */
-  const checkServers = async (
-    context: StepContext,
-    steps: readonly StepName[],
-  ): Promise<readonly Obstacle[]> => {
+  async #checkServers(context: StepContext, steps: readonly StepName[]): Promise<readonly Obstacle[]> {
     const { key, plan, group, routed } = context;
     if (key.step !== "precheck" || !isPlannedMove(context)) return [];
-    const known = admitted.get(group.id);
+    const known = this.#admitted.get(group.id);
     const isAdmitted = known?.epoch === plan.epoch && known.to === plan.to && known.until.leftMs > 0;
     if (plan.kind === "switchover" && isAdmitted) return [];
     const subject = { ...context, primary: plan.from, epoch: epochOf(plan.epoch - 1) };
-    const findings = await preflights.fresh(subject, {
+    const findings = await this.#preflights.fresh(subject, {
       maxAgeMs: 0,
       waitMs: context.deadlineMs * PRECHECK_SHARE,
     });
     return obstaclesOf(findings, { group, to: plan.to, steps, isRepair: routed?.site !== plan.from });
-  };
+  }
 
-  const perform = async (order: StepOrder, controller: AbortController): Promise<StepOutcome> => {
-    const config = options.config();
+  async #perform(order: StepOrder, controller: AbortController): Promise<StepOutcome> {
+    const config = this.#config();
     if (config === null) return failed("not_ready", "this witness has no configuration yet", true);
-    const context: StepContext = { ...order, config, witness: options.witness, signal: controller.signal };
-    const onBug = (error: unknown): void => {
-      log.warn(
-        { ...stepBindings(order.key), err: error },
-        "a step ended with an internal error: please report it",
-      );
-    };
+    const context: StepContext = { ...order, config, witness: this.#witness, signal: controller.signal };
+    const tools = this.#tools("a step", stepBindings(order.key));
     try {
       if (PRECHECKED_STEPS.includes(order.key.step)) {
-        const outcome = await precheck(context, secrets, (steps) => checkServers(context, steps));
+        const outcome = await precheck(context, tools.secrets, (steps) => this.#checkServers(context, steps));
         if (outcome.kind !== "done" || order.key.step === "precheck") return outcome;
       }
-      return await carryOut(
-        context,
-        { routeDns: dns.route, secrets, completed, throttles, askBalancer, onBug },
-        dns.verify,
-      );
+      return await carryOut(context, tools, this.#verifyDns);
     } catch (error) {
       // A bug; it is unknown whether the step took effect.
-      onBug(error);
+      tools.onBug(error);
       return unknown(
         "internal",
         `the step ended with an internal error, and may have been carried out: ${error instanceof Error ? error.message : String(error)}`,
       );
     }
-  };
+  }
 
-  const start = async (order: StepOrder, controller: AbortController, before: Attempt | undefined) => {
+  async #start(
+    order: StepOrder,
+    controller: AbortController,
+    before: Attempt | undefined,
+  ): Promise<StepOutcome> {
     if (before !== undefined) {
       before.controller.abort("superseded");
       await before.outcome;
     }
     // A repair that ended after this step would send the traffic back.
     if (order.key.step === "route" && order.group.route.some(isReadable))
-      await routeWatch.end(order.key.group);
+      await this.routeWatch.end(order.key.group);
     if (controller.signal.aborted)
       return unknown("cancelled", "the step was cancelled before it began; nothing was changed");
     const startedAt = performance.now();
-    log.info({ ...stepBindings(order.key), to: order.plan.to, deadlineMs: order.deadlineMs }, "step begins");
-    const outcome = await withinDeadline(order, controller, perform(order, controller));
+    this.#log.info(
+      { ...stepBindings(order.key), to: order.plan.to, deadlineMs: order.deadlineMs },
+      "step begins",
+    );
+    const outcome = await withinDeadline(order, controller, this.#perform(order, controller));
     const { kind, code, message } = outcome;
     const fields = {
       ...stepBindings(order.key),
@@ -226,136 +316,39 @@ export function createActuator(options: ActuatorOptions): Actuator {
       code,
       tookMs: Math.round(performance.now() - startedAt),
     };
-    if (kind === "done") log.info(fields, message);
-    else log.warn(fields, message);
+    if (kind === "done") this.#log.info(fields, message);
+    else this.#log.warn(fields, message);
     return outcome;
-  };
+  }
 
-  const discover = async (group: GroupConfig): Promise<Look> => {
-    const controller = new AbortController();
-    setMaxListeners(0, controller.signal);
-    controllers.add(controller);
-    const onBug = (error: unknown): void =>
-      log.warn(
-        { group: group.id, err: error },
-        "discovery of the primary ended with an internal error: please report it",
-      );
-    const tools = { routeDns: dns.route, secrets, completed, throttles, askBalancer, onBug };
-    const { signal } = controller;
-    const context = { config: options.config() ?? { cluster: "" }, group, witness: options.witness, signal };
-    const found = await discoverPrimary(context, tools, reads, firstReadings);
-    controllers.delete(controller);
-    return found;
-  };
+  #discover(group: GroupConfig): Promise<Look> {
+    const tools = this.#tools("discovery of the primary", { group: group.id });
+    const context = { config: this.#config() ?? { cluster: "" }, group, witness: this.#witness };
+    return this.#untilClosed((signal) =>
+      discoverPrimary({ ...context, signal }, tools, this.#reads, this.#firstReadings),
+    );
+  }
 
-  return {
-    routeWatch,
-    run(order) {
-      if (isClosed) return Promise.resolve(failed("stopping", "this witness is stopping", true));
-      const name = nameOf(order.key);
-      const before = attempts.get(name);
-      if (before !== undefined && before.attempt === order.key.attempt) return before.outcome;
-      const controller = new AbortController();
-      // Every name at every server listens for the end of the step: no leak, whatever Node suspects on stderr.
-      setMaxListeners(0, controller.signal);
-      const outcome = start(order, controller, before);
-      const running: Attempt = { attempt: order.key.attempt, controller, outcome };
-      attempts.set(name, running);
-      void outcome.then(() => {
-        if (attempts.get(name) === running) attempts.delete(name);
-      });
-      return outcome;
-    },
-    async reconcile(groups, isCurrent = () => true) {
-      const config = options.config();
-      if (isClosed || config === null) return;
-      // One for each check: listeners on a long-lived signal are never released (Node's AbortSignal.any).
-      const controller = new AbortController();
-      setMaxListeners(0, controller.signal);
-      controllers.add(controller);
-      const onBug = (error: unknown): void =>
-        log.warn({ err: error }, "route reconciliation ended with an internal error: please report it");
-      const tools = { routeDns: dns.route, secrets, completed, throttles, askBalancer, onBug };
-      const repeated = await reconcileRoutes(groups, config, options.witness, tools, {
-        reads,
-        isCurrent,
-        signal: controller.signal,
-      });
-      controllers.delete(controller);
-      for (const { group, message } of repeated) log.warn({ group, code: "route_repeated" }, message);
-    },
-    async announceFailure({ id, plan, routed }) {
-      const config = options.config();
-      const group = config === null ? undefined : findGroup(config, id);
-      if (isClosed || config === null || group === undefined || plan === null) return;
-      const controller = new AbortController();
-      controllers.add(controller);
-      const key = { group: id, epoch: plan.epoch, step: "announce", attempt: 1 } as const;
-      const { signal } = controller;
-      const context = {
-        key,
-        plan,
-        group,
-        routed,
-        config,
-        witness: options.witness,
-        deadlineMs: ANNOUNCE_FAILURE_MS,
-        signal,
-      };
-      for (const { name, outcome } of await announceFailure(context)) {
-        const { code, message, detail } = outcome;
-        // No history keeps what a command printed.
-        const fields = { ...stepBindings(key), code, ...(detail === "" ? {} : { detail }) };
-        log.warn(fields, `a failed switch could not be announced: ${name}: ${message}`);
-      }
-      controllers.delete(controller);
-    },
-    async powerOff(order) {
-      const config = options.config();
-      if (isClosed || config === null) return failed("stopping", "this witness is stopping", true);
-      const controller = new AbortController();
-      controllers.add(controller);
-      const fields = { group: order.group.id, epoch: order.epoch };
-      log.info(fields, `running the powerOff hook for site ${order.site}`);
-      const caller = { cluster: config.cluster, witness: options.witness };
-      const outcome = await runPowerOff(order, caller, controller.signal);
-      controllers.delete(controller);
-      // No history keeps what the hook printed.
-      const { kind, code, message, detail } = outcome;
-      if (kind !== "done" && detail !== "") log.warn({ ...fields, code, detail }, message);
-      return outcome;
-    },
-    async preflight(subject) {
-      const config = options.config();
-      const findings = isClosed || config === null ? null : await preflights.routine({ ...subject, config });
-      return isClosed || findings === null ? null : [...routeWatch.faultsOf(subject.group), ...findings];
-    },
-    look(group) {
-      // It is asked for again every few seconds, also while it waits for its turn.
-      const found = discoveries.get(group) ?? discover(group).finally(() => discoveries.delete(group));
-      discoveries.set(group, found);
-      return found;
-    },
-    async freshPreflight(subject, urgency) {
-      const findings = await preflights.fresh(subject, urgency);
-      return [...routeWatch.faultsOf(subject.group), ...findings];
-    },
-    admit({ group, epoch }, to) {
-      admitted.set(group.id, { epoch: epoch + 1, to, until: Deadline.in(ADMISSION_MS) });
-    },
-    cancel(key) {
-      const running = attempts.get(nameOf(key));
-      if (running?.attempt === key.attempt) running.controller.abort("cancelled");
-    },
-    async close() {
-      isClosed = true;
-      preflights.close();
-      for (const controller of controllers) controller.abort("closed");
-      const all = [...attempts.values()];
-      for (const running of all) running.controller.abort("closed");
-      await Promise.all([routeWatch.close(), ...all.map((running) => running.outcome)]);
-    },
-  };
+  /** The tools for route drivers. `activity` and `fields` identify the work in the log if it hits a bug. */
+  #tools(activity: string, fields: object = {}): RouteTools {
+    const message = `${activity} ended with an internal error: please report it`;
+    return { ...this.#sharedTools, onBug: (err) => this.#log.warn({ ...fields, err }, message) };
+  }
+
+  /** Runs `work` with a signal that `close` aborts. */
+  async #untilClosed<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    // Each run gets its own signal, because Node's AbortSignal.any never releases listeners on a long-lived one.
+    const controller = newController();
+    this.#controllers.add(controller);
+    return work(controller.signal).finally(() => this.#controllers.delete(controller));
+  }
+}
+
+function newController(): AbortController {
+  const controller = new AbortController();
+  // Every name at every server listens to the signal, which Node would otherwise report as a leak.
+  setMaxListeners(0, controller.signal);
+  return controller;
 }
 
 /** Changes and checks of names, for groups that share their servers. */
@@ -421,7 +414,7 @@ async function withinDeadline(
   timers.push(setTimeout(() => controller.abort("deadline"), deadlineMs));
   try {
     const outcome = await Promise.race([work, givenUp]);
-    // A part that says that it did nothing, or did it all, is believed; what was interrupted may have happened.
+    // A definite outcome counts even after an abort. Only interrupted work may or may not have happened.
     if (!controller.signal.aborted || outcome.kind !== "unknown") return outcome;
     return { ...outcome, code: controller.signal.reason === "deadline" ? "deadline" : outcome.code };
   } finally {
@@ -433,7 +426,7 @@ function nameOf(key: StepKey): string {
   return `${key.group}:${key.epoch}:${key.step}`;
 }
 
-/** Secrets from where the configuration says; a file that everybody may read, or an odd token, is warned of once. */
+/** Reads the configured secrets, and warns once about each world-readable file or malformed token. */
 function fileSecrets(log: ActuatorLog): Secrets {
   const warned = new Set<string>();
   const warnOnce = (code: string, message: string | null): void => {

@@ -2,8 +2,8 @@
  * Runs the verify step of a move to site b where it is started (a network namespace), and prints its outcome
  * as JSON. Argument: `VerifyWork` as JSON.
  */
-import type { PlanKind } from "../../../../src/core/model/state.js";
-import { createActuator } from "../../../../src/witness/steps/actuator.js";
+import { type PlanKind } from "../../../../src/core/model/state.js";
+import { Actuator } from "../../../../src/witness/steps/actuator.js";
 import { SILENT_LOG } from "../../../support/silent-log.js";
 import { configure, order } from "../../../witness/steps/fixture.js";
 
@@ -18,7 +18,7 @@ export interface VerifyWork {
 
 const { lines, secret, kind } = JSON.parse(process.argv[2] ?? "") as VerifyWork;
 const config = configure(lines);
-const actuator = createActuator({
+const actuator = new Actuator({
   witness: "w-a",
   config: () => config,
   log: SILENT_LOG,
