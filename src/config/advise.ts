@@ -6,9 +6,17 @@
  */
 
 import type { SiteId, WitnessId } from "../core/base/ids.js";
-import type { ClusterConfig, GroupConfig, GroupSite, TargetConfig } from "../core/model/config.js";
-import { isSingleProbe, majority, type SingleProbe } from "../core/model/config.js";
+import {
+  type ClusterConfig,
+  type GroupConfig,
+  type GroupSite,
+  isSingleProbe,
+  majority,
+  type SingleProbe,
+  type TargetConfig,
+} from "../core/model/config.js";
 import { holderTimerMs, KERNEL_SLACK_MS, leaseTerms } from "../core/model/lease.js";
+import { isZoneRoute } from "../core/model/route.js";
 import { BODY_MAX } from "../io/limits/probes.js";
 import { isSecretName } from "../io/secrets/detect.js";
 import { modeWarning } from "../io/tls/warnings.js";
@@ -16,6 +24,8 @@ import { checkConfigOf } from "../kinds/checks/configs.js";
 import { findSlowInput } from "../kinds/checks/http/pattern.js";
 import { checkSpecOf } from "../kinds/checks/specs.js";
 import { notifierConfigOf } from "../kinds/notifiers/configs.js";
+import { routeConfigOf } from "../kinds/routes/configs.js";
+import { isEmbedded } from "../kinds/routes/embedded/spec.js";
 import { isInside } from "../kinds/routes/zone/zone-names.js";
 import type { Advice, Warn } from "../schema/advice-codes.js";
 import type { Path } from "../schema/problem.js";
@@ -23,8 +33,7 @@ import { formatDuration, plainHost } from "../schema/values.js";
 import { commandsOfGroup, commandsOfReceivers } from "./commands.js";
 import { CORES_ADVISED_MAX, MEMORY_ADVISED_MAX, witnessCost } from "./cost.js";
 import { adviseData } from "./data.js";
-import { adviseRecords } from "./record-advise.js";
-import { adviseRoutes } from "./route-advise.js";
+import { cacheSeconds, failoverBound, routeTtlSeconds } from "./failover-bound.js";
 import { probesOfGroup, singleProbes } from "./single-probes.js";
 
 /** A measured round trip between two witnesses. */
@@ -42,6 +51,9 @@ const EXEC_INTERVAL_ADVISED_MIN_MS = 1000;
 /** Total time limit for testing patterns; a witness's configuration load waits for 5 s. Unit: ms. */
 const PATTERN_TEST_BUDGET_MS = 1000;
 const FALSE_ALARM_ADVISED = { min: 1e-12, max: 1e-3 };
+
+/** Below this a time to live buys little: resolvers have minima of their own, and queries have a cost. Unit: ms. */
+const TTL_ADVISED_MAX_MS = 10_000;
 
 /** Everything unwise in the configuration, in no promised order. */
 export function adviseConfig(config: ClusterConfig, measured: readonly MeasuredRtt[] = []): Advice[] {
@@ -357,4 +369,67 @@ function adviseCommand(command: readonly string[], path: Path, warn: Warn): void
     "an argument looks like a secret",
     "Let the command read its secret from a file.",
   );
+}
+
+/** Warns of record types that only some sites have. */
+function adviseRecords({ groups }: ClusterConfig, warn: Warn): void {
+  for (const group of groups) adviseAbsentTypes(group, warn);
+}
+
+/** A missing type may be an oversight. A CNAME at one site and addresses at another is surely intended. */
+function adviseAbsentTypes({ id, sites }: GroupConfig, warn: Warn): void {
+  for (const { site, records } of sites) {
+    const aliases = new Set(
+      records.flatMap((set) => (set.type === "CNAME" && !set.isAbsent ? [set.name] : [])),
+    );
+    for (const { name, type, isAbsent } of records) {
+      if (!isAbsent || type === "CNAME" || aliases.has(name)) continue;
+      const message = `has no ${type} record, which another site has: it is deleted while site ${site} is primary`;
+      const path = ["groups", id, "sites", site, "records", name];
+      warn("type_at_some_sites", path, message, "Add it if the site can serve it.");
+    }
+  }
+}
+
+/** Warns of unwise settings in the routes of one group, and in the checks made after they move. */
+function adviseRoutes(config: ClusterConfig, group: GroupConfig, path: Path, warn: Warn): void {
+  if (group.route.length === 0) return;
+  const ttlMs = cacheSeconds(config, group) * 1000;
+  const { totalMs } = failoverBound(config, group);
+  group.route.forEach((route, at) => {
+    const ownMs = routeTtlSeconds(config, route) * 1000;
+    if (ownMs > Math.max(totalMs, TTL_ADVISED_MAX_MS)) {
+      const message = `caches may hold the old answer for ${formatDuration(ownMs)}, a failover takes at most ${formatDuration(totalMs)}`;
+      const place = isEmbedded(route) ? ["dns", "zones", route.zone] : [...path, "route", at, route.kind];
+      warn("ttl_over_failover", [...place, "ttl"], message, "Lower the ttl.");
+    }
+    routeConfigOf(route.kind).advise?.(
+      { route, group, path: [...path, "route", at, route.kind] },
+      warn,
+      config,
+    );
+  });
+  if (group.route.some(isZoneRoute)) adviseCaches(group, ttlMs, path, warn);
+}
+
+function adviseCaches(group: GroupConfig, ttlMs: number, path: Path, warn: Warn): void {
+  const ttl = formatDuration(ttlMs);
+  if (group.holdDownMs < ttlMs) {
+    const message = `${formatDuration(group.holdDownMs)} is shorter than the ttl of ${ttl}`;
+    warn("hold_down_below_ttl", [...path, "holdDown"], message, `Write at least ${ttl}.`);
+  }
+  if (group.verify.resolvers.length === 0) {
+    // Unless `servers` narrows them, all of the zone's name servers are verified, and resolvers can only follow.
+    if (group.verify.servers.length === 0) return;
+    const message = "only the listed servers are queried, and clients' resolvers may ask others";
+    warn(
+      "no_resolvers",
+      [...path, "verify"],
+      message,
+      "List the resolvers that your clients use: verify: { resolvers: [...] }.",
+    );
+  } else if (group.verify.timeoutMs <= ttlMs) {
+    const message = `${formatDuration(group.verify.timeoutMs)} is not longer than the ttl of ${ttl}, for which resolvers may keep the old answer`;
+    warn("verify_below_ttl", [...path, "verify", "timeout"], message, `Write more than ${ttl}.`);
+  }
 }

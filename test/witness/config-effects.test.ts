@@ -14,9 +14,9 @@ import {
   type TargetConfig,
 } from "../../src/core/model/config.js";
 import type { ServiceEffect } from "../../src/protocol/admin/wire-config.js";
+import { lookUpNames } from "../../src/witness/config/changes.js";
 import { effectsOf, unwatchedAgentsFilter } from "../../src/witness/config/effects.js";
 import { type Configured, stateUnder } from "../../src/witness/config/forecast.js";
-import { lookUpNames } from "../../src/witness/config/outlook.js";
 import { A, B, config, decideCommand, group, withPrimary } from "../core/model/fixture.js";
 import { ask } from "../sim/log-version-fixture.js";
 

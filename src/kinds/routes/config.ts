@@ -5,10 +5,10 @@ import { DEFAULT_CONCURRENCY } from "../../core/model/route.js";
 import type { Warn } from "../../schema/advice-codes.js";
 import { shortOr } from "../../schema/combine.js";
 import type { Profile } from "../../schema/defaults.js";
-import { describe } from "../../schema/describe.js";
+import { describe, profileDefault } from "../../schema/describe.js";
 import type { Draft, Find } from "../../schema/draft.js";
 import type { Path } from "../../schema/problem.js";
-import { duration, httpUrl, integer, leaf, Refused, TEXT } from "../../schema/values.js";
+import { duration, httpUrl, integer, leaf, Refused, TEXT, ttl } from "../../schema/values.js";
 import type { SecretRef } from "../spec.js";
 import type { Drain, LimitedRoute } from "./spec.js";
 
@@ -31,6 +31,13 @@ export interface RouteKindConfig<R, Schema extends z.ZodType = z.ZodType> {
   /** It passes the sites' records on, although it has no zone. */
   readonly passesRecords?: true;
 }
+
+/** The `ttl` key of a DNS route whose default comes from the profile. */
+export const ttlKey = describe(
+  ttl.optional(),
+  "How long caches may keep the old answer, in whole seconds.",
+  profileDefault(({ ttlSeconds }) => ttlSeconds * 1000),
+);
 
 export const limitKeys = {
   timeout: duration({ minMs: 100, maxMs: 3_600_000 }).optional(),

@@ -9,7 +9,9 @@
  * Health: "" (the process) and "pointsman.v1.Admin" follow `setServing`, for load balancers and orchestrators.
  */
 import { lookup } from "node:dns/promises";
-import type { Socket } from "node:net";
+import { once } from "node:events";
+import { rm } from "node:fs/promises";
+import { createServer, type Server as NetServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   logVerbosity,
@@ -21,9 +23,10 @@ import {
   setLogVerbosity,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { loadSync } from "@grpc/proto-loader";
+import { loadSync, type PackageDefinition } from "@grpc/proto-loader";
 import { ReflectionService } from "@grpc/reflection";
 import { HealthImplementation, protoPath as healthProtoPath } from "grpc-health-check";
+import descriptor, { type IDescriptorProto } from "protobufjs/ext/descriptor/index.js";
 import { withDeadline } from "../../io/deadline.js";
 import {
   ADMIN_ANSWER_BYTES,
@@ -41,8 +44,6 @@ import { GuardedServer } from "./call-limits.js";
 import { type AdminBackend, AdminCalls } from "./calls.js";
 import { listenError } from "./error.js";
 import { JoinRelay } from "./join-relay.js";
-import { listenLocally } from "./local-socket.js";
-import { describedFiles } from "./reflection.js";
 
 export type { StructuredLog } from "../../io/log/levels.js";
 export type { AdminBackend } from "./calls.js";
@@ -70,6 +71,11 @@ export interface AdminServer {
    */
   close(graceMs: number): Promise<void>;
 }
+
+/** Linux truncates longer socket paths. Unit: bytes. */
+const PATH_BYTES_MAX = 107;
+
+const { FileDescriptorProto } = descriptor;
 
 /** Starts to listen on `address` ("host:port"); throws `AdminServerError` when that fails. */
 export async function startAdminServer(options: {
@@ -243,5 +249,69 @@ async function listenAt(listener: TcpListener, address: string): Promise<number>
     return chosen;
   } catch (thrown) {
     throw listenError(thrown, address);
+  }
+}
+
+/**
+ * Listens on the Unix socket in the data directory, which gives access without a certificate, token or correct clock.
+ *
+ * Node cannot tell which user connected, so the file mode controls access: only the witness's user and root get in.
+ * This process must have locked the directory. Rejects if it cannot listen.
+ */
+async function listenLocally(path: string, serve: (socket: Socket) => void): Promise<NetServer> {
+  if (Buffer.byteLength(path) > PATH_BYTES_MAX)
+    throw new Error(`the path is longer than ${PATH_BYTES_MAX} bytes`);
+  // A witness that was killed leaves it behind.
+  await rm(path, { force: true });
+  const server = createServer((socket) => serve(socket.on("error", () => {})));
+  // A later chmod would leave it briefly open, and an older data directory may be accessible to everyone.
+  const umask = process.umask(0o077);
+  try {
+    server.listen(path);
+  } finally {
+    process.umask(umask);
+  }
+  await once(server, "listening");
+  return server.on("error", () => {});
+}
+
+/**
+ * The files that define our services, as the reflection service hands them to clients such as grpcurl.
+ * Returns each file once, by name, in the form that `ReflectionService` takes.
+ */
+function describedFiles(...packages: readonly PackageDefinition[]): PackageDefinition {
+  // Every message carries the files that define it, and reflection would parse them again for each one.
+  const files = new Set(packages.flatMap((definitions) => Object.values(definitions).flatMap(filesOf)));
+  const described: Record<string, { readonly fileDescriptorProtos: readonly Buffer[] }> = {};
+  for (const bytes of files) {
+    const file = FileDescriptorProto.decode(bytes) as unknown as {
+      readonly name: string;
+      readonly messageType: readonly IDescriptorProto[];
+    };
+    if (file.name in described) continue;
+    for (const message of file.messageType) nameMapEntries(message);
+    described[file.name] = { fileDescriptorProtos: [Buffer.from(FileDescriptorProto.encode(file).finish())] };
+  }
+  // Reflection reads nothing else of a definition.
+  return described as unknown as PackageDefinition;
+}
+
+function filesOf(definition: PackageDefinition[string]): readonly Buffer[] {
+  const files: unknown = definition["fileDescriptorProtos"];
+  return Array.isArray(files) ? (files as Buffer[]) : [];
+}
+
+/**
+ * A map is described as a list of entries, whose type has a name that the language prescribes: `StatusesEntry` for the
+ * field `statuses`. protobufjs leaves out the `Entry`, and strict clients refuse the whole file.
+ */
+function nameMapEntries(message: IDescriptorProto): void {
+  for (const nested of message.nestedType ?? []) {
+    nameMapEntries(nested);
+    if (nested.options?.mapEntry !== true) continue;
+    const field = message.field?.find(({ typeName }) => typeName === nested.name);
+    if (field?.name === undefined) continue;
+    nested.name = `${field.name.replace(/(?:^|_)([a-z]?)/g, (_, first: string) => first.toUpperCase())}Entry`;
+    field.typeName = nested.name;
   }
 }

@@ -12,6 +12,7 @@ import { type AdminResponse, type ConfigWrite, type Refusal, refuse } from "../.
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import { configSourceOf, SUMMARY_LINES_MAX } from "../../core/model/config-change.js";
 import { describeNoSync } from "../../core/model/data-text.js";
+import { lookup } from "../../core/model/group.js";
 import { logVersionOf } from "../../core/model/log-version.js";
 import type { Look } from "../../core/model/observation.js";
 import { siteToUpdate } from "../../core/model/records.js";
@@ -22,6 +23,7 @@ import { adoptRefusal, changeRefusal } from "../../core/state-machine/config-ver
 import { recall } from "../../core/state-machine/sessions.js";
 import { withAwaitedVoters } from "../../core/state-machine/takeover.js";
 import { responseOf } from "../../core/witness/requests/pending-requests.js";
+import { withDeadline } from "../../io/deadline.js";
 import { FRAME_BYTES_MAX, TRIALS_MAX } from "../../io/limits/peers.js";
 import { oneLine } from "../../io/log/printable.js";
 import { isRefusal } from "../../protocol/admin/requests.js";
@@ -37,17 +39,18 @@ import type {
 import { mergeWarnings } from "../../schema/merge-warnings.js";
 import { formatPath, formatProblem } from "../../schema/problem.js";
 import type { Runtime } from "../runtime.js";
-import { effectsOf, unwatchedAgentsFilter } from "./effects.js";
-import { type Configured, stateUnder } from "./forecast.js";
+import { affectedGroups, effectsOf, type Transition, unwatchedAgentsFilter } from "./effects.js";
+import { type Configured, needsLook, type Outlook, stateUnder } from "./forecast.js";
 import {
+  checkSubject,
   interruptionWarnings,
   itemsOf,
   refusalOfEffects,
   refusalOfItems,
   restartSettings,
   runningRefusal,
+  switchSubject,
 } from "./judge.js";
-import { lookUpNames, outlookOfTrial } from "./outlook.js";
 import type { TrialResults, Trials } from "./trials.js";
 import type { Versions } from "./versions.js";
 
@@ -75,6 +78,10 @@ interface Prepared {
 const PREPARED_MS = 60_000;
 /** Space reserved for the rest of the configuration's log entry. Unit: bytes. */
 const ENVELOPE_BYTES = 64 * 1024;
+
+/** The time for looking up the names of all groups. Together with the trial, it has to fit into one call. Unit: ms. */
+const LOOK_MS = 10_000;
+const CONCURRENT_LOOKUPS = 8;
 
 export class ConfigChanges implements ConfigBackend {
   readonly #options: ChangesOptions;
@@ -360,4 +367,34 @@ export class ConfigChanges implements ConfigBackend {
     const looks = await lookUpNames({ before, after }, this.#options.look);
     return effectsOf({ before, after }, { nowMs, agents, looks, ...outlookOfTrial(results) });
   }
+}
+
+function outlookOfTrial(results: TrialResults): Pick<Outlook, "tried" | "canSwitch"> {
+  const opinions = new Map<string, "up" | "down">();
+  for (const [witness, findings] of results)
+    for (const { subject, outcome } of findings ?? [])
+      opinions.set(`${witness} ${subject}`, outcome === "passed" ? "up" : "down");
+  return {
+    tried: (witness, check) => opinions.get(`${witness} ${checkSubject(check)}`),
+    canSwitch: (witness, group) => opinions.get(`${witness} ${switchSubject(group)}`) === "up",
+  };
+}
+
+/** Looks up the names of the affected groups that have no primary now. Those that take too long are left out. */
+export async function lookUpNames(
+  transition: Transition,
+  look: (group: GroupConfig) => Promise<Look>,
+): Promise<ReadonlyMap<string, Look>> {
+  const { before, after } = transition;
+  const queue = affectedGroups(transition)
+    .flatMap((id) => findGroup(after.config, id) ?? [])
+    .filter((group) => lookup(before.groups, group.id)?.ticket.site == null && needsLook(group));
+  const looks = new Map<string, Look>();
+  const work = async (): Promise<void> => {
+    for (let group = queue.shift(); group !== undefined; group = queue.shift())
+      looks.set(group.id, await look(group));
+  };
+  await withDeadline(Promise.all(Array.from({ length: CONCURRENT_LOOKUPS }, work)), LOOK_MS, null);
+  queue.length = 0;
+  return looks;
 }

@@ -5,25 +5,41 @@
  */
 
 import { setMaxListeners } from "node:events";
+import { isDeepStrictEqual } from "node:util";
 import { epoch as epochOf } from "../../core/base/ids.js";
-import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
+import {
+  type ClusterConfig,
+  findGroup,
+  type GroupConfig,
+  type GroupSite,
+  type VerifyProbe,
+} from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import { type Fault, stopsFailover } from "../../core/model/readiness.js";
 import { isZoneRoute, type RouteConfig } from "../../core/model/route.js";
-import type { State, StepName } from "../../core/model/state.js";
+import type { State, StepName, StepOutcome } from "../../core/model/state.js";
 import { withDeadline } from "../../io/deadline.js";
+import { announceCodeOf } from "../../io/http/webhook.js";
 import { resolveSecret, SecretError, type Secrets } from "../../io/secrets/secret.js";
 import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import { Pacer } from "../../kinds/routes/pacer.js";
-import type { RouteResult } from "../../kinds/routes/preflight-context.js";
-import { findingOf, type PreflightContext, type Subject } from "../../kinds/routes/preflight-context.js";
+import {
+  EXCHANGE_MS,
+  findingOf,
+  mayStandbyBeClosed,
+  ONE_ROUND,
+  type PreflightContext,
+  type RouteResult,
+  type Subject,
+  standbysOf,
+} from "../../kinds/routes/preflight-context.js";
 import { Postponed, RequestBudget } from "../../kinds/routes/request-budget.js";
 import { ResultCache } from "../../kinds/routes/result-cache.js";
+import { checkWebhook } from "../../kinds/routes/webhook/preflight.js";
 import type { Throttle } from "../../kinds/routes/zone/provider-route.js";
+import { atNewAddress, probeAddress } from "../steps/address-probe.js";
 import { isVerifiable } from "../steps/verify-step.js";
-import { checkAnnouncements } from "./announce.js";
 import { checkFiles, checkRehearsals } from "./hooks.js";
-import { checkVerifyProbe } from "./verify-probe.js";
 import { checkVerifyServers } from "./verify-servers.js";
 
 export interface PreflightOptions {
@@ -307,4 +323,63 @@ function withStableText(finding: Fault, before: readonly Fault[]): Fault {
 /** Waits until all parts have ended, but no longer than `ms`. */
 async function within(ms: number, parts: readonly Part[]): Promise<void> {
   await withDeadline(Promise.all(parts.map(({ ended }) => ended)), ms, null);
+}
+
+/** The preflight check of `announce` webhooks: a connection without a request, as for a `webhook` route. */
+async function checkAnnouncements(check: PreflightContext): Promise<Fault[]> {
+  const { announce, steps } = check.group;
+  const stops = steps?.announce?.onFailure === "wait" ? "this_witness" : "nobody";
+  const found = await Promise.all(announce.map((to) => ("url" in to ? checkWebhook(to, check) : [])));
+  return found.flat().map(({ code, message }) => ({
+    step: "announce",
+    site: null,
+    stops,
+    code: announceCodeOf(code),
+    message: `a switch could not be announced: ${message}`,
+  }));
+}
+
+/**
+ * The preflight check of `verify.probe`, at each standby that should pass it before a switch. If there is none, the
+ * primary at least shows whether the probe itself is right.
+ */
+async function checkVerifyProbe(check: PreflightContext): Promise<Fault[]> {
+  const { group } = check;
+  const { probe } = group.verify;
+  const primary = group.sites.find(({ site }) => site === check.primary);
+  if (probe === undefined || primary === undefined) return [];
+  // Other methods may change something.
+  if ("method" in probe && !["GET", "HEAD"].includes(probe.method)) return [];
+  const isOpen = !mayStandbyBeClosed(check) && group.route.every(isZoneRoute);
+  const standbys = standbysOf(check).filter(
+    (at) => isOpen && !isDeepStrictEqual(atNewAddress(probe, at), atNewAddress(probe, primary)),
+  );
+  const found = (standbys.length > 0 ? standbys : [primary]).map(async (at): Promise<Fault[]> => {
+    const { kind, code, message } = await send(probe, at, check);
+    if (kind === "done") return [];
+    const fault = { step: "verify", code, message: `\`verify.probe\` fails: ${message}` } as const;
+    // A primary that is failing must never be a reason against leaving it.
+    return [
+      at === primary
+        ? { ...fault, site: null, stops: "nobody" }
+        : { ...fault, site: at.site, stops: "this_witness" },
+    ];
+  });
+  return (await Promise.all(found)).flat();
+}
+
+function send(
+  probe: VerifyProbe,
+  at: GroupSite,
+  { cache, maxAgeMs, signal }: PreflightContext,
+): Promise<StepOutcome> {
+  return cache.recall<StepOutcome>(
+    {
+      key: ["probe", at.site, atNewAddress(probe, at)],
+      lifetime: ONE_ROUND,
+      maxAgeMs,
+      isFailure: ({ kind }) => kind !== "done",
+    },
+    () => probeAddress(probe, at, { timeoutMs: EXCHANGE_MS, signal, attempts: 2 }),
+  );
 }

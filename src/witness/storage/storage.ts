@@ -15,7 +15,7 @@
  *   log.damaged/, snapshots/damaged.snap    the last ones replaced, kept for inspection; may be removed
  */
 import { randomUUID } from "node:crypto";
-import { rename, rm } from "node:fs/promises";
+import { readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type LogIndex, logIndex, NO_NODE, term } from "../../core/base/ids.js";
 import type { Adopted, StateSnapshot } from "../../core/witness/contract.js";
@@ -23,7 +23,9 @@ import { encodeEntry, entryKey, HASH_LENGTH } from "../../format/entry-codec.js"
 import {
   checkIdentity,
   type DiskIdentity,
+  decodeIdentity,
   encodeIdentity,
+  FORMAT,
   type StorageIdentity,
 } from "../../format/identity.js";
 import { type Judgement, judge, NOWHERE, type Slot, type VerifiedLog } from "../../format/judge.js";
@@ -33,7 +35,6 @@ import { StorageError, storageError } from "../../format/storage-error.js";
 import { ensureDirectory, exists, replaceFile, syncDirectory } from "../../io/files.js";
 import { type AppendWrite, BatchWriter, type WriterStats } from "./batch-writer.js";
 import { DiskCheck } from "./disk-check.js";
-import { readIdentity } from "./identity-file.js";
 import { LogStore, lockDirectory, type OpenedLog, openExisting } from "./log-store.js";
 import { Mirror, readSlots } from "./mark-files.js";
 import { SnapshotFiles } from "./snapshot-files.js";
@@ -298,4 +299,30 @@ async function buildLog(
   } finally {
     await store.close();
   }
+}
+
+/** The identity file at `path`, or null if there is none. Throws if it is damaged or has a newer format. */
+async function readIdentity(path: string): Promise<DiskIdentity | null> {
+  let text: string;
+  try {
+    text = await readFile(path, "utf8");
+  } catch (thrown) {
+    if ((thrown as { code?: unknown }).code === "ENOENT") return null;
+    throw storageError(thrown, "read the identity file", path);
+  }
+  const identity = decodeIdentity(text);
+  if (identity === null) {
+    throw new StorageError(
+      "STORAGE_CORRUPT",
+      `the identity file ${path} is damaged: restore it from a copy, or remove the whole data directory and run ` +
+        "`pointsman members replace` for this witness",
+    );
+  }
+  if (typeof identity === "number") {
+    throw new StorageError(
+      "STORAGE_NEWER_FORMAT",
+      `${path} has format ${identity}, but this release reads up to format ${FORMAT}: run the newer release that wrote it`,
+    );
+  }
+  return identity;
 }

@@ -10,7 +10,7 @@ import { type Branch, newestOf, shortfall } from "../../../src/core/model/data-h
 import { DATABASE_CONFIGS } from "../../../src/kinds/databases/configs.js";
 import type { Database } from "../../../src/kinds/databases/contract.js";
 import { type DatabaseKinds, openDatabase } from "../../../src/kinds/databases/drivers.js";
-import { isHiddenServer } from "../../../src/kinds/databases/mysql/processes.js";
+import { isHiddenServer } from "../../../src/kinds/databases/mysql/server.js";
 import { killScript, ownersCommand } from "../../../src/kinds/databases/programs.js";
 import { exec, Instance, PRODUCTS, type ProductName } from "../../e2e/harness/data/mysql-instance.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";

@@ -14,7 +14,6 @@ import { withTrial } from "../trial.js";
 import { contains, isSlowToFail, matches, valueAt } from "./body-match.js";
 import { decode } from "./decode.js";
 import { parseJsonPath } from "./json-path.js";
-import { closeJsonPrefix } from "./json-prefix.js";
 import type { HttpProbe } from "./spec.js";
 
 /** Control characters, and bytes that are not UTF-8. */
@@ -154,4 +153,28 @@ function show(value: string | number | boolean | null): string {
 /** The beginning of a target's text, fit for one line of evidence. */
 export function quote(text: string): string {
   return JSON.stringify(oneLine(text, 60));
+}
+
+/**
+ * Makes the beginning of a JSON text readable: a health page often grows by a stack trace when it reports a fault.
+ * Returns the members before the last comma, with all open brackets closed, or "" if there are none.
+ */
+function closeJsonPrefix(text: string): string {
+  const closers: string[] = [];
+  const marks: string[] = [];
+  let [end, marksBeforeEnd, isInString] = [0, 0, false];
+  for (let at = 0; at < text.length; at++) {
+    const char = text.charAt(at);
+    if (char === "\\") at++;
+    else if (char === '"') isInString = !isInString;
+    else if (isInString) continue;
+    else if (char === ",") [end, marksBeforeEnd] = [at, marks.length];
+    else if ("{[]}".includes(char)) marks.push(char);
+  }
+  for (const mark of marks.slice(0, marksBeforeEnd)) {
+    if (mark === "{") closers.push("}");
+    else if (mark === "[") closers.push("]");
+    else closers.pop();
+  }
+  return text.slice(0, end) + closers.reverse().join("");
 }

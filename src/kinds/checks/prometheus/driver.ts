@@ -9,7 +9,6 @@ import { queried } from "../http/body-match.js";
 import { type Answer, quote } from "../http/response.js";
 import { getFrom, invalidResponse, noOpinion } from "../monitors.js";
 import { withTrial } from "../trial.js";
-import { extremesQuery, lastingQuery } from "./queries.js";
 import type { PrometheusProbe } from "./spec.js";
 
 /** Thanos and VictoriaMetrics would otherwise omit the data of a store that is down. Prometheus ignores these. */
@@ -19,6 +18,12 @@ type Values = Extract<Queried, { values: unknown }> & { readonly subject: string
 type Ask = (query: string) => Promise<Answer | ProbeResult>;
 
 export const prometheus: CheckDriver<PrometheusProbe> = { run: askPrometheus };
+
+/** Number of steps that `for` is divided into, unless they would be shorter than a second. */
+const STEPS = 30;
+
+/** The query may end with a comment. */
+const bracketed = (query: string): string => `(${query}\n)`;
 
 /** As in an alerting rule, one series beyond a limit is enough. */
 async function askPrometheus(spec: PrometheusProbe, options: ProbeOptions): Promise<ProbeResult> {
@@ -111,4 +116,27 @@ async function readValues(
       `${subject} has no data: correct the query, or give it a default with \`or on() vector(…)\``,
     );
   return { ...found, subject, rttMs: answer.rttMs };
+}
+
+// These functions wrap the operator's query in aggregations, to keep the answer short for any number of series.
+
+/** Gives the highest and the lowest value. */
+function extremesQuery({ query }: PrometheusProbe): string {
+  return `max${bracketed(query)} or label_replace(min${bracketed(query)}, "end", "low", "", "")`;
+}
+
+/** Gives the number of series that have been beyond one limit at every step of `for`. */
+function lastingQuery({ query, above, below, forMs }: PrometheusProbe, isScalar: boolean): string {
+  const step = Math.ceil(forMs / 1000 / STEPS);
+  // One more, so that the first step is at least `for` ago, wherever the server places them.
+  const range = `[${(Math.ceil(forMs / 1000 / step) + 1) * step}s:${step}s]`;
+  // Servers differ in whether a range includes its start.
+  const allSteps = `scalar(count_over_time(vector(1)${range}))`;
+  const values = `${isScalar ? "vector" : ""}${bracketed(query)}`;
+  const limits = [...(above === null ? [] : [`> ${above}`]), ...(below === null ? [] : [`< ${below}`])];
+  // `without ()` merges series that differ only in their metric name, which count_over_time would refuse.
+  const lasting = limits.map(
+    (limit) => `count_over_time((max without () (${values} ${limit}))${range}) >= ${allSteps}`,
+  );
+  return `count(${lasting.join(" or ")}) or vector(0)`;
 }

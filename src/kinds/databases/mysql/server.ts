@@ -15,7 +15,6 @@ import { poll } from "../poll.js";
 import { run } from "../programs.js";
 import { Service } from "../service.js";
 import type { Dialect } from "./dialect.js";
-import { isHiddenServer } from "./processes.js";
 import { codeOf, isRefusal, quote, type Row, Session } from "./session.js";
 import { readState, type State } from "./state.js";
 
@@ -59,6 +58,9 @@ const HOST_FILES = /^(\.|lost\+found$|mysqld-auto\.cnf$)|\.(pem|flag)$/;
 const LOG_FILES = /^(?!tc\.log|ddl[_.]|undo_).*\.(log|err)([.-](\d+|old|gz|xz|zst))*$/;
 const LOG_OPTIONS =
   /^(log_error|(general_log|slow_query_log|log_slow_query|audit_log)_file|server_audit_file_path)$/;
+
+/** /proc/locks names a file as major:minor:inode. */
+const HOLDS_LOCK = `stat -Lc '%d %i' ibdata1 aria_log_control | while read -r d i; do printf ' %s %02x:%02x:%s \\n' \${p#/proc/} $((d >> 8 & 4095)) $((d & 255 | d >> 20 << 8)) $i; done | grep -qFf - /proc/locks`;
 
 export function isOn(value = ""): boolean {
   return /^(1|on|true)$/i.test(value);
@@ -290,4 +292,15 @@ export class Server extends Service {
     if ((await this.contents()) === "database")
       await this.setMark({ ...(await this.mark()), role: "replica" });
   }
+}
+
+/**
+ * Recognises a server whose working directory its own user cannot see. The kernel hides it if the server has changed
+ * its user, or has a capability, as under Debian's unit.
+ * Returns a shell condition for `finder`.
+ */
+export function isHiddenServer(unit: string | null): string {
+  const isInUnit =
+    unit === null ? "false" : `grep -qF '/${unit.replace(/\.service$/, "")}.service' $p/cgroup`;
+  return `{ [ ! -e $p/cwd ] && { ${isInUnit} || ${HOLDS_LOCK}; }; }`;
 }

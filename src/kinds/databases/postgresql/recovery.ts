@@ -4,10 +4,13 @@
  * A target that a restore has left behind would promote a standby. A shared archive would lead a former primary onto
  * the other site's timeline, and so destroy the log that only it has.
  */
-import { type Line, readConfiguration } from "./config-files.js";
+
+import { readFile, stat } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { list, nullIfMissing } from "../directory.js";
 import type { Installation } from "./installation.js";
 import { PROMOTING } from "./processes.js";
-import { storeSettings } from "./settings.js";
+import { SETTINGS_FILE, storeSettings } from "./settings.js";
 
 /** Only the user creates it. While it exists, the recovery settings are deliberate. */
 export const RECOVERY_SIGNAL = "recovery.signal";
@@ -29,6 +32,17 @@ const ASKS_TIMELINE = `grep -q ^${PROMOTING} standby.signal && [ %p = pg_wal/REC
 const GUARD = `[ -e ${NO_ARCHIVE} ] && [ -s standby.signal ] && [ ! -e ${RECOVERY_SIGNAL} ] && ! { ${ASKS_TIMELINE}; } && exit 1`;
 /** The first word says which file the user's command belongs in. */
 const GUARDED = /^: pointsman_(main|auto); .*? && exit 1; (.*)/;
+
+const LINE = /^[ \t]*([\w.]+)[ \t]*=?[ \t]*(?:'((?:[^'\\\n]|\\.|'')*)'|([^\s#]*))/gm;
+/** PostgreSQL's own limit on nested includes. */
+const DEPTH_MAX = 10;
+
+interface Line {
+  readonly file: string;
+  readonly name: string;
+  /** Without its quotes, but with its escapes. */
+  readonly value: string;
+}
 
 function targets(lines: ReadonlyMap<string, Line>): Line[] {
   return [...lines.values()].filter(
@@ -80,4 +94,37 @@ export async function recoveryProblems(files: Installation, needsGuard: boolean)
   if (needsGuard && origin === "main" && plain(inner) !== plain(main.get("restore_command")?.value))
     problems.push("restore_command has changed, but the agent's copy of it still applies: reload the agent");
   return problems;
+}
+
+/**
+ * Reads the server's configuration files, which say what its next start will do. It need not be running.
+ * Returns the last line for each setting, in postgresql.conf with its includes, and in postgresql.auto.conf.
+ */
+async function readConfiguration(
+  files: Installation,
+): Promise<Record<"main" | "auto", ReadonlyMap<string, Line>>> {
+  const words = await files.serverArguments();
+  const directory = words.findLast((_, at) => words[at - 1] === "-D") ?? ".";
+  const named = words.flatMap((word) => /config.file=(.*)/.exec(word)?.[1] ?? []).at(-1);
+  const byName = async (file: string): Promise<Map<string, Line>> =>
+    new Map((await readLines(resolve(files.path(), file), 0)).map((line) => [line.name, line]));
+  return {
+    main: await byName(named ?? join(directory, "postgresql.conf")),
+    auto: await byName(SETTINGS_FILE),
+  };
+}
+
+async function readLines(file: string, depth: number): Promise<Line[]> {
+  if (depth > DEPTH_MAX || !(await stat(file).catch(nullIfMissing))?.isFile()) return [];
+  const lines: Line[] = [];
+  for (const [, key = "", inQuotes, bare = ""] of (await readFile(file, "utf8")).matchAll(LINE)) {
+    const [name, value] = [key.toLowerCase(), inQuotes ?? bare];
+    const path = resolve(dirname(file), value);
+    if (name === "include" || name === "include_if_exists") lines.push(...(await readLines(path, depth + 1)));
+    else if (name === "include_dir")
+      for (const entry of (await list(path)).filter((one) => /^[^.].*\.conf$/.test(one)))
+        lines.push(...(await readLines(join(path, entry), depth + 1)));
+    else lines.push({ file, name, value });
+  }
+  return lines;
 }

@@ -7,7 +7,6 @@ import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
 import { compare, type Source, type Surplus, type Verdict } from "./compare.js";
-import { removeForeignLog } from "./foreign-log.js";
 import { removeOldData } from "./old-data.js";
 import { createSlots, dropIdleSlots } from "./primary.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
@@ -16,12 +15,15 @@ import { guardArchive, HAS_TARGET, RECOVERY_SIGNAL, removeTargets } from "./reco
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { DETACHED, HOLD, slotOf, storeSettings } from "./settings.js";
-import { formatLsn, historyFile } from "./wal.js";
+import { formatLsn, historyFile, parseHistory } from "./wal.js";
 
 /** For how long a standby may neither stream nor replay before the attempt fails. */
 const STALL_MS = 8000;
 /** A longer start goes on, but the next attempt checks that the source still has the log for it. */
 const REPLAY_MS = 60_000;
+
+const RECOVERED = /^Minimum recovery ending location: +(?!0\/0+$)(\w+)\/(\w+)\n.*timeline: +(\d+)/m;
+const CHECKPOINT = /^Latest checkpoint location: +(\w+)\/(\w+).*?'s TimeLineID: +(\d+)/ms;
 
 export function rejoin(
   server: Server,
@@ -196,4 +198,36 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
     );
   }
   await dropIdleSlots(server, signal);
+}
+
+function timelineOf(name: string): number {
+  return Number.parseInt(name.slice(0, 8), 16);
+}
+
+/**
+ * Removes the timelines that a start has fetched from a shared archive, although they fork before what this server has
+ * applied. They would hide its own log from the count. Patroni drops the guard of recovery.ts when it starts a server.
+ */
+async function removeForeignLog(server: Server, signal: AbortSignal): Promise<void> {
+  const newest = (await list(server.path("pg_wal"))).findLast((name) => name.endsWith(".history"));
+  if (newest === undefined) return;
+  const program = await server.program("pg_controldata");
+  const control = await server.shell("pg_controldata", 'exec "$1" .', [program], { signal });
+  const [, high = "", low = "", own] = RECOVERED.exec(control) ?? CHECKPOINT.exec(control) ?? [];
+  if (own === undefined || control.includes("WARNING"))
+    throw new DatabaseError(`pg_controldata cannot read ${server.path("global/pg_control")}`);
+  const applied = Number.parseInt(high + low.padStart(8, "0"), 16);
+  const history = parseHistory(await server.text(`pg_wal/${newest}`), timelineOf(newest));
+  const at = history.findIndex(({ timeline, end }) => timeline === Number(own) && end < applied);
+  if (at < 0) return;
+
+  await server.halt(0, signal);
+  const foreign = history.slice(at + 1).map(({ timeline }) => timeline);
+  const names = (await list(server.path("pg_wal"))).filter(
+    (name) => /^[0-9A-F]{8}/.test(name) && foreign.includes(timelineOf(name)),
+  );
+  const others = names.filter((name) => name !== newest);
+  // Only a primary's crash recovery gets as far as fetching segments.
+  if (others.some((name) => name.length === 24)) await server.seal(true);
+  await server.shell("removing another site's log", 'cd pg_wal; rm -f "$@"; sync .', [...others, newest]);
 }

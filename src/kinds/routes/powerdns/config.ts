@@ -2,10 +2,10 @@
 import { z } from "zod";
 import { always, exactlyOne } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault, profileDefault } from "../../../schema/describe.js";
+import { describe, durationDefault } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
-import { dnsName, filePath, leaf, Suspicious, ttl } from "../../../schema/values.js";
-import { adviseClearText, buildLimits, limitKeys, type RouteKindConfig, url } from "../config.js";
+import { dnsName, filePath, leaf, Suspicious } from "../../../schema/values.js";
+import { adviseClearText, buildLimits, limitKeys, type RouteKindConfig, ttlKey, url } from "../config.js";
 import type { PowerdnsRoute } from "./spec.js";
 
 /** The path of the API is added to it. */
@@ -28,11 +28,7 @@ const schema = describe(
         defaultText: "the system's",
       }),
       ...secretPlaces,
-      ttl: describe(
-        ttl.optional(),
-        "How long caches may keep the old answer, in whole seconds.",
-        profileDefault(({ ttlSeconds }) => ttlSeconds * 1000),
-      ),
+      ttl: ttlKey,
       ...limitKeys,
       timeout: describe(
         limitKeys.timeout,

@@ -6,10 +6,10 @@ import type { ClusterConfig, DnsRecordSet } from "../../../core/model/config.js"
 import type { Warn } from "../../../schema/advice-codes.js";
 import { always, exactlyOne, oneOrMore } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault, profileDefault } from "../../../schema/describe.js";
+import { describe, durationDefault } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
-import { dnsName, hostPort, ttl, word } from "../../../schema/values.js";
-import { buildLimits, limitKeys, type RouteKindConfig, type RouteUse } from "../config.js";
+import { dnsName, hostPort, word } from "../../../schema/values.js";
+import { buildLimits, limitKeys, type RouteKindConfig, type RouteUse, ttlKey } from "../config.js";
 import { routeFinder, wildcardsOver } from "../zone/zone-names.js";
 import type { Rfc2136Route } from "./spec.js";
 
@@ -34,11 +34,7 @@ const schema = describe(
       keySchema.optional(),
       "The TSIG key. Without it, the server has to allow updates by IP address.",
     ),
-    ttl: describe(
-      ttl.optional(),
-      "How long caches may keep the old answer, in whole seconds.",
-      profileDefault(({ ttlSeconds }) => ttlSeconds * 1000),
-    ),
+    ttl: ttlKey,
     ...limitKeys,
     timeout: describe(
       limitKeys.timeout,

@@ -5,8 +5,9 @@
 
 import type { SiteId } from "../../../core/base/ids.js";
 import type { Fault } from "../../../core/model/readiness.js";
-import { DnsError } from "../../../io/dns/error.js";
+import { DnsError, DnsFormatError } from "../../../io/dns/error.js";
 import type { DnsMessage, ResourceRecord } from "../../../io/dns/message.js";
+import { readName } from "../../../io/dns/name.js";
 import { RCODE } from "../../../io/dns/rcode.js";
 import { TYPE } from "../../../io/dns/rdata.js";
 import type { TsigKey } from "../../../io/dns/tsig.js";
@@ -14,22 +15,23 @@ import { parseEndpoint } from "../../../io/dns-client/endpoint.js";
 import { type AskContext, ask, refusal } from "../../../io/dns-client/exchange.js";
 import { openHedged } from "../../../io/dns-client/hedge.js";
 import { queryMessage, recordSet } from "../../../io/dns-client/query.js";
+import { mapInBatches } from "../../../io/map-in-batches.js";
 import { Deadline } from "../../../io/net/deadline.js";
-import type { RouteResult } from "../preflight-context.js";
 import {
   EXCHANGE_MS,
   findingOf,
   ONE_ROUND,
   PROOF,
   type PreflightContext,
+  type RouteResult,
   standbysOf,
   UNTIL_SERIAL_CHANGES,
 } from "../preflight-context.js";
 import { fingerprint, type Lifetime } from "../result-cache.js";
 import { findNameFaults, nextSwitch } from "../zone/judge-names.js";
-import type { NameState } from "../zone/switch.js";
+import { writesCname } from "../zone/other-records.js";
+import type { NameState, OtherRecord, Switch } from "../zone/switch.js";
 import { tsigKeyOf } from "./key.js";
-import { withOtherRecords } from "./other-records.js";
 import type { Rfc2136Route } from "./spec.js";
 import {
   proveContent,
@@ -58,6 +60,10 @@ interface Access {
   /** The same for all groups that ask it in this way. */
   readonly id: readonly unknown[];
 }
+
+const HTTPS = 65;
+/** The types that are common at a host's name. */
+const BESIDE_ADDRESSES = { HTTPS, MX: TYPE.MX, TXT: TYPE.TXT, SRV: TYPE.SRV, SSHFP: 44, CAA: 257 };
 
 /** Rejects with `SecretError`. */
 export async function checkNameServers(route: Rfc2136Route, context: PreflightContext): Promise<RouteResult> {
@@ -210,5 +216,47 @@ async function checkStorage(
     const fault = findingOf(error, `the server of zone ${route.zone} cannot store an update`);
     // The other witnesses would take up to an hour to agree.
     return [fault.code === "dns_servfail" ? { ...fault, stops: "any_witness" } : fault];
+  }
+}
+
+/**
+ * Reads the records for zone/other-records.ts. It asks type by type, as servers may answer ANY with just one type.
+ * `orders` holds a switch to each standby. Throws `DnsError`.
+ */
+function withOtherRecords(
+  states: readonly NameState[],
+  orders: readonly Switch[],
+  session: AskContext,
+): Promise<NameState[]> {
+  return mapInBatches(states, async (state) => {
+    const { name } = state;
+    // A wildcard may answer for a name that was never written.
+    if (state.epochData.length === 0) return state;
+    const types = orders.some((order) => writesCname(order, name)) ? BESIDE_ADDRESSES : { HTTPS };
+    const found = Object.entries(types).map(async ([type, number]): Promise<OtherRecord[]> => {
+      const answer = await ask(queryMessage(name, number, { recursion: false, edns: false }), session);
+      return recordSet(answer, name, number).map(({ rdata }) => ({
+        name,
+        type,
+        value: number === HTTPS ? showHttps(rdata) : "",
+      }));
+    });
+    return { ...state, others: (await Promise.all(found)).flat() };
+  });
+}
+
+/** The priority, the target, and which address hints exist (RFC 9460 section 2.2); empty if it is malformed. */
+function showHttps(rdata: Buffer): string {
+  try {
+    const { name, next } = readName(rdata, 2);
+    const words = [String(rdata.readUInt16BE(0)), name];
+    for (let at = next; at + 4 <= rdata.length; at += 4 + rdata.readUInt16BE(at + 2)) {
+      const key = rdata.readUInt16BE(at);
+      if (key === 4 || key === 6) words.push(`ipv${key}hint=`);
+    }
+    return words.join(" ");
+  } catch (error) {
+    if (error instanceof DnsFormatError) return "";
+    throw error;
   }
 }

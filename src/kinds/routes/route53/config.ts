@@ -2,10 +2,10 @@
 import { z } from "zod";
 import { always, exactlyOne } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault, profileDefault } from "../../../schema/describe.js";
+import { describe, durationDefault } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
-import { dnsName, text, ttl } from "../../../schema/values.js";
-import { buildLimits, limitKeys, type RouteKindConfig, url, zoneId } from "../config.js";
+import { dnsName, text } from "../../../schema/values.js";
+import { buildLimits, limitKeys, type RouteKindConfig, ttlKey, url, zoneId } from "../config.js";
 import type { Route53Route } from "./spec.js";
 
 const schema = describe(
@@ -21,11 +21,7 @@ const schema = describe(
       { defaultText: "found by the AWS client: environment, shared files, the machine's role" },
     ),
     url: describe(url.optional(), "The API's URL.", { defaultText: "AWS's own" }),
-    ttl: describe(
-      ttl.optional(),
-      "How long caches may keep the old answer, in whole seconds.",
-      profileDefault(({ ttlSeconds }) => ttlSeconds * 1000),
-    ),
+    ttl: ttlKey,
     ...limitKeys,
     timeout: describe(
       limitKeys.timeout,

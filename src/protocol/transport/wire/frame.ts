@@ -9,6 +9,11 @@ import { nodeId } from "../../../core/base/ids.js";
 import { memoize } from "../../../core/base/memoize.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
 import { BEAT_AGES_MAX, type BeatAge } from "../../../core/model/heartbeat.js";
+import {
+  CREDENTIAL_WARNINGS_MAX,
+  type CredentialWarning,
+  type NotifyCommand,
+} from "../../../core/model/notify.js";
 import { PROBE_AGAIN_MAX } from "../../../core/model/observation.js";
 import type { PeerMessage } from "../../../core/witness/contract.js";
 import {
@@ -38,7 +43,6 @@ import { hasTooManyFields } from "../field-count.js";
 import { agentReply, agentReport } from "./agent.js";
 import { trialAnswer, trialRequest } from "./config.js";
 import { forward, forwarded } from "./forward.js";
-import { notifyCommand } from "./notify.js";
 import { raftMessage } from "./raft.js";
 import {
   type SnapshotChunk,
@@ -124,7 +128,29 @@ const hello = checked(
     protocol >= OLDEST_PROTOCOL && disk === "" ? "does not identify the sender's disk" : null,
 );
 
-type Of<Kind extends PeerMessage["kind"]> = Omit<Extract<PeerMessage, { kind: Kind }>, "kind">;
+type Tagged = PeerMessage | NotifyCommand;
+type Of<Kind extends Tagged["kind"]> = Omit<Extract<Tagged, { kind: Kind }>, "kind">;
+
+/** Notify: what a witness asks the leader to write about notifications. */
+const notifyCommand: MessageCodec<NotifyCommand> = union<NotifyCommand>("command", {
+  notify_claim: message<Of<"notify_claim">>({
+    receiver: name,
+    claims: count,
+    by: witness,
+    incarnation,
+    askedAtMonoMs: real(0, Number.MAX_SAFE_INTEGER),
+  }),
+  notify_result: message<Of<"notify_result">>({
+    receiver: name,
+    index: indexCount,
+    attempt: count,
+    error: nullable(text),
+    retryAfterMs: optional(count),
+  }),
+  notify_warn: message<Of<"notify_warn">>({
+    warnings: list(message<CredentialWarning>({ key: name, subject: text, text }), CREDENTIAL_WARNINGS_MAX),
+  }),
+});
 
 const peerMessage = union<PeerMessage>(
   "body",
