@@ -6,64 +6,12 @@
  */
 import { isCount } from "../base/ids.js";
 import { decodeUtf8, encodeUtf8 } from "../base/utf8.js";
-import type { Command, Envelope } from "./command.js";
+import type { Envelope } from "./command.js";
+import { COMMAND_FIELDS } from "./command-shape.js";
 import { type Release, THIS_RELEASE } from "./log-version.js";
 
 /** First byte of an entry, before its text: one envelope follows, or a list of them. */
 const FORMAT = { one: 1, many: 2 } as const;
-
-/** All that this release can apply; anything new is listed in log-version.ts too. */
-const KINDS: { readonly [K in Command["kind"]]: true } = {
-  configure: true,
-  config_adopt: true,
-  records_begin: true,
-  records_finish: true,
-  observe: true,
-  stale: true,
-  decide: true,
-  decide_together: true,
-  compared: true,
-  agent_faults: true,
-  agent_host: true,
-  retire: true,
-  synced: true,
-  serving: true,
-  reached: true,
-  accept_restore: true,
-  rejoin: true,
-  maintenance: true,
-  propose: true,
-  withdraw: true,
-  reject: true,
-  abort: true,
-  begin: true,
-  finish: true,
-  lease: true,
-  panel: true,
-  panel_end: true,
-  hosts_off: true,
-  grant: true,
-  close: true,
-  hold: true,
-  hold_timer: true,
-  clients: true,
-  resume: true,
-  note: true,
-  readiness: true,
-  noop: true,
-  member_add: true,
-  member_promote: true,
-  member_remove: true,
-  member_bind: true,
-  access_grant: true,
-  access_revoke: true,
-  access_invite: true,
-  notify_claim: true,
-  notify_result: true,
-  notify_warn: true,
-  upgrade: true,
-  refuse: true,
-};
 
 /** The bytes of a log entry with one command. */
 export function encodeEnvelope(envelope: Envelope): Uint8Array {
@@ -129,7 +77,7 @@ function flawOf(value: unknown, release: Release): string | null {
     return "command lacks its stamp, leader or kind";
   }
   const isKnown =
-    Object.hasOwn(KINDS, envelope.command.kind) &&
+    Object.hasOwn(COMMAND_FIELDS, envelope.command.kind) &&
     !(release.versionOf(envelope.command, release.logVersion) > release.logVersion);
   return isKnown ? null : `command ${envelope.command.kind} is of a newer release: install that one here too`;
 }

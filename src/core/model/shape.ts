@@ -183,9 +183,14 @@ export function shape<T>(fields: { readonly [K in keyof T]-?: Check }): Check {
   );
 }
 
+/** The fields of each member of a union, by kind. */
+export type UnionFields<U extends { readonly kind: string }> = {
+  readonly [K in U["kind"]]: Fields<Extract<U, { kind: K }>>;
+};
+
 /** A closed union over `kind`. `added`: the log versions of the members that came later. */
 export function union<U extends { readonly kind: string }>(
-  members: { readonly [K in U["kind"]]: Fields<Extract<U, { kind: K }>> },
+  members: UnionFields<U>,
   added: { readonly [K in U["kind"]]?: number } = {},
 ): Check {
   const specs = Object.entries<Readonly<Record<string, Check>>>(members).map(([kind, fields]) => [
