@@ -5,8 +5,8 @@
  * - A receiver that asks for a pause gets it.
  * - A pager's incident is resolved when its condition has ended, and not before.
  */
-import { logVersionOf } from "../../src/core/model/log-version.js";
-import { claimableAtMs, type Incident, isCritical, PAGING_VERSION } from "../../src/core/model/notify.js";
+import { logVersionOf, PAGING_VERSION } from "../../src/core/model/log-version.js";
+import { claimableAtMs, type Incident, isCritical } from "../../src/core/model/notify.js";
 import type { State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import { type NotifyEffect, RETRY_AFTER_MS } from "../world/receivers.js";

@@ -1,9 +1,11 @@
 /** `pointsman access`: tokens for programs, and the revocation of tokens and certificates. */
+
 import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Argument, type Command, Option } from "commander";
 import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
 import { asksForForce } from "../../core/model/legacy-text.js";
+import { REVOCATION_GUARD_VERSION } from "../../core/model/log-version.js";
 import { certificatesIn, readTlsFile } from "../../io/tls/credentials.js";
 import { DAY_MS, readIdentity } from "../../io/tls/verify.js";
 import { instant } from "../../text/format.js";
@@ -113,9 +115,6 @@ function asUsageError(error: Error): never {
   throw asksForForce(error.message) ? new CliError(EXIT.usage, "usage", error.message) : error;
 }
 
-/** The log version of release 0.2.0, whose witnesses revoke whatever they are asked to. */
-const UNGUARDED_VERSION = 9;
-
 /** Points out a misspelt name, and does the witness's check itself while any member may lack it. */
 async function checkMachine(
   name: string,
@@ -128,7 +127,7 @@ async function checkMachine(
   if (!machines.includes(name))
     return cli.note(`${name} is not in the cluster, which has ${machines.join(", ")}.`);
   const { report } = await askRequest(options, cli.note, { kind: "members" }, "members");
-  if (report.logVersion > UNGUARDED_VERSION) return;
+  if (report.logVersion >= REVOCATION_GUARD_VERSION) return;
   const inUse = status.tls?.certificates.find((one) => one.name === name);
   if (options.force || (kept !== null && inUse?.expiresWallMs === Date.parse(kept.validTo))) return;
   const remedy =

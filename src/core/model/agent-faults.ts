@@ -9,9 +9,6 @@ import { lookup } from "./group.js";
 import { holdersOf } from "./lease.js";
 import type { GroupState, State } from "./state.js";
 
-/** The log version that brought everything in this file. */
-export const AGENT_FAULTS_VERSION = 12;
-
 /** The worst first. They are also codes of readiness, which says what each means. */
 export const AGENT_FAULT_CODES = ["agent_stray", "agent_twice", "agent_ahead", "agent_refused"] as const;
 

@@ -16,8 +16,6 @@ export const DATA_TARGET = "database state";
 export const REJOIN_WAITS = "rejoin_waits";
 /** The code of the primary's fault while another server streams under a standby's name. */
 export const STANDBY_IMPOSTOR = "standby_impostor";
-/** The log version that brought `reached` and `accept_restore`. */
-export const REACHED_VERSION = 13;
 /** A rejoin discards up to this many transactions without asking. */
 export const DISCARD_MAX = 10;
 /** How long a host may take to stop its database after the lease has ended. Unit: ms. */

@@ -10,9 +10,6 @@ import { type Epoch, epoch, type LogIndex, logIndex } from "../base/ids.js";
 import type { SourceReading } from "./data.js";
 import type { GroupState } from "./state.js";
 
-/** The log version that brought the failsafe. */
-export const FAILSAFE_VERSION = 10;
-
 /** The note on a group that cannot move, because its silent primary may be serving on the failsafe. */
 export const PRIMARY_SILENT = "primary_silent";
 

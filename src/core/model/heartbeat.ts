@@ -12,9 +12,6 @@ export interface BeatAge {
 /** Maximum number of beats in one message between witnesses. */
 export const BEAT_AGES_MAX = 256;
 
-/** From this log version on every member knows that message. */
-export const BEATS_SINCE_VERSION = 8;
-
 type Beating = Pick<TargetConfig, "intervalMs" | "fall">;
 
 /** After this long a beat counts as missed. A job may be late by half its period. Unit: ms since the last beat. */

@@ -1,8 +1,5 @@
 /** When a hold ends by itself, and when people are reminded of one that lasts. All times are cluster time, in ms. */
 
-/** The log version from which holds are timed. */
-export const HOLD_TIMES_VERSION = 11;
-
 const DAY_MS = 86_400_000;
 /** The longest time that one request can ask for. */
 export const HOLD_FOR_MAX_MS = DAY_MS;

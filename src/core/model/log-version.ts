@@ -11,6 +11,7 @@
  * refused as `older_release`, and the leader's own writes wait. Where `apply` gives old entries a new meaning, it asks
  * `logVersionOf(state)`. Every path also has a line in test/core/model/log-ledger.txt, and a test compares the two.
  */
+
 import type { Command } from "./command.js";
 import { entryPaths } from "./command-shape.js";
 import { lookup } from "./group.js";
@@ -46,15 +47,55 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = Array.from(
   (_, at) => ADDED.filter(({ since }) => since === at + 1).map(({ path }) => path),
 );
 
-/** The log version that brought `leavesDownSite`. */
+// The first log version with each feature. Stored logs depend on these numbers, so they never change.
+
+/** A removed group with a name such as "constructor" keeps its epoch. */
+export const OWN_GROUP_KEYS_VERSION = 1;
+/** A new check has to pass once before it counts. */
+export const NEW_CHECKS_VERSION = 2;
+/** Each group keeps its last moves. */
+export const MOVES_VERSION = 3;
+/** The history names only the first groups and new checks of a configuration. */
+export const SHORT_LISTS_VERSION = 4;
+/** The state keeps former configurations, and witnesses exchange trials and configuration versions. */
+export const CONFIG_CHANGES_VERSION = 5;
+/** Preflight checks are replicated. */
+export const READINESS_SINCE_VERSION = 5;
+/** Witnesses pass heartbeats on to each other. */
+export const BEATS_SINCE_VERSION = 8;
+/** A decision may have `leavesDownSite`. */
 export const DOWN_SITE_VERSION = 9;
-/** The log version that brought the note `step_retried`. */
+/** A step that keeps failing gets the note `step_retried`. */
 export const RETRY_NOTE_VERSION = 9;
-/** The log version that brought `wasDown`. */
+/** Groups may use the failsafe. */
+export const FAILSAFE_VERSION = 10;
+/** Every witness refuses a harmful revocation; release 0.2.0 revokes whatever it is asked to. */
+export const REVOCATION_GUARD_VERSION = 10;
+/** Observations keep `wasDown`. */
 export const WAS_DOWN_VERSION = 11;
-/** The log version from which a new agent gets a lease before its gate is in effect. */
+/** A new agent gets a lease before its gate is in effect. */
 export const BYPASS_VERSION = 11;
-/** The log version that brought a fault's `isMisdirected`. */
+/** A primary that stays unknown is a critical event. */
+export const PRIMARY_UNKNOWN_VERSION = 11;
+/** Critical events go first, pagers' incidents are kept, and Retry-After counts. */
+export const PAGING_VERSION = 11;
+/** Holds are timed. */
+export const HOLD_TIMES_VERSION = 11;
+/** Witnesses can take over from a lost majority. */
+export const TAKEOVER_VERSION = 11;
+/** Members keep their `metrics` and `dashboard` addresses. */
+export const MEMBER_SERVERS_VERSION = 11;
+/** Machines can join by invitation. */
+export const INVITATIONS_VERSION = 11;
+/** A witness can ask the others to send test notifications. */
+export const NOTIFY_TESTS_VERSION = 11;
+/** The state keeps the facts about agents that agent-faults.ts defines. */
+export const AGENT_FAULTS_VERSION = 12;
+/** A switch's loss has a basis, and rejoins correct it. */
+export const SET_ASIDE_VERSION = 13;
+/** The log may hold `reached` and `accept_restore`. */
+export const REACHED_VERSION = 13;
+/** A fault may have `isMisdirected`. */
 export const FAULT_FACTS_VERSION = 13;
 
 /** The newest log version that this release can read and apply. */

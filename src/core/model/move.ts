@@ -8,7 +8,7 @@
 import type { Epoch, SiteId } from "../base/ids.js";
 import { lossEstimate, planKind, wallMs as wallTime } from "./command-shape.js";
 import type { DataLoss } from "./data.js";
-import { logVersionOf } from "./log-version.js";
+import { logVersionOf, MOVES_VERSION } from "./log-version.js";
 import { count, flag, integer, list, oneOf, optional, orNull, shape, text, tuple } from "./shape.js";
 import type { GroupState, Plan, PlanKind, State, StepRecord } from "./state.js";
 import { STEP_ORDER } from "./step.js";
@@ -51,7 +51,7 @@ export interface MoveStep
 
 /** Whether the log version is high enough for groups to keep their moves. */
 export function keepsMoves(state: Pick<State, "logVersion">): boolean {
-  return logVersionOf(state) >= 3;
+  return logVersionOf(state) >= MOVES_VERSION;
 }
 
 /** The moves of the group, oldest first. */

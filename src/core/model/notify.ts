@@ -16,9 +16,6 @@ import type { AgentFault } from "./agent-faults.js";
 import type { PlanKind } from "./state.js";
 import { matchesGlob } from "./status-filter.js";
 
-/** The log version from which critical events go first, pagers' incidents are kept, and Retry-After counts. */
-export const PAGING_VERSION = 11;
-
 export type Severity = "critical" | "warning" | "info";
 
 /** The stored default of a pager's `events`. A pager that has all of them also gets failovers. */

@@ -243,10 +243,5 @@ export const READINESS_CODES = {
   unchecked: "no witness that would carry out the switch has finished its preflight check",
 } as const satisfies Record<string, string>;
 
-/** The log version from which preflight checks are replicated. */
-export const READINESS_SINCE_VERSION = 5;
-
 /** The code of policy and readiness for a primary that is neither up nor down for a majority. */
 export const PRIMARY_UNKNOWN = "primary_unknown";
-/** The log version from which it is a critical event. */
-export const PRIMARY_UNKNOWN_VERSION = 11;

@@ -6,9 +6,6 @@ import type { Epoch, SiteId } from "../base/ids.js";
 import type { Diverged } from "./data.js";
 import type { GroupState } from "./state.js";
 
-/** The log version from which a switch's loss has a basis, and rejoins correct it. */
-export const SET_ASIDE_VERSION = 13;
-
 /** A site that has not been compared with the source since the switch of this epoch replaced it. */
 export interface FormerSource {
   readonly site: SiteId;

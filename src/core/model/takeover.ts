@@ -10,9 +10,6 @@ import type { WitnessConfig } from "./config.js";
 import type { Member } from "./members.js";
 import type { GroupState, PlanKind, State } from "./state.js";
 
-/** The log version that brought takeovers. */
-export const TAKEOVER_VERSION = 11;
-
 /** What the state keeps of the last takeover. */
 export interface Takeover {
   /** No two witnesses choose the same one. */

@@ -1,16 +1,10 @@
 /** `agent_host`, `agent_faults` and `retire`, and what other commands do to their part of the state. */
 import { type Epoch, epoch } from "../base/ids.js";
-import {
-  AGENT_FAULTS_VERSION,
-  type AgentCommand,
-  type AgentFault,
-  isSameFault,
-  removedHolders,
-} from "../model/agent-faults.js";
+import { type AgentCommand, type AgentFault, isSameFault, removedHolders } from "../model/agent-faults.js";
 import { findGroup } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { knownAgents } from "../model/known-agents.js";
-import { logVersionOf } from "../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, withGroup } from "./change.js";
 

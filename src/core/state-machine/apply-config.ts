@@ -21,7 +21,12 @@ import { configSourceOf } from "../model/config-change.js";
 import { failsafeOf } from "../model/failsafe.js";
 import { lookup, rollbackOwed, runningPlan, workingMode } from "../model/group.js";
 import { allWatched, newAgentsAt } from "../model/lease.js";
-import { logVersionOf } from "../model/log-version.js";
+import {
+  CONFIG_CHANGES_VERSION,
+  logVersionOf,
+  OWN_GROUP_KEYS_VERSION,
+  SHORT_LISTS_VERSION,
+} from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
 import { withDataOf } from "./apply-data.js";
 import { withFirstPanels, withoutPanel } from "./apply-failsafe.js";
@@ -131,7 +136,7 @@ export function configure(
   }
   // Log version 0 treated a group named after a property of every object, such as "constructor", as not removed.
   const isGone = (id: string): boolean =>
-    logVersionOf(state) >= 1 ? !Object.hasOwn(groups, id) : groups[id] === undefined;
+    logVersionOf(state) >= OWN_GROUP_KEYS_VERSION ? !Object.hasOwn(groups, id) : groups[id] === undefined;
   for (const old of Object.values(state.groups))
     if (isGone(old.id) && (old.lastEpoch > 0 || failsafeOf(old).floor.index > 0))
       retired[old.id] = { ...withoutPanel(old, stamp), routed: routedUnder(undefined, old, state.config) };
@@ -152,7 +157,7 @@ export function configure(
       ? `configuration: first document, version ${config.version}, by ${stamp.leader}`
       : `configuration: version ${config.version} replaces ${state.config.version}, ${author}`;
   const named = (names: readonly string[]): string =>
-    shortened(names, logVersionOf(state) >= 4 ? NAMED_MAX : names.length);
+    shortened(names, logVersionOf(state) >= SHORT_LISTS_VERSION ? NAMED_MAX : names.length);
   return {
     kind: "changed",
     state: withFirstPanels({
@@ -196,7 +201,7 @@ function withKnownGroups(config: ClusterConfig, before: ClusterConfig | null): C
 
 /** From this log version on, the state keeps former configurations and tracks which records are outdated. */
 function keepsVersions(state: State): boolean {
-  return logVersionOf(state) >= 5;
+  return logVersionOf(state) >= CONFIG_CHANGES_VERSION;
 }
 
 /** A file is accepted only while files are the source, and an operator's change only on top of its base version. */

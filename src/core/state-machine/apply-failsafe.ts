@@ -11,7 +11,6 @@ import { logIndex } from "../base/ids.js";
 import { findGroup } from "../model/config.js";
 import {
   compareFloors,
-  FAILSAFE_VERSION,
   type Failsafe,
   type FailsafeCommand,
   type FormerPanel,
@@ -20,7 +19,7 @@ import {
   NO_FLOOR,
 } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
-import { logVersionOf } from "../model/log-version.js";
+import { FAILSAFE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { withAgentsOff } from "./apply-agents.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";

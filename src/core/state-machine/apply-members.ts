@@ -12,7 +12,7 @@ import type { Command } from "../model/command.js";
 import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { calledOffText, isCalledOff } from "../model/legacy-text.js";
-import { logVersionOf } from "../model/log-version.js";
+import { logVersionOf, MEMBER_SERVERS_VERSION } from "../model/log-version.js";
 import {
   diskHolder,
   type Member,
@@ -107,7 +107,7 @@ export function memberAdd(state: State, stamp: Stamp, command: Of<"member_add">)
     peers: witness.peers,
     admin: witness.admin,
     dns: witness.dns,
-    ...(logVersionOf(state) >= 11 && serversOf(witness)),
+    ...(logVersionOf(state) >= MEMBER_SERVERS_VERSION && serversOf(witness)),
     role: "learner",
     disk: null,
     replaces,
@@ -267,7 +267,7 @@ function withVoters(state: State, stamp: Stamp, left: Member | null, joined: Mem
   if (config === null) return state;
   // A witness that is replaced in place keeps its `metrics` and `dashboard`, unless the new member has others.
   const kept =
-    logVersionOf(state) < 11
+    logVersionOf(state) < MEMBER_SERVERS_VERSION
       ? undefined
       : config.witnesses.find(({ id, peers }) => id === joined?.witness && samePeers(peers, joined.peers));
   const next = joined === null ? [] : [{ ...kept, ...witnessConfigOf(joined) }];

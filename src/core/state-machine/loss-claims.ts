@@ -5,9 +5,9 @@ import { type DataLoss, type Diverged, hasDrained, mayHaveLost } from "../model/
 import { describeLoss, formatTransactions } from "../model/data-text.js";
 import { lookup } from "../model/group.js";
 import { agentsAt } from "../model/lease.js";
-import { logVersionOf } from "../model/log-version.js";
+import { logVersionOf, SET_ASIDE_VERSION } from "../model/log-version.js";
 import { movesOf, writeMove } from "../model/move.js";
-import { type ComparedCommand, isUntold, replacedIn, SET_ASIDE_VERSION } from "../model/set-aside.js";
+import { type ComparedCommand, isUntold, replacedIn } from "../model/set-aside.js";
 import type { GroupState, Plan, State } from "../model/state.js";
 import { type Change, refused, withGroup } from "./change.js";
 

@@ -14,17 +14,14 @@ import {
   type TargetKey,
   targetKey,
 } from "../model/config.js";
-import { logVersionOf } from "../model/log-version.js";
+import { logVersionOf, NEW_CHECKS_VERSION } from "../model/log-version.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import type { GroupState, State } from "../model/state.js";
 import type { AuditEvent } from "./change.js";
 
-/** The first log version in which a check can be new. */
-const SINCE_VERSION = 2;
-
 /** The checks of `config` that differ from those in the replicated configuration, or are not in it. */
 export function changedChecks(state: State, config: ClusterConfig): ReadonlySet<TargetKey> {
-  if (logVersionOf(state) < SINCE_VERSION || state.config === null) return new Set();
+  if (logVersionOf(state) < NEW_CHECKS_VERSION || state.config === null) return new Set();
   const before = new Map(allTargets(state.config).map(({ key, target }) => [key, target]));
   const changed = allTargets(config).filter(({ key, target: { probe, atPrimary } }) => {
     const { probe: old, atPrimary: wasAtPrimary } = before.get(key) ?? {};

@@ -4,7 +4,7 @@
  * Normally it takes all of them, due or not, so that they stay in order. Critical ones go alone if they overtake a
  * routine message, and always to a pager, where each incident is a request that can fail.
  */
-import { logVersionOf } from "../model/log-version.js";
+import { logVersionOf, PAGING_VERSION } from "../model/log-version.js";
 import {
   ALL_EVENTS,
   CRITICAL_PACE,
@@ -17,7 +17,6 @@ import {
   type Notice,
   type Outbox,
   type OwedMessage,
-  PAGING_VERSION,
   type ReceiverConfig,
   severityOf,
 } from "../model/notify.js";

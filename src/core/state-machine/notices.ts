@@ -10,7 +10,7 @@ import type { Command } from "../model/command.js";
 import { BLOCKED } from "../model/diagnose.js";
 import { lookup } from "../model/group.js";
 import { isDrill } from "../model/legacy-text.js";
-import { logVersionOf } from "../model/log-version.js";
+import { logVersionOf, PAGING_VERSION, PRIMARY_UNKNOWN_VERSION } from "../model/log-version.js";
 import {
   ALL_EVENTS,
   CRITICAL_PACE,
@@ -24,14 +24,13 @@ import {
   OTHER_SUBJECTS,
   type Outbox,
   PAGER_EVENTS,
-  PAGING_VERSION,
   RECOVERIES,
   type ReceiverConfig,
   rankOf,
   wantsClientEvents,
   wantsGroup,
 } from "../model/notify.js";
-import { PRIMARY_UNKNOWN, PRIMARY_UNKNOWN_VERSION } from "../model/readiness.js";
+import { PRIMARY_UNKNOWN } from "../model/readiness.js";
 import type { State } from "../model/state.js";
 import { formerVoters } from "../model/takeover.js";
 import { faultText, newFaults } from "./apply-agents.js";

@@ -25,9 +25,8 @@ import {
   type WitnessId,
 } from "../base/ids.js";
 import { type ClusterConfig, findGroup } from "../model/config.js";
-import { FAILSAFE_VERSION } from "../model/failsafe.js";
 import { isLeased, rollbackOwed, runningPlan } from "../model/group.js";
-import { logVersionOf } from "../model/log-version.js";
+import { FAILSAFE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { Member } from "../model/members.js";
 import {
   type AuditRecord,

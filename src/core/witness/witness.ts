@@ -14,9 +14,9 @@ import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js
 import type { AgentReport } from "../model/agent.js";
 import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
-import { FAILSAFE_VERSION } from "../model/failsafe.js";
 import type { Hearing } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
+import { FAILSAFE_VERSION } from "../model/log-version.js";
 import type { State } from "../model/state.js";
 import { NO_GROUPS } from "../model/status-filter.js";
 import type { PolicyInput } from "../policy/policy.js";

@@ -13,7 +13,7 @@ import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/mode
 import { configSourceOf, SUMMARY_LINES_MAX } from "../../core/model/config-change.js";
 import { describeNoSync } from "../../core/model/data-text.js";
 import { lookup } from "../../core/model/group.js";
-import { logVersionOf } from "../../core/model/log-version.js";
+import { CONFIG_CHANGES_VERSION, logVersionOf } from "../../core/model/log-version.js";
 import type { Look } from "../../core/model/observation.js";
 import { siteToUpdate } from "../../core/model/records.js";
 import type { SessionKey } from "../../core/model/state.js";
@@ -173,7 +173,8 @@ export class ConfigChanges implements ConfigBackend {
     const early = this.#answerOf(session) ?? adoptRefusal(state, write);
     if (early !== null) return early;
     // The core says which members have to be upgraded first.
-    if (source === "files" || logVersionOf(state) < 5) return this.#write(write, session, signal);
+    if (source === "files" || logVersionOf(state) < CONFIG_CHANGES_VERSION)
+      return this.#write(write, session, signal);
     const document = this.#documentOf(state, version);
     if (document === null)
       return refuse(

@@ -4,11 +4,11 @@
 import assert from "node:assert/strict";
 import { chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type TestContext } from "node:test";
+import type { TestContext } from "node:test";
 import { parseConfig } from "../../../src/config/config.js";
 import { epoch, logIndex, siteId, witnessId } from "../../../src/core/base/ids.js";
-import { type ClusterConfig, type GroupConfig } from "../../../src/core/model/config.js";
-import { type GroupState, type Plan, type PlanKind, type StepName } from "../../../src/core/model/state.js";
+import type { ClusterConfig, GroupConfig } from "../../../src/core/model/config.js";
+import type { GroupState, Plan, PlanKind, StepName } from "../../../src/core/model/state.js";
 import { Actuator, type ActuatorOptions, type StepOrder } from "../../../src/witness/steps/actuator.js";
 import { scratchDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";

@@ -9,7 +9,6 @@ import { memoize } from "../../base/memoize.js";
 import type { AgentGroupReport, AgentReport } from "../../model/agent.js";
 import {
   AGENT_FAULT_CODES,
-  AGENT_FAULTS_VERSION,
   type AgentFault,
   copyName,
   isSameFault,
@@ -22,7 +21,7 @@ import { compareFloors, failsafeOf } from "../../model/failsafe.js";
 import { lookup, runningPlan } from "../../model/group.js";
 import { listedAgents } from "../../model/known-agents.js";
 import { agentsAt, holdersOf } from "../../model/lease.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { AgentProcess, AgentProcesses } from "./agent-processes.js";

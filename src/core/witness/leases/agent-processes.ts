@@ -6,11 +6,11 @@
  * So another host takes the name over once the present one is silent, and is a copy if both go on reporting.
  */
 import type { AgentReport } from "../../model/agent.js";
-import { AGENT_FAULTS_VERSION, copyName, standingOf } from "../../model/agent-faults.js";
+import { copyName, standingOf } from "../../model/agent-faults.js";
 import { lookup } from "../../model/group.js";
 import { knownAgents, listedAgents } from "../../model/known-agents.js";
 import { grantorWaitMs, siteOfAgent } from "../../model/lease.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { Tickets } from "./lease-grantor.js";
 

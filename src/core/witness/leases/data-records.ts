@@ -1,11 +1,11 @@
 /** The leader logs what the agents report about their databases, so that these facts outlive every process. */
 import type { DataWatch } from "../../health/health.js";
 import type { GroupConfig } from "../../model/config.js";
-import { isSourceInDoubt, REACHED_VERSION, type Reached, type SourceReading } from "../../model/data.js";
+import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/data.js";
 import { newestOf, shortfall } from "../../model/data-history.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf } from "../../model/log-version.js";
-import { isUntold, replacedIn, SET_ASIDE_VERSION } from "../../model/set-aside.js";
+import { logVersionOf, REACHED_VERSION, SET_ASIDE_VERSION } from "../../model/log-version.js";
+import { isUntold, replacedIn } from "../../model/set-aside.js";
 import { syncRefusal } from "../../state-machine/apply-data.js";
 import type { WitnessContext } from "../witness-context.js";
 

@@ -10,7 +10,6 @@ import { findGroup, type GroupConfig, majority, riseMsOf } from "../../model/con
 import { configSourceOf } from "../../model/config-change.js";
 import {
   compareFloors,
-  FAILSAFE_VERSION,
   type FormerPanel,
   failsafeOf,
   hasUnknownPanels,
@@ -21,7 +20,7 @@ import {
 } from "../../model/failsafe.js";
 import { lookup, runningPlan } from "../../model/group.js";
 import { agentsAt, grantorWaitMs, holdersOf, type LeaseTerms, leaseTerms } from "../../model/lease.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { FAILSAFE_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { PolicyInput } from "../../policy/policy.js";
 import type { WitnessContext } from "../witness-context.js";

@@ -4,10 +4,10 @@
  * A removed agent gets no further lease and hears of no further panel. So it has stopped for good once its last lease
  * has expired, and every panel from before its removal has ended. A new leader counts both from its own first look.
  */
-import { AGENT_FAULTS_VERSION, removedHolders } from "../../model/agent-faults.js";
+import { removedHolders } from "../../model/agent-faults.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { compareFloors, type Floor, failsafeOf } from "../../model/failsafe.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { Panels } from "./failsafe-members.js";

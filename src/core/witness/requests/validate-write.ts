@@ -18,13 +18,18 @@ import {
   unknownGroupText,
   type WriteRequest,
 } from "../../model/admin.js";
-import { AGENT_FAULTS_VERSION, removedHolders, straysOf } from "../../model/agent-faults.js";
+import { removedHolders, straysOf } from "../../model/agent-faults.js";
 import type { Command } from "../../model/command.js";
 import type { ClusterConfig } from "../../model/config.js";
-import { FAILSAFE_VERSION, hasUnknownPanels } from "../../model/failsafe.js";
+import { hasUnknownPanels } from "../../model/failsafe.js";
 import type { Hearing } from "../../model/failsafe-status.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
-import { DOWN_SITE_VERSION, logVersionOf } from "../../model/log-version.js";
+import {
+  AGENT_FAULTS_VERSION,
+  DOWN_SITE_VERSION,
+  FAILSAFE_VERSION,
+  logVersionOf,
+} from "../../model/log-version.js";
 import type { GroupState, Plan, State } from "../../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../../model/together.js";
 import { previewSwitchover } from "../../plan/plan.js";

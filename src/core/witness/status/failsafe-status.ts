@@ -6,17 +6,11 @@
  */
 import { shortened } from "../../base/shortened.js";
 import { targetKey } from "../../model/config.js";
-import {
-  compareFloors,
-  FAILSAFE_VERSION,
-  failsafeOf,
-  hasUnknownPanels,
-  type PanelMember,
-} from "../../model/failsafe.js";
+import { compareFloors, failsafeOf, hasUnknownPanels, type PanelMember } from "../../model/failsafe.js";
 import type { AgentFailsafe, FailsafeStatus, Hearing, PromiseStatus } from "../../model/failsafe-status.js";
 import { lookup, runningPlan } from "../../model/group.js";
 import { agentsAt, agentTarget, holdersOf, leaseTerms } from "../../model/lease.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { FAILSAFE_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { Obstacle } from "../../model/readiness.js";
 import type { State } from "../../model/state.js";
 import type { PolicyInput } from "../../policy/policy.js";

@@ -8,14 +8,19 @@
 
 import type { SiteId, WitnessId } from "../../base/ids.js";
 import { shortened } from "../../base/shortened.js";
-import { AGENT_FAULTS_VERSION, removedHolders } from "../../model/agent-faults.js";
+import { removedHolders } from "../../model/agent-faults.js";
 import { type GroupConfig, majority, targetKey } from "../../model/config.js";
 import { DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/data.js";
 import { awaitedHolders } from "../../model/failsafe.js";
 import type { Hearing } from "../../model/failsafe-status.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
 import { agentsAt, agentTarget } from "../../model/lease.js";
-import { logVersionOf } from "../../model/log-version.js";
+import {
+  AGENT_FAULTS_VERSION,
+  logVersionOf,
+  PRIMARY_UNKNOWN_VERSION,
+  READINESS_SINCE_VERSION,
+} from "../../model/log-version.js";
 import { isUnderMaintenance } from "../../model/maintenance.js";
 import type { TargetVerdict } from "../../model/observation.js";
 import { primaryChecks } from "../../model/primary-checks.js";
@@ -27,8 +32,6 @@ import {
   isRouteFinding,
   type Obstacle,
   PRIMARY_UNKNOWN,
-  PRIMARY_UNKNOWN_VERSION,
-  READINESS_SINCE_VERSION,
   type Readiness,
   stopsFailover,
 } from "../../model/readiness.js";

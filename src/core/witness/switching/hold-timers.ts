@@ -3,8 +3,8 @@
  * next leader simply carries on.
  */
 import { memoize } from "../../base/memoize.js";
-import { HOLD_TIMES_VERSION, holdDueAtMs } from "../../model/hold.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { holdDueAtMs } from "../../model/hold.js";
+import { HOLD_TIMES_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { GroupState, State } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 

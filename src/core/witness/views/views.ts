@@ -11,7 +11,7 @@ import type { Command } from "../../model/command.js";
 import { type ClusterConfig, type GroupConfig, groupOfTarget, type TargetKey } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
 import { watchedOf } from "../../model/lease.js";
-import { FAULT_FACTS_VERSION, logVersionOf } from "../../model/log-version.js";
+import { FAULT_FACTS_VERSION, logVersionOf, READINESS_SINCE_VERSION } from "../../model/log-version.js";
 import {
   type GroupView,
   isSameOpinion,
@@ -23,13 +23,7 @@ import {
   type ViewPart,
   type ViewRequest,
 } from "../../model/observation.js";
-import {
-  isDiskFault,
-  isSamePreflight,
-  type Preflight,
-  READINESS_SINCE_VERSION,
-  UNCHECKED,
-} from "../../model/readiness.js";
+import { isDiskFault, isSamePreflight, type Preflight, UNCHECKED } from "../../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../../model/state.js";
 import type { HeardView } from "../../policy/policy.js";
 import { NewReasons } from "./new-reasons.js";

@@ -2,7 +2,7 @@
  * Runs the verify step of a move to site b where it is started (a network namespace), and prints its outcome
  * as JSON. Argument: `VerifyWork` as JSON.
  */
-import { type PlanKind } from "../../../../src/core/model/state.js";
+import type { PlanKind } from "../../../../src/core/model/state.js";
 import { Actuator } from "../../../../src/witness/steps/actuator.js";
 import { SILENT_LOG } from "../../../support/silent-log.js";
 import { configure, order } from "../../../witness/steps/fixture.js";
