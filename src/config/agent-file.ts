@@ -24,6 +24,7 @@ import {
   hostPort,
   id,
   leaf,
+  Malformed,
   Refused,
   Suspicious,
   scalarText,
@@ -83,7 +84,7 @@ const addressWithPrefix = leaf("an address with its prefix, such as 192.0.2.10/2
   const match = typeof value === "string" ? /^([0-9a-fA-F.:]+)\/(\d{1,3})$/.exec(value) : null;
   const [address, prefix] = [match?.[1] ?? "", Number(match?.[2])];
   const bits = isIPv4(address) ? 32 : isIPv6(address) ? 128 : 0;
-  if (match === null || bits === 0) return new Refused("is not an address with a prefix", remedy);
+  if (match === null || bits === 0) return new Malformed("is not an address with a prefix", remedy);
   return prefix >= 1 && prefix <= bits
     ? { address: address.toLowerCase(), prefix }
     : new Refused("has a prefix out of bounds", `Write /1 to /${bits}.`, { code: "out_of_range" });
@@ -101,7 +102,7 @@ const interfaceName = leaf(
     if (own === undefined)
       return isName
         ? name
-        : new Refused("is not the name of an interface", "Write it as `ip link` shows it, such as eth0.");
+        : new Malformed("is not the name of an interface", "Write it as `ip link` shows it, such as eth0.");
     const explanation = ["has the parent interface after its @", `Write ${own}.`] as const;
     return isName ? new Suspicious(name, ...explanation) : new Refused(...explanation);
   },
@@ -114,7 +115,7 @@ const portRange = leaf("a port such as 443 or 8000-8099", (value) => {
   const to = match?.[2] === undefined ? from : Number(match[2]);
   return match !== null && from >= 1 && to <= 65_535 && from <= to
     ? { from, to }
-    : new Refused("is not a port", "Write 443, or a range such as 8000-8099, within 1 to 65535.");
+    : new Malformed("is not a port", "Write 443, or a range such as 8000-8099, within 1 to 65535.");
 });
 
 const source = leaf("an address, a network such as 10.0.0.0/8, or `witnesses`", (value) => {
@@ -125,13 +126,13 @@ const source = leaf("an address, a network such as 10.0.0.0/8, or `witnesses`", 
   const fits = prefix === undefined || (/^\d{1,3}$/.test(prefix) && Number(prefix) <= bits);
   return typeof value === "string" && bits > 0 && fits && more.length === 0
     ? value.toLowerCase()
-    : new Refused("is not an address or network", remedy);
+    : new Malformed("is not an address or network", remedy);
 });
 
 const protocolName = leaf("the name of a protocol in bird.conf", (value) =>
   typeof value === "string" && /^[A-Za-z_][A-Za-z0-9_]{0,63}$/.test(value)
     ? value
-    : new Refused(
+    : new Malformed(
         "is not the name of a protocol",
         "Write it as bird.conf has it: letters, digits and underscores.",
       ),
@@ -140,7 +141,7 @@ const protocolName = leaf("the name of a protocol in bird.conf", (value) =>
 const nextHop = leaf("an address, or self", (value) =>
   typeof value === "string" && (value === "self" || isIPv4(value) || isIPv6(value))
     ? value
-    : new Refused("is not a next hop", "Write self, or an address of this host."),
+    : new Malformed("is not a next hop", "Write self, or an address of this host."),
 );
 
 const hook = z.strictObject({
@@ -191,7 +192,7 @@ const watchedName = leaf(
     const name = scalarText(value);
     return /^[^/\p{Cc}]{1,255}$/u.test(name)
       ? name
-      : new Refused(
+      : new Malformed(
           "is not a name",
           "Write it without a directory, as `ps -e`, `systemctl` or `docker ps` shows it.",
         );

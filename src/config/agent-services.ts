@@ -3,7 +3,7 @@ import { z } from "zod";
 import { DEFAULTS } from "../schema/defaults.js";
 import { describe, durationDefault } from "../schema/describe.js";
 import { type Finding, repeated } from "../schema/problem.js";
-import { duration, leaf, Refused, scalarText, TEXT } from "../schema/values.js";
+import { duration, leaf, Malformed, Refused, scalarText, TEXT } from "../schema/values.js";
 import type { GroupResources, ProcessWatch, ServiceConfig } from "./host-config.js";
 
 const unitName = leaf(
@@ -16,9 +16,9 @@ const unitName = leaf(
         `Write the unit's name. For a mount, \`systemd-escape --path --suffix=mount\` prints it.`,
       );
     if (!/^\w[\w:.\\-]{0,120}(@[\w:.\\-]{1,120})?$/.test(name) || name.includes("@."))
-      return new Refused("is not the name of a unit", "Write it as `systemctl list-units --all` shows it.");
+      return new Malformed("is not the name of a unit", "Write it as `systemctl list-units --all` shows it.");
     if (/\.(target|socket|path|automount|swap|slice|scope|device)$/.test(name))
-      return new Refused(
+      return new Malformed(
         "is not a service, timer or mount",
         "List the services and mounts that it stands for.",
       );

@@ -133,7 +133,8 @@ export function checkCommand([program = ""]: readonly string[], path: Path): Fin
   const list = commandAsList(program);
   if (list === null) return [];
   const message = "has the program and its arguments in one word";
-  return [{ code: "invalid", path, message, remedy: `Write ${list}.`, value: null, wasAccepted: true }];
+  const remedy = `Write ${list}.`;
+  return [{ code: "invalid", path, message, remedy, about: "command", value: null, wasAccepted: true }];
 }
 
 /** What cannot be started on this machine, by this user; each program once. Never rejects. */

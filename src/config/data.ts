@@ -7,7 +7,7 @@ import type { Warn } from "../schema/advice-codes.js";
 import { DEFAULTS } from "../schema/defaults.js";
 import { describe, durationDefault } from "../schema/describe.js";
 import type { Finding, Path } from "../schema/problem.js";
-import { duration, leaf, Refused } from "../schema/values.js";
+import { duration, leaf, Malformed, Refused } from "../schema/values.js";
 
 const LOSS_MAX = 1024 ** 4;
 
@@ -26,7 +26,7 @@ const loss = leaf(
         "Write `none`: each commit then waits for the standby.",
       );
     if (Number.isNaN(bytes))
-      return new Refused(
+      return new Malformed(
         "is not an amount of data",
         "Write `none`, or a number with kB, MB or GB, such as 16MB.",
       );

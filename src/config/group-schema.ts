@@ -11,6 +11,7 @@ import {
   id,
   integer,
   leaf,
+  Malformed,
   Refused,
   recordName,
   Suspicious,
@@ -33,7 +34,7 @@ import {
   stepSchema,
 } from "./step-schema.js";
 import { clientSchema, targetSchema } from "./target-schema.js";
-import { readWindow, resolveZone } from "./window.js";
+import { NO_ZONE, NOT_A_WINDOW, readWindow, resolveZone, UNKNOWN_ZONE } from "./window.js";
 import { zonesMeantBy } from "./zone-abbreviations.js";
 
 const recordValues = oneOrMore(text("a value"));
@@ -52,15 +53,16 @@ export const recordsSchema = byName(
 const window = leaf(
   "a window such as Sat 02:00-05:00 Europe/Paris",
   (value) => {
-    const read = typeof value === "string" ? readWindow(value) : "is not a window";
+    const read = typeof value === "string" ? readWindow(value) : NOT_A_WINDOW;
     const zone = scalarText(value).trim().split(/\s/).at(-1) ?? "";
     const readAs = resolveZone(zone);
     const meant = zonesMeantBy(zone, readAs).join(" or ");
     const remedy =
       "Write days, hours and a time zone: Sat 02:00-05:00 Europe/Paris, or Mon-Fri 22:00-06:00 UTC.";
-    if (meant === "") return typeof read === "string" ? new Refused(read, remedy) : read.text;
     const inFull = `Instead of ${zone}, write the zone's full name, such as ${meant}.`;
-    if (typeof read === "string") return new Refused(read, read.endsWith("time zone") ? inFull : remedy);
+    if (read === NOT_A_WINDOW || read === NO_ZONE) return new Malformed(read, remedy);
+    if (typeof read === "string") return new Refused(read, read === UNKNOWN_ZONE && meant ? inFull : remedy);
+    if (meant === "") return read.text;
     const reading = readAs?.includes("/") ? `, which is read as ${readAs}` : "";
     return new Suspicious(read.text, `has a time zone abbreviation${reading}`, inFull);
   },

@@ -9,7 +9,7 @@ import { always, exactlyOne, listOf, oneOrMore } from "../schema/combine.js";
 import { describe } from "../schema/describe.js";
 import { parseSection } from "../schema/finding.js";
 import { type ConfigProblem, inOrder } from "../schema/problem.js";
-import { envName, filePath, hostPort, httpUrl, id, leaf, Refused } from "../schema/values.js";
+import { envName, filePath, hostPort, httpUrl, id, leaf, Malformed } from "../schema/values.js";
 import { readDocument } from "./document.js";
 
 /** Absent values come from the command line or the configuration. */
@@ -34,7 +34,7 @@ const destination = leaf("host:port, or a URL without a path", (value) => {
   if (read.success && new URL(read.data).pathname === "/") return new URL(read.data).origin;
   const remedy =
     "Write a server such as 10.0.0.53:53, or a URL without a path such as https://api.example.com.";
-  return new Refused("is not a destination", remedy, { hide: true });
+  return new Malformed("is not a destination", remedy, { hide: true });
 });
 
 const AS_CONFIGURED = { defaultText: "as in the configuration" };

@@ -18,19 +18,23 @@ export interface Window {
   readonly timeZone: string;
 }
 
+export const NOT_A_WINDOW = "is not a window";
+export const NO_ZONE = "has no time zone";
+export const UNKNOWN_ZONE = "has an unknown time zone";
+
 /** The window, or what is wrong with the text. */
 export function readWindow(written: string): Window | string {
   const plain = written.length > TEXT_MAX ? "" : written.replaceAll(/\s+/g, " ").replaceAll(/ ?[-–] ?/g, "-");
   const [, dayList = "", start = "", end = "", timeZone] =
     /^(?:(\D+) )?(\d\d?:\d\d)-(\d\d?:\d\d)(?: (\S+))?$/.exec(plain.trim()) ?? [];
-  if (start === "") return "is not a window";
+  if (start === "") return NOT_A_WINDOW;
   const days = readDays(dayList);
   if (days === null) return "has an unknown day";
   const [from, to] = [readMinute(start), readMinute(end)];
   if (from === null || to === null || from === DAY_MINUTES) return "has an invalid time of day";
   if (from === to) return "opens and closes at the same time";
-  if (timeZone === undefined) return "has no time zone";
-  if (clockOf(timeZone) === null) return "has an unknown time zone";
+  if (timeZone === undefined) return NO_ZONE;
+  if (clockOf(timeZone) === null) return UNKNOWN_ZONE;
   const named = days.length === DAYS.length ? [] : [days.map((day) => DAYS[day]).join(",")];
   const text = [...named, `${start.padStart(5, "0")}-${end.padStart(5, "0")}`, timeZone].join(" ");
   return { text, days, from, to, timeZone };

@@ -126,17 +126,17 @@ export function hookEnvironment(facts: StepDescription): Record<string, string> 
 }
 
 /** The endings of `hookOutcome`'s messages that apply only to a real switch. */
-const ADVICE = /(: check its output|; it may have done its work).*/;
+const ADVICE = {
+  output: ": check its output",
+  memory: ": check its output, and whether the machine ran out of memory",
+  maybeDone: "; it may have done its work",
+};
 
-/** A hook's outcome message as it applies to a rehearsal, which changes nothing and quotes the output itself. */
-export function withoutAdvice(message: string): string {
-  return message.replace(ADVICE, "");
-}
-
-/** That message, followed by the last line of output. */
+/** A failure outside a switch, as in a rehearsal: the last line of output takes the place of the advice. */
 export function describeFailure({ message, detail }: StepOutcome): string {
   const lastLine = oneLine(detail.split("\n").at(-1) ?? "");
-  return `${withoutAdvice(message)}${lastLine === "" ? "" : `: ${lastLine}`}`;
+  const advice = Object.values(ADVICE).find((ending) => message.endsWith(ending)) ?? "";
+  return `${message.slice(0, message.length - advice.length)}${lastLine && `: ${lastLine}`}`;
 }
 
 /** `fault`: why it could not be started, where that is known. */
@@ -160,7 +160,7 @@ function hookOutcome(
   if (result.timedOut) {
     return unknown(
       "hook_timeout",
-      `${program} did not finish within ${timeoutMs} ms and was stopped; it may have done its work`,
+      `${program} did not finish within ${timeoutMs} ms and was stopped${ADVICE.maybeDone}`,
       detail,
     );
   }
@@ -176,23 +176,14 @@ function hookOutcome(
   }
   // Killed by its own timer or for lack of memory: this is how a shell reports that for a child.
   if (exitCode === EXIT_KILLED)
-    return unknown(
-      "hook_killed",
-      `${program} was killed while running: check its output, and whether the machine ran out of memory`,
-      detail,
-    );
+    return unknown("hook_killed", `${program} was killed while running${ADVICE.memory}`, detail);
   if (exitCode === null)
     return unknown(
       "hook_killed",
-      `${program} was killed by ${signal ?? "an unknown signal"}; it may have done its work`,
+      `${program} was killed by ${signal ?? "an unknown signal"}${ADVICE.maybeDone}`,
       detail,
     );
-  return failed(
-    "hook_failed",
-    `${program} failed with exit code ${exitCode}: check its output`,
-    true,
-    detail,
-  );
+  return failed("hook_failed", `${program} failed with exit code ${exitCode}${ADVICE.output}`, true, detail);
 }
 
 function outputDetail({ output, outputBytes, outputCut }: CommandResult): string {

@@ -7,7 +7,7 @@ import { normalHostName } from "../io/net/host-port.js";
 import { knownKeys } from "./finding.js";
 import { type JsonSchema, jsonSchemaOf, withForm } from "./json-form.js";
 import { repeated } from "./problem.js";
-import { id, Refused } from "./values.js";
+import { id, Malformed, Refused } from "./values.js";
 import { isMapping, namedItem } from "./written-path.js";
 
 /** A key whose value is read on its own, with `parseSection`; `schema` is what reads it, for the JSON Schema. */
@@ -64,7 +64,12 @@ function asMapping(value: unknown, context: z.core.$RefinementCtx): unknown {
         if (named !== null && named.name !== "__proto__") return [[named.name, named.value]];
         const remedy =
           "Write each item as `- name: a` with its other keys below, or write a mapping: `a: { … }`.";
-        report(context, item, new Refused("is not a mapping with a name", remedy), [at]);
+        report(
+          context,
+          item,
+          new Malformed("is not a mapping with a name", remedy, { about: "collection" }),
+          [at],
+        );
         return [];
       });
   // A domain name has many spellings, and the later one would replace the earlier silently.
@@ -136,6 +141,5 @@ export function report(
   refused: Refused,
   path: readonly (string | number)[] = [],
 ): void {
-  const { code, message, remedy, hide } = refused;
-  context.addIssue({ code: "custom", input, message, params: { code, remedy, hide }, path: [...path] });
+  context.addIssue({ code: "custom", input, message: refused.message, params: refused, path: [...path] });
 }

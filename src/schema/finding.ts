@@ -20,7 +20,7 @@ import {
   type ProblemCode,
   showValue,
 } from "./problem.js";
-import { acceptingSuspicious, type Refused } from "./values.js";
+import { acceptingSuspicious, Malformed, type Refused } from "./values.js";
 import { writtenPlace } from "./written-path.js";
 
 /** The section's value, or null; what is wrong with it goes to `findings`. `path` is the section's location. */
@@ -52,7 +52,7 @@ export function parseSection<T>(
 export function withPlacesOfKeys(findings: readonly Finding[], root: z.ZodType): Finding[] {
   let places: ReadonlyMap<string, readonly string[]> | undefined;
   return findings.map((finding) => {
-    if (finding.code !== "unknown_key" || !finding.remedy.startsWith("Known here")) return finding;
+    if (finding.mayBeMisplaced !== true) return finding;
     places ??= placesOfKeys(jsonSchemaOf(root));
     const found = places.get(String(finding.path.at(-1)));
     if (found === undefined) return finding;
@@ -91,24 +91,23 @@ function toFindings(issue: z.core.$ZodIssue, section: unknown, base: Path): Find
       const { code, message, remedy } = (one as { params?: Refused }).params ?? UNEXPLAINED;
       const key = inner.at(-1);
       const cause = causeOf(key, false) ?? { message: message ?? one.message, remedy };
-      return [{ code, path, ...cause, message: `the key ${cause.message}`, value: showValue(path, key) }];
+      const value = showValue(path, key);
+      return [{ code, path, ...cause, message: `the key ${cause.message}`, value, about: "key" }];
     });
   }
   if (issue.code === "custom") {
-    const { code, remedy, hide } = (issue.params as Refused | undefined) ?? UNEXPLAINED;
+    const { code, remedy, hide, about } = (issue.params as Refused | undefined) ?? UNEXPLAINED;
     const finding = {
       code,
       path,
       message: issue.message,
       remedy,
+      about,
       value: hide ? null : showValue(path, value),
     };
     if (issue.params?.["wasAccepted"] === true) return [{ ...finding, wasAccepted: true }];
-    return [
-      /^(is not|is neither|has no) /.test(issue.message)
-        ? { ...finding, ...causeOf(value, isAlone) }
-        : finding,
-    ];
+    const cause = issue.params instanceof Malformed ? causeOf(value, isAlone) : null;
+    return [cause === null ? finding : { ...finding, ...cause, about: undefined }];
   }
   if (issue.code === "invalid_type") {
     const list = issue.expected === "array" || issue.expected === "tuple";
@@ -120,10 +119,18 @@ function toFindings(issue: z.core.$ZodIssue, section: unknown, base: Path): Find
     const message = list ? "is not a list" : "is not a mapping";
     // A file that is one word is likely a key that was given by mistake.
     if (path.length === 0)
-      return [{ code: "invalid", path, message, remedy: `Is this the right file? ${remedy}`, value: null }];
-    return [
-      { code: "invalid", path, message, remedy, ...causeOf(value, false), value: showValue(path, value) },
-    ];
+      return [
+        {
+          code: "invalid",
+          path,
+          message,
+          remedy: `Is this the right file? ${remedy}`,
+          value: null,
+          about: "collection",
+        },
+      ];
+    const cause = causeOf(value, false) ?? ({ message, remedy, about: "collection" } as const);
+    return [{ code: "invalid", path, ...cause, value: showValue(path, value) }];
   }
   return [
     {
@@ -177,6 +184,7 @@ function causeOf(value: unknown, isAlone: boolean): Pick<Finding, "message" | "r
 const UNEXPLAINED = {
   code: "invalid",
   message: undefined,
+  about: undefined,
   remedy: "See docs/reference/configuration.md.",
   hide: true,
 } as const;
@@ -206,6 +214,8 @@ function unknownKey(path: Path, key: string, known: readonly string[]): Finding 
       value: null,
     };
   }
-  const remedy = /^[•–—*] /.test(key) ? "Begin an item of a list with a hyphen (-)." : keyRemedy(key, known);
-  return { code: "unknown_key", path: [...path, key], message: "is not a known key", remedy, value: null };
+  const remedy = /^[•–—*] /.test(key)
+    ? { remedy: "Begin an item of a list with a hyphen (-)." }
+    : keyRemedy(key, known);
+  return { code: "unknown_key", path: [...path, key], message: "is not a known key", ...remedy, value: null };
 }

@@ -51,6 +51,10 @@ export interface Finding {
   readonly remedy: string;
   /** The value in a form that is safe to show, or null. */
   readonly value: string | null;
+  /** What was expected at the path, where that matters for finding a cause. */
+  readonly about?: "key" | "collection" | "command" | "variable" | undefined;
+  /** An unknown key that resembles no known one, and so may belong at another level. */
+  readonly mayBeMisplaced?: true;
   /** Such files used to be accepted, so only a check rejects it. */
   readonly wasAccepted?: true;
   /** In the text, in characters from its start, for what has no path. */
@@ -216,9 +220,10 @@ export function listNames(names: readonly string[]): string {
 }
 
 /** "Did you mean `x`?" when a known key is near, else the list of known keys. */
-export function keyRemedy(key: string, known: readonly string[]): string {
+export function keyRemedy(key: string, known: readonly string[]): Pick<Finding, "remedy" | "mayBeMisplaced"> {
   const near = sameKey(key, known) ?? nearest(key, known);
-  return near === null ? `Known here: ${known.join(", ")}.` : `Did you mean \`${near}\`?`;
+  if (near !== null) return { remedy: `Did you mean \`${near}\`?` };
+  return { remedy: `Known here: ${known.join(", ")}.`, mayBeMisplaced: true };
 }
 
 /** The known key of which `key` is another spelling: `secret_file` of `secretFile`. */

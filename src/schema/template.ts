@@ -25,23 +25,23 @@ const CAUSED: readonly ProblemCode[] = ["invalid", "empty", "unknown_key", "unkn
  * item begins within template syntax.
  */
 export function blameTemplate(finding: Finding, value: unknown, isInside: boolean): Finding {
-  const isKey = finding.code === "unknown_key" || finding.message.startsWith("the key ");
-  // Other doubts about an accepted value have a cause of their own.
-  if (finding.wasAccepted && !finding.message.includes("program")) return finding;
+  const isKey = finding.code === "unknown_key" || finding.about === "key";
+  // Keep warnings that the template did not cause.
+  if (finding.wasAccepted && finding.about !== "command") return finding;
   if (!CAUSED.includes(finding.code)) return finding;
-  if (!isInside && !isCause(finding.message, isKey ? finding.path.at(-1) : value)) return finding;
+  if (!isInside && !isCause(finding.about, isKey ? finding.path.at(-1) : value)) return finding;
   const [message, remedy] = UNFILLED_TEMPLATE;
   return { ...finding, message: isKey ? `the key ${message}` : message, remedy };
 }
 
-function isCause(message: string, value: unknown): boolean {
+function isCause(about: Finding["about"], value: unknown): boolean {
   if (typeof value !== "string") {
     const command = isObject(value) ? value["command"] : value;
-    return message.includes("program") && Array.isArray(command) && isCause(message, command[0]);
+    return about === "command" && Array.isArray(command) && isCause(about, command[0]);
   }
   // `secretEnv: $KEY` means the variable's name.
-  if (message === "begins with $") return value.startsWith("$(");
+  if (about === "variable") return value.startsWith("$(");
   const at = value.search(TEMPLATE_VARIABLE);
   // `exec: kill $(cat pid)` would be wrong even if it were filled in.
-  return at >= 0 && !(/program|^is not a (list|mapping)/.test(message) && value.slice(0, at).includes(" "));
+  return at >= 0 && !((about === "command" || about === "collection") && value.slice(0, at).includes(" "));
 }

@@ -15,7 +15,7 @@ import { ID_PATTERN, type SiteId, siteId, type WitnessId, witnessId } from "../c
 import { formatHostPort, isHostName, normalHostName, readHostPort } from "../io/net/host-port.js";
 import { isSecretName, withoutSecrets } from "../io/secrets/detect.js";
 import { type JsonSchema, withForm } from "./json-form.js";
-import { type ProblemCode, UNFILLED_TEMPLATE } from "./problem.js";
+import { type Finding, type ProblemCode, UNFILLED_TEMPLATE } from "./problem.js";
 
 /** Why a value was refused. */
 export class Refused {
@@ -24,14 +24,23 @@ export class Refused {
   readonly remedy: string;
   /** The value must not be shown. */
   readonly hide: boolean;
+  readonly about: Finding["about"];
 
-  constructor(message: string, remedy: string, options: { code?: ProblemCode; hide?: boolean } = {}) {
+  constructor(
+    message: string,
+    remedy: string,
+    options: Partial<Pick<Refused, "code" | "hide" | "about">> = {},
+  ) {
     this.code = options.code ?? "invalid";
     this.message = message;
     this.remedy = remedy;
     this.hide = options.hide ?? false;
+    this.about = options.about;
   }
 }
+
+/** A value of the wrong form. If a cause is found, such as an invisible character, the error names that instead. */
+export class Malformed extends Refused {}
 
 /** A likely mistake that earlier releases accepted: a check refuses it, a start warns and uses the value. */
 export class Suspicious<T> {
@@ -72,9 +81,8 @@ export function leaf<T>(
     if (unquoted !== null) result = read(unquoted);
     if (result instanceof Suspicious && acceptsSuspicious) return result.value;
     if (!(result instanceof Refused || result instanceof Suspicious)) return result;
-    const { code, message, remedy, hide } = result instanceof Suspicious ? result.refused : result;
-    const params = { code, remedy, hide, wasAccepted: result instanceof Suspicious };
-    context.issues.push({ code: "custom", input: value, message, params });
+    const params = result instanceof Suspicious ? { ...result.refused, wasAccepted: true } : result;
+    context.issues.push({ code: "custom", input: value, message: params.message, params });
     return z.NEVER;
   });
   return withForm(schema, () => ({ title: what, ...form }));
@@ -117,7 +125,7 @@ export function duration(bounds: { minMs?: number; maxMs?: number } = {}) {
   return leaf(
     "a duration such as 2s, 500ms or 1m",
     (value) => {
-      const wrong = (remedy: string) => new Refused("is not a duration", remedy);
+      const wrong = (remedy: string) => new Malformed("is not a duration", remedy);
       if (typeof value === "number") {
         return wrong(`Units are required: write ${value}s or ${value}ms.`);
       }
@@ -168,7 +176,7 @@ export function integer(min: number, max: number) {
     (value) => {
       const remedy = `Write a whole number from ${min} to ${max}.`;
       if (typeof value !== "number" || !Number.isInteger(value))
-        return new Refused("is not a whole number", remedy);
+        return new Malformed("is not a whole number", remedy);
       return value >= min && value <= max
         ? value
         : new Refused("is out of bounds", remedy, { code: "out_of_range" });
@@ -193,7 +201,7 @@ export const probability = leaf(
       typeof value === "string" ? /^((?:\d+(?:\.\d+)?|\.\d+)(?:e-?\d+)?) ?%$/i.exec(value) : null;
     const number =
       typeof value === "number" ? value : percent === null ? Number.NaN : Number(percent[1]) / 100;
-    if (!Number.isFinite(number)) return new Refused("is not a probability", remedy);
+    if (!Number.isFinite(number)) return new Malformed("is not a probability", remedy);
     return number > 0 && number <= 0.5
       ? number
       : new Refused("is out of bounds", remedy, { code: "out_of_range" });
@@ -209,7 +217,7 @@ export const clockDrift = leaf(
     const percent = typeof value === "string" ? /^(\d+(?:\.\d+)?|\.\d+) ?%$/.exec(value) : null;
     const number =
       typeof value === "number" ? value : percent === null ? Number.NaN : Number(percent[1]) / 100;
-    if (!Number.isFinite(number)) return new Refused("is not a percentage", remedy);
+    if (!Number.isFinite(number)) return new Malformed("is not a percentage", remedy);
     return number >= 0.001 && number <= 0.1
       ? number
       : new Refused("is out of bounds", remedy, { code: "out_of_range" });
@@ -221,7 +229,7 @@ export const clockDrift = leaf(
 export const flag = leaf(
   "true or false",
   (value) =>
-    typeof value === "boolean" ? value : new Refused("is neither true nor false", "Write true or false."),
+    typeof value === "boolean" ? value : new Malformed("is neither true nor false", "Write true or false."),
   { anyOf: [{ type: "boolean" }, QUOTED_FLAG] },
 );
 
@@ -231,7 +239,7 @@ export const needed = leaf(
   (value) =>
     typeof value === "boolean" || value === "promotion" || value === "primary"
       ? value
-      : new Refused("is not true, false, promotion or primary", "Write one of these."),
+      : new Malformed("is not true, false, promotion or primary", "Write one of these."),
   { anyOf: [{ enum: [true, false, "promotion", "primary"] }, QUOTED_FLAG] },
 );
 
@@ -241,9 +249,11 @@ export function text(what: string) {
     what,
     (value) => {
       if (typeof value === "number" || typeof value === "boolean") {
-        return new Refused("is not text", "Put it in quotes, as YAML reads it as something else.");
+        return new Malformed("is not text", "Put it in quotes, as YAML reads it as something else.");
       }
-      return typeof value === "string" && value !== "" ? value : new Refused("is not text", `Write ${what}.`);
+      return typeof value === "string" && value !== ""
+        ? value
+        : new Malformed("is not text", `Write ${what}.`);
     },
     { ...TEXT, title: "text" },
   );
@@ -256,7 +266,7 @@ export function word<const Words extends readonly string[]>(words: Words) {
     `one of: ${list}`,
     (value): Words[number] | Refused =>
       words.find((one) => one.toLowerCase() === scalarText(value).toLowerCase()) ??
-      new Refused("is not one of the accepted values", `Accepted: ${list}.`),
+      new Malformed("is not one of the accepted values", `Accepted: ${list}.`),
     { enum: [...words] },
   );
 }
@@ -270,7 +280,7 @@ export const id = leaf(
   (value) =>
     typeof value === "string" && ID_PATTERN.test(value)
       ? value
-      : new Refused(
+      : new Malformed(
           "is not a valid name",
           "Use lower-case letters, digits and hyphens, beginning with a letter, not ending with a hyphen, at most 63.",
         ),
@@ -290,7 +300,7 @@ export const dnsName = leaf(
       return new Refused("is a wildcard", "Write one name: a wildcard may only be the name of records.");
     const remedy =
       "Write a full domain name such as www.example.com: labels of 1 to 63 letters, digits, - or _, 253 in all.";
-    return new Refused("is not a domain name", remedy);
+    return new Malformed("is not a domain name", remedy);
   },
   { ...TEXT, title: "domain name" },
 );
@@ -305,8 +315,8 @@ export const recordName = leaf(
     const name = normalHostName(scalarText(value));
     if (isHostName(name.replace(/^\*\./, "x."))) return name;
     return name.includes("*")
-      ? new Refused("is not a valid wildcard", 'The * is the whole first label: "*.apps.example.com".')
-      : new Refused("is not a domain name", "Write a full domain name such as www.example.com.");
+      ? new Malformed("is not a valid wildcard", 'The * is the whole first label: "*.apps.example.com".')
+      : new Malformed("is not a domain name", "Write a full domain name such as www.example.com.");
   },
   TEXT,
 );
@@ -316,14 +326,14 @@ export const contactName = leaf(
   "a mailbox such as hostmaster@example.com",
   (value) => {
     const remedy = "Write hostmaster@example.com or hostmaster.example.com.";
-    if (typeof value !== "string") return new Refused("is not a mailbox", remedy);
+    if (typeof value !== "string") return new Malformed("is not a mailbox", remedy);
     const [user, host, ...more] = value
       .split("@")
       .map((part, at, { length }) => (at === length - 1 ? normalHostName(part) : part.toLowerCase()));
-    if (user === undefined || more.length > 0) return new Refused("is not a mailbox", remedy);
-    if (host === undefined) return isHostName(user) ? user : new Refused("is not a mailbox", remedy);
+    if (user === undefined || more.length > 0) return new Malformed("is not a mailbox", remedy);
+    if (host === undefined) return isHostName(user) ? user : new Malformed("is not a mailbox", remedy);
     if (!/^[a-z0-9._+-]{1,63}$/.test(user) || !isHostName(host))
-      return new Refused("is not a mailbox", remedy);
+      return new Malformed("is not a mailbox", remedy);
     return `${user.replaceAll(".", "\\.")}.${host}`;
   },
   TEXT,
@@ -341,7 +351,7 @@ export function hostPort(defaultPort?: number) {
       const address = withoutLeadingZeros(host);
       if (address !== null) return new Refused(LEADING_ZERO, `Write ${[address, ...port].join(":")}.`);
       const remedy = `Write ${example} or "[2001:db8::5]:${defaultPort ?? 7400}" (IPv6 in brackets and quotes), port 1 to 65535.`;
-      return new Refused(found, remedy);
+      return new Malformed(found, remedy);
     },
     { ...TEXT, title: defaultPort === undefined ? "host:port" : `host[:${defaultPort}]` },
   );
@@ -366,10 +376,10 @@ export const httpUrl = leaf(
   (value) => {
     const remedy = "Write a URL such as http://10.1.0.10/health, in quotes.";
     if (typeof value !== "string" || !URL.canParse(value))
-      return new Refused("is not a URL", remedy, { hide: true });
+      return new Malformed("is not a URL", remedy, { hide: true });
     const url = new URL(value);
     if (url.protocol !== "http:" && url.protocol !== "https:")
-      return new Refused("is not an http or https URL", remedy, { hide: true });
+      return new Malformed("is not an http or https URL", remedy, { hide: true });
     const secretName = [...url.searchParams.keys()].find(isSecretName);
     if (url.username !== "" || url.password !== "" || secretName !== undefined) {
       const what =
@@ -408,7 +418,10 @@ export const command = leaf(
   (value) => {
     const remedy = "Write a list: [/usr/local/bin/hook, --fast]. It is not run through a shell.";
     if (!Array.isArray(value) || value.length === 0)
-      return new Refused("is not a list of a program and its arguments", remedy, { hide: true });
+      return new Malformed("is not a list of a program and its arguments", remedy, {
+        hide: true,
+        about: "command",
+      });
     const nonText = value.findIndex((part) => typeof part !== "string");
     if (nonText >= 0) {
       const message = `item ${nonText + 1} ${readAs(value[nonText])}`;
@@ -416,7 +429,7 @@ export const command = leaf(
     }
     const parts = value as string[];
     if (parts[0] === "" || parts.some((part) => part.includes("\0")))
-      return new Refused("is not a valid command", remedy);
+      return new Malformed("is not a valid command", remedy);
     const dashed = parts.findIndex((part) => /^[\u2010-\u2015\u2212]-?[A-Za-z]/.test(part));
     if (dashed < 0) return parts;
     const message = `item ${dashed + 1} begins with a typographic dash`;
@@ -439,7 +452,7 @@ export const filePath = leaf(
   (value) =>
     typeof value === "string" && /^\/[^\0]+$/.test(value)
       ? (suspiciousPath(value) ?? value)
-      : new Refused("is not an absolute path", "Write a path that begins with a slash.", { hide: true }),
+      : new Malformed("is not an absolute path", "Write a path that begins with a slash.", { hide: true }),
   { ...TEXT, title: "absolute path" },
 );
 
@@ -457,9 +470,10 @@ export const envName = leaf(
   "the name of an environment variable",
   (value) => {
     const remedy = "Write a name such as POINTSMAN_TSIG_KEY, without $.";
-    if (scalarText(value).startsWith("$")) return new Refused("begins with $", remedy, { hide: true });
+    if (scalarText(value).startsWith("$"))
+      return new Refused("begins with $", remedy, { hide: true, about: "variable" });
     if (typeof value !== "string" || !/^[A-Z_][A-Z0-9_]{0,127}$/i.test(value))
-      return new Refused("is not the name of an environment variable", remedy, { hide: true });
+      return new Malformed("is not the name of an environment variable", remedy, { hide: true });
     if (value === value.toUpperCase() || withoutSecrets(value) === value) return value;
     const advice = "Write the variable's name, in capitals, and replace a secret that was written here.";
     return new Suspicious(value, "looks like a secret, not a variable name", advice, { hide: true });

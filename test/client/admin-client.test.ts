@@ -6,9 +6,10 @@ import { promisify } from "node:util";
 import { refuse } from "../../src/core/model/admin.js";
 import { AdminClient, AdminError } from "../../src/index.js";
 import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
+import { SILENT_LOG } from "../support/silent-log.js";
 import { silentPort } from "../support/silent-port.js";
 import { until } from "../support/until.js";
-import { SampleBackend, SILENT_LOG, STATUS } from "../witness/admin/samples.js";
+import { SampleBackend, STATUS } from "../witness/admin/samples.js";
 
 const [first, second] = [new SampleBackend(), new SampleBackend()];
 const usual = first.answer;

@@ -16,8 +16,9 @@ import { startAdminServer } from "../../src/witness/admin/server.js";
 import { run } from "../cli/command.js";
 import { MemoryLog } from "../protocol/transport/memory-log.js";
 import { filesOf, TestAuthority } from "../support/certificates.js";
+import { SILENT_LOG } from "../support/silent-log.js";
 import { until } from "../support/until.js";
-import { SampleBackend, SILENT_LOG } from "../witness/admin/samples.js";
+import { SampleBackend } from "../witness/admin/samples.js";
 
 const LONG_MS = 600_000;
 const folder = mkdtempSync(join(tmpdir(), "pointsman-connections-"));

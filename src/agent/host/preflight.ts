@@ -9,8 +9,7 @@
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
 import type { AgentGroupReply, AgentReply } from "../../core/model/agent.js";
 import type { HostFault } from "../../core/model/readiness.js";
-import { oneLine } from "../../io/log/printable.js";
-import { withoutAdvice } from "../../kinds/hook.js";
+import { describeFailure } from "../../kinds/hook.js";
 import { describeWatch, type Found } from "./find-process.js";
 import { type Rehearsal, runWithFacts } from "./hooks.js";
 import { hardwareAddresses } from "./interface.js";
@@ -326,8 +325,7 @@ function rehearsalChecks(
       };
       const outcome = await runWithFacts(config, dryRun, order, signal);
       if (outcome.kind === "done" || !isDue()) return null;
-      const lastLine = oneLine(outcome.detail.split("\n").at(-1) ?? "");
-      const message = `the rehearsal of ${name} fails: ${withoutAdvice(outcome.message)}${lastLine && `: ${lastLine}`}`;
+      const message = `the rehearsal of ${name} fails: ${describeFailure(outcome)}`;
       // A time or a count in the output must not make it a new fault in each round.
       const isSame = fault?.message.replaceAll(/\d+/g, "") === message.replaceAll(/\d+/g, "");
       return isSame ? fault : { group, code: "rehearsal_failed", message, blocks: isPromote };

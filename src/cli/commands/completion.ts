@@ -69,6 +69,9 @@ export function registerCompletion(
     });
 }
 
+/** The commands whose arguments are files, although their names do not say so. */
+const TAKE_FILES = ["diff", "sim"];
+
 /** What may follow `words`. `position`: the number of the command's arguments before them. */
 function candidates(command: Command, words: readonly string[], last: string, position = 0): string[] {
   const help = command.createHelp();
@@ -88,12 +91,13 @@ function candidates(command: Command, words: readonly string[], last: string, po
   }
   if (last.startsWith("-")) return options.map(({ long, description }) => `${long}:${description}`);
   const argument = command.registeredArguments.find(({ variadic }, at) => variadic || at === position);
-  if (argument !== undefined) return valuesOf(argument, argument.name());
+  if (argument !== undefined)
+    return valuesOf(argument, TAKE_FILES.includes(command.name()) ? "file" : argument.name());
   return position > 0 ? [] : help.visibleCommands(command).map((one) => `${one.name()}:${one.description()}`);
 }
 
-function valuesOf({ argChoices, description }: Argument | Option, valueName: string): string[] {
+function valuesOf({ argChoices }: Argument | Option, valueName: string): string[] {
   if (argChoices !== undefined) return argChoices;
   if (/folder|directory/.test(valueName)) return [":folder"];
-  return /file/.test(valueName) || /^a (second )?file |scenarios/.test(description) ? [":file"] : [];
+  return /file/.test(valueName) ? [":file"] : [];
 }

@@ -1,6 +1,7 @@
 /** `pointsman join`: makes this machine the witness or agent that an invitation names. */
 import { isIPv6 } from "node:net";
 import { type Command, Option } from "commander";
+import { asSeenByJoiner } from "../../core/model/legacy-text.js";
 import { readHostPort } from "../../io/net/host-port.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
@@ -59,6 +60,6 @@ export function registerJoin(program: Command, cli: Cli): void {
             ? await (await import("../join/join-witness.js")).joinWitness(joiner, offer, options, cli)
             : await (await import("../join/join-agent.js")).joinAgent(joiner, offer, options, cli);
       if (options.json) cli.json({ name, joined: true, changed: offer !== null, notes });
-      else cli.out(notes.join("\n").replace(/^Next:/m, "Next, where you ran `invite`:"));
+      else cli.out(asSeenByJoiner(notes.join("\n")));
     });
 }

@@ -1,6 +1,7 @@
 /** `pointsman takeover --to SITE`: carry on without a lost majority of the witnesses, and move the groups. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
+import type { AdminClientError } from "../../client/connection.js";
 import { siteId } from "../../core/base/ids.js";
 import type { AdminResponse } from "../../core/model/admin.js";
 import type { TakeoverReport, TakeoverRequest } from "../../core/model/takeover.js";
@@ -63,10 +64,14 @@ async function takeOver(given: TakeoverOptions, cli: Cli): Promise<void> {
     by,
     ...(despiteChecks && { despiteChecks }),
   };
+  let isUnsupported = false;
   const first = await ask<AdminResponse>(given, cli.note, (witness, { leftMs }) =>
-    witness.request(request, leftMs),
+    witness.request(request, leftMs).catch((error: AdminClientError) => {
+      isUnsupported ||= error.isUnsupported;
+      throw error;
+    }),
   ).catch((error: unknown) => {
-    if (error instanceof CliError && error.message.includes("does not know this request"))
+    if (isUnsupported && error instanceof CliError && error.code === "admin_failed")
       cli.note("Release 0.2.0 cannot take over: upgrade and restart that witness, and repeat the command.");
     throw error;
   });

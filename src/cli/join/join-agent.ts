@@ -74,7 +74,7 @@ export async function joinAgent(
   await machine.systemctl("try-reload-or-restart", unit.name);
   if (!machine.hasSystemd)
     cli.note(
-      `Now run this, in another terminal or as a service:\n  ${unit.command.replace(" agent ", offer.isRunning ? " agent reload " : " agent ")}`,
+      `Now run this, in another terminal or as a service:\n  ${machine.agentUnit(offer.isRunning ? "agent reload" : "agent").command}`,
     );
   return joiner.finish(unit, async () => null, cli);
 }

@@ -5,6 +5,7 @@ import { isIP, SocketAddress } from "node:net";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { parseConfig } from "../../config/config.js";
+import { namesEpochRecord } from "../../core/model/legacy-text.js";
 import type { TsigKey } from "../../io/dns/tsig.js";
 import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import { dnsName } from "../../schema/values.js";
@@ -219,10 +220,7 @@ async function preflight({ move, say }: Talk, sites: readonly Site[], route: Set
   );
   const faults = [...found.values()].flat().filter(({ stops }) => stops !== "nobody");
   const fatal = faults.find(({ step }) => step === "route");
-  if (
-    fatal?.code === "stale_epoch" ||
-    (fatal?.code === "foreign_change" && fatal.message.includes("_pointsman."))
-  )
+  if (fatal?.code === "stale_epoch" || (fatal?.code === "foreign_change" && namesEpochRecord(fatal)))
     throw usage(
       `another cluster has managed ${move}. If that is gone for good, delete the record _pointsman.${move} TXT`,
     );

@@ -138,8 +138,11 @@ export class Machine {
     };
   }
 
-  agentUnit(): Unit {
-    return { name: "pointsman-agent", command: `pointsman agent --config ${shellWord(this.paths.agent)}` };
+  agentUnit(command = "agent"): Unit {
+    return {
+      name: "pointsman-agent",
+      command: `pointsman ${command} --config ${shellWord(this.paths.agent)}`,
+    };
   }
 
   /** Does nothing without systemd. */

@@ -128,3 +128,6 @@ export interface TlsReport {
   readonly unproven: readonly { readonly who: string; readonly ageMs: number }[];
   readonly warnings: readonly { readonly code: string; readonly message: string }[];
 }
+
+/** How the names of callers without a certificate begin. */
+export const CALLER_PREFIX = { token: "token ", unproven: "unproven from " } as const;

@@ -34,6 +34,12 @@ export function assumedSite({ site, message }: Obstacle): string | undefined {
   return site ?? /^site (\S+) is assumed/.exec(message)?.[1];
 }
 
+/** Witnesses of every release must log one text for one fault, whatever time each had left. */
+export function withoutTimeouts(fault: string): string {
+  return fault.replaceAll(/ (within|after) \d+ ms/g, " in time");
+}
+
+export const namesEpochRecord = ({ message }: Fault): boolean => message.includes("_pointsman.");
 export const isRejoinFailure = (fault: string): boolean => fault.includes("rejoin failed: ");
 export const offersDiscard = (obstacle: string): boolean => obstacle.includes("--discard");
 export const withoutStrayRemedy = (fault: string): string => fault.replace(/, so no other site.*/s, "");
@@ -187,7 +193,12 @@ function largeNumber(count: number): string {
   return count >= 1e9 ? "a billion" : count >= 1e6 ? `${count / 1e6} million` : `${count / 1e3},000`;
 }
 
-// Replies from witnesses and agents
+// Replies from other processes
+
+/** The inviter's notes name the next command for its own machine. */
+export function asSeenByJoiner(notes: string): string {
+  return notes.replace(/^Next:/m, "Next, where you ran `invite`:");
+}
 
 export const asksForForce = (refusal: string): boolean => refusal.includes("--force");
 

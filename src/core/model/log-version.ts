@@ -55,12 +55,18 @@ export const OWN_GROUP_KEYS_VERSION = 1;
 export const NEW_CHECKS_VERSION = 2;
 /** Each group keeps its last moves. */
 export const MOVES_VERSION = 3;
+/** Views travel in parts. */
+export const VIEW_PARTS_VERSION = 3;
 /** The history names only the first groups and new checks of a configuration. */
 export const SHORT_LISTS_VERSION = 4;
 /** The state keeps former configurations, and witnesses exchange trials and configuration versions. */
 export const CONFIG_CHANGES_VERSION = 5;
 /** Preflight checks are replicated. */
 export const READINESS_SINCE_VERSION = 5;
+/** Every leader obeys a write's `ifEpoch`, and a rejection's `to`. */
+export const WRITE_CONDITIONS_VERSION = 5;
+/** Witnesses ask each other to probe again. */
+export const PROBE_AGAIN_VERSION = 7;
 /** Witnesses pass heartbeats on to each other. */
 export const BEATS_SINCE_VERSION = 8;
 /** A decision may have `leavesDownSite`. */
@@ -75,6 +81,8 @@ export const REVOCATION_GUARD_VERSION = 10;
 export const WAS_DOWN_VERSION = 11;
 /** A new agent gets a lease before its gate is in effect. */
 export const BYPASS_VERSION = 11;
+/** Groups may have `data`. */
+export const DATA_VERSION = 11;
 /** A primary that stays unknown is a critical event. */
 export const PRIMARY_UNKNOWN_VERSION = 11;
 /** Critical events go first, pagers' incidents are kept, and Retry-After counts. */

@@ -345,7 +345,7 @@ function Steps({ move }: { readonly move: MoveView }): VNode {
 function Sightings({ group: { sites, witnesses } }: { readonly group: GroupView }): VNode {
   const probed = sites.map(({ site, targets }) => ({
     site,
-    targets: targets.filter(({ opinions }) => !opinions.includes("not probed")),
+    targets: targets.filter(({ opinions }) => opinions.every((one) => one !== "not probed")),
   }));
   const isAgreed = probed.every(({ targets }) =>
     targets.every(({ opinions }) => opinions.every((one) => one === "up")),

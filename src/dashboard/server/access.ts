@@ -6,7 +6,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { assert } from "../../core/base/assert.js";
-import type { Role } from "../../core/model/access.js";
+import { CALLER_PREFIX, type Role } from "../../core/model/access.js";
 import { type Refusal, refuse } from "../../core/model/admin.js";
 import { DASHBOARD_SESSION_MS } from "../../io/limits/dashboard.js";
 import type { Proof } from "../../io/tls/certificate-policy.js";
@@ -58,7 +58,7 @@ export class Access {
         ? refuse("no_identity", "the session has ended, or this witness was restarted: log in again")
         : caller;
     assert(caller.role !== "heartbeat", "a token for beats was let in");
-    if (!caller.name.startsWith("unproven "))
+    if (!caller.name.startsWith(CALLER_PREFIX.unproven))
       return { name: caller.name, role: caller.role, canLogIn, canLogOut: token !== null };
     if (needed === "viewer")
       return (

@@ -5,7 +5,7 @@
  * could fill.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
-import { type CallerRole, isAllowed, type TlsReport } from "../../core/model/access.js";
+import { CALLER_PREFIX, type CallerRole, isAllowed, type TlsReport } from "../../core/model/access.js";
 import { type Refusal, refuse } from "../../core/model/admin.js";
 import { UNPROVEN_CALLERS_MAX } from "../limits/tcp-ports.js";
 import { type ListenerLog, SourceLog } from "../listener/refusals.js";
@@ -147,7 +147,7 @@ export class Logins {
 }
 
 function unprovenCaller({ address }: Presented): Caller {
-  return { kind: "caller", name: `unproven from ${address}`, role: "admin" };
+  return { kind: "caller", name: CALLER_PREFIX.unproven + address, role: "admin" };
 }
 
 function callerOfToken({ access, expired }: TlsEndpoint, text: string): Caller | Refusal {
@@ -165,5 +165,5 @@ function callerOfToken({ access, expired }: TlsEndpoint, text: string): Caller |
       "no_identity",
       `token ${token.name} expired on ${formatDate(token.expiresWallMs)}: ${remedy}`,
     );
-  return { kind: "caller", name: `token ${token.name}`, role: token.role };
+  return { kind: "caller", name: CALLER_PREFIX.token + token.name, role: token.role };
 }

@@ -10,7 +10,7 @@ import {
 } from "../../io/net/host-port.js";
 import { named, oneOrMore, report } from "../../schema/combine.js";
 import { repeated } from "../../schema/problem.js";
-import { leaf, Refused, siteName, TEXT } from "../../schema/values.js";
+import { leaf, Malformed, Refused, siteName, TEXT } from "../../schema/values.js";
 import type { Server } from "./contract.js";
 
 export interface BalancerKindConfig<B, Schema extends z.ZodType = z.ZodType> {
@@ -36,7 +36,7 @@ export function serversSchema(parameter: RegExp, example: string, ports: HostPor
     (value) => {
       const [first = "", ...parameters] = typeof value === "string" ? value.trim().split(/\s+/) : [];
       const address = readAddress(first, ports);
-      if (address === null) return new Refused("is not an IP address with a port", "Write 10.1.0.11:443.");
+      if (address === null) return new Malformed("is not an IP address with a port", "Write 10.1.0.11:443.");
       return parameters.every((word) => parameter.test(word))
         ? { ...address, parameters }
         : new Refused("has a parameter that is not accepted", `After the address you may write ${example}.`);

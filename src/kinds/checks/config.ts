@@ -8,7 +8,7 @@ import { exactlyOne, report, shortOr } from "../../schema/combine.js";
 import { describe } from "../../schema/describe.js";
 import type { Path } from "../../schema/problem.js";
 import { buildOptionalSecret, SECRET_PLACES, secretPlaces } from "../../schema/secret-place.js";
-import { dnsName, filePath, flag, httpUrl, Refused, text } from "../../schema/values.js";
+import { dnsName, filePath, flag, httpUrl, Malformed, Refused, text } from "../../schema/values.js";
 import type { Monitor, ProbeTls } from "./spec.js";
 
 export interface CheckConfig<C, Schema extends z.ZodType = z.ZodType> {
@@ -40,7 +40,7 @@ export const headersSchema = z
         report(
           context,
           value,
-          new Refused("is not a valid HTTP header", "Use printable ASCII, no spaces in the name."),
+          new Malformed("is not a valid HTTP header", "Use printable ASCII, no spaces in the name."),
           [name],
         );
       }
@@ -65,7 +65,7 @@ export const monitorShape = {
     httpUrl.superRefine((url, context) => {
       if (!/[?#]|\/api\/v[12](\/|$)/.test(url)) return;
       const remedy = "Write it without /api/… and without parameters, such as http://10.1.0.9:9090.";
-      report(context, url, new Refused("is not the root of the server", remedy));
+      report(context, url, new Malformed("is not the root of the server", remedy));
     }),
     "The server's base URL.",
   ),

@@ -3,7 +3,7 @@ import type { z } from "zod";
 import { named, report } from "../../schema/combine.js";
 import { describe } from "../../schema/describe.js";
 import { repeated } from "../../schema/problem.js";
-import { hostPort, leaf, Refused, siteName, TEXT } from "../../schema/values.js";
+import { hostPort, leaf, Malformed, Refused, siteName, TEXT } from "../../schema/values.js";
 
 export interface DatabaseKindConfig<D, Schema extends z.ZodType = z.ZodType> {
   readonly schema: Schema;
@@ -11,7 +11,7 @@ export interface DatabaseKindConfig<D, Schema extends z.ZodType = z.ZodType> {
 }
 
 export function name(pattern: RegExp, what: string): z.ZodType<string, unknown> {
-  const refused = new Refused("is not a valid name", `Write ${what}.`);
+  const refused = new Malformed("is not a valid name", `Write ${what}.`);
   return leaf(what, (value) => (typeof value === "string" && pattern.test(value) ? value : refused), TEXT);
 }
 

@@ -8,7 +8,7 @@ import type { Profile } from "../../schema/defaults.js";
 import { describe, profileDefault } from "../../schema/describe.js";
 import type { Draft, Find } from "../../schema/draft.js";
 import type { Path } from "../../schema/problem.js";
-import { duration, httpUrl, integer, leaf, Refused, TEXT, ttl } from "../../schema/values.js";
+import { duration, httpUrl, integer, leaf, Malformed, TEXT, ttl } from "../../schema/values.js";
 import type { SecretRef } from "../spec.js";
 import type { Drain, LimitedRoute } from "./spec.js";
 
@@ -92,7 +92,7 @@ export const zoneId = leaf(
     const found = typeof value === "string" ? /^(?:\/?hostedzone\/)?([A-Za-z0-9]{1,32})$/.exec(value) : null;
     return (
       found?.[1] ??
-      new Refused("is not a zone id", "Copy it from the zone's page at the provider: letters and digits.")
+      new Malformed("is not a zone id", "Copy it from the zone's page at the provider: letters and digits.")
     );
   },
   TEXT,

@@ -1,5 +1,6 @@
 /** The configuration calls. The text arrives as a stream, because a single request is limited to 64 KiB. */
 import { isUtf8 } from "node:buffer";
+import { CALLER_PREFIX } from "../../core/model/access.js";
 import { type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
 import { CONFIG_BYTES_MAX } from "../../io/limits/files.js";
 import { isRefusal, readQuery } from "../../protocol/admin/requests.js";
@@ -60,12 +61,12 @@ export function configCalls(
 
 /** A configuration names programs to run, so this stays restricted even when, without TLS, all other calls are open. */
 function refusalOfCaller(caller: string, isOpen: boolean): Refusal | null {
-  if (isOpen && caller.startsWith("token "))
+  if (isOpen && caller.startsWith(CALLER_PREFIX.token))
     return refuse(
       "not_allowed",
       "in TLS mode prefer anybody can create a token, so a token cannot change the configuration: use the certificate of an admin, or run the command with sudo on the machine of a witness",
     );
-  if (!caller.startsWith("unproven from ")) return null;
+  if (!caller.startsWith(CALLER_PREFIX.unproven)) return null;
   return refuse(
     "not_allowed",
     "changing the configuration needs the certificate of an admin or, without TLS, the local socket: run the command with sudo on the machine of a witness, or give --address with the path of admin.sock in its data directory",

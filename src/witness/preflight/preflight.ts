@@ -15,6 +15,7 @@ import {
   type VerifyProbe,
 } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
+import { withoutTimeouts } from "../../core/model/legacy-text.js";
 import { type Fault, stopsFailover } from "../../core/model/readiness.js";
 import { isZoneRoute, type RouteConfig } from "../../core/model/route.js";
 import type { State, StepName, StepOutcome } from "../../core/model/state.js";
@@ -312,7 +313,7 @@ const CODES_WITH_NUMBERS: readonly string[] = ["dns_badtime", "api_busy", "rehea
 
 /** Each new text is a write to the log, and witnesses that report the same text share a line in `status`. */
 function withStableText(finding: Fault, before: readonly Fault[]): Fault {
-  const message = finding.message.replaceAll(/ (within|after) \d+ ms/g, " in time");
+  const message = withoutTimeouts(finding.message);
   const withoutDigits = (text: string): string => text.replaceAll(/\d+/g, "");
   const same = CODES_WITH_NUMBERS.includes(finding.code)
     ? before.find((one) => one.site === finding.site && withoutDigits(one.message) === withoutDigits(message))

@@ -11,9 +11,10 @@ import type { AdminRequest, AdminResponse, ExerciseRequest } from "../../../src/
 import { adminMethod } from "../../../src/protocol/admin/proto.js";
 import type { WireObject } from "../../../src/protocol/protobuf/codec.js";
 import { type AdminServer, startAdminServer } from "../../../src/witness/admin/server.js";
+import { SILENT_LOG } from "../../support/silent-log.js";
 import { until } from "../../support/until.js";
 import { closeGracefully } from "./fake-timeouts.js";
-import { SampleBackend, SILENT_LOG, W2 } from "./samples.js";
+import { SampleBackend, W2 } from "./samples.js";
 
 /** Keeps requests until it is told how to answer them. */
 class SlowBackend extends SampleBackend {

@@ -5,7 +5,8 @@ import { afterEach, beforeEach } from "node:test";
 import { type AdminConnection, connectAdmin } from "../../../src/client/connection.js";
 import { frameMessage } from "../../../src/io/net/grpc-frames.js";
 import { type AdminServer, startAdminServer } from "../../../src/witness/admin/server.js";
-import { SampleBackend, SILENT_LOG } from "./samples.js";
+import { SILENT_LOG } from "../../support/silent-log.js";
+import { SampleBackend } from "./samples.js";
 
 export let backend: SampleBackend;
 let server: AdminServer;

@@ -429,11 +429,3 @@ export class SampleBackend implements AdminBackend {
     }
   }
 }
-
-/** A log that says nothing. */
-export const SILENT_LOG = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};

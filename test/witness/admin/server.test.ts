@@ -17,9 +17,10 @@ import { GRPC_STATUS } from "../../../src/protocol/admin/grpc-status.js";
 import { ADMIN_SERVICE } from "../../../src/protocol/admin/proto.js";
 import { type AdminServer, startAdminServer } from "../../../src/witness/admin/server.js";
 import { scaled } from "../../support/scale.js";
+import { SILENT_LOG } from "../../support/silent-log.js";
 import { until } from "../../support/until.js";
 import { closeGracefully, fakeTimeouts } from "./fake-timeouts.js";
-import { EXPLANATION, MEMBERS_REPORT, record, SampleBackend, SILENT_LOG, STATUS, W2 } from "./samples.js";
+import { EXPLANATION, MEMBERS_REPORT, record, SampleBackend, STATUS, W2 } from "./samples.js";
 
 let backend: SampleBackend;
 let server: AdminServer;

@@ -14,9 +14,10 @@ import type { WatchMessage } from "../../../src/protocol/admin/wire.js";
 import type { WireObject } from "../../../src/protocol/protobuf/codec.js";
 import { type AdminServer, startAdminServer } from "../../../src/witness/admin/server.js";
 import { WATCH_QUEUE_MAX } from "../../../src/witness/admin/watch.js";
+import { SILENT_LOG } from "../../support/silent-log.js";
 import { until } from "../../support/until.js";
 import { closeGracefully } from "./fake-timeouts.js";
-import { record, SampleBackend, SILENT_LOG, W2 } from "./samples.js";
+import { record, SampleBackend, W2 } from "./samples.js";
 
 let backend: SampleBackend;
 let server: AdminServer;

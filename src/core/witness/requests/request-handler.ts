@@ -19,7 +19,12 @@ import {
 } from "../../model/admin.js";
 import type { Command } from "../../model/command.js";
 import type { Hearing } from "../../model/failsafe-status.js";
-import { logVersionOf } from "../../model/log-version.js";
+import {
+  DATA_VERSION,
+  logVersionOf,
+  MEMBER_SERVERS_VERSION,
+  WRITE_CONDITIONS_VERSION,
+} from "../../model/log-version.js";
 import { votersOf } from "../../model/members.js";
 import type { State } from "../../model/state.js";
 import type { TakeoverRequest } from "../../model/takeover.js";
@@ -158,7 +163,10 @@ export class RequestHandler {
         return this.context.reply(id, { kind: "access", report });
       }
       default: {
-        if (("metrics" in request || "dashboard" in request) && logVersionOf(state) < 11) {
+        if (
+          ("metrics" in request || "dashboard" in request) &&
+          logVersionOf(state) < MEMBER_SERVERS_VERSION
+        ) {
           const message = "a member takes `metrics` and `dashboard` only once all witnesses are upgraded";
           return this.context.reply(id, refuse("older_release", message));
         }
@@ -169,7 +177,7 @@ export class RequestHandler {
             refuse("no_leader", `no leader is known${formatQuorumHint(state)}; nothing was done`),
           );
         // No group has `data` yet, so this is a refusal, which an older leader could not give.
-        if (request.kind === "rejoin" && logVersionOf(state) < 11) {
+        if (request.kind === "rejoin" && logVersionOf(state) < DATA_VERSION) {
           const judged = validateGroupWrite(state, {}, moment.nowMs, request);
           if (judged.kind === "refused") return this.context.reply(id, judged);
         }
@@ -181,7 +189,7 @@ export class RequestHandler {
             : null;
         const tooNew = command === null ? null : this.membership.upgrade.refusalOf(command);
         if (tooNew !== null) return this.context.reply(id, tooNew);
-        if (hasNewCondition(request) && logVersionOf(state) < 5) {
+        if (hasNewCondition(request) && logVersionOf(state) < WRITE_CONDITIONS_VERSION) {
           const message = `the leader may run an older release, which would ignore the condition of this request: ask ${role.leader} itself, or finish the upgrade; nothing was done`;
           return this.context.reply(id, refuse("older_release", message, role.leader));
         }
@@ -331,7 +339,7 @@ export class RequestHandler {
   }
 }
 
-/** Whether the write has a condition that came with log version 5. */
+/** Whether the write has a condition that came with `WRITE_CONDITIONS_VERSION`. */
 function hasNewCondition(write: WriteRequest): boolean {
   return (
     ("ifEpoch" in write && write.ifEpoch !== undefined) || (write.kind === "reject" && write.to !== undefined)

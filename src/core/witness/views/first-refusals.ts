@@ -7,12 +7,9 @@
 import type { Detector } from "../../health/health.js";
 import { findGroup, groupOfTarget, type TargetKey } from "../../model/config.js";
 import { agentsAt, watchedOf } from "../../model/lease.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { logVersionOf, PROBE_AGAIN_VERSION } from "../../model/log-version.js";
 import { PROBE_AGAIN_MAX } from "../../model/observation.js";
 import type { WitnessContext } from "../witness-context.js";
-
-/** The first log version in which every member understands the message. */
-const SINCE_VERSION = 7;
 
 export class FirstRefusals {
   private readonly context: Pick<WitnessContext, "self" | "state" | "monoMs" | "send" | "emit">;
@@ -38,7 +35,7 @@ export class FirstRefusals {
     if (monoMs === this.sentAtMonoMs) return;
     const targets = this.detector.takeRefused().slice(0, PROBE_AGAIN_MAX);
     for (const agent of targets.flatMap((target) => this.agentsElsewhere(target))) this.toPrompt.add(agent);
-    if (targets.length === 0 || logVersionOf(state) < SINCE_VERSION) return;
+    if (targets.length === 0 || logVersionOf(state) < PROBE_AGAIN_VERSION) return;
     this.sentAtMonoMs = monoMs;
     for (const { id } of state.config?.witnesses ?? [])
       if (id !== self) this.context.send(id, { kind: "probe_again", targets });

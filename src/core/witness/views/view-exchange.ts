@@ -11,7 +11,7 @@ import type { Detector } from "../../health/health.js";
 import { type ClusterConfig, findGroup } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
 import { allWatched, watchedOf } from "../../model/lease.js";
-import { logVersionOf } from "../../model/log-version.js";
+import { logVersionOf, VIEW_PARTS_VERSION } from "../../model/log-version.js";
 import type { Observation, ViewContent, ViewRequest } from "../../model/observation.js";
 import type { Preflight } from "../../model/readiness.js";
 import type { HeardView } from "../../policy/policy.js";
@@ -46,8 +46,6 @@ const SMALL_CHANGE = LARGE_TRANSMISSION / 2;
 const PAUSE_TICKS = 6;
 /** Caps that delay as a fraction of the view timeout, or the witness would count as stale. */
 const PAUSE_SHARE_MAX = 0.25;
-/** The first log version in which every member understands parts. */
-const PARTS_SINCE_VERSION = 3;
 
 /** Called on the leader when `relay` passes on a view that `witness` made under an older configuration. */
 export type OutdatedViewListener = (witness: WitnessId, configVersion: number, relay: WitnessId) => void;
@@ -116,7 +114,7 @@ export class ViewExchange {
   }
 
   private get mayUseParts(): boolean {
-    return logVersionOf(this.context.state) >= PARTS_SINCE_VERSION;
+    return logVersionOf(this.context.state) >= VIEW_PARTS_VERSION;
   }
 
   /** Sends the view of this witness if that is due; returns whether a leader, which keeps its own, has a new one. */

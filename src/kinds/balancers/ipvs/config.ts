@@ -5,7 +5,7 @@ import { z } from "zod";
 import { formatHostPort } from "../../../io/net/host-port.js";
 import { always, exactlyOne, report } from "../../../schema/combine.js";
 import { describe } from "../../../schema/describe.js";
-import { integer, leaf, Refused, TEXT } from "../../../schema/values.js";
+import { integer, leaf, Malformed, Refused, TEXT } from "../../../schema/values.js";
 import { type BalancerKindConfig, buildServers, readAddress, serversSchema } from "../config.js";
 import type { IpvsConfig } from "./driver.js";
 
@@ -14,7 +14,10 @@ const service = leaf(
   (value) => {
     const address = typeof value === "string" ? readAddress(value, { lowestPort: 0 }) : null;
     return address === null
-      ? new Refused("is not an IP address with a port", "Write it as `ipvsadm -Ln` shows it: 10.0.0.50:443.")
+      ? new Malformed(
+          "is not an IP address with a port",
+          "Write it as `ipvsadm -Ln` shows it: 10.0.0.50:443.",
+        )
       : formatHostPort(address);
   },
   TEXT,

@@ -1,7 +1,7 @@
 /** The keys of an `alertmanager` check. */
 import { z } from "zod";
 import { describe } from "../../../schema/describe.js";
-import { leaf, Refused, TEXT, text } from "../../../schema/values.js";
+import { leaf, Malformed, TEXT, text } from "../../../schema/values.js";
 import { adviseMonitor, buildMonitor, type CheckConfig, checkLogin, monitorShape } from "../config.js";
 import type { AlertmanagerProbe } from "./spec.js";
 
@@ -10,7 +10,7 @@ const labelName = leaf(
   (value) =>
     typeof value === "string" && /^[A-Za-z_]\w*$/.test(value)
       ? value
-      : new Refused("is not the name of a label", "Use letters, digits and underscores."),
+      : new Malformed("is not the name of a label", "Use letters, digits and underscores."),
   TEXT,
 );
 

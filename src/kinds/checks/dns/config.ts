@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { z } from "zod";
 import { oneOrMore, report } from "../../../schema/combine.js";
 import { describe } from "../../../schema/describe.js";
-import { dnsName, hostPort, leaf, Refused, TEXT, text, word } from "../../../schema/values.js";
+import { dnsName, hostPort, leaf, Malformed, Refused, TEXT, text, word } from "../../../schema/values.js";
 import { addressOf, type CheckConfig } from "../config.js";
 import type { DnsProbe } from "./spec.js";
 import { QUESTION_TYPES } from "./spec.js";
@@ -20,7 +20,7 @@ const schema = describe(
             value === "."
               ? value
               : (dnsName.safeParse(value).data ??
-                new Refused(
+                new Malformed(
                   "is not a domain name",
                   'Write a full name such as www.example.com, or "." for the root.',
                 )),

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { shortOr } from "../../../schema/combine.js";
 import { describe } from "../../../schema/describe.js";
-import { hostPort, leaf, Refused, TEXT } from "../../../schema/values.js";
+import { hostPort, leaf, Malformed, TEXT } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import { addressOf, buildTls, type CheckConfig, tlsSchema } from "../config.js";
 import type { GrpcProbe } from "./spec.js";
@@ -15,7 +15,7 @@ const schema = describe(
       service: describe(
         leaf(
           "the name of a service, such as shop.v1.Orders",
-          (value) => (typeof value === "string" ? value : new Refused("is not text", "Put it in quotes.")),
+          (value) => (typeof value === "string" ? value : new Malformed("is not text", "Put it in quotes.")),
           TEXT,
         ).optional(),
         "The service to ask about.",

@@ -4,7 +4,17 @@ import { withoutSecrets } from "../../../io/secrets/detect.js";
 import { always, exactlyOne, oneOrMore, report, shortOr } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
 import { describe } from "../../../schema/describe.js";
-import { httpUrl, leaf, Refused, Suspicious, scalarText, TEXT, text, word } from "../../../schema/values.js";
+import {
+  httpUrl,
+  leaf,
+  Malformed,
+  Refused,
+  Suspicious,
+  scalarText,
+  TEXT,
+  text,
+  word,
+} from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import { buildTls, type CheckConfig, headersSchema, trustSchema } from "../config.js";
 import { parseJsonPath } from "./json-path.js";
@@ -17,7 +27,7 @@ const statusRange = leaf(
     const from = Number(match?.[1]);
     const to = match?.[2] === undefined ? from : Number(match[2]);
     if (match !== null && from >= 100 && to <= 599 && from <= to) return [from, to];
-    return new Refused(
+    return new Malformed(
       "is not a status code",
       "Write 200, a range such as 200-299, or a list of them; 100 to 599.",
     );
@@ -29,14 +39,14 @@ const pattern = leaf(
   "a regular expression",
   (value) => {
     if (typeof value !== "string" || value === "")
-      return new Refused("is not a regular expression", "Write it in quotes.");
+      return new Malformed("is not a regular expression", "Write it in quotes.");
     try {
       new RegExp(value, "u");
       if (!/^\/.+\/[imsu]{0,4}$/.test(value)) return value;
       const remedy = "Write it without the slashes: 'ok'. If the page has them, write the first as [/].";
       return new Suspicious(value, "is enclosed in slashes, which would be matched literally", remedy);
     } catch {
-      return new Refused(
+      return new Malformed(
         "is not a regular expression",
         "Use JavaScript syntax, without slashes, in single quotes.",
       );
@@ -50,7 +60,7 @@ const jsonPath = leaf(
   (value) => {
     const steps = typeof value === "string" && value !== "" ? parseJsonPath(value) : null;
     if (typeof value !== "string" || steps === null)
-      return new Refused("is not a valid path", "Write names and positions: status.db, checks[0].state.");
+      return new Malformed("is not a valid path", "Write names and positions: status.db, checks[0].state.");
     const isPointer = value.startsWith("/");
     if (!isPointer && (/["']/.test(value) || !/\.\d+(?=$|[.[])/.test(value))) return value;
     const meant = (isPointer ? value.replaceAll("/", ".") : value)

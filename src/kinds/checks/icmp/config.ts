@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { readHostPort } from "../../../io/net/host-port.js";
 import { describe } from "../../../schema/describe.js";
-import { leaf, Refused, TEXT } from "../../../schema/values.js";
+import { leaf, Malformed, TEXT } from "../../../schema/values.js";
 import type { CheckConfig } from "../config.js";
 import type { IcmpProbe } from "./spec.js";
 
@@ -13,7 +13,7 @@ const schema = describe(
       const written = typeof value === "string" ? value : "";
       const found = readHostPort(isIP(written) === 6 ? `[${written}]:1` : `${written}:1`);
       if (typeof found !== "string") return found.host;
-      return new Refused("is not a host", "Write an address or a name, without a port.");
+      return new Malformed("is not a host", "Write an address or a name, without a port.");
     },
     TEXT,
   ),

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { report } from "../../../schema/combine.js";
 import { describe } from "../../../schema/describe.js";
-import { duration, leaf, Refused, TEXT, text } from "../../../schema/values.js";
+import { duration, leaf, Malformed, Refused, TEXT, text } from "../../../schema/values.js";
 import { adviseMonitor, buildMonitor, type CheckConfig, checkLogin, monitorShape } from "../config.js";
 import type { PrometheusProbe } from "./spec.js";
 
@@ -11,7 +11,7 @@ const threshold = leaf(
   (value) =>
     typeof value === "number" && Number.isFinite(value)
       ? value
-      : new Refused("is not a number", "Write it in the unit of the query: 0.05 for a ratio of 5 %."),
+      : new Malformed("is not a number", "Write it in the unit of the query: 0.05 for a ratio of 5 %."),
   { anyOf: [{ type: "number" }, TEXT] },
 );
 

@@ -3,7 +3,7 @@ import { realpath } from "node:fs/promises";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { check as checkServer } from "../postgresql/check.js";
 import type { Session } from "../postgresql/session.js";
-import { asksAgent, type Dynamic } from "./cluster.js";
+import { AccessDenied, asksAgent, type Dynamic } from "./cluster.js";
 import type { PatroniConfig } from "./file.js";
 import type { Member } from "./member.js";
 
@@ -29,17 +29,8 @@ export async function check(member: Member, config: PatroniConfig, sql: Session)
     checkServer(member, sql, false),
     checkPatroni(member, config, sql).catch((error: Error) => error.message),
   ]);
-  const reworded = ofServer.map(({ message, blocks }) =>
-    fault(
-      message.replace(/add `(\w+) = (.*?)` to postgresql\.conf/, (_, name: string, value: string) =>
-        name === "listen_addresses"
-          ? "set Patroni's `postgresql.listen` to `*:PORT`"
-          : `run \`patronictl edit-config -p ${name}=${value}\``,
-      ),
-      blocks,
-    ),
-  );
-  return ofPatroni === null ? reworded : [...reworded, fault(ofPatroni)];
+  const faults = ofServer.map(({ message, blocks }) => fault(message, blocks));
+  return ofPatroni === null ? faults : [...faults, fault(ofPatroni)];
 }
 
 async function checkPatroni(member: Member, { config }: PatroniConfig, sql: Session): Promise<string | null> {
@@ -56,7 +47,7 @@ async function checkPatroni(member: Member, { config }: PatroniConfig, sql: Sess
   )
     return `Patroni's process was not found: it must run as \`patroni ${config}\`, as the owner of \`data\``;
   if (answer instanceof Error) {
-    if (/status 40[13]/.test(answer.message))
+    if (answer instanceof AccessDenied)
       return `${answer.message}: allow this host under \`restapi\` in ${config}, and reload Patroni and the agent`;
     return isFound ? `Patroni's settings could not be checked (${answer.message}): see ${daemon.log}` : null;
   }

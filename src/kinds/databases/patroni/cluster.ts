@@ -74,6 +74,7 @@ export class Cluster {
   async ask(method: "GET" | "PATCH" | "POST", path: string, body?: object): Promise<string> {
     const { listen, connect_address = listen, certfile, authentication: login } = this.#file.restapi ?? {};
     const url = `${certfile ? "https" : "http"}://${connect_address}${path}`;
+    let status: number | undefined;
     try {
       const options = {
         ...(certfile ? await this.#tls() : {}),
@@ -86,12 +87,12 @@ export class Cluster {
         (certfile ? https : http)(url, options, resolve).on("error", reject).end(JSON.stringify(body)),
       );
       const content = await text(answer);
-      if (answer.statusCode !== 200) throw new Error(`status ${answer.statusCode}`);
+      status = answer.statusCode;
+      if (status !== 200) throw new Error(`status ${status}`);
       return content;
     } catch (error) {
-      throw new DatabaseError(
-        `Patroni or its DCS does not answer ${method} ${url}: ${(error as Error).message}`,
-      );
+      const message = `Patroni or its DCS does not answer ${method} ${url}: ${(error as Error).message}`;
+      throw status === 401 || status === 403 ? new AccessDenied(message) : new DatabaseError(message);
     }
   }
 
@@ -170,3 +171,6 @@ export class Cluster {
     await this.ask("PATCH", "/config", { pointsman: null }).catch(() => {});
   }
 }
+
+/** Patroni's REST API has refused the agent's login or address. */
+export class AccessDenied extends DatabaseError {}

@@ -17,6 +17,10 @@ const LOCATE_MS = 2000;
 
 export class Member extends Server {
   override readonly ownsStandbyNames = false;
+  override readonly howToSet = (name: string, value: unknown): string =>
+    name === "listen_addresses"
+      ? "set Patroni's `postgresql.listen` to `*:PORT`"
+      : `run \`patronictl edit-config -p ${name}=${value}\``;
   override readonly streamName =
     "coalesce((SELECT slot_name FROM pg_replication_slots WHERE active_pid = pid), '')";
   override readonly isUpstream: string = `strpos(current_setting('primary_conninfo'), sender_host) > 0

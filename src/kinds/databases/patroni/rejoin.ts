@@ -67,7 +67,7 @@ export async function rejoin(
           "something restarts Patroni: set `unit` in the agent's file",
           "database_setup",
         );
-      how = /, after .*/.exec(await rejoinServer(member, job, signal, report))?.[0] ?? "";
+      how = (await rejoinServer(member, job, signal, report)).how;
     }
     await member.recordLead(false);
     await cluster.patch(changes, signal);

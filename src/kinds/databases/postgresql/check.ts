@@ -73,7 +73,7 @@ export async function check(
             ),
           );
         else if ((await readPidFile(server)).status === "standby")
-          add("hot_standby is off: add `hot_standby = on` to postgresql.conf, and restart", true);
+          add(`hot_standby is off: ${server.howToSet("hot_standby", "on")}, and restart`, true);
         else if (reportsDown && (await server.contents()) !== "empty") unchecked("the settings")(error);
         return null;
       });
@@ -151,9 +151,7 @@ function checkSettings(server: Server, settings: Settings, isSynchronous: boolea
   ): void => {
     const value = settings[name] ?? "";
     if (!isFine(value))
-      add(
-        `${name} is ${value || "empty"}, so ${harm}: add \`${name} = ${wanted}\` to postgresql.conf, and ${then}`,
-      );
+      add(`${name} is ${value || "empty"}, so ${harm}: ${server.howToSet(name, wanted)}, and ${then}`);
   };
   const isOn = (value: string): boolean => value === "on";
   const sites = server.others.length;
@@ -278,7 +276,7 @@ async function checkLogin(
       if (ours === null) return checkRole(user, session, add);
       for (const name of LIMITS.filter((one) => Number(ours[one]) < Number(theirs[one])))
         add(
-          `${name} is ${ours[name]}, too low for a standby of site ${site}: add \`${name} = ${theirs[name]}\` to postgresql.conf, and restart`,
+          `${name} is ${ours[name]}, too low for a standby of site ${site}: ${server.howToSet(name, theirs[name])}, and restart`,
         );
     });
     await server.proveReplicationLogin(site, signal);

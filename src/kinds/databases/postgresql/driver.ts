@@ -63,7 +63,10 @@ export class Postgresql extends Driver implements Database {
       case "start":
         return server.startReadOnly(signal).then(() => "PostgreSQL is running");
       case "rejoin":
-        return rejoin(server, job, signal, report);
+        return rejoin(server, job, signal, report).then(({ how, leftSlot }) => {
+          const advice = `, and no longer uses slot ${leftSlot}: drop it there, or it holds back log`;
+          return `PostgreSQL follows site ${job.from}${leftSlot === null ? how : advice}`;
+        });
       case "release":
         return release(server, signal);
     }

@@ -30,7 +30,7 @@ export function rejoin(
   job: Rejoin,
   signal: AbortSignal,
   report: (progress: string) => void,
-): Promise<string> {
+): Promise<{ readonly how: string; readonly leftSlot: string | null }> {
   const { from } = job;
   return server.remote(server.address(from), async (session) => {
     const hasDatabase = (await server.contents()) === "database";
@@ -73,9 +73,8 @@ export function rejoin(
     await follow(server, from, source, signal);
     await removeOldData(server);
     server.hasOldData = false;
-    if (!/^(pointsman_|$)/.test(slot))
-      return `PostgreSQL follows site ${from}, and no longer uses slot ${slot}: drop it there, or it holds back log`;
-    return `PostgreSQL follows site ${from}${way === "follow" ? "" : failure === null ? `, after a ${way}` : `, after a copy (${failure})`}`;
+    const how = way === "follow" ? "" : `, after a ${failure === null ? way : `copy (${failure})`}`;
+    return { how, leftSlot: /^(pointsman_|$)/.test(slot) ? null : slot };
   });
 }
 

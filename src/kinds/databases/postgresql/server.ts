@@ -48,6 +48,9 @@ export class Server extends Installation {
   AND starts_with(current_setting('primary_conninfo'), format('host=%s port=%s ', sender_host, sender_port))`;
   /** Whether synchronous_standby_names is the agent's to set, apart from holding commits. */
   readonly ownsStandbyNames: boolean = true;
+  /** How an operator changes a setting. */
+  readonly howToSet = (name: string, value: unknown): string =>
+    `add \`${name} = ${value}\` to postgresql.conf`;
   /** The checkpointer is known to have told the backends that commits wait. */
   isWaitProven = false;
   /** The database that a copy has replaced is still there. */

@@ -4,7 +4,7 @@ import { isHostName, readHostPort } from "../../../io/net/host-port.js";
 import { exactlyOne, oneOrMore, report } from "../../../schema/combine.js";
 import { describe } from "../../../schema/describe.js";
 import { buildOptionalSecret, SECRET_PLACES } from "../../../schema/secret-place.js";
-import { leaf, Refused, text, word } from "../../../schema/values.js";
+import { leaf, Malformed, Refused, text, word } from "../../../schema/values.js";
 import { access, type NotifierConfig } from "../config.js";
 import { MAIL_SECURITIES, type MailChannel } from "./spec.js";
 
@@ -14,7 +14,7 @@ const address = leaf("a mail address such as ops@example.com", (value) => {
   const [, host = ""] = typeof value === "string" ? (/^[\w.+=%'-]{1,64}@(.+)$/.exec(value) ?? []) : [];
   return isHostName(host.toLowerCase())
     ? (value as string)
-    : new Refused(
+    : new Malformed(
         "is not a mail address",
         "Write the address alone, such as ops@example.com; several as a list.",
       );
@@ -23,13 +23,13 @@ const address = leaf("a mail address such as ops@example.com", (value) => {
 const mailServer = leaf("a mail server such as smtp.example.com", (value) =>
   typeof value === "string" && typeof readHostPort(value, PORTS.none) !== "string"
     ? value
-    : new Refused("is not a host or host:port", "Write smtp.example.com or smtp.example.com:587."),
+    : new Malformed("is not a host or host:port", "Write smtp.example.com or smtp.example.com:587."),
 );
 
 const greeting = leaf("a host name such as pointsman.example.com", (value) =>
   typeof value === "string" && isHostName(value.toLowerCase())
     ? value
-    : new Refused("is not a host name", "Write a name in your domain, such as pointsman.example.com."),
+    : new Malformed("is not a host name", "Write a name in your domain, such as pointsman.example.com."),
 );
 
 const schema = describe(

@@ -10,7 +10,7 @@ import {
   SECRET_PLACES,
   secretPlaces,
 } from "../../../schema/secret-place.js";
-import { httpUrl, leaf, Refused } from "../../../schema/values.js";
+import { httpUrl, leaf, Malformed } from "../../../schema/values.js";
 import { access, type NotifierConfig } from "../config.js";
 import { isPagerFormat, type WebhookChannel, type WebhookFormat } from "./spec.js";
 
@@ -31,7 +31,8 @@ function withSecret<Shape extends z.ZodRawShape>(shape: Shape) {
     leaf<never>(
       "{ secretFile: /etc/pointsman/NAME }",
       () =>
-        new Refused("is not a mapping that says where the secret is stored", remedy, {
+        new Malformed("is not a mapping that says where the secret is stored", remedy, {
+          about: "collection",
           code: "literal_secret",
           hide: true,
         }),
@@ -62,7 +63,10 @@ const service = withSecret(serviceShape);
 const chatId = leaf("the id of the chat", (value) =>
   Number.isSafeInteger(value) || (typeof value === "string" && /^(-?\d+|@\w+)$/.test(value))
     ? String(value)
-    : new Refused("is not the id of a chat", 'Write its number, such as -1001234567890, or "@channelname".'),
+    : new Malformed(
+        "is not the id of a chat",
+        'Write its number, such as -1001234567890, or "@channelname".',
+      ),
 );
 
 const plain = describe(

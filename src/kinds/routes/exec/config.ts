@@ -5,7 +5,7 @@ import { named, report, shortOr } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
 import { describe, durationDefault } from "../../../schema/describe.js";
 import { repeated } from "../../../schema/problem.js";
-import { command, duration, leaf, Refused, siteName, TEXT } from "../../../schema/values.js";
+import { command, duration, leaf, Malformed, Refused, siteName, TEXT } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import { adviseStaleRequest, buildLimits, checkSites, limitKeys, type RouteKindConfig } from "../config.js";
 import type { ExecRoute } from "./spec.js";
@@ -17,10 +17,10 @@ const siteValue = leaf(
   (value) => {
     // Many providers' ids are numbers.
     if (Number.isSafeInteger(value)) return String(value);
-    if (typeof value !== "string") return new Refused("is not text", "Put it in quotes.");
+    if (typeof value !== "string") return new Malformed("is not text", "Put it in quotes.");
     return /^\P{Cc}{1,1000}$/u.test(value) && value === value.trim()
       ? value
-      : new Refused(
+      : new Malformed(
           "is not a valid value",
           "Write one line of 1 to 1000 characters, without spaces around it.",
         );

@@ -8,7 +8,7 @@ import { DEFAULTS } from "../../../schema/defaults.js";
 import { describe, durationDefault } from "../../../schema/describe.js";
 import type { Find } from "../../../schema/draft.js";
 import { type Path, repeated } from "../../../schema/problem.js";
-import { leaf, plainHost, Refused, siteName, TEXT } from "../../../schema/values.js";
+import { leaf, Malformed, plainHost, siteName, TEXT } from "../../../schema/values.js";
 import {
   adviseStaleRequest,
   buildDrain,
@@ -27,7 +27,7 @@ const haproxyName = leaf(
   (value) =>
     typeof value === "string" && /^[A-Za-z0-9_.:-]{1,128}$/.test(value)
       ? value
-      : new Refused(
+      : new Malformed(
           "is not a name that HAProxy accepts",
           "Write it as in haproxy.cfg: letters, digits, - _ . and :.",
         ),
@@ -45,7 +45,7 @@ const haproxySocket = leaf(
     if (typeof value === "string" && /^\/[^\0]+$/.test(value)) return value;
     const parsed = typeof value === "string" ? readHostPort(value) : "is not the address of a stats socket";
     if (typeof parsed !== "string") return formatHostPort(parsed);
-    return new Refused(parsed, "Write 10.1.0.7:9999 or /run/haproxy/admin.sock, as in haproxy.cfg.");
+    return new Malformed(parsed, "Write 10.1.0.7:9999 or /run/haproxy/admin.sock, as in haproxy.cfg.");
   },
   TEXT,
 );

@@ -9,7 +9,7 @@ import type { RouteDriver, RouteTools } from "../driver.js";
 import { epochRecordName } from "./epoch.js";
 import type { Provider } from "./provider.js";
 import { checkProvider } from "./provider-preflight.js";
-import { routeByProvider, statesOf } from "./provider-route.js";
+import { hasWritten, routeByProvider, statesOf } from "./provider-route.js";
 import { knownRecords, recordsOf } from "./records.js";
 import { planSwitch, type Switch } from "./switch.js";
 
@@ -23,8 +23,7 @@ export function providerDriver<R extends ProviderRoute>(provider: Provider<R>): 
       if (target === undefined) return [];
       const key = { ...context.key, epoch: context.routed?.recordsEpoch ?? context.key.epoch };
       const outcome = await move(provider, route, target, { ...context, key }, tools);
-      // Only the detail of a change has an arrow.
-      if (outcome.kind !== "done" || !outcome.detail.includes(" -> ")) return [];
+      if (!hasWritten(outcome)) return [];
       return [
         `${label(route)} did not have the records of the last switch, which was repeated: it points to ${target.site} again`,
       ];

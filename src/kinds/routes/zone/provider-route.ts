@@ -175,6 +175,13 @@ export function setsOf(order: Switch): ZoneSet[] {
   ]);
 }
 
+const ARROW = " -> ";
+
+/** Whether a successful route step wrote records, instead of finding them in place. */
+export function hasWritten({ kind, detail }: StepOutcome): boolean {
+  return kind === "done" && detail.includes(ARROW);
+}
+
 function switched(
   order: Switch,
   before: readonly NameState[] | null,
@@ -185,7 +192,7 @@ function switched(
   const detail = names.map(({ name }) => {
     const was = oneLine(showSets(before?.find((state) => state.name === name)?.sets), SHOWN_MAX);
     const is = showSets(order.wanted.get(name));
-    return `${name}: ${before === null ? "" : `${was} -> `}${is} (${formatEpochMark(mark)}, at ${api.product})`;
+    return `${name}: ${before === null ? "" : was + ARROW}${is} (${formatEpochMark(mark)}, at ${api.product})`;
   });
   return done(`${describeSwitch(order)}${caveat}`, detail.join("\n"));
 }

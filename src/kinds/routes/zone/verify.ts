@@ -69,6 +69,7 @@ export interface DnsVerifyOutcome extends StepOutcome {
 
 /** TTLs are whole seconds, and a resolver may be slow to ask anew. Unit: ms. */
 const CACHE_SLACK_MS = 2_000;
+const NOT_ASKED = "not asked yet";
 /** Maximum length of a server's answer quoted in a report. Unit: characters. */
 const ANSWER_SHOWN_MAX = 500;
 /** Maximum number of servers named in an outcome; those that disagree come first. */
@@ -293,7 +294,7 @@ export async function verifyDns(
         server,
         role,
         agreedAfterMs: null,
-        answer: "not asked yet",
+        answer: NOT_ASKED,
         isSilent: true,
         oldTtlSeconds: null,
         oldEndsAtMs: null,
@@ -308,7 +309,7 @@ export async function verifyDns(
         // The last query is cut short by the deadline, whose timer may fire slightly early; the server's
         // previous answer is more informative.
         const isLast = deadline.leftMs === 0 || (seen.isSilent && leftMs < QUERY_TIMEOUT_MS);
-        const isCut = isLast && !seen.isAgreed && report.answer !== "not asked yet";
+        const isCut = isLast && !seen.isAgreed && report.answer !== NOT_ASKED;
         if (!isCut) {
           const hasChanged = seen.isAgreed || seen.text !== report.answer;
           const agreedAfterMs = seen.isAgreed ? tookMs() : null;
