@@ -57,8 +57,9 @@ export function planWaits({
   message,
 }: PolicyStatus): Record<"awaited" | "blockedBy", string | undefined> {
   return {
-    awaited: awaited ?? /, when (.*); begun /.exec(message)?.[1],
-    blockedBy: blockedBy ?? /\. It is waiting: (.*)/.exec(message)?.[1],
+    awaited: awaited ?? /^[^;]*, when ([^;]*); begun /.exec(message)?.[1],
+    // An operator's reason may say anything, and is followed by their name.
+    blockedBy: blockedBy ?? /\. It is waiting: (?!.* \(asked for by )(.*)/.exec(message)?.[1],
   };
 }
 
@@ -158,7 +159,8 @@ export const namesEpoch = (decision: string, epoch: number): boolean => decision
 /** A step's record without the description of its plan. */
 export const withoutPlan = (message: string): string => message.slice(message.indexOf("): ") + 3);
 
-export const isStepDone = ({ step, message }: AuditRecord): boolean => message.includes(`: ${step} done: `);
+export const isStepDone = ({ step, message }: AuditRecord): boolean =>
+  withoutPlan(message).startsWith(`${step} done: `);
 
 export function calledOffText(replaced: number): string {
   return `is removed: the replacement of node ${replaced} is called off`;
@@ -210,6 +212,7 @@ export function isAboutSecret(result: string, place: string): boolean {
   return ["may not be", "cannot be read"].some((words) => ` ${result}`.includes(` ${place} ${words}`));
 }
 
+/** Undefined if the path may be truncated. */
 export function namedLocalFile(result: string): string | undefined {
-  return /under allow\.secrets in (.+?)(?:\. That file|$)/.exec(result)?.[1];
+  return /under allow\.secrets in (.+?)(?:\. That file|(?<!…)$)/.exec(result)?.[1];
 }
