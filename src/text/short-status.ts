@@ -9,6 +9,7 @@ import {
   reworded,
   withoutEvidence,
   withoutHold,
+  withoutHoldReason,
   withoutPrimaryDown,
 } from "../core/model/legacy-text.js";
 import type { Obstacle } from "../core/model/readiness.js";
@@ -174,7 +175,7 @@ function withShortReasons(report: GroupReport): GroupReport {
   const { group, standing, readiness } = report;
   const short = <T extends { readonly message: string }>(one: T): T => ({
     ...one,
-    message: withoutEvidence(one.message),
+    message: withoutEvidence(withoutHoldReason(group, one.message)),
   });
   return {
     ...report,

@@ -108,3 +108,13 @@ test("an observed group's dead site is an alarm, with what would have happened",
   assert.doesNotMatch(text, /pointsman enable/);
   assert.deepEqual(page().detail.actions.moveTo, []);
 });
+
+test("a hold's reason is shown once and whole, even if it resembles evidence", async (context) => {
+  const { world, printed } = await cluster(context, { agents: 0 });
+  const reason = "db (web is seen down by ops) repair";
+  world.request(world.process("w-b"), { kind: "hold", group: "shop", by: "ann", reason }, () => {});
+  world.run(1000);
+  world.network.impose("site a", ANYWHERE, { cut: true });
+  world.run(8000);
+  saysOnce(await printed("status"), /repair/, /seen down by ops/, /without the hold/);
+});

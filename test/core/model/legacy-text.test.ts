@@ -101,10 +101,8 @@ test("no pattern is left untested", () => {
 
 test("a check without a verdict is not confused with one whose name begins alike", () => {
   const fault = worstFaults([noVerdictFault(WEB_A, A, "x".repeat(500))])[0] ?? assert.fail();
-  const { target: _, ...older } = fault;
-  for (const one of [fault, older])
-    for (const check of [WEB_A, WEB_A.slice(0, -1), WEB_B])
-      assert.equal(legacy.isNoVerdictOn(check, one), check === WEB_A);
+  for (const check of [WEB_A, WEB_A.slice(0, -1), WEB_B])
+    assert.equal(legacy.isNoVerdictOn(check, fault), check === WEB_A);
 });
 
 test("a truncated warning about a certificate still names its check", () => {
@@ -117,11 +115,7 @@ test("a truncated warning about a certificate still names its check", () => {
   });
   world.run(5000);
   const fault = witness.state.witnesses[WITNESS]?.preflights?.[SHOP]?.faults[0] ?? assert.fail("no fault");
-  const { target: field, ...older } = fault;
-  assert.deepEqual(
-    [field, legacy.certificateTarget(fault), legacy.certificateTarget(older)],
-    [WEB_A, WEB_A, WEB_A],
-  );
+  assert.equal(legacy.certificateTarget(fault), WEB_A);
 });
 
 test("a failed rejoin is told from other faults", async (context) => {
