@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
-import { isMisdirected } from "../../src/core/model/legacy-text.js";
+import { isMisdirected, namesEpochRecord } from "../../src/core/model/legacy-text.js";
 import { FAULT_FACTS_VERSION, THIS_RELEASE } from "../../src/core/model/log-version.js";
 import { worstFaults } from "../../src/core/model/readiness.js";
 import { encodeValue, TYPE, txtRdata } from "../../src/io/dns/rdata.js";
@@ -91,4 +91,12 @@ test("beside an older member the fault is logged without its new field, once, an
   const response = witness.status();
   assert.ok(response.kind === "status");
   assert.equal(checkStatus(response.status).state, "critical");
+});
+
+test("a name that another cluster manages is told from one that no cluster does", () => {
+  const found = [markOf("other"), []].flatMap((mark) => faultsWith(1, mark));
+  assert.deepEqual(
+    found.map((one) => namesEpochRecord(one)),
+    [true, false],
+  );
 });

@@ -1,6 +1,8 @@
 /** Each pattern reads what the real writer wrote, so rewording a writer fails here. Names are as long as they may be. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../../sim/document.js";
@@ -22,6 +24,7 @@ import type { ProbeResult } from "../../../src/core/model/observation.js";
 import { cutFaultText, noVerdictFault, worstFaults } from "../../../src/core/model/readiness.js";
 import type { AuditRecord } from "../../../src/core/model/state.js";
 import { strayFault } from "../../../src/core/witness/leases/agent-faults.js";
+import { exchangeHttp } from "../../../src/io/http/exchange.js";
 import { oneLine } from "../../../src/io/log/printable.js";
 import { resolveSecret } from "../../../src/io/secrets/secret.js";
 import { NAME_MAX, TEXT_MAX } from "../../../src/protocol/admin/requests.js";
@@ -87,7 +90,9 @@ function recordOf(log: Log, kind: AuditRecord["kind"], command: Command): AuditR
 test("no pattern is left untested", () => {
   const elsewhere: Record<string, string> = {
     isMisdirected: "cli/misdirected.test.js",
-    // Its writer needs a real nginx.
+    namesEpochRecord: "cli/misdirected.test.js",
+    // These writers need a real cluster, and a real nginx.
+    asSeenByJoiner: "cli/join/witnesses.slow.js",
     countCaveat: "kinds/balancers/nginx-groups.slow.js",
   };
   for (const name of Object.keys(legacy)) {
@@ -116,6 +121,21 @@ test("a truncated warning about a certificate still names its check", () => {
   world.run(5000);
   const fault = witness.state.witnesses[WITNESS]?.preflights?.[SHOP]?.faults[0] ?? assert.fail("no fault");
   assert.equal(legacy.certificateTarget(fault), WEB_A);
+});
+
+test("a timeout reads the same, however long the wait was", async (context) => {
+  const server = createServer((socket) => socket.resume()).listen(0, "127.0.0.1");
+  context.after(() => server.close());
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+  const error = await exchangeHttp(
+    { product: "API", method: "GET", url, headers: {} },
+    { timeoutMs: 50, signal: context.signal },
+  ).then(
+    () => assert.fail(),
+    (error: Error) => error,
+  );
+  assert.match(legacy.withoutTimeouts(error.message), /^\D* in time\D*$/);
 });
 
 test("a failed rejoin is told from other faults", async (context) => {

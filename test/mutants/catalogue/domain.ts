@@ -187,7 +187,7 @@ export const DECISIONS: readonly Mutant[] = [
       witness(
         "switching/reconciler",
         "policyInputOf(state, group.id,",
-        "policyInputOf(since.nowMs > (current.lastSwitchAtMs ?? 0) ? { ...state, groups: { ...state.groups, [group.id]: { ...current, lastSwitchAtMs: null } } } : state, group.id,",
+        "policyInputOf(this.leadingSince.nowMs > (current.lastSwitchAtMs ?? 0) ? { ...state, groups: { ...state.groups, [group.id]: { ...current, lastSwitchAtMs: null } } } : state, group.id,",
       ),
     ],
   },
@@ -403,7 +403,7 @@ export const PLANS: readonly Mutant[] = [
       witness(
         "switching/reconciler",
         'if (current.plan?.status === "running")',
-        'if (current.plan?.status === "running" && verdicts.find(({ site }) => site === current.plan.to)?.verdict !== "down")',
+        'if (current.plan?.status === "running" && input.verdicts.find(({ site }) => site === current.plan.to)?.verdict !== "down")',
       ),
     ],
   },
