@@ -67,6 +67,16 @@ export class CliError extends Error {
   }
 }
 
+/** The error for a wrong command line. */
+export function usageError(message: string): CliError {
+  return new CliError(EXIT.usage, "usage", message);
+}
+
+/** The error for a change that somebody declined or cancelled. */
+export function calledOffError(message: string, facts: CliError["facts"] = {}): CliError {
+  return new CliError(EXIT.unfinished, "called_off", message, facts);
+}
+
 /** Converts an error of the client library to a `CliError`. */
 export function cliErrorOf({ kind, code, message, facts }: AdminError): CliError {
   return new CliError(EXIT[kind], code, message, facts);

@@ -17,7 +17,8 @@ import { hasNeighbours } from "../../agent/host/interface.js";
 import { isNear } from "../../agent/host/neighbours.js";
 import type { Tool } from "../../agent/host/tools.js";
 import type { VirtualAddress } from "../../config/host-config.js";
-import { errorText, findingOf, type HostFinding, warning } from "./finding.js";
+import { messageOf } from "../../runtime/failure.js";
+import { findingOf, type HostFinding, warning } from "./finding.js";
 
 export async function checkAddresses(addresses: readonly VirtualAddress[]): Promise<HostFinding[]> {
   if (addresses.length === 0) return [];
@@ -45,7 +46,7 @@ async function checkTool(tool: Tool): Promise<HostFinding> {
       (await missingToolFault(tool)) ?? (await deniedToolFault(tool)) ?? (await wrongToolFault(tool));
     return findingOf(what, fault, isNeeded);
   } catch (thrown) {
-    return { what, problem: errorText(thrown), isNeeded };
+    return { what, problem: messageOf(thrown), isNeeded };
   }
 }
 

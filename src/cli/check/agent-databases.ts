@@ -3,7 +3,8 @@
 import { openDatabases } from "../../agent/databases.js";
 import { unitFaults } from "../../agent/host/database-units.js";
 import type { AgentConfig } from "../../config/agent-file.js";
-import { errorText, type HostFinding, warning } from "./finding.js";
+import { messageOf } from "../../runtime/failure.js";
+import { type HostFinding, warning } from "./finding.js";
 
 export async function checkDatabases(config: AgentConfig): Promise<HostFinding[]> {
   const databases = await openDatabases(config);
@@ -13,7 +14,7 @@ export async function checkDatabases(config: AgentConfig): Promise<HostFinding[]
     if (database === undefined) continue;
     const what = `database of ${resources.group}`;
     const units = await unitFaults(resources, database.writablePaths).catch((thrown: unknown) => [
-      { message: errorText(thrown) },
+      { message: messageOf(thrown) },
     ]);
     const faults = await database.check(null);
     // Only a running agent is told the group's `loss`.

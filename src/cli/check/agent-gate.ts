@@ -7,7 +7,8 @@ import { askNft, gateFeatures, tryRules } from "../../agent/host/gate-features.j
 import { firstLine } from "../../agent/host/host-error.js";
 import { NftShell } from "../../agent/host/nft-shell.js";
 import type { GroupResources } from "../../config/host-config.js";
-import { errorText, type HostFinding, warning } from "./finding.js";
+import { messageOf } from "../../runtime/failure.js";
+import { type HostFinding, warning } from "./finding.js";
 
 const WHAT = "nftables";
 
@@ -44,7 +45,7 @@ export async function checkGate(groups: readonly GroupResources[]): Promise<Host
       ...flowtables(await askNft(shell, "list flowtables")),
     ];
   } catch (thrown) {
-    return [{ what: WHAT, problem: errorText(thrown), isNeeded: true }];
+    return [{ what: WHAT, problem: messageOf(thrown), isNeeded: true }];
   } finally {
     shell.close();
   }

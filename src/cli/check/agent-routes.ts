@@ -1,7 +1,8 @@
 /** Checks that the routing daemons accept commands, and that their routes are withdrawn if the agent dies. */
 import { birdProtocol, birdSessionFault, socketFault } from "../../agent/host/checks.js";
 import type { GroupResources } from "../../config/host-config.js";
-import { errorText, findingOf, type HostFinding, warning } from "./finding.js";
+import { messageOf } from "../../runtime/failure.js";
+import { findingOf, type HostFinding, warning } from "./finding.js";
 
 export async function checkRoutes({
   routes,
@@ -20,7 +21,7 @@ export async function checkRoutes({
 /** Only a `direct` protocol withdraws its route along with the address when no agent is left to disable it. */
 async function checkProtocol(socket: string, protocol: string, hasAddress: boolean): Promise<HostFinding> {
   const what = `BIRD's protocol ${protocol}`;
-  const kind = await birdProtocol(socket, protocol).catch((thrown: unknown) => new Error(errorText(thrown)));
+  const kind = await birdProtocol(socket, protocol).catch((thrown: unknown) => new Error(messageOf(thrown)));
   if (typeof kind !== "string") return { what, problem: kind.message, isNeeded: true };
   if (!hasAddress)
     return warning(

@@ -3,7 +3,8 @@ import { servicesOf } from "../../agent/host/services.js";
 import type { HostConfig } from "../../config/host-config.js";
 import { shortStopFault } from "../../core/model/lease.js";
 import type { GroupStop } from "../../protocol/transport/wire/agent-stream.js";
-import { errorText, type HostFinding } from "./finding.js";
+import { messageOf } from "../../runtime/failure.js";
+import type { HostFinding } from "./finding.js";
 
 /** `stops`: what the witnesses said; null: none answered. */
 export function checkServices(
@@ -11,7 +12,7 @@ export function checkServices(
   stops: readonly GroupStop[] | null,
 ): Promise<HostFinding[]>[] {
   return [...servicesOf(config)].map(async ([group, services]) => {
-    const faults = await services.faults().catch((thrown: unknown) => [{ message: errorText(thrown) }]);
+    const faults = await services.faults().catch((thrown: unknown) => [{ message: messageOf(thrown) }]);
     const problems = faults.length === 0 ? [null] : faults.map(({ message }) => message);
     const units = problems.map((problem) => ({ what: `services of ${group}`, problem, isNeeded: true }));
     if (stops === null) return units;

@@ -18,6 +18,7 @@ import { type BalancerConfig, openBalancer } from "../../kinds/balancers/drivers
 import { isWarning } from "../../kinds/balancers/findings.js";
 import { openAgentTransport, type WitnessContact } from "../../protocol/transport/agent-transport.js";
 import type { GroupStop } from "../../protocol/transport/wire/agent-stream.js";
+import { messageOf } from "../../runtime/failure.js";
 import { openAgentTls } from "../../runtime/tls.js";
 import type { ConfigProblem } from "../../schema/problem.js";
 import { pathExists } from "../path-exists.js";
@@ -25,7 +26,7 @@ import { checkDatabases } from "./agent-databases.js";
 import { checkHost } from "./agent-host.js";
 import { checkListen } from "./agent-listen.js";
 import { checkServices } from "./agent-services.js";
-import { errorText, type HostFinding } from "./finding.js";
+import type { HostFinding } from "./finding.js";
 
 /** The whole result; also its JSON form. */
 export interface AgentCheck {
@@ -96,7 +97,7 @@ async function checkBalancer(config: BalancerConfig, dataDir: string): Promise<H
     if (findings.length === 0) return [{ what, problem: null, isNeeded: true }];
     return findings.map((one) => ({ what, problem: one.message, isNeeded: !isWarning(one) }));
   } catch (thrown) {
-    return [{ what, problem: errorText(thrown), isNeeded: true }];
+    return [{ what, problem: messageOf(thrown), isNeeded: true }];
   }
 }
 

@@ -1,5 +1,6 @@
 /** One thing that was checked on a host. */
 import type { HostFault } from "../../core/model/readiness.js";
+import { messageOf } from "../../runtime/failure.js";
 
 export interface HostFinding {
   readonly what: string;
@@ -15,16 +16,12 @@ export async function finding(what: string, look: () => Promise<unknown>): Promi
     await look();
     return { what, problem: null, isNeeded: true };
   } catch (thrown) {
-    return { what, problem: errorText(thrown), isNeeded: true };
+    return { what, problem: messageOf(thrown), isNeeded: true };
   }
 }
 
 export function warning(what: string, problem: string | null): HostFinding {
   return { what, problem, isNeeded: false };
-}
-
-export function errorText(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
 /** The result of one of the agent's preflight checks. With `isNeeded`, even a fault that blocks no switch fails. */

@@ -1,15 +1,8 @@
 /** `pointsman abort GROUP`: stop the running switch, if it can still be rolled back. */
 import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
-import { printAccepted } from "../render/accepted.js";
-import {
-  groupArgument,
-  reasonOption,
-  type WriteOptions,
-  withBy,
-  withWriteOptions,
-} from "../request/options.js";
-import { askWrite } from "../request/write.js";
+import { type ChangeOptions, groupArgument, reasonOption, withChangeOptions } from "../request/options.js";
+import { writeAndPrint } from "../request/write.js";
 
 /** Adds the verb. */
 export function registerAbort(program: Command, cli: Cli, user: string): void {
@@ -18,10 +11,10 @@ export function registerAbort(program: Command, cli: Cli, user: string): void {
     .description("stop the running switch and roll it back; refused if it is too late")
     .addArgument(groupArgument())
     .addOption(reasonOption());
-  withWriteOptions(withBy(command, user)).action(
-    async (group: string, options: WriteOptions & { by: string; reason?: string }) => {
+  withChangeOptions(command, user).action(
+    async (group: string, options: ChangeOptions & { reason?: string }) => {
       const { by, reason = "" } = options;
-      printAccepted(await askWrite({ kind: "abort", group, by, reason }, options, cli), options, cli);
+      await writeAndPrint({ kind: "abort", group, by, reason }, options, cli);
       cli.note(`The current step finishes first. To follow it: pointsman watch ${group}`);
     },
   );

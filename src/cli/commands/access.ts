@@ -2,7 +2,7 @@
 
 import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Argument, type Command, Option } from "commander";
+import { type Command, Option } from "commander";
 import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
 import { asksForForce } from "../../core/model/legacy-text.js";
 import { REVOCATION_GUARD_VERSION } from "../../core/model/log-version.js";
@@ -11,20 +11,18 @@ import { DAY_MS, readIdentity } from "../../io/tls/verify.js";
 import { instant } from "../../text/format.js";
 import { columns } from "../../text/table.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
-import { printAccepted } from "../render/accepted.js";
+import { usageError } from "../exit-codes.js";
 import { machinesOf } from "../render/agents.js";
 import { askRequest, withClient } from "../request/ask.js";
 import {
+  type ChangeOptions,
   type ClientOptions,
   daysOption,
   parseName,
-  type WriteOptions,
-  withBy,
+  withChangeOptions,
   withClientOptions,
-  withWriteOptions,
 } from "../request/options.js";
-import { askWrite } from "../request/write.js";
+import { writeAndPrint } from "../request/write.js";
 
 /** Adds the verb and its subcommands. */
 export function registerAccess(program: Command, cli: Cli, user: string): void {
@@ -45,11 +43,11 @@ function registerGrant(access: Command, cli: Cli, user: string): void {
   const command = access
     .command("grant")
     .description("create a token for a program, and print it once")
-    .addArgument(new Argument("<name>", "name of the token, as shown in the history").argParser(parseName))
+    .argument("<name>", "name of the token, as shown in the history", parseName)
     .addOption(new Option("--role <role>", "role of the token").choices(TOKEN_ROLES).default("viewer"))
     .addOption(daysOption("validity period").default(365));
-  withWriteOptions(withBy(command, user)).action(
-    async (name: string, options: WriteOptions & { by: string; role: Token["role"]; days: number }) => {
+  withChangeOptions(command, user).action(
+    async (name: string, options: ChangeOptions & { role: Token["role"]; days: number }) => {
       const { by, role, days } = options;
       const expiresWallMs = Date.now() + days * DAY_MS;
       const { index, token } = await withClient(options, cli.note, (client) =>
@@ -82,19 +80,14 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
       "also revoke a certificate that a witness or an agent is using, or the last token of a heartbeat",
       false,
     );
-  withWriteOptions(withBy(command, user)).action(
-    async (name: string, options: WriteOptions & { by: string; olderThan?: string; force: boolean }) => {
+  withChangeOptions(command, user).action(
+    async (name: string, options: ChangeOptions & { olderThan?: string; force: boolean }) => {
       const { by, olderThan, force } = options;
       const kept = olderThan === undefined ? null : await readKept(olderThan, name);
       if (/^(witness|agent)\//.test(name)) await checkMachine(name, kept, options, cli);
       const untilWallMs = kept === null ? Date.now() : Date.parse(kept.validFrom) - 1;
-      printAccepted(
-        await askWrite({ kind: "access_revoke", name, untilWallMs, by, force }, options, cli).catch(
-          asUsageError,
-        ),
-        options,
-        cli,
-      );
+      const request = { kind: "access_revoke", name, untilWallMs, by, force } as const;
+      await writeAndPrint(request, options, cli).catch(asUsageError);
       if (!name.includes("/")) return;
       cli.note(
         `Certificates dated after ${instant(untilWallMs)} still work. If your CA backdates them, as step-ca does by a minute, wait that long before you issue one.`,
@@ -112,7 +105,7 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
 
 /** Scripts know a missing `--force` as a usage error, whether the command or the witness finds it. */
 function asUsageError(error: Error): never {
-  throw asksForForce(error.message) ? new CliError(EXIT.usage, "usage", error.message) : error;
+  throw asksForForce(error.message) ? usageError(error.message) : error;
 }
 
 /** Points out a misspelt name, and does the witness's check itself while any member may lack it. */
@@ -135,9 +128,7 @@ async function checkMachine(
       ? `Run \`pointsman tls renew ${name}\`, copy the files, and revoke with --older-than`
       : "It has not been seen with the new certificate yet: copy the files and wait 15 seconds";
   const effect = name.startsWith("agent/") ? "its site could not serve" : "it could not vote";
-  throw new CliError(
-    EXIT.usage,
-    "usage",
+  throw usageError(
     `${name} is in the cluster, and ${effect} until it has a new certificate. ${remedy}; or give --force`,
   );
 }
@@ -146,11 +137,7 @@ async function checkMachine(
 async function readKept(path: string, name: string): Promise<X509Certificate> {
   const [certificate] = certificatesIn(await readTlsFile(path), path);
   if (readIdentity(certificate.subjectAltName ?? "")?.name === name) return certificate;
-  throw new CliError(
-    EXIT.usage,
-    "usage",
-    `--older-than: ${path} is not a certificate of ${name}; give its new one`,
-  );
+  throw usageError(`--older-than: ${path} is not a certificate of ${name}; give its new one`);
 }
 
 function renderAccess({ tokens, revocations }: AccessReport): string {

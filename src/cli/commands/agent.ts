@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import type { AgentConfig } from "../../config/agent-file.js";
 import type { Cli } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { type LogOptions, withLogOptions } from "../foreground.js";
 
 interface AgentOptions extends LogOptions {
@@ -114,7 +114,7 @@ function registerFence(agent: Command, file: () => string, cli: Cli): void {
       if (check === lay) {
         const message =
           "give --check to see the rules, or --lay to install them at boot. A running agent does that automatically. To take a site out of service: pointsman switchover";
-        throw new CliError(EXIT.usage, "usage", message);
+        throw usageError(message);
       }
       const config = await loadFile(file(), cli);
       cli.out(await (check ? blockingRules : installRules)(config));

@@ -1,11 +1,11 @@
 /**
  * `pointsman approve GROUP [--to SITE] [--wait]`: carry out the switch that is proposed for a group in mode `approve`.
  */
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { siteId } from "../../core/base/ids.js";
 import type { Cli } from "../../text/terminal.js";
 import { followPlan, type PlanOptions, withWaiting } from "../follow/plan.js";
-import { groupArgument, parseName, reasonOption, withBy, withWriteOptions } from "../request/options.js";
+import { groupArgument, parseName, reasonOption, withChangeOptions } from "../request/options.js";
 import { askWrite } from "../request/write.js";
 
 interface ApproveOptions extends PlanOptions {
@@ -20,14 +20,12 @@ export function registerApprove(program: Command, cli: Cli, user: string): void 
     .command("approve")
     .description("carry out the proposed switch; it is checked again first")
     .addArgument(groupArgument())
-    .addOption(new Option("--to <site>", "approve only if this site is proposed").argParser(parseName))
+    .option("--to <site>", "approve only if this site is proposed", parseName)
     .addOption(reasonOption());
-  withWriteOptions(withBy(withWaiting(command), user)).action(
-    async (group: string, options: ApproveOptions) => {
-      const { to = null, by, reason = "" } = options;
-      const site = to === null ? null : siteId(to);
-      const accepted = await askWrite({ kind: "approve", group, to: site, by, reason }, options, cli);
-      await followPlan({ group, what: "approved switch", to }, accepted, options, cli);
-    },
-  );
+  withChangeOptions(withWaiting(command), user).action(async (group: string, options: ApproveOptions) => {
+    const { to = null, by, reason = "" } = options;
+    const site = to === null ? null : siteId(to);
+    const accepted = await askWrite({ kind: "approve", group, to: site, by, reason }, options, cli);
+    await followPlan({ group, what: "approved switch", to }, accepted, options, cli);
+  });
 }

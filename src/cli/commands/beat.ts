@@ -1,5 +1,5 @@
 /** `pointsman beat`: tells the witnesses that a job is alive. It prints nothing, so that cron sends no mail. */
-import { Argument, type Command } from "commander";
+import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
 import { withClient } from "../request/ask.js";
 import { type ClientOptions, parseName, withClientOptions } from "../request/options.js";
@@ -9,9 +9,7 @@ export function registerBeat(program: Command, cli: Cli): void {
   const command = program
     .command("beat")
     .description("send one heartbeat to all given addresses at once")
-    .addArgument(
-      new Argument("<name>", "the name of the heartbeat in the configuration").argParser(parseName),
-    );
+    .argument("<name>", "the name of the heartbeat in the configuration", parseName);
   withClientOptions(command).action(async (name: string, options: ClientOptions) => {
     const result = await withClient(options, cli.note, (client) => client.beat({ name }));
     if (options.json) cli.json(result);

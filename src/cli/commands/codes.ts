@@ -1,7 +1,7 @@
 /**
  * `pointsman codes [CODE]`: what a code means, and what to do about it, without a network.
  */
-import { Argument, type Command } from "commander";
+import type { Command } from "commander";
 import { indent, wrap } from "../../text/table.js";
 import type { Cli } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
@@ -11,7 +11,7 @@ export function registerCodes(program: Command, cli: Cli): void {
   program
     .command("codes")
     .description("explain a code from an error, log or status, and what to do about it")
-    .addArgument(new Argument("[code]", "such as dns_refused; omit it to list all codes"))
+    .argument("[code]", "such as dns_refused; omit it to list all codes")
     .option("--markdown", "print docs/reference/errors.md")
     .action(async (code: string | undefined, { markdown }: { readonly markdown?: true }) => {
       // Loaded lazily, because it imports every part of the program.

@@ -1,18 +1,17 @@
 /**
  * `pointsman config apply FILE`, `rollback N` and `adopt`: change the configuration of a running cluster.
  */
-import { Argument, type Command, Option } from "commander";
+import { type Command, Option } from "commander";
 import type { Cli } from "../../text/terminal.js";
 import type { ApplyOptions } from "../config/apply.js";
 import { printAccepted } from "../render/accepted.js";
 import { withClient } from "../request/ask.js";
 import {
+  type ChangeOptions,
   parseDuration,
   parseVersion,
   reasonOption,
-  type WriteOptions,
-  withBy,
-  withWriteOptions,
+  withChangeOptions,
 } from "../request/options.js";
 
 /** Adds these to the verb `config`. */
@@ -22,9 +21,7 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
     .description(
       "change the configuration: show the differences, try it from every witness, confirm, and apply",
     )
-    .addArgument(
-      new Argument("<file>", "the new configuration, or - for standard input; its `version` is ignored"),
-    );
+    .argument("<file>", "the new configuration, or - for standard input; its `version` is ignored");
   withApplyOptions(apply, user).action(async (file: string, options: ApplyOptions) => {
     const { applyFile } = await import("../config/apply.js");
     await applyFile(file, options, cli);
@@ -33,7 +30,7 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
   const rollback = config
     .command("rollback")
     .description("apply an earlier version again, as a new version")
-    .addArgument(new Argument("<version>", "a number from `config history`").argParser(parseVersion));
+    .argument("<version>", "a number from `config history`", parseVersion);
   withApplyOptions(rollback, user).action(async (version: number, options: ApplyOptions) => {
     const { applyVersion } = await import("../config/apply.js");
     await applyVersion(version, options, cli);
@@ -46,8 +43,8 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
     )
     .option("--back", "take the configuration from the witnesses' files again", false)
     .addOption(reasonOption());
-  withWriteOptions(withBy(adopt, user)).action(
-    async (options: WriteOptions & { back: boolean; by: string; reason?: string }) => {
+  withChangeOptions(adopt, user).action(
+    async (options: ChangeOptions & { back: boolean; reason?: string }) => {
       const { back, by, reason } = options;
       const request = { source: back ? "files" : "cluster", by, reason } as const;
       printAccepted(
@@ -77,16 +74,12 @@ function withApplyOptions(command: Command, user: string): Command {
       "apply it even if it stops or moves a service, or promotes a site without fencing the one that serves",
       false,
     )
-    .addOption(
-      new Option("--if-version <number>", "apply only if this is the current version").argParser(
-        parseVersion,
-      ),
-    )
+    .option("--if-version <number>", "apply only if this is the current version", parseVersion)
     .addOption(
       new Option("--wait <duration>", "how long to wait until every witness and name server has it")
         .argParser(parseDuration)
         .default(30_000, "30s"),
     )
     .addOption(reasonOption());
-  return withWriteOptions(withBy(command, user));
+  return withChangeOptions(command, user);
 }

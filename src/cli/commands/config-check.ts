@@ -5,10 +5,10 @@
  * validate the timings against the real round trips from this machine, and identifies the name servers that accept
  * updates.
  */
-import { Argument, type Command, Option } from "commander";
+import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
 import type { CheckOptions } from "../check/config.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { EXIT, usageError } from "../exit-codes.js";
 import { renderConfigCheck } from "../render/config.js";
 import { parseName } from "../request/options.js";
 
@@ -17,8 +17,8 @@ export function registerConfigCheck(config: Command, cli: Cli): void {
   config
     .command("check")
     .description("check a configuration: errors, warnings, and how long a failover may take")
-    .addArgument(new Argument("<file>", "the configuration file, or - for standard input"))
-    .addOption(new Option("--witness <id>", "the witness that runs on this machine").argParser(parseName))
+    .argument("<file>", "the configuration file, or - for standard input")
+    .option("--witness <id>", "the witness that runs on this machine", parseName)
     .option(
       "--user <name>",
       "when run as root with --witness: the user who must be able to read the keys (default: pointsman)",
@@ -31,9 +31,7 @@ export function registerConfigCheck(config: Command, cli: Cli): void {
     .option("--json", "print machine-readable JSON", false)
     .action(async (file: string, options: CheckOptions & { readonly json: boolean }) => {
       if (options.probeRtt && options.witness === undefined)
-        throw new CliError(
-          EXIT.usage,
-          "usage",
+        throw usageError(
           "--probe-rtt measures from one witness to the others: add --witness with the name of the witness on this machine",
         );
       const { checkConfig } = await import("../check/config.js");

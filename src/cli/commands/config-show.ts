@@ -1,7 +1,7 @@
 /**
  * `pointsman config show`, `diff` and `history`: the configuration of a running cluster, and its earlier versions.
  */
-import { Argument, type Command } from "commander";
+import type { Command } from "commander";
 import { type Cli, printable } from "../../text/terminal.js";
 import { EXIT } from "../exit-codes.js";
 import { renderDifferences, renderEffects, renderVersions } from "../render/config-change.js";
@@ -17,7 +17,7 @@ export function registerConfigShow(config: Command, cli: Cli): void {
   const show = config
     .command("show")
     .description("print the current configuration, as it was written")
-    .addArgument(new Argument("[version]", "print this earlier version instead").argParser(parseVersion))
+    .argument("[version]", "print this earlier version instead", parseVersion)
     .option("--from <backup>", "read it from this backup instead of a witness");
   withClientOptions(show).action(async (version: number | undefined, options: ShowOptions) => {
     const { fetchConfigText } = await import("../config/documents.js");
@@ -33,15 +33,11 @@ export function registerConfigShow(config: Command, cli: Cli): void {
   const diff = config
     .command("diff")
     .description("show what a file would change, or what differs between two versions; runs no trial")
-    .addArgument(
-      new Argument(
-        "<from>",
-        "a file (- for standard input) or version; on its own, it is compared with the current configuration",
-      ),
+    .argument(
+      "<from>",
+      "a file (- for standard input) or version; on its own, it is compared with the current configuration",
     )
-    .addArgument(
-      new Argument("[to]", "a second file or version: show the differences from the first to this one"),
-    )
+    .argument("[to]", "a second file or version: show the differences from the first to this one")
     .option("--exit-code", "exit with 1 if there are differences", false);
   withClientOptions(diff).action(
     async (from: string, to: string | undefined, options: ClientOptions & { exitCode: boolean }) => {

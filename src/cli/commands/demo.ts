@@ -7,6 +7,7 @@
  */
 import { once } from "node:events";
 import type { Command } from "commander";
+import { messageOf } from "../../runtime/failure.js";
 import type { Cli } from "../../text/terminal.js";
 import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";
 import { Narrator } from "../demo/narrator.js";
@@ -72,7 +73,7 @@ async function script(lab: Lab, observer: Observer, narrator: Narrator, cli: Cli
     cli.json({ ok: true, tookMs: Date.now() - startedAtMs, switches });
   } catch (thrown) {
     if (thrown instanceof CliError) throw thrown;
-    const message = thrown instanceof Error ? thrown.message : String(thrown);
+    const message = messageOf(thrown);
     await stopOutput(observer, narrator);
     for (const { id } of lab.witnesses) cli.note(await lab.lastLog(id));
     cli.json({ ok: false, tookMs: Date.now() - startedAtMs, failed: message });

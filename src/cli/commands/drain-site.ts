@@ -1,19 +1,19 @@
 /** `pointsman drain-site SITE`: move every group away from a site for maintenance, and bring them back later. */
-import { Argument, type Command, Option } from "commander";
+import { type Command, Option } from "commander";
 import type { Cli } from "../../text/terminal.js";
 import { EXIT } from "../exit-codes.js";
 import { type DrainOptions, drainSite } from "../follow/drain-site.js";
 import { printAccepted } from "../render/accepted.js";
 import { renderDrain } from "../render/drain-site.js";
 import { withClient } from "../request/ask.js";
-import { parseDuration, parseName, reasonOption, withBy, withWriteOptions } from "../request/options.js";
+import { parseDuration, parseName, reasonOption, withChangeOptions } from "../request/options.js";
 
 /** Adds the verb. */
 export function registerDrainSite(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("drain-site")
     .description("move all groups away from a site for maintenance, one after the other, and back later")
-    .addArgument(new Argument("<site>", "name of the site").argParser(parseName))
+    .argument("<site>", "name of the site", parseName)
     .addOption(
       new Option("--to <site>", "destination site; default: the first site that can take each")
         .argParser(parseName)
@@ -31,23 +31,17 @@ export function registerDrainSite(program: Command, cli: Cli, user: string): voi
         .argParser(parseDuration)
         .default(300_000, "5m"),
     );
-  withWriteOptions(withBy(command, user)).action(
-    async (site: string, options: DrainOptions & { end?: true }) => {
-      const { by, reason = "" } = options;
-      await withClient(options, cli.note, async (client) => {
-        if (options.end === true)
-          return printAccepted(
-            await client.setMaintenance({ site, active: false, by, reason }),
-            options,
-            cli,
-          );
-        const result = await drainSite(client, site, options, cli);
-        if (options.json) cli.json(result);
-        else cli.out(renderDrain(result, cli.paint));
-        const has = (outcome: string): boolean => result.groups.some((one) => one.outcome === outcome);
-        if (!result.isComplete)
-          cli.finish(has("unknown") ? EXIT.unknown : result.hasBegun ? EXIT.unfinished : EXIT.refused);
-      });
-    },
-  );
+  withChangeOptions(command, user).action(async (site: string, options: DrainOptions & { end?: true }) => {
+    const { by, reason = "" } = options;
+    await withClient(options, cli.note, async (client) => {
+      if (options.end === true)
+        return printAccepted(await client.setMaintenance({ site, active: false, by, reason }), options, cli);
+      const result = await drainSite(client, site, options, cli);
+      if (options.json) cli.json(result);
+      else cli.out(renderDrain(result, cli.paint));
+      const has = (outcome: string): boolean => result.groups.some((one) => one.outcome === outcome);
+      if (!result.isComplete)
+        cli.finish(has("unknown") ? EXIT.unknown : result.hasBegun ? EXIT.unfinished : EXIT.refused);
+    });
+  });
 }

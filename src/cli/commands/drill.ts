@@ -11,8 +11,7 @@ import {
   parseDuration,
   parseName,
   reasonOption,
-  withBy,
-  withWriteOptions,
+  withChangeOptions,
 } from "../request/options.js";
 
 /** Adds the verb. */
@@ -21,9 +20,7 @@ export function registerDrill(program: Command, cli: Cli, user: string): void {
     .command("drill")
     .description("move a group to another site and back, and time both moves; interrupts the service twice")
     .addArgument(groupArgument())
-    .addOption(
-      new Option("--to <site>", "site to test (default: the one that would take over)").argParser(parseName),
-    )
+    .option("--to <site>", "site to test (default: the one that would take over)", parseName)
     .addOption(reasonOption())
     .addOption(
       new Option("--stay <duration>", "stay at that site for at least this long")
@@ -38,7 +35,7 @@ export function registerDrill(program: Command, cli: Cli, user: string): void {
         .argParser(parseDuration)
         .default(300_000, "5m"),
     );
-  withWriteOptions(withBy(command, user)).action(async (group: string, options: DrillOptions) => {
+  withChangeOptions(command, user).action(async (group: string, options: DrillOptions) => {
     // A drill polls several times a second, and would repeat each note about an unreachable witness.
     const noted = new Set<string>();
     const note = (text: string): void => {

@@ -2,7 +2,7 @@
 import { type Command, Option } from "commander";
 import type { Cli } from "../../text/terminal.js";
 import type { EnableOptions } from "../config/enable.js";
-import { groupArgument, parseDuration, reasonOption, withBy, withWriteOptions } from "../request/options.js";
+import { groupArgument, parseDuration, reasonOption, withChangeOptions } from "../request/options.js";
 
 /** Adds the verb. */
 export function registerEnable(program: Command, cli: Cli, user: string): void {
@@ -21,7 +21,7 @@ export function registerEnable(program: Command, cli: Cli, user: string): void {
         .default(60_000, "60s"),
     )
     .addOption(reasonOption());
-  withWriteOptions(withBy(command, user)).action(async (group: string, options: EnableOptions) => {
+  withChangeOptions(command, user).action(async (group: string, options: EnableOptions) => {
     const { enable } = await import("../config/enable.js");
     await enable(group, options, cli);
   });

@@ -2,13 +2,13 @@
  * `pointsman history [GROUP]`: the newest audit records, or a page of them from a position in the log. With `--moves`,
  * the group's last moves, which are kept longer than the records.
  */
-import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { MOVES_MAX } from "../../core/model/move.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { HISTORY_LIMIT_MAX, type Place } from "../../protocol/admin/requests.js";
 import { renderRecords } from "../../text/record.js";
 import type { Cli } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { usageError } from "../exit-codes.js";
 import { renderMoves } from "../render/moves.js";
 import { ask, askRequest } from "../request/ask.js";
 import { type ClientOptions, parseName, parsePlace, withClientOptions } from "../request/options.js";
@@ -25,16 +25,13 @@ export function registerHistory(program: Command, cli: Cli): void {
   const command = program
     .command("history")
     .description("show what happened, oldest first (--json: one record per line)")
-    .addArgument(new Argument("[group]", "only this group").argParser(parseName))
-    .addOption(
-      new Option(
-        "--since <index>",
-        "only records after this log index, or after this record (such as 4711.2)",
-      ).argParser(parsePlace),
+    .argument("[group]", "only this group", parseName)
+    .option(
+      "--since <index>",
+      "only records after this log index, or after this record (such as 4711.2)",
+      parsePlace,
     )
-    .addOption(
-      new Option("-n, --limit <count>", "maximum number of records").argParser(parseLimit).default(100),
-    )
+    .option("-n, --limit <count>", "maximum number of records", parseLimit, 100)
     .option("-d, --details", "also show the evidence and the output of hooks", false)
     .addOption(
       new Option(
@@ -67,8 +64,7 @@ export function registerHistory(program: Command, cli: Cli): void {
 }
 
 async function showMoves(group: string | undefined, options: HistoryOptions, cli: Cli): Promise<void> {
-  if (group === undefined)
-    throw new CliError(EXIT.usage, "usage", "--moves needs a group: pointsman history GROUP --moves");
+  if (group === undefined) throw usageError("--moves needs a group: pointsman history GROUP --moves");
   const { report } = await askRequest(options, cli.note, { kind: "moves", group }, "moves");
   const moves = report.moves.slice(-options.limit);
   if (options.json) for (const move of moves) cli.json(move);

@@ -3,16 +3,14 @@
  */
 import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
-import { printAccepted } from "../render/accepted.js";
 import {
+  type ChangeOptions,
   groupArgument,
   parseDuration,
   reasonOption,
-  type WriteOptions,
-  withBy,
-  withWriteOptions,
+  withChangeOptions,
 } from "../request/options.js";
-import { askWrite } from "../request/write.js";
+import { writeAndPrint } from "../request/write.js";
 
 /** Adds the verb. */
 export function registerHold(program: Command, cli: Cli, user: string): void {
@@ -26,15 +24,11 @@ export function registerHold(program: Command, cli: Cli, user: string): void {
       "end the hold after this time, such as 10m; default: only `resume` ends it",
       parseDuration,
     );
-  withWriteOptions(withBy(command, user)).action(
-    async (group: string, options: WriteOptions & { by: string; reason: string; for?: number }) => {
+  withChangeOptions(command, user).action(
+    async (group: string, options: ChangeOptions & { reason: string; for?: number }) => {
       const { by, reason } = options;
       const timed = options.for === undefined ? {} : { forMs: options.for };
-      printAccepted(
-        await askWrite({ kind: "hold", group, by, reason, ...timed }, options, cli),
-        options,
-        cli,
-      );
+      await writeAndPrint({ kind: "hold", group, by, reason, ...timed }, options, cli);
     },
   );
 }

@@ -1,11 +1,11 @@
 /** `pointsman invite`: prints the line that makes another machine a witness or an agent, and waits until it is used. */
 import { isIP } from "node:net";
-import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { ID_PATTERN } from "../../core/base/ids.js";
 import type { Cli } from "../../text/terminal.js";
 import type { InviteOptions } from "../join/cluster.js";
 import type { AgentOptions } from "../join/invite-agent.js";
-import { isDefault, parseDuration, parseName, withBy, withWriteOptions } from "../request/options.js";
+import { isDefault, parseDuration, parseName, withChangeOptions } from "../request/options.js";
 import { dirOption } from "../setup/tls-dir.js";
 
 /** Adds the verb and its subcommands. */
@@ -30,19 +30,16 @@ export function registerInvite(program: Command, cli: Cli, user: string): void {
   const agent = verb
     .command("agent")
     .description("add an agent on a service's host, or replace its host")
-    .addArgument(
-      new Argument("[group]", "the group that it fences, if there are several").argParser(parseName),
-    )
+    .argument("[group]", "the group that it fences, if there are several", parseName)
     .addOption(idOption("--site <site>", "where the host is"))
     .addOption(idOption("--name <agent>", "its name (default: the site's)"))
     .addOption(
       idOption("--replace <agent>", "the agent whose old host is powered off for good").conflicts("name"),
     )
-    .addOption(
-      new Option(
-        "--ports <ports>",
-        "the TCP ports to fence, such as 80,443 (default: those of the checks)",
-      ).argParser(parsePorts),
+    .option(
+      "--ports <ports>",
+      "the TCP ports to fence, such as 80,443 (default: those of the checks)",
+      parsePorts,
     )
     .option("--despite-trial", "add it even if the group's preflight check fails", false);
   withVirtualAddress(agent, cli, () => withInvitation(agent, user));
@@ -61,7 +58,7 @@ function withInvitation(command: Command, user: string): Command {
         .default(3_600_000, "1h"),
     )
     .addOption(dirOption());
-  return withWriteOptions(withBy(command, user));
+  return withChangeOptions(command, user);
 }
 
 /** Lets --address, which `addCommon` adds, also name a virtual address. Unlike a witness's, that has no port. */

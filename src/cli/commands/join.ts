@@ -4,7 +4,7 @@ import { type Command, Option } from "commander";
 import { asSeenByJoiner } from "../../core/model/legacy-text.js";
 import { readHostPort } from "../../io/net/host-port.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { usageError } from "../exit-codes.js";
 import { ADMIN_PORT } from "../join/addresses.js";
 import type { JoinOptions } from "../join/joiner.js";
 import { readToken } from "../join/token.js";
@@ -17,11 +17,10 @@ export function registerJoin(program: Command, cli: Cli): void {
     .description("make this machine a witness or an agent, with the line from `invite`")
     .argument("<witness>", "the address of the witness at which `invite` waits")
     .argument("<invitation...>", "begins with pm1_")
-    .addOption(
-      new Option(
-        "--host <host>",
-        "where the others reach this machine (default: found from the connection)",
-      ).argParser(parseHost),
+    .option(
+      "--host <host>",
+      "where the others reach this machine (default: found from the connection)",
+      parseHost,
     )
     .addOption(
       new Option(
@@ -45,11 +44,7 @@ export function registerJoin(program: Command, cli: Cli): void {
       const token = readToken(invitation.join("").replace(/\s/g, ""));
       const to = readHostPort(isIPv6(witness) ? `[${witness}]` : witness, ADMIN_PORT);
       if (typeof to === "string")
-        throw new CliError(
-          EXIT.usage,
-          "usage",
-          `the witness's address ${to}: copy the line that \`pointsman invite\` printed`,
-        );
+        throw usageError(`the witness's address ${to}: copy the line that \`pointsman invite\` printed`);
       const joiner = await (await import("../join/joiner.js")).Joiner.open(to, token, options.out);
       const { name, stage } = joiner.first;
       const offer = stage === "joined" ? null : await joiner.ask("offer");

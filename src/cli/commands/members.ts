@@ -17,16 +17,15 @@ import { type WaitOptions, waitForMember } from "../follow/member.js";
 import { printAccepted } from "../render/accepted.js";
 import { askMembers } from "../request/members.js";
 import {
+  type ChangeOptions,
   type ClientOptions,
   parseAddresses,
   parseDuration,
   parseName,
-  type WriteOptions,
-  withBy,
+  withChangeOptions,
   withClientOptions,
-  withWriteOptions,
 } from "../request/options.js";
-import { askWrite } from "../request/write.js";
+import { askWrite, writeAndPrint } from "../request/write.js";
 
 /** The addresses of a new member, as far as they were given. */
 interface AddressOptions {
@@ -70,7 +69,7 @@ function registerAdd(members: Command, cli: Cli, user: string): void {
     .command("add")
     .description("add a witness; it receives the log as a learner, and votes once you `promote` it")
     .addArgument(witnessArgument("name of the new witness"));
-  withWriteOptions(withBy(withWait(withAddresses(command, true)), user)).action(
+  withChangeOptions(withWait(withAddresses(command, true)), user).action(
     async (
       witness: string,
       options: WaitOptions & AddressOptions & { by: string; peers: readonly string[] },
@@ -101,7 +100,7 @@ function registerPromote(members: Command, cli: Cli, user: string): void {
     .command("promote")
     .description("let a learner vote; it must have caught up with the log")
     .addArgument(witnessArgument("name of the learner"));
-  withWriteOptions(withBy(withWait(command), user)).action(
+  withChangeOptions(withWait(command), user).action(
     async (witness: string, options: WaitOptions & { by: string }) => {
       const request: WriteRequest = {
         kind: "member_promote",
@@ -126,11 +125,11 @@ function registerRemove(members: Command, cli: Cli, user: string): void {
       "remove it even if the remaining running witnesses are not a majority, or its replacement was just cancelled",
       false,
     );
-  withWriteOptions(withBy(command, user)).action(
-    async (witness: string, options: WriteOptions & { by: string; force: boolean }) => {
+  withChangeOptions(command, user).action(
+    async (witness: string, options: ChangeOptions & { force: boolean }) => {
       const { by, force } = options;
       const request: WriteRequest = { kind: "member_remove", witness: witnessId(witness), force, by };
-      printAccepted(await askWrite(request, options, cli), options, cli);
+      await writeAndPrint(request, options, cli);
       cli.note(`Stop its process if it still runs. ${UPDATE_CONFIGURATION}`);
     },
   );
@@ -141,18 +140,17 @@ function registerReplace(members: Command, cli: Cli, user: string): void {
     .command("replace")
     .description("replace a lost witness with a new machine or disk, which votes as soon as it has caught up")
     .addArgument(witnessArgument("name of the lost witness"))
-    .addOption(
-      new Option(
-        "--successor <witness>",
-        "name of the new witness, if it differs; the old one may then still be running",
-      ).argParser(parseName),
+    .option(
+      "--successor <witness>",
+      "name of the new witness, if it differs; the old one may then still be running",
+      parseName,
     )
     .option(
       "--force",
       "replace it even if it seems to be running, or too few running witnesses are left",
       false,
     );
-  withWriteOptions(withBy(withWait(withAddresses(command, false)), user)).action(
+  withChangeOptions(withWait(withAddresses(command, false)), user).action(
     async (
       witness: string,
       options: WaitOptions & AddressOptions & { by: string; force: boolean; successor?: string },
@@ -220,7 +218,7 @@ function withAddresses(command: Command, required: boolean): Command {
         .argParser(parseAddresses)
         .makeOptionMandatory(required),
     )
-    .addOption(new Option("--site <site>", "the site where the witness is located").argParser(parseName))
+    .option("--site <site>", "the site where the witness is located", parseName)
     .addOption(
       new Option("--admin <host:port>", "its admin address (default: port 7401 at the first of --peers)"),
     )

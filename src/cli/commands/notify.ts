@@ -11,8 +11,8 @@ import {
   type ClientOptions,
   parseName,
   withBy,
+  withChangeOptions,
   withClientOptions,
-  withWriteOptions,
 } from "../request/options.js";
 
 type Options = ClientOptions & { readonly by: string };
@@ -29,7 +29,7 @@ export function registerNotify(program: Command, cli: Cli, user: string): void {
     .command("remove")
     .description("remove a receiver, and drop its undelivered messages")
     .argument("<receiver>", "its name", parseName);
-  withWriteOptions(withBy(remove, user)).action(async (receiver: string, options: Options) => {
+  withChangeOptions(remove, user).action(async (receiver: string, options: Options) => {
     const { removeReceiver } = await import("../config/receivers.js");
     const version = await withClient(options, cli.note, (client) =>
       removeReceiver(client, receiver, options.by, cli),
@@ -76,7 +76,7 @@ function registerAdd(notify: Command, cli: Cli, user: string): void {
     .option("--server-ca <file>", "where each witness keeps the server's CA, unless the system trusts it")
     .option("--events <a,b>", "only these events")
     .option("--groups <a,b>", "only these groups");
-  withWriteOptions(withBy(add, user)).action(
+  withChangeOptions(add, user).action(
     async (kind: string, words: string[], given: Options & Omit<AddOptions, "name">) => {
       const { addReceiver, receiverOf } = await import("../config/receivers.js");
       const options = { name: kind, ...given };

@@ -1,7 +1,7 @@
 /**
  * `pointsman plan GROUP --to SITE`: what a switchover would do, how long it may take, and whether it would be refused.
  */
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { siteId } from "../../core/base/ids.js";
 import type { RefusalCode } from "../../core/model/code.js";
 import type { Cli } from "../../text/terminal.js";
@@ -19,9 +19,7 @@ export function registerPlan(program: Command, cli: Cli): void {
     .command("plan")
     .description("show the steps of a switchover and how long they take; moves nothing")
     .addArgument(groupArgument())
-    .addOption(
-      new Option("--to <site>", "site that would become primary").argParser(parseName).makeOptionMandatory(),
-    );
+    .requiredOption("--to <site>", "site that would become primary", parseName);
   withClientOptions(command).action(async (group: string, options: ClientOptions & { to: string }) => {
     const request = { kind: "plan", group, to: siteId(options.to) } as const;
     const { preview } = await askRequest(options, cli.note, request, "plan");

@@ -2,9 +2,8 @@
 import type { Command } from "commander";
 import { siteId } from "../../core/base/ids.js";
 import type { Cli } from "../../text/terminal.js";
-import { printAccepted } from "../render/accepted.js";
-import { groupArgument, parseName, type WriteOptions, withBy, withWriteOptions } from "../request/options.js";
-import { askWrite } from "../request/write.js";
+import { type ChangeOptions, groupArgument, parseName, withChangeOptions } from "../request/options.js";
+import { writeAndPrint } from "../request/write.js";
 
 export function registerRejoin(program: Command, cli: Cli, user: string): void {
   const command = program
@@ -18,10 +17,10 @@ export function registerRejoin(program: Command, cli: Cli, user: string): void {
       "let the primary resume with an older database, without its later writes",
       false,
     );
-  withWriteOptions(withBy(command, user)).action(
+  withChangeOptions(command, user).action(
     async (
       group: string,
-      options: WriteOptions & { by: string; site: string; discard: boolean; acceptRestore: boolean },
+      options: ChangeOptions & { site: string; discard: boolean; acceptRestore: boolean },
     ) => {
       const { by, discard, acceptRestore } = options;
       const request = {
@@ -32,7 +31,7 @@ export function registerRejoin(program: Command, cli: Cli, user: string): void {
         acceptRestore,
         by,
       } as const;
-      printAccepted(await askWrite(request, options, cli), options, cli);
+      await writeAndPrint(request, options, cli);
     },
   );
 }

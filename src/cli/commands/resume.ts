@@ -3,9 +3,8 @@
  */
 import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
-import { printAccepted } from "../render/accepted.js";
-import { groupArgument, type WriteOptions, withBy, withWriteOptions } from "../request/options.js";
-import { askWrite } from "../request/write.js";
+import { type ChangeOptions, groupArgument, withChangeOptions } from "../request/options.js";
+import { writeAndPrint } from "../request/write.js";
 
 /** Adds the verb. */
 export function registerResume(program: Command, cli: Cli, user: string): void {
@@ -15,9 +14,7 @@ export function registerResume(program: Command, cli: Cli, user: string): void {
       "allow automatic switches of a group again, and skip the epochs of a cluster that was replaced",
     )
     .addArgument(groupArgument());
-  withWriteOptions(withBy(command, user)).action(
-    async (group: string, options: WriteOptions & { by: string }) => {
-      printAccepted(await askWrite({ kind: "resume", group, by: options.by }, options, cli), options, cli);
-    },
-  );
+  withChangeOptions(command, user).action(async (group: string, options: ChangeOptions) => {
+    await writeAndPrint({ kind: "resume", group, by: options.by }, options, cli);
+  });
 }

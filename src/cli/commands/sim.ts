@@ -8,8 +8,9 @@ import { dirname, join, parse } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import type { Unplayed } from "../../rehearse/junit.js";
 import type { RehearsalResult } from "../../rehearse/rehearse.js";
+import { messageOf } from "../../runtime/failure.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, EXIT, usageError } from "../exit-codes.js";
 
 interface SimOptions {
   readonly config?: string;
@@ -50,19 +51,13 @@ export function registerSim(program: Command, cli: Cli): void {
     .option("--json", "print one line of JSON per scenario", false)
     .action(async (more: readonly string[], options: SimOptions & { readonly verbs?: true }) => {
       if (more.length > 0 && options.scenario === undefined)
-        throw new CliError(
-          EXIT.usage,
-          "usage",
-          `${more[0]} belongs to no option: write --scenario before it`,
-        );
+        throw usageError(`${more[0]} belongs to no option: write --scenario before it`);
       if (options.verbs === true) return await printVerbs(cli);
       if (options.replay !== undefined && options.junit !== undefined)
-        throw new CliError(EXIT.usage, "usage", "--junit reports on scenarios: leave it out with --replay");
+        throw usageError("--junit reports on scenarios: leave it out with --replay");
       if (options.replay !== undefined) return await replay(options.replay, options, cli);
       if (options.config === undefined || options.scenario === undefined)
-        throw new CliError(
-          EXIT.usage,
-          "usage",
+        throw usageError(
           "give --config and --scenario; or --replay; or --verbs for the events of a scenario",
         );
       await play(options.config, [options.scenario, ...more], options, cli);
@@ -131,7 +126,7 @@ function pageFiles(html: string, scenarios: readonly string[]): string[] {
   const twice = files.find((file, at) => files.indexOf(file) !== at);
   if (twice === undefined) return files;
   const remedy = html.endsWith("/") ? "give them different names" : "give --html a folder, such as report/";
-  throw new CliError(EXIT.usage, "usage", `several scenarios would be written to ${twice}: ${remedy}`);
+  throw usageError(`several scenarios would be written to ${twice}: ${remedy}`);
 }
 
 async function write(file: string, text: string, what: string): Promise<void> {
@@ -139,8 +134,7 @@ async function write(file: string, text: string, what: string): Promise<void> {
     await mkdir(dirname(file), { recursive: true });
     await writeFile(file, text);
   } catch (thrown) {
-    const why = thrown instanceof Error ? thrown.message : String(thrown);
-    throw new CliError(EXIT.usage, "unwritable", `cannot write the ${what}: ${why}`);
+    throw new CliError(EXIT.usage, "unwritable", `cannot write the ${what}: ${messageOf(thrown)}`);
   }
 }
 
@@ -159,9 +153,8 @@ async function replay(file: string, options: SimOptions, cli: Cli): Promise<void
     try {
       return parsePlan(text);
     } catch (thrown) {
-      const why = thrown instanceof Error ? thrown.message : String(thrown);
       // The JSON parser quotes its input, which may be a key file that was passed by mistake.
-      const shown = why.replace(/, (\.{3})?".* is not valid JSON$/s, ": not valid JSON");
+      const shown = messageOf(thrown).replace(/, (\.{3})?".* is not valid JSON$/s, ": not valid JSON");
       throw new CliError(EXIT.config, "invalid_plan", `${file}: ${printable(shown)}`);
     }
   })();

@@ -1,14 +1,14 @@
 /**
  * `pointsman switchover GROUP --to SITE [--wait]`: move a group to another site, step by step.
  */
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { siteId } from "../../core/base/ids.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { Cli } from "../../text/terminal.js";
 import { followPlan, type PlanOptions, withWaiting } from "../follow/plan.js";
 import { switchWithPrimaryOff } from "../follow/primary-off.js";
 import { askWhenReady } from "../follow/readiness.js";
-import { groupArgument, parseName, reasonOption, withBy, withWriteOptions } from "../request/options.js";
+import { groupArgument, parseName, reasonOption, withChangeOptions } from "../request/options.js";
 
 interface SwitchoverOptions extends PlanOptions {
   readonly to: string;
@@ -25,9 +25,7 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
     .command("switchover")
     .description("move a group to another site, step by step; a failed step usually rolls the move back")
     .addArgument(groupArgument())
-    .addOption(
-      new Option("--to <site>", "site that becomes primary").argParser(parseName).makeOptionMandatory(),
-    )
+    .requiredOption("--to <site>", "site that becomes primary", parseName)
     .addOption(reasonOption())
     .option(
       "--primary-down",
@@ -41,23 +39,21 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
       "--despite-checks",
       "move even if the site fails a promotion check or a preflight check; also skips the drain if the old site is down. You accept the risk of losing data",
     );
-  withWriteOptions(withBy(withWaiting(command), user)).action(
-    async (group: string, options: SwitchoverOptions) => {
-      const { to, by, reason = "", despiteChecks, primaryDown, primaryOff } = options;
-      const request = {
-        kind: "switchover",
-        group,
-        to: siteId(to),
-        by,
-        reason,
-        ...(despiteChecks === true ? { despiteChecks } : {}),
-        ...(primaryDown === true ? { primaryDown } : {}),
-      } as const;
-      if (primaryOff === true) return switchWithPrimaryOff({ ...request, primaryOff }, options, cli);
-      const deadline = Deadline.in(options.waitTimeout);
-      const accepted = await askWhenReady(request, options, deadline, cli);
-      const waitTimeout = deadline.leftMs;
-      await followPlan({ group, what: "switchover", to }, accepted, { ...options, waitTimeout }, cli);
-    },
-  );
+  withChangeOptions(withWaiting(command), user).action(async (group: string, options: SwitchoverOptions) => {
+    const { to, by, reason = "", despiteChecks, primaryDown, primaryOff } = options;
+    const request = {
+      kind: "switchover",
+      group,
+      to: siteId(to),
+      by,
+      reason,
+      ...(despiteChecks === true ? { despiteChecks } : {}),
+      ...(primaryDown === true ? { primaryDown } : {}),
+    } as const;
+    if (primaryOff === true) return switchWithPrimaryOff({ ...request, primaryOff }, options, cli);
+    const deadline = Deadline.in(options.waitTimeout);
+    const accepted = await askWhenReady(request, options, deadline, cli);
+    const waitTimeout = deadline.leftMs;
+    await followPlan({ group, what: "switchover", to }, accepted, { ...options, waitTimeout }, cli);
+  });
 }

@@ -8,7 +8,7 @@ import type { TakeoverReport, TakeoverRequest } from "../../core/model/takeover.
 import { Deadline } from "../../io/net/deadline.js";
 import { plural } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, calledOffError, EXIT } from "../exit-codes.js";
 import { afterTakeover, beforeTakeover, takeoverQuestion } from "../render/takeover.js";
 import { ask, askRequest, expectKind } from "../request/ask.js";
 import { confirmed } from "../request/confirm.js";
@@ -37,9 +37,7 @@ export function registerTakeover(program: Command, cli: Cli, user: string): void
   const command = program
     .command("takeover")
     .description("when most witnesses are lost: carry on with a surviving one, and move the groups to a site")
-    .addOption(
-      new Option("--to <site>", "site that becomes primary").argParser(parseName).makeOptionMandatory(),
-    )
+    .requiredOption("--to <site>", "site that becomes primary", parseName)
     .option(
       "--primary-off",
       "do not ask. You vouch that the silent sites and witnesses are powered off (not cut off, paused or hibernating) and stay off until they can reach this witness",
@@ -102,14 +100,8 @@ async function takeOver(given: TakeoverOptions, cli: Cli): Promise<void> {
 async function vouch(report: TakeoverReport, { primaryOff, json }: TakeoverOptions): Promise<void> {
   if (primaryOff === true) return;
   if (!process.stdin.isTTY || json)
-    throw new CliError(
-      EXIT.unfinished,
-      "called_off",
-      "nothing was changed. To confirm without a terminal, add --primary-off",
-      { report },
-    );
-  if (!(await confirmed(takeoverQuestion(report))))
-    throw new CliError(EXIT.unfinished, "called_off", "nothing was changed");
+    throw calledOffError("nothing was changed. To confirm without a terminal, add --primary-off", { report });
+  if (!(await confirmed(takeoverQuestion(report)))) throw calledOffError("nothing was changed");
 }
 
 /** Repeats the request until the report has that stage, and prints what running groups are doing. */
@@ -130,8 +122,7 @@ async function repeatUntil(
     }
     await sleep(POLL_MS);
   }
-  if (request.confirmed === undefined)
-    throw new CliError(EXIT.unfinished, "called_off", "stopped waiting; nothing was changed");
+  if (request.confirmed === undefined) throw calledOffError("stopped waiting; nothing was changed");
   throw new CliError(
     EXIT.unknown,
     "still_running",

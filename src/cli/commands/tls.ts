@@ -6,7 +6,7 @@ import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
 import { isMachine } from "../../io/tls/verify.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CA_STAGES, type CaStage, renderIssued, renderTlsCheck } from "../../text/tls.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { loadConfigOrThrow } from "../load-config.js";
 import { type ClientOptions, daysOption, parseName, withClientOptions } from "../request/options.js";
 import { copyLines, keepSafe, shellWord } from "../setup/copy-lines.js";
@@ -61,16 +61,10 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
   withIssue(tls.command("issue"))
     .description("issue a certificate for a new person, witness or agent")
     .addArgument(new Argument("<kind>", "witness, agent, or a person's role").choices(IDENTITY_KINDS))
-    .addArgument(
-      new Argument("<name>", "name of the person, or of the witness or agent in the configuration").argParser(
-        parseName,
-      ),
-    )
+    .argument("<name>", "name of the person, or of the witness or agent in the configuration", parseName)
     .action(async (kind: IdentityKind, name: string, options: IssueOptions) => {
       if (isMachine(kind) && !ID_PATTERN.test(name))
-        throw new CliError(
-          EXIT.usage,
-          "usage",
+        throw usageError(
           `no ${kind} can be named ${name}: give its name in the configuration, in lower case`,
         );
       const hosts = hostsFor([{ kind }], options);
@@ -79,11 +73,10 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
 
   withIssue(tls.command("renew"))
     .description("issue new keys and certificates; running processes use them without a restart")
-    .addArgument(
-      new Argument(
-        "[names...]",
-        "KIND/NAME, such as operator/anna; default: all witnesses and agents",
-      ).argParser(collectSubject),
+    .argument(
+      "[names...]",
+      "KIND/NAME, such as operator/anna; default: all witnesses and agents",
+      collectSubject,
     )
     .action(async (named: readonly Omit<Subject, "hosts">[], options: IssueOptions) => {
       const hosts = hostsFor(named, options);
@@ -200,11 +193,7 @@ function hostsFor(
   { host = [] }: IssueOptions,
 ): readonly string[] {
   if (host.length === 0 || (subjects.length === 1 && subjects[0]?.kind === "witness")) return host;
-  throw new CliError(
-    EXIT.usage,
-    "usage",
-    "--host is for the certificate of one witness: name that one, or leave --host out",
-  );
+  throw usageError("--host is for the certificate of one witness: name that one, or leave --host out");
 }
 
 function collectSubject(

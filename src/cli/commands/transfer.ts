@@ -1,12 +1,11 @@
 /**
  * `pointsman transfer WITNESS`: make a named witness the leader, before maintenance.
  */
-import { Argument, type Command } from "commander";
+import type { Command } from "commander";
 import { witnessId } from "../../core/base/ids.js";
 import type { Cli } from "../../text/terminal.js";
-import { printAccepted } from "../render/accepted.js";
 import { parseName, type WriteOptions, withWriteOptions } from "../request/options.js";
-import { askWrite } from "../request/write.js";
+import { writeAndPrint } from "../request/write.js";
 
 /** Adds the verb. */
 export function registerTransfer(program: Command, cli: Cli): void {
@@ -18,8 +17,8 @@ export function registerTransfer(program: Command, cli: Cli): void {
         "A preferred witness takes the lead back after 10 s. The preferred witnesses are those under `leaders` in the " +
         "configuration, or else those away from the primary's site. To keep a witness from leading for longer, stop it.",
     )
-    .addArgument(new Argument("<witness>", "name of the new leader").argParser(parseName));
+    .argument("<witness>", "name of the new leader", parseName);
   withWriteOptions(command).action(async (witness: string, options: WriteOptions) => {
-    printAccepted(await askWrite({ kind: "transfer", to: witnessId(witness) }, options, cli), options, cli);
+    await writeAndPrint({ kind: "transfer", to: witnessId(witness) }, options, cli);
   });
 }

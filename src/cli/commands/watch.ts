@@ -1,7 +1,7 @@
 /**
  * `pointsman watch [GROUP]`: events as they happen, until Ctrl-C.
  */
-import { Argument, type Command, Option } from "commander";
+import type { Command } from "commander";
 import type { Place } from "../../protocol/admin/requests.js";
 import type { WatchMessage } from "../../protocol/admin/wire.js";
 import { renderWatchMessage } from "../../text/record.js";
@@ -19,12 +19,11 @@ export function registerWatch(program: Command, cli: Cli): void {
   const command = program
     .command("watch")
     .description("print events as they happen, until Ctrl-C (--json: one event per line)")
-    .addArgument(new Argument("[group]", "only this group").argParser(parseName))
-    .addOption(
-      new Option(
-        "--from <index>",
-        "begin with the records after this log index or record (such as 4711.2); 0: with the oldest",
-      ).argParser(parsePlace),
+    .argument("[group]", "only this group", parseName)
+    .option(
+      "--from <index>",
+      "begin with the records after this log index or record (such as 4711.2); 0: with the oldest",
+      parsePlace,
     )
     .option("-d, --details", "also show the evidence and the output of hooks", false);
   withClientOptions(command).action(async (group: string | undefined, options: WatchOptions) => {

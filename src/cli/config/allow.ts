@@ -5,7 +5,7 @@ import { isSeq, parseDocument } from "yaml";
 import { parseLocalConfig } from "../../config/local-file.js";
 import { canUserRead, SERVICE_USER } from "../../config/service-user.js";
 import { formatProblem } from "../../schema/problem.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { pathExists } from "../path-exists.js";
 import { shellWord } from "../setup/copy-lines.js";
 import { Machine } from "../setup/machine.js";
@@ -69,5 +69,5 @@ async function askSecret(file: string): Promise<string> {
     stderr.write("\n");
   }
   if (secret.trim() !== "") return secret;
-  throw new CliError(EXIT.usage, "usage", `${file} does not exist: give its secret on the standard input`);
+  throw usageError(`${file} does not exist: give its secret on the standard input`);
 }

@@ -7,14 +7,14 @@ import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
 import { formatProblem } from "../../schema/problem.js";
 import type { Cli } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, calledOffError, EXIT, usageError } from "../exit-codes.js";
 import { renderTrial, renderVersion } from "../render/config-change.js";
 import { withClient } from "../request/ask.js";
 import { confirmed } from "../request/confirm.js";
-import type { WriteOptions } from "../request/options.js";
+import type { ChangeOptions } from "../request/options.js";
 import { readOrThrow } from "./read-text.js";
 
-export interface ApplyOptions extends WriteOptions {
+export interface ApplyOptions extends ChangeOptions {
   readonly dryRun: boolean;
   readonly yes: boolean;
   readonly despiteTrial: boolean;
@@ -22,7 +22,6 @@ export interface ApplyOptions extends WriteOptions {
   readonly ifVersion?: number;
   /** Unit: ms. */
   readonly wait: number;
-  readonly by: string;
   readonly reason?: string;
 }
 
@@ -51,11 +50,7 @@ export async function applyVersion(version: number, options: ApplyOptions, cli: 
 
 export function requireAnswer({ yes, dryRun, json }: ApplyOptions, readsInput: boolean): void {
   if (yes || dryRun || (process.stdin.isTTY && !json && !readsInput)) return;
-  throw new CliError(
-    EXIT.usage,
-    "usage",
-    "cannot ask for confirmation here: add --yes to apply it, or --dry-run to only try it",
-  );
+  throw usageError("cannot ask for confirmation here: add --yes to apply it, or --dry-run to only try it");
 }
 
 async function apply(
@@ -97,7 +92,7 @@ async function apply(
   }
   const version = baseVersion + 1;
   if (!options.yes && !(await confirmed(`Apply this as version ${version}? [y/N] `)))
-    throw new CliError(EXIT.unfinished, "called_off", "nothing was changed");
+    throw calledOffError("nothing was changed");
   const { index } = await client.applyConfig({ ...request, baseVersion }).catch(async (error: unknown) => {
     if (!(error instanceof AdminError) || error.code !== "config_changed") throw error;
     const since = (await client.getConfig({ linearizable: true })).versions.filter(

@@ -11,7 +11,7 @@ import { setOf } from "../../core/model/together.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, calledOffError, EXIT } from "../exit-codes.js";
 import { renderTrial } from "../render/config-change.js";
 import { type EnabledMode, renderEnabled, renderEnabling } from "../render/enable.js";
 import { withClient } from "../request/ask.js";
@@ -74,8 +74,7 @@ async function changeMode(
   for (const group of groups) refuseWithoutAgents(group, reports);
   if (!json) cli.out(renderEnabling(groups, reports, mode, trial, cli.paint));
   if (options.dryRun) return trial;
-  if (!options.yes && !(await confirmed("Enable it? [y/N] ")))
-    throw new CliError(EXIT.unfinished, "called_off", "nothing was changed");
+  if (!options.yes && !(await confirmed("Enable it? [y/N] "))) throw calledOffError("nothing was changed");
   await client.applyConfig(request);
   return trial;
 }

@@ -8,7 +8,7 @@ import { NOTIFIER_CONFIGS } from "../../kinds/notifiers/configs.js";
 import { type Finding, formatPath } from "../../schema/problem.js";
 import type { Cli } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { ETC, secretPath } from "../setup/options.js";
 import { requireValid, waitForAll } from "./apply.js";
 import { settingsOf } from "./documents.js";
@@ -56,7 +56,7 @@ export function receiverOf(key: string, words: readonly string[], options: AddOp
   const secret = (ending: string): object => ({ secretFile: `${ETC}/${name}.${ending}` });
   const kind = Object.values(NOTIFIER_CONFIGS).find(({ schemas }) => key in schemas);
   const keys = kind?.fromCommand?.({ key, words, given, secret });
-  if (typeof keys === "string") throw usage(keys);
+  if (typeof keys === "string") throw usageError(keys);
   return defined({ [key]: { ...keys, ...given }, events: events?.split(","), groups: groups?.split(",") });
 }
 
@@ -80,7 +80,7 @@ export async function addReceiver(
     findings,
   );
   if (findings.length > 0)
-    throw usage(
+    throw usageError(
       findings.map(({ path, message, remedy }) => `${formatPath(path)} ${message}. ${remedy}`).join("\n"),
     );
   if (config.notify?.some((one) => isSame(one, built))) return report.version;
@@ -111,7 +111,7 @@ export async function removeReceiver(
   return change(client, { by, reason: `notify remove ${name}` }, cli, (yaml, { notify = [] }) => {
     const names = notify.map(({ id }) => id);
     if (!names.includes(name))
-      throw usage(`there is no receiver ${name}; there are: ${listed(names) || "none"}`);
+      throw usageError(`there is no receiver ${name}; there are: ${listed(names) || "none"}`);
     yaml.deleteIn(names.length === 1 ? ["notify"] : ["notify", name]);
   });
 }
@@ -146,8 +146,4 @@ function inFiles(what: string): CliError {
     "config_in_files",
     `this cluster is configured from files. ${what}Raise \`version\`, and restart the witnesses one by one. Or run \`pointsman config adopt\`, and repeat this command`,
   );
-}
-
-function usage(message: string): CliError {
-  return new CliError(EXIT.usage, "usage", message);
 }

@@ -13,16 +13,15 @@ import { outageOf } from "../../core/model/move.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { span } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { cannotMoveLine, type DrainedGroup, type DrainResult } from "../render/drain-site.js";
-import type { WriteOptions } from "../request/options.js";
+import type { ChangeOptions } from "../request/options.js";
 
-export interface DrainOptions extends WriteOptions {
+export interface DrainOptions extends ChangeOptions {
   readonly to?: string;
   readonly back: boolean;
   readonly partial: boolean;
   readonly dryRun: boolean;
-  readonly by: string;
   readonly reason?: string;
   /** For each move. Unit: ms. */
   readonly waitTimeout: number;
@@ -145,8 +144,7 @@ async function planUnits(
       "unknown_site",
       `no group has a site ${unknown}; there are: ${sites.join(", ")}`,
     );
-  if (options.to === site)
-    throw new CliError(EXIT.usage, "usage", `--to names the site that is to be emptied: give another one`);
+  if (options.to === site) throw usageError(`--to names the site that is to be emptied: give another one`);
   const former = maintenance.find((one) => one.site === site)?.groups;
   if (options.back && former === undefined)
     throw new CliError(

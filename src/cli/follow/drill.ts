@@ -25,12 +25,11 @@ import {
   formatOutage,
   movingTo,
 } from "../render/drill.js";
-import type { WriteOptions } from "../request/options.js";
+import type { ChangeOptions } from "../request/options.js";
 import { outageSince } from "./client-outage.js";
 
-export interface DrillOptions extends WriteOptions {
+export interface DrillOptions extends ChangeOptions {
   readonly to?: string;
-  readonly by: string;
   readonly reason?: string;
   /** Unit: ms. */
   readonly stay: number;

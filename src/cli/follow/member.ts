@@ -8,7 +8,7 @@ import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { span } from "../../text/format.js";
 import { formatProgress, isReady } from "../../text/members.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, calledOffError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
 import { askMembers } from "../request/members.js";
 import type { WriteOptions } from "../request/options.js";
@@ -125,9 +125,7 @@ function finish(
 }
 
 function cancelledError(witness: string, accepted: AcceptedResponse, report: MembersReport): CliError {
-  return new CliError(
-    EXIT.unfinished,
-    "called_off",
+  return calledOffError(
     `${witness} is no longer a member: somebody removed it. To see who: pointsman history`,
     { index: accepted.index, members: report.members.map(({ member }) => member) },
   );

@@ -8,7 +8,7 @@ import type { StatusReport, WriteRequest } from "../../core/model/admin.js";
 import { withoutStrayRemedy } from "../../core/model/legacy-text.js";
 import { listed } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { calledOffError } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
 import { silentAgents } from "../render/agents.js";
 import { askRequest } from "../request/ask.js";
@@ -63,5 +63,5 @@ async function vouch(status: StatusReport, group: string, { json }: PlanOptions,
   );
   cli.note("A host that is only cut off, paused or hibernating could serve beside the new primary.");
   if (process.stdin.isTTY && !json && !(await confirmed("Are they powered off? [y/N] ")))
-    throw new CliError(EXIT.unfinished, "called_off", "nothing was changed");
+    throw calledOffError("nothing was changed");
 }

@@ -11,20 +11,19 @@ import { authorityName, isOwnAuthority } from "../../io/tls/chain.js";
 import { isLoopback } from "../../io/tls/warnings.js";
 import { parseAddress } from "../../protocol/transport/address.js";
 import { settingsOf } from "../config/documents.js";
-import type { WriteOptions } from "../request/options.js";
+import type { ChangeOptions } from "../request/options.js";
 import { readAuthority, trustedIn } from "../setup/tls-folder.js";
 import { ADMIN_PORT, hostOf } from "./addresses.js";
 import { joinError } from "./codes.js";
 import type { Offer } from "./messages.js";
 
-export interface InviteOptions extends WriteOptions {
+export interface InviteOptions extends ChangeOptions {
   readonly site?: string;
   readonly name?: string;
   readonly replace?: string;
   /** Unit: ms. */
   readonly expires: number;
   readonly dir: string;
-  readonly by: string;
 }
 
 /** What differs between inviting a witness and an agent. Every method can be repeated. */

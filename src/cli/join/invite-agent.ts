@@ -10,7 +10,7 @@ import type { Ticket } from "../../core/model/state.js";
 import { type HostPort, hostPortOf } from "../../io/net/host-port.js";
 import { checkSpecOf } from "../../kinds/checks/specs.js";
 import { editedConfig } from "../config/edit.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
 import { joinError } from "./codes.js";
 import type { Guarded } from "./messages.js";
@@ -150,9 +150,7 @@ function choose({ config, status }: View, options: AgentOptions): Choice {
   const site = options.site === undefined ? home : siteId(options.site);
   const here = config.groups.filter(({ sites }) => sites.some((at) => at.site === site));
   if (site === null || here.length === 0)
-    throw new CliError(
-      EXIT.usage,
-      "usage",
+    throw usageError(
       `--site is ${site ?? "missing"}: give one of ${config.sites.map(({ id }) => id).join(", ")}`,
     );
   const group = chooseGroup(here, site, options);
@@ -165,7 +163,7 @@ function choose({ config, status }: View, options: AgentOptions): Choice {
   const listed = agentsAt(group, site);
   const silent = listed.filter((one) => !isHeard(status, one, group.id));
   if (named === undefined && silent.length > 1)
-    throw new CliError(EXIT.usage, "usage", `--name is missing: give one of ${silent.join(", ")}`);
+    throw usageError(`--name is missing: give one of ${silent.join(", ")}`);
   return { name: named ?? silent[0] ?? listed[0] ?? site, site, group };
 }
 
@@ -183,11 +181,7 @@ function chooseGroup(
   if (found !== undefined) return found;
   if (group !== undefined)
     throw new CliError(EXIT.refused, "unknown_group", `at site ${site}, ${unknownGroupText(group, ids)}`);
-  throw new CliError(
-    EXIT.usage,
-    "usage",
-    `name the group, as in: pointsman invite agent ${ids[0]} --site ${site}`,
-  );
+  throw usageError(`name the group, as in: pointsman invite agent ${ids[0]} --site ${site}`);
 }
 
 function isHeard({ agents }: StatusReport, name: string, group?: string): boolean {

@@ -7,7 +7,7 @@ import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../../cor
 import { type Member, samePeers, witnessConfigOf } from "../../core/model/members.js";
 import { hostsOf } from "../../io/tls/warnings.js";
 import { editedConfig } from "../config/edit.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, calledOffError, EXIT } from "../exit-codes.js";
 import { updateFounderFile } from "../setup/founder-file.js";
 import { entryOf, hostOf, movedTo } from "./addresses.js";
 import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
@@ -85,8 +85,7 @@ export async function planWitness(cluster: Cluster, options: InviteOptions): Pro
     async complete() {
       const now = await members();
       if (now.voter !== undefined) return null;
-      if (now.learner === undefined)
-        throw new CliError(EXIT.unfinished, "called_off", `somebody has removed ${name}`);
+      if (now.learner === undefined) throw calledOffError(`somebody has removed ${name}`);
       // The leader promotes a replacement by itself.
       if (voter !== undefined) return `${name} has not caught up with the log`;
       try {

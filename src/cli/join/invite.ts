@@ -13,7 +13,7 @@ import { TlsFileError } from "../../io/tls/credentials.js";
 import { formatDate } from "../../io/tls/verify.js";
 import { invitationId, type JoinDelivery, NO_BODY } from "../../protocol/admin/wire-join.js";
 import { type Cli, printable } from "../../text/terminal.js";
-import { CliError, cliErrorOf, EXIT } from "../exit-codes.js";
+import { CliError, calledOffError, cliErrorOf, EXIT } from "../exit-codes.js";
 import { withClient } from "../request/ask.js";
 import { shellWord } from "../setup/copy-lines.js";
 import { certificateOf, issueFor } from "../setup/tls-folder.js";
@@ -130,7 +130,7 @@ class Inviter {
     if (!isCutOff) await this.#record(isWithdrawn ? "withdrawn" : "expired", "").catch(() => {});
     if (given !== null) tell(await takeBack(this.#client, given, this.#options));
     if (failure !== null) throw failure;
-    if (isWithdrawn) throw new CliError(EXIT.unfinished, "called_off", "the invitation is withdrawn");
+    if (isWithdrawn) throw calledOffError("the invitation is withdrawn");
     throw joinError("invitation_expired", undefined, "repeat this command");
   }
 

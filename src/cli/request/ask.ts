@@ -6,7 +6,7 @@ import { AdminError } from "../../client/error.js";
 import { needsLogin } from "../../client/settings.js";
 import type { AdminRequest, AdminResponse, Refusal } from "../../core/model/admin.js";
 import type { Deadline } from "../../io/net/deadline.js";
-import { CliError, cliErrorOf, EXIT } from "../exit-codes.js";
+import { cliErrorOf, usageError } from "../exit-codes.js";
 import { type AskOptions, isDefault } from "./options.js";
 
 // biome-ignore lint/performance/noBarrelFile: the verbs need these for every request
@@ -19,9 +19,7 @@ export async function withClient<T>(
   use: (client: AdminClient) => Promise<T>,
 ): Promise<T> {
   if (tokenFile && !caFile && needsLogin(address))
-    throw new CliError(
-      EXIT.usage,
-      "usage",
+    throw usageError(
       "--token-file needs --ca-file with the cluster's ca.crt, so that only a witness gets the token",
     );
   try {

@@ -133,6 +133,16 @@ export function withWriteOptions(command: Command): Command {
   );
 }
 
+/** Options of a write whose author is recorded in the history. */
+export interface ChangeOptions extends WriteOptions {
+  readonly by: string;
+}
+
+/** Adds --by, which defaults to `user`, and the options of a write. */
+export function withChangeOptions(command: Command, user: string): Command {
+  return withWriteOptions(withBy(command, user));
+}
+
 function parsePatience(text: string): number {
   const ms = /^0(?:ms|s|m|h)?$/.test(text) ? 0 : parseDuration(text);
   if (ms > PATIENCE_MS_MAX) throw new InvalidArgumentError("Give at most 30m, or 0 to try once.");

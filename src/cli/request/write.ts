@@ -2,6 +2,7 @@
 import type { WriteRequest } from "../../core/model/admin.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import type { Cli } from "../../text/terminal.js";
+import { printAccepted } from "../render/accepted.js";
 import { withClient } from "./ask.js";
 import type { WriteOptions } from "./options.js";
 
@@ -12,4 +13,9 @@ export async function askWrite(
   cli: Cli,
 ): Promise<AcceptedResponse> {
   return withClient(options, cli.note, (client) => client.write(request));
+}
+
+/** Sends the write with `askWrite`, and prints the response. */
+export async function writeAndPrint(request: WriteRequest, options: WriteOptions, cli: Cli): Promise<void> {
+  printAccepted(await askWrite(request, options, cli), options, cli);
 }

@@ -11,7 +11,7 @@ import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import { dnsName } from "../../schema/values.js";
 import { listed } from "../../text/words.js";
 import { checkUnappliedConfig } from "../../witness/preflight/preflight.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { type CliError, usageError } from "../exit-codes.js";
 import { clientOf } from "./first-files.js";
 import { guidedFile, type KeyFile, type Setup, type Site } from "./guided-file.js";
 import { refusal } from "./init.js";
@@ -272,5 +272,5 @@ function isCheck(check: unknown): check is Check {
 }
 
 function usage(message: string): CliError {
-  return new CliError(EXIT.usage, "usage", `${message}; nothing was written`);
+  return usageError(`${message}; nothing was written`);
 }

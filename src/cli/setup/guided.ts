@@ -15,7 +15,7 @@ import { pathsIn } from "../../io/tls/credentials.js";
 import { formatPath } from "../../schema/problem.js";
 import { columns } from "../../text/table.js";
 import type { Cli } from "../../text/terminal.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { usageError } from "../exit-codes.js";
 import { loadConfigOrThrow } from "../load-config.js";
 import { pathExists } from "../path-exists.js";
 import { shellWord } from "./copy-lines.js";
@@ -98,7 +98,7 @@ async function writeConfig(
     const keyPath = join(paths.etc, "tsig.key");
     const say = (lines: string): void => cli.note(lines.split("\n").map(printableLine).join("\n"));
     const setup = await askSetup({ move, options, prompter, say, keyPath }).catch(reasonOf);
-    if (typeof setup === "string") throw new CliError(EXIT.usage, "usage", setup);
+    if (typeof setup === "string") throw usageError(setup);
     const { route } = setup;
     const file = guidedFile({
       ...setup,

@@ -6,7 +6,7 @@ import { parseConfig } from "../../config/config.js";
 import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
 import { isMachine } from "../../io/tls/verify.js";
 import type { ConfigProblem } from "../../schema/problem.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { type CliError, usageError } from "../exit-codes.js";
 import { copyLines, keepSafe, shellWord, sshTarget } from "./copy-lines.js";
 import { firstFiles, TSIG_FILE } from "./first-files.js";
 import { TLS_FOLDER } from "./options.js";
@@ -92,9 +92,7 @@ export function refusal(errors: readonly ConfigProblem[]): CliError {
     ({ path, message, value, remedy }) =>
       `  ${path} ${message}${value === null ? "" : ` (${value})`}. ${remedy}`,
   );
-  return new CliError(
-    EXIT.usage,
-    "usage",
+  return usageError(
     ["these answers do not yield a valid configuration, and nothing was written:", ...lines].join("\n"),
   );
 }

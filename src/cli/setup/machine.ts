@@ -11,7 +11,7 @@ import { SERVICE_USER } from "../../config/service-user.js";
 import { syncDirectory } from "../../io/files.js";
 import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import type { SecretForm } from "../../kinds/spec.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { pathExists } from "../path-exists.js";
 import { shellWord } from "./copy-lines.js";
 import { ETC, TLS_FOLDER } from "./options.js";
@@ -119,7 +119,7 @@ export class Machine {
   /** Copies a valid secret for the witness, and never replaces another one. The two paths may be the same. */
   async copySecret(from: string, to: string, form: SecretForm): Promise<void> {
     await resolveSecret({ kind: "file", path: from }, {}, form).catch((error: unknown) => {
-      throw error instanceof SecretError ? new CliError(EXIT.usage, "usage", error.message) : error;
+      throw error instanceof SecretError ? usageError(error.message) : error;
     });
     const text = await readFile(from, "utf8");
     if ((await readFile(to, "utf8").catch(() => text)) !== text)

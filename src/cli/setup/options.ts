@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { InvalidArgumentError, Option } from "commander";
 import { isHostName } from "../../io/net/host-port.js";
 import { NAME_MAX, NAME_PATTERN } from "../../protocol/admin/requests.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { usageError } from "../exit-codes.js";
 import { parseName } from "../request/options.js";
 
 /** Where the units look for their files. */
@@ -14,11 +14,7 @@ export const LOCAL_FILE = `${ETC}/pointsman-local.yaml`;
 /** Throws `CliError` without the text, which may be the secret itself. */
 export function secretPath(text: string): string {
   if (text.startsWith("/")) return text;
-  throw new CliError(
-    EXIT.usage,
-    "usage",
-    `give the full path of the secret's file at the witnesses, such as ${ETC}/chat.url`,
-  );
+  throw usageError(`give the full path of the secret's file at the witnesses, such as ${ETC}/chat.url`);
 }
 
 /** The usual name of the folder with the certificate authority. */

@@ -1,7 +1,7 @@
 /** Asks for what a flag did not say: at a terminal, or one line for each question from a pipe. */
 import { createInterface } from "node:readline";
 import { InvalidArgumentError } from "commander";
-import { CliError, EXIT } from "../exit-codes.js";
+import { usageError } from "../exit-codes.js";
 
 export interface Prompt<T> {
   /** The flag that answers it, such as `--zone <name>`. */
@@ -32,14 +32,13 @@ export class Prompter {
   async ask<T>({ flag, text, parse }: Prompt<T>, usual?: string, given?: string): Promise<T> {
     for (;;) {
       const typed = given ?? (await this.#read(text, usual));
-      if (typed === undefined)
-        throw new CliError(EXIT.usage, "usage", `${flag} is missing (${text}); nothing was written`);
+      if (typed === undefined) throw usageError(`${flag} is missing (${text}); nothing was written`);
       try {
         return await parse(typed);
       } catch (error) {
         if (!(error instanceof InvalidArgumentError)) throw error;
         if (given !== undefined || !process.stdin.isTTY)
-          throw new CliError(EXIT.usage, "usage", `${flag} is ${JSON.stringify(typed)}. ${error.message}`);
+          throw usageError(`${flag} is ${JSON.stringify(typed)}. ${error.message}`);
         process.stderr.write(`${error.message}\n`);
       }
     }

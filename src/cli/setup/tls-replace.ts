@@ -16,7 +16,7 @@ import { certificatesIn, readTlsFile, TlsFileError } from "../../io/tls/credenti
 import { contentsOf, createAuthority, sign } from "../../io/tls/issue.js";
 import { DAY_MS, isMachine } from "../../io/tls/verify.js";
 import { CA_STAGES, type CaChange, type CaStage } from "../../text/tls.js";
-import { CliError, EXIT } from "../exit-codes.js";
+import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { pathExists } from "../path-exists.js";
 import {
   certificateOf,
@@ -75,9 +75,7 @@ export async function replaceAuthority(
   const open = (await pathExists(join(folder, NEXT))) ? change : null;
   const due = open === null ? "trust" : (CA_STAGES[CA_STAGES.indexOf(open.stage) + 1] ?? "finish");
   if (stage !== due && stage !== change?.stage)
-    throw new CliError(
-      EXIT.usage,
-      "usage",
+    throw usageError(
       `the next stage for ${folder} is not ${stage}, and nothing was written: run \`pointsman tls replace-ca ${due}\``,
     );
   if (open !== null && stage !== open.stage) await confirm(open);

@@ -10,7 +10,7 @@ import { unservedHeadlines } from "../../text/service.js";
 import { listed, named, plural } from "../../text/words.js";
 import type { GroupFacts } from "./group-facts.js";
 import type { Answer, ClusterView, GroupCondition } from "./view.js";
-import { stopped } from "./words.js";
+import { capital, stopped } from "./words.js";
 
 export type AnswerGroup = Pick<GroupFacts, "row" | "headline" | "sites" | "origin" | "outcome" | "unserved">;
 export type AnswerCluster = Pick<ClusterView, "warnings"> & {
@@ -161,8 +161,4 @@ function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause
     return care(plural(warnings, "warning"), `${served}, with ${plural(warnings, "warning")}.`);
   if (cause !== "") return care("Site down", `${served}.`);
   return { tone: "fine", title: "✓ Nothing is wrong", headline: `Nothing is wrong. ${served}.`, text };
-}
-
-function capital(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -20,7 +20,12 @@ const NO_ADVICE = [
 
 /** Capitalises the text and adds a full stop. Not for text that begins with a name. */
 export function sentence(text: string): string {
-  return stopped(text.charAt(0).toUpperCase() + text.slice(1));
+  return stopped(capital(text));
+}
+
+/** With a capital first letter. */
+export function capital(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** With a full stop. */
