@@ -6,7 +6,7 @@
 import { type Access, type AccessCommand, NO_ACCESS } from "../model/access.js";
 import { type Refusal, refuse } from "../model/admin.js";
 import type { State } from "../model/state.js";
-import { type Change, refused } from "./change.js";
+import { auditEvent, type Change, refused } from "./change.js";
 import { invitationRefusal, withInvitation } from "./invitations.js";
 
 /** The maximum number of entries in each list. */
@@ -54,7 +54,7 @@ export function changeAccess(state: State, command: AccessCommand): Change {
     kind: "changed",
     state: { ...state, access: { ...before, ...access } },
     // Not a record kind of its own, or older command-line clients could no longer read the history.
-    events: [{ kind: "note", group: null, epoch: null, step: null, message, detail: [] }],
+    events: [auditEvent("note", null, message)],
   };
 }
 

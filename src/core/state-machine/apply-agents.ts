@@ -6,7 +6,7 @@ import { lookup } from "../model/group.js";
 import { knownAgents } from "../model/known-agents.js";
 import { AGENT_FAULTS_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
-import { type AuditEvent, type Change, refused, withGroup } from "./change.js";
+import { auditEvent, type Change, refused, withGroup } from "./change.js";
 
 type Of<K extends AgentCommand["kind"]> = Extract<AgentCommand, { kind: K }>;
 
@@ -28,8 +28,10 @@ export function agentFaults(state: State, { group: id, faults }: Of<"agent_fault
   if (group === undefined) return refused(`no group ${id} is configured`);
   const before = group.agentFaults ?? [];
   const events = [
-    ...newFaults(before, faults).map((one) => note(id, faultText(id, one))),
-    ...newFaults(faults, before).map(({ code, agent }) => note(id, `${id}: no longer ${code}: ${agent}`)),
+    ...newFaults(before, faults).map((one) => auditEvent("note", id, faultText(id, one))),
+    ...newFaults(faults, before).map(({ code, agent }) =>
+      auditEvent("note", id, `${id}: no longer ${code}: ${agent}`),
+    ),
   ];
   return withGroup(state, withFaults(group, faults), ...events);
 }
@@ -52,7 +54,7 @@ export function retire(state: State, command: Of<"retire">): Change {
   const after = withoutRemoved(state, group, command.agents);
   if (after === group) return refused(`the ticket of ${group.id} waits for none of these agents`);
   const message = `${group.id}: a switch no longer waits for ${command.agents.join(", ")}: removed, and no longer serving`;
-  return withGroup(state, after, note(group.id, message));
+  return withGroup(state, after, auditEvent("note", group.id, message));
 }
 
 /** An operator vouches that these hosts are off, so nothing waits for the removed agents and strays among them. */
@@ -105,8 +107,4 @@ export function restoredHosts({ agentHosts }: State): Pick<State, "agentHosts"> 
   if (agentHosts === undefined) return {};
   const entries = Object.entries(agentHosts).map(([agent, { copies }]) => [agent, { copies }] as const);
   return { agentHosts: Object.fromEntries(entries) };
-}
-
-function note(group: string, message: string): AuditEvent {
-  return { kind: "note", group, epoch: null, step: null, message, detail: [] };
 }

@@ -34,7 +34,7 @@ import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { configMembersRefusal, firstMembers, membersAfterConfig } from "./apply-members.js";
 import { withChangedRecords } from "./apply-records.js";
 import { preflightsAfter } from "./apply-view.js";
-import { type Change, refused, type Stamp } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { authorText, changeRefusal, withVersion } from "./config-versions.js";
 import { changedChecks, newChecksUnder } from "./new-checks.js";
 
@@ -171,20 +171,13 @@ export function configure(
       ...(state.retired === undefined && Object.keys(retired).length === 0 ? {} : { retired }),
     }),
     events: [
-      {
-        kind: "config",
-        group: null,
-        epoch: null,
-        step: null,
-        message,
-        detail: [
-          ...(change?.summary ?? []),
-          `hash ${command.hash}`,
-          `witnesses ${config.witnesses.map(({ id }) => id).join(", ")}`,
-          `groups ${named(config.groups.map(({ id }) => id))}`,
-          ...(changed.size === 0 ? [] : [`new checks ${named([...changed])}`]),
-        ],
-      },
+      auditEvent("config", null, message, [
+        ...(change?.summary ?? []),
+        `hash ${command.hash}`,
+        `witnesses ${config.witnesses.map(({ id }) => id).join(", ")}`,
+        `groups ${named(config.groups.map(({ id }) => id))}`,
+        ...(changed.size === 0 ? [] : [`new checks ${named([...changed])}`]),
+      ]),
     ],
   };
 }

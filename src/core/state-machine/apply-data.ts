@@ -5,7 +5,7 @@ import { findGroup } from "../model/config.js";
 import { type DataCommand, hasAllWrites, type SyncRequest } from "../model/data.js";
 import { isGranted, lookup, runningPlan } from "../model/group.js";
 import type { GroupState, State } from "../model/state.js";
-import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withSourceReplaced } from "./loss-claims.js";
 
 type Of<K extends DataCommand["kind"]> = Extract<DataCommand, { kind: K }>;
@@ -42,7 +42,7 @@ export function changeData(state: State, stamp: Stamp, command: DataCommand): Ch
   const request = { site, index: stamp.index, ...(discard === undefined ? {} : { discard }) };
   const consent = discard === undefined ? "" : ", discarding the data that only it has";
   const message = `${by} asks site ${site} of ${group.id} to rejoin${consent}${detail === undefined ? "" : `: ${detail}`}`;
-  return withGroup(state, { ...group, rejoins: [...others, request] }, noteOn(group, message));
+  return withGroup(state, { ...group, rejoins: [...others, request] }, auditEvent("note", group.id, message));
 }
 
 function synced(state: State, stamp: Stamp, group: GroupState, request: Of<"synced">): Change {
@@ -66,7 +66,7 @@ function synced(state: State, stamp: Stamp, group: GroupState, request: Of<"sync
   return withGroup(
     state,
     { ...group, source },
-    ...(sites === before.synced.join(", ") ? [] : [noteOn(group, message)]),
+    ...(sites === before.synced.join(", ") ? [] : [auditEvent("note", group.id, message)]),
   );
 }
 
@@ -94,7 +94,7 @@ function acceptRestore(state: State, stamp: Stamp, group: GroupState, command: O
     reached: { branches, activity: "", followers: [], atMs: stamp.nowMs, abandons },
   };
   const message = `${by} accepts the database of ${group.id} at ${site} as it is, although ${detail}`;
-  return withGroup(state, after, noteOn(group, message));
+  return withGroup(state, after, auditEvent("note", group.id, message));
 }
 
 /** Another cluster may have let the primary write alone since, or have moved the data. */
@@ -105,10 +105,6 @@ export function doubtedSource({ source }: GroupState): Pick<GroupState, "source"
 /** Consent to discard, too, was given in favour of the source of that time. */
 function withoutSource({ source: _, reached: _reached, rejoins: _rejoins, ...rest }: GroupState): GroupState {
   return rest;
-}
-
-function noteOn({ id }: GroupState, message: string): AuditEvent {
-  return { kind: "note", group: id, epoch: null, step: null, message, detail: [] };
 }
 
 /** Without `data`, nothing keeps the record true. `config`: undefined if the group was removed. */

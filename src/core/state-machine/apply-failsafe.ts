@@ -22,7 +22,7 @@ import { lookup } from "../model/group.js";
 import { FAILSAFE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { withAgentsOff } from "./apply-agents.js";
-import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 
 type Of<K extends FailsafeCommand["kind"]> = Extract<FailsafeCommand, { kind: K }>;
 type Position = Pick<Stamp, "index">;
@@ -54,7 +54,7 @@ export function panelEnd(
   if (!failsafeOf(group).former.some(hasEnded)) return refused(`these panels of ${id} have ended already`);
   const after = withoutFormer(group, stamp, hasEnded);
   const message = `the powerOff hook of ${id} has powered off site ${group.ticket.site}`;
-  const events = isPoweredOff === true ? [note(id, message)] : [];
+  const events = isPoweredOff === true ? [auditEvent("note", id, message)] : [];
   if (Object.hasOwn(state.groups, id)) return withGroup(state, after, ...events);
   return { kind: "changed", state: { ...state, retired: { ...state.retired, [id]: after } }, events };
 }
@@ -64,7 +64,8 @@ export function panelEnd(
  * entry: an agent that starts later needs a grant, and gets a newer panel that this statement does not cover.
  */
 export function hostsOff(state: State, stamp: Stamp, { agents, by }: Omit<Of<"hosts_off">, "kind">): Change {
-  const event = note(
+  const event = auditEvent(
+    "note",
     null,
     `${by} confirms that the hosts of these agents are powered off: ${agents.join(", ")}`,
   );
@@ -137,10 +138,6 @@ function raised(group: GroupState, stamp: Position): Failsafe {
   const index = logIndex(Math.max(stamp.index, floor.index + 1));
   const last = members === undefined ? [] : [{ number: floor, members: members.map(({ agent }) => agent) }];
   return { floor: { epoch: group.lastEpoch, index }, former: [...former, ...last] };
-}
-
-function note(group: string | null, message: string): AuditEvent {
-  return { kind: "note", group, epoch: null, step: null, message, detail: [] };
 }
 
 function mapGroups(groups: State["groups"], change: (group: GroupState) => GroupState): State["groups"] {

@@ -10,7 +10,7 @@ import { logVersionOf, REACHED_VERSION } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { epochAhead, withFaults } from "./apply-agents.js";
 import { doubtedSource } from "./apply-data.js";
-import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withServiceAwaited } from "./new-checks.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
@@ -52,7 +52,7 @@ export function resume(state: State, command: Of<"resume">): Change {
   return withGroup(
     state,
     { ...rest, ticket, lastEpoch, mode, holdReason: null, proposal: null, failedSites: [] },
-    groupEvent(group, "resume", `${group.id} ${does} again (${command.by})${forgiven}${past}`),
+    auditEvent("resume", group.id, `${group.id} ${does} again (${command.by})${forgiven}${past}`),
   );
 }
 
@@ -88,7 +88,7 @@ export function note(state: State, command: Of<"note">): Change {
   return withGroup(
     state,
     { ...group, notedCode: command.code },
-    groupEvent(group, "note", `${group.id}: ${over}${command.message}`, command.evidence),
+    auditEvent("note", group.id, `${group.id}: ${over}${command.message}`, command.evidence),
   );
 }
 
@@ -99,7 +99,7 @@ export function serving(state: State, { group: id, site, signs }: Of<"serving">)
   if (group?.observed === undefined) return refused(`${id} is not observed`);
   if (!config?.sites.some((at) => at.site === site)) return refused(`${id} has no site ${site}`);
   if (group.observed.site === site) return refused("that is noted already");
-  const event = groupEvent(group, "observation", `${id} is served by site ${site}: ${signs}`);
+  const event = auditEvent("observation", group.id, `${id} is served by site ${site}: ${signs}`);
   return withGroup(state, { ...group, observed: { site } }, event);
 }
 
@@ -110,13 +110,13 @@ export function readiness(state: State, { group: id, code, message }: Of<"readin
   const { notReady = null, ...rest } = group;
   if (notReady === code) return refused(`${code ?? "ready"} is noted already`);
   return code === null
-    ? withGroup(state, rest, groupEvent(group, "note", `${id} is ready for a failover again: ${message}`))
+    ? withGroup(state, rest, auditEvent("note", group.id, `${id} is ready for a failover again: ${message}`))
     : withGroup(
         state,
         { ...rest, notReady: code },
-        groupEvent(
-          group,
+        auditEvent(
           "note",
+          group.id,
           `${id} ${code === REJOIN_WAITS ? "lacks one of its standbys" : "is not ready for a failover"}: ${message} [${code}]`,
         ),
       );
@@ -135,22 +135,12 @@ export function clients(state: State, { nowMs }: Stamp, command: Of<"clients">):
     return withGroup(
       state,
       { ...rest, notServed: { sinceMs, witnesses, text } },
-      groupEvent(group, "note", message),
+      auditEvent("note", group.id, message),
     );
   }
   const message =
     findGroup(state.config, id)?.client === undefined
       ? `${id} no longer has a client check`
       : `${id} is served again: the client check passes at ${witnesses.join(", ")} (${text})`;
-  return withGroup(state, rest, groupEvent(group, "note", message));
-}
-
-/** An audit event about the group that belongs to no plan. */
-export function groupEvent(
-  group: GroupState,
-  kind: "hold" | "resume" | "note" | "observation",
-  message: string,
-  detail: readonly string[] = [],
-): AuditEvent {
-  return { kind, group: group.id, epoch: null, step: null, message, detail };
+  return withGroup(state, rest, auditEvent("note", group.id, message));
 }

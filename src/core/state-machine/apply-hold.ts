@@ -11,8 +11,7 @@ import { findGroup } from "../model/config.js";
 import { lookup, runningPlan, workingMode } from "../model/group.js";
 import { holdDueAtMs } from "../model/hold.js";
 import type { GroupState, State } from "../model/state.js";
-import { groupEvent } from "./apply-group.js";
-import { type Change, refused, type Stamp, withGroup } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
@@ -42,7 +41,7 @@ export function hold(state: State, { nowMs }: Stamp, command: Of<"hold">): Chang
   return withGroup(
     state,
     { ...held, proposal: null, ...(group.takeover && { takeover: { ...group.takeover, endsHold: false } }) },
-    groupEvent(group, "hold", `${group.id} is on hold (${holdReason})${howLong}${withdrawn}${goesOn}`),
+    auditEvent("hold", group.id, `${group.id} is on hold (${holdReason})${howLong}${withdrawn}${goesOn}`),
   );
 }
 
@@ -83,14 +82,14 @@ export function holdTimer(state: State, { nowMs }: Stamp, { group: id }: Of<"hol
     return withGroup(
       state,
       { ...rest, mode: workingMode(config), holdReason: null },
-      groupEvent(group, "resume", `the hold of ${id} has expired (${group.holdReason})`),
+      auditEvent("resume", group.id, `the hold of ${id} has expired (${group.holdReason})`),
     );
   const hours = Math.floor((nowMs - times.sinceMs) / 3_600_000);
   const reminder = `${id} is still on hold after ${hours} h, and would not fail over (${group.holdReason}). To end the hold: pointsman resume ${id}`;
   return withGroup(
     state,
     { ...group, hold: { ...times, remindedAtMs: nowMs } },
-    groupEvent(group, "hold", reminder),
+    auditEvent("hold", group.id, reminder),
   );
 }
 

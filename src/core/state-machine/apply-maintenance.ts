@@ -3,7 +3,7 @@ import { type Refusal, refuse } from "../model/admin.js";
 import { runningPlan } from "../model/group.js";
 import { isUnderMaintenance, type Maintenance, type MaintenanceCommand } from "../model/maintenance.js";
 import type { State } from "../model/state.js";
-import { type Change, refused, type Stamp } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 
 /** Why the command is refused; null: it is not. The maintenance of a site that was removed can still be ended. */
 export function maintenanceRefusal(state: State, { site, active }: MaintenanceCommand): Refusal | null {
@@ -33,6 +33,6 @@ export function changeMaintenance(state: State, stamp: Stamp, command: Maintenan
   return {
     kind: "changed",
     state: after.length === 0 ? rest : { ...rest, maintenance: after },
-    events: [{ kind: "note", group: null, epoch: null, step: null, message, detail: [] }],
+    events: [auditEvent("note", null, message)],
   };
 }

@@ -27,7 +27,7 @@ import {
 } from "../model/members.js";
 import type { State, WitnessRecord } from "../model/state.js";
 import { formerVoters } from "../model/takeover.js";
-import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { withVoterBack } from "./takeover.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
@@ -321,14 +321,7 @@ function changed(state: State, message: string): Change {
     (member) =>
       `node ${member.node}: ${member.witness}, ${member.role}${member.replaces === null ? "" : `, replaces node ${member.replaces}`}`,
   );
-  const told: AuditEvent = {
-    kind: "member",
-    group: null,
-    epoch: null,
-    step: null,
-    message: `member ${message}`,
-    detail,
-  };
+  const told = auditEvent("member", null, `member ${message}`, detail);
   return { kind: "changed", state, events: [told] };
 }
 

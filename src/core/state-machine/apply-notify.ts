@@ -18,7 +18,7 @@ import {
   urgentAtMs,
 } from "../model/notify.js";
 import type { State } from "../model/state.js";
-import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
+import { type AuditEvent, auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { withNextMessage } from "./next-message.js";
 import { withOccurrences } from "./notices.js";
 
@@ -95,14 +95,7 @@ function result(state: State, stamp: Stamp, outbox: Outbox, reported: DeliveryRe
   };
   if (message.attempts !== state.config?.witnesses.length) return withOutbox(state, failed);
   const text = `receiver ${receiver} could not be notified in ${message.attempts} attempts, and is tried again: ${error}`;
-  return withOutbox(state, failed, {
-    kind: "note",
-    group: null,
-    epoch: null,
-    step: null,
-    message: text,
-    detail: [],
-  });
+  return withOutbox(state, failed, auditEvent("note", null, text));
 }
 
 function warn(state: State, stamp: Stamp, warnings: readonly CredentialWarning[]): Change {

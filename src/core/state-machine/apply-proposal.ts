@@ -10,7 +10,7 @@ import type { Command } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import { isExpired, isSameSwitch, lookup, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
 import type { GroupState, Proposal, State } from "../model/state.js";
-import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
@@ -38,7 +38,7 @@ export function propose(state: State, stamp: Stamp, command: Of<"propose">): Cha
   const message = `${plan} of ${group.id} to ${to} waits for approval: ${reason}`;
   // This record already gives the reason for not acting; a separate note would repeat it.
   const after = { ...group, proposal, notedCode: AWAITS_APPROVAL };
-  return withGroup(state, after, proposalEvent(group, message, evidence));
+  return withGroup(state, after, auditEvent("proposal", group.id, message, evidence));
 }
 
 /** Policy's code for a group whose proposal waits. */
@@ -63,7 +63,11 @@ export function withdraw(state: State, command: Of<"withdraw">): Change {
   const { group, proposal } = at;
   const what = proposal.rejected === null ? "is withdrawn" : "is no longer wanted";
   const message = `the proposed ${proposal.plan} of ${group.id} to ${proposal.to} ${what}: ${command.reason}`;
-  return withGroup(state, { ...group, proposal: null, notedCode: null }, proposalEvent(group, message));
+  return withGroup(
+    state,
+    { ...group, proposal: null, notedCode: null },
+    auditEvent("proposal", group.id, message),
+  );
 }
 
 /** An operator's rejection. It lasts until the cause is gone, policy wants something else, or the group is resumed. */
@@ -77,7 +81,7 @@ export function reject(state: State, stamp: Stamp, command: Of<"reject">): Chang
   return withGroup(
     state,
     { ...group, proposal: { ...proposal, rejected }, notedCode: REJECTED },
-    proposalEvent(group, message),
+    auditEvent("proposal", group.id, message),
   );
 }
 
@@ -95,8 +99,4 @@ function findProposal(
   if (proposal.index !== command.proposal)
     return `proposal ${command.proposal} made room for proposal ${proposal.index}`;
   return { group, proposal };
-}
-
-function proposalEvent(group: GroupState, message: string, detail: readonly string[] = []): AuditEvent {
-  return { kind: "proposal", group: group.id, epoch: null, step: null, message, detail };
 }

@@ -9,7 +9,7 @@ import { logVersionOf } from "../model/log-version.js";
 import type { State } from "../model/state.js";
 import { withFirstPanels } from "./apply-failsafe.js";
 import { memberLabel } from "./apply-members.js";
-import { type AuditEvent, type Change, refused } from "./change.js";
+import { auditEvent, type Change, refused } from "./change.js";
 
 export function upgrade(state: State, command: Extract<Command, { kind: "upgrade" }>): Change {
   const { version, nodes } = command;
@@ -18,14 +18,11 @@ export function upgrade(state: State, command: Extract<Command, { kind: "upgrade
   const newcomer = state.members.find(({ node }) => !nodes.includes(node));
   if (newcomer !== undefined)
     return refused(`${memberLabel(newcomer)} has not told that it can read log version ${version}`);
-  const note: AuditEvent = {
-    kind: "note",
-    group: null,
-    epoch: null,
-    step: null,
-    message: `every member can read log version ${version}, and the log has it from now on: no member can go back to an older release`,
-    detail: [],
-  };
+  const note = auditEvent(
+    "note",
+    null,
+    `every member can read log version ${version}, and the log has it from now on: no member can go back to an older release`,
+  );
   // A cluster that has only its first configuration was never run by an older release.
   const isNew = state.history.length <= 1;
   return {

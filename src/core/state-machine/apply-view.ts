@@ -14,7 +14,7 @@ import { logVersionOf, WAS_DOWN_VERSION } from "../model/log-version.js";
 import { isSameOpinion, type Observation } from "../model/observation.js";
 import { isSamePreflight, type Preflight } from "../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
-import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
+import { type AuditEvent, auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { withoutExcused } from "./failed-services.js";
 import { withoutPassed } from "./new-checks.js";
 
@@ -36,14 +36,13 @@ export function observe(state: State, stamp: Stamp, command: Extract<Command, { 
       record.opinion === "unknown" && old?.opinion === "down" && logVersionOf(state) >= WAS_DOWN_VERSION;
     observations[key] = wasDown ? { ...record, wasDown } : record;
     if (record.opinion === (old?.opinion ?? "unknown")) continue;
-    observed.push({
-      kind: "observation",
-      group: group.id,
-      epoch: null,
-      step: null,
-      message: `site ${site} of ${group.id}: target ${name} ${SEEN[record.opinion]} by ${before.witness} (${because(record)})`,
-      detail: [],
-    });
+    observed.push(
+      auditEvent(
+        "observation",
+        group.id,
+        `site ${site} of ${group.id}: target ${name} ${SEEN[record.opinion]} by ${before.witness} (${because(record)})`,
+      ),
+    );
   }
   const after: WitnessRecord = {
     witness: before.witness,
@@ -114,9 +113,7 @@ function conditionEvents(before: WitnessRecord, after: WitnessRecord): AuditEven
           ? `witness ${after.witness} abstains after a stall of its own; what it saw counts as unknown`
           : `witness ${after.witness} judges again`
         : null;
-  return message === null
-    ? []
-    : [{ kind: "witness", group: null, epoch: null, step: null, message, detail: [] }];
+  return message === null ? [] : [auditEvent("witness", null, message)];
 }
 
 function withWitness(

@@ -23,6 +23,16 @@ export interface AuditEvent {
   readonly detail: readonly string[];
 }
 
+/** An audit event that belongs to no plan. `group` is null for an event about the whole cluster. */
+export function auditEvent(
+  kind: AuditKind,
+  group: string | null,
+  message: string,
+  detail: readonly string[] = [],
+): AuditEvent {
+  return { kind, group, epoch: null, step: null, message, detail };
+}
+
 export type Change =
   | { readonly kind: "changed"; readonly state: State; readonly events: readonly AuditEvent[] }
   /** The compare-and-set failed: nothing changes; `reason` says what did not match. */

@@ -10,7 +10,7 @@ import {
   configSourceOf,
 } from "../model/config-change.js";
 import type { State } from "../model/state.js";
-import { type Change, refused, type Stamp } from "./change.js";
+import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 
 /** Why an operator's change to version `base` is refused regardless of its content; null if it is not. */
 export function changeRefusal(state: State, base: number): Refusal | null {
@@ -52,7 +52,7 @@ export function configAdopt(state: State, { wallMs }: Stamp, command: ConfigAdop
   return {
     kind: "changed",
     state: source === "files" ? inFiles : { ...state, configSource: source, ...withVersion(state, adopted) },
-    events: [{ kind: "config", group: null, epoch: null, step: null, message, detail: [] }],
+    events: [auditEvent("config", null, message)],
   };
 }
 

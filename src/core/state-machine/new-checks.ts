@@ -17,7 +17,7 @@ import {
 import { logVersionOf, NEW_CHECKS_VERSION } from "../model/log-version.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import type { GroupState, State } from "../model/state.js";
-import type { AuditEvent } from "./change.js";
+import { type AuditEvent, auditEvent } from "./change.js";
 
 /** The checks of `config` that differ from those in the replicated configuration, or are not in it. */
 export function changedChecks(state: State, config: ClusterConfig): ReadonlySet<TargetKey> {
@@ -70,14 +70,7 @@ export function withoutPassed(state: State): {
     const left = newChecks.filter((key) => !passed.includes(key));
     groups[id] = left.length === 0 ? rest : { ...rest, newChecks: left };
     for (const key of passed)
-      events.push({
-        kind: "observation",
-        group: id,
-        epoch: null,
-        step: null,
-        message: `the new check ${key} has passed, and counts from now on`,
-        detail: [],
-      });
+      events.push(auditEvent("observation", id, `the new check ${key} has passed, and counts from now on`));
   }
   return {
     state: events.length === 0 ? state : { ...state, groups: { ...state.groups, ...groups } },

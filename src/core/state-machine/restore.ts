@@ -41,7 +41,7 @@ import { restoredHosts } from "./apply-agents.js";
 import { doubtedSource } from "./apply-data.js";
 import { withRestoredPanels } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
-import type { AuditEvent } from "./change.js";
+import { type AuditEvent, auditEvent } from "./change.js";
 import { withMove } from "./moves.js";
 
 /** The default number of epochs that every group skips. */
@@ -108,14 +108,12 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
   );
   const groups: Record<string, GroupState> = {};
   const told: AuditEvent[] = [
-    {
-      kind: "note",
-      group: null,
-      epoch: null,
-      step: null,
-      message: `the cluster begins anew: ${restoring.what}`,
-      detail: members.map(({ witness, node }) => `${witness} is node ${node}`),
-    },
+    auditEvent(
+      "note",
+      null,
+      `the cluster begins anew: ${restoring.what}`,
+      members.map(({ witness, node }) => `${witness} is node ${node}`),
+    ),
   ];
   for (const [id, group] of Object.entries(state.groups)) {
     const after = groupAfter(state, group, restoring);
