@@ -3,9 +3,9 @@
 import { ASSUMPTIONS, type Rehearsal, type Switch } from "../../sim/rehearsal/rehearsal.js";
 import type { Line } from "../../sim/rehearsal/scenario.js";
 import type { Plan } from "../core/model/state.js";
-import { plural, span } from "../text/format.js";
 import { renderStep } from "../text/plan.js";
 import type { Paint } from "../text/terminal.js";
+import { plural, span } from "../text/words.js";
 
 /** Time since the scenario began, in seconds with one decimal place. */
 function clock(ms: number): string {

@@ -10,13 +10,13 @@ import { PRIMARY_SILENT } from "../core/model/failsafe.js";
 import { withoutStepMessage } from "../core/model/legacy-text.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { formatInUse } from "./failsafe.js";
-import { listed, span } from "./format.js";
 import { formatHold } from "./hold.js";
 import { lastHeard } from "./leaderless.js";
 import { describeObserved } from "./observing.js";
 import { formatObstacle } from "./readiness.js";
 import { isElection, isLed } from "./service.js";
 import { clusterWarnings, UNRECOGNIZED_WARNING } from "./warnings.js";
+import { listed, span } from "./words.js";
 
 export interface Finding {
   readonly level: "warning" | "critical";

@@ -9,9 +9,9 @@ import { causeOfFailure } from "../core/model/legacy-text.js";
 import type { Evidence, SiteVerdict, TargetVerdict } from "../core/model/observation.js";
 import { IDLE_TEXT } from "../core/model/primary-checks.js";
 import type { WitnessRecord } from "../core/model/state.js";
-import { span } from "./format.js";
 import { type Cell, columns, indent } from "./table.js";
 import type { Paint } from "./terminal.js";
+import { span } from "./words.js";
 
 /** The lines of the matrix. `nowMs` is cluster time. */
 export function renderMatrix(

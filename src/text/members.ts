@@ -2,10 +2,10 @@
 import type { MemberProgress, MemberReport, MembersReport } from "../core/model/admin.js";
 import type { Member } from "../core/model/members.js";
 import { isCaughtUp } from "../core/state-machine/judge-members.js";
-import { listed, plural, span } from "./format.js";
 import { SEE_STATUS } from "./leaderless.js";
 import { type Cell, columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
+import { listed, plural, span } from "./words.js";
 
 /** The whole table, with a headline above and what needs attention below. */
 export function renderMembers(report: MembersReport, paint: Paint): string {

@@ -8,8 +8,8 @@
 import { describeLoss } from "../core/model/data-text.js";
 import type { Plan, StepRecord } from "../core/model/state.js";
 import { briefLoss } from "./data.js";
-import { span } from "./format.js";
 import type { Paint } from "./terminal.js";
+import { span } from "./words.js";
 
 /** The lines of a plan; `nowMs` is cluster time, and `shown` is the text above it on the same screen. */
 export function renderPlan(plan: Plan, nowMs: number, paint: Paint, shown = ""): string[] {

@@ -4,8 +4,8 @@
  */
 import type { SiteVerdict } from "../core/model/observation.js";
 import type { WitnessRecord } from "../core/model/state.js";
-import { listed } from "./format.js";
 import { columns } from "./table.js";
+import { listed } from "./words.js";
 
 type Reach = "yes" | "no" | "unknown";
 

@@ -2,8 +2,8 @@
 
 import type { Obstacle, Outage, Readiness } from "../core/model/readiness.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
-import { plural, span } from "./format.js";
 import type { Paint } from "./terminal.js";
+import { plural, span } from "./words.js";
 
 /** "ready: b in about 4 s", or the worst obstacle. */
 function formatReadiness({ state, to, needsApproval, outage, obstacles: [worst] }: Readiness): string {

@@ -5,9 +5,9 @@
 import { reworded } from "../core/model/legacy-text.js";
 import type { AuditRecord } from "../core/model/state.js";
 import type { WatchMessage } from "../protocol/admin/wire.js";
-import { instant } from "./format.js";
 import { columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
+import { instant } from "./words.js";
 
 /** A table of records, oldest first; with `details` the evidence and output of each below it. */
 export function renderRecords(

@@ -12,7 +12,6 @@ import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { dataLines, withoutDataReasons } from "./data.js";
 import { failsafeLines } from "./failsafe.js";
 import { groupFindings, isEmpty } from "./findings.js";
-import { plural, span } from "./format.js";
 import { lastLed, renderOwnProbes } from "./leaderless.js";
 import { renderMatrix } from "./matrix.js";
 import { observedOf } from "./observing.js";
@@ -25,6 +24,7 @@ import { indent } from "./table.js";
 import { type Paint, PLAIN, printable } from "./terminal.js";
 import { tlsLines } from "./tls.js";
 import { clusterWarnings, groupWarnings } from "./warnings.js";
+import { plural, span } from "./words.js";
 
 /** Maximum number of lines for groups that have problems and are not shown in full. */
 const LISTED_MAX = 10;

@@ -9,7 +9,6 @@ import { reworded } from "../core/model/legacy-text.js";
 import { PROFILES } from "../schema/defaults.js";
 import { leaderlessLine } from "./failsafe.js";
 import { describePassed, findingsOf, isTroubled } from "./findings.js";
-import { plural, span } from "./format.js";
 import { lastLed, renderNextSteps } from "./leaderless.js";
 import { observedOf } from "./observing.js";
 import { formatOutcomes, type Outcome, outcomeOf } from "./outcome.js";
@@ -17,6 +16,7 @@ import { FEW_GROUPS } from "./overview.js";
 import { readinessInBrief } from "./readiness.js";
 import { isLed, unservedLines } from "./service.js";
 import { type Paint, printable } from "./terminal.js";
+import { plural, span } from "./words.js";
 
 /** Typical values, for a witness of an older release, which reports neither readiness nor its timings. */
 const { stabilityMs: STABILITY_MS, holdDownMs: HOLD_DOWN_MS } = PROFILES.wan;

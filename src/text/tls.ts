@@ -1,9 +1,9 @@
 /** TLS in `pointsman status`, and the result of `pointsman tls check`. Pure. */
 import type { TlsReport } from "../core/model/access.js";
 import { DAY_MS, EXPIRY_DAYS, formatDate } from "../io/tls/verify.js";
-import { listed } from "./format.js";
 import { columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";
+import { listed } from "./words.js";
 
 /** The stages of `tls replace-ca`, in order. */
 export const CA_STAGES = ["trust", "issue", "finish"] as const;

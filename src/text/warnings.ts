@@ -6,12 +6,12 @@ import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { type Condition, type ConditionCode, findCondition } from "../core/model/condition.js";
 import { diagnose } from "../core/model/diagnose.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
-import { instant, listed, span } from "./format.js";
 import { formatHold } from "./hold.js";
 import { lastHeard } from "./leaderless.js";
 import { memberWarnings } from "./members.js";
 import { isLed } from "./service.js";
 import { tlsWarnings } from "./tls.js";
+import { instant, listed, span } from "./words.js";
 
 /** If the last contact with the leader is older than this, the whole report may be stale. Unit: ms. */
 const CONTACT_OLD_MS = 5_000;

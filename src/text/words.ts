@@ -1,4 +1,4 @@
-/** Durations and lists in human-readable messages. The dashboard's page loads this file too. */
+/** Times, durations and lists in human-readable messages. The dashboard's page loads this file too. */
 
 const NAMED_MAX = 4;
 
@@ -14,6 +14,16 @@ export function span(ms: number): string {
   const hours = Math.floor(minutes / 60);
   if (hours < 24) return `${hours} h ${String(minutes % 60).padStart(2, "0")} m`;
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
+}
+
+/**
+ * "2026-07-02 03:04:05Z". Instants are wall times of the leader that wrote them. They are shown in UTC, because
+ * operators compare them with the logs of machines in other time zones.
+ */
+export function instant(wallMs: number): string {
+  const date = new Date(wallMs);
+  if (Number.isNaN(date.getTime())) return "(no time)";
+  return `${date.toISOString().slice(0, 19).replace("T", " ")}Z`;
 }
 
 /** "a", "a and b", "a, b and c". */

@@ -8,6 +8,8 @@
 
 import { dirname, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { openDatabases } from "../../agent/databases.js";
+import { unitFaults } from "../../agent/host/database-units.js";
 import { describeWatch, findProcess } from "../../agent/host/find-process.js";
 import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
@@ -22,11 +24,10 @@ import { messageOf } from "../../runtime/failure.js";
 import { openAgentTls } from "../../runtime/tls.js";
 import type { ConfigProblem } from "../../schema/problem.js";
 import { pathExists } from "../path-exists.js";
-import { checkDatabases } from "./agent-databases.js";
 import { checkHost } from "./agent-host.js";
 import { checkListen } from "./agent-listen.js";
 import { checkServices } from "./agent-services.js";
-import type { HostFinding } from "./finding.js";
+import { type HostFinding, warning } from "./finding.js";
 
 /** The whole result; also its JSON form. */
 export interface AgentCheck {
@@ -185,4 +186,32 @@ function holdings({
       hook === null ? [] : [`hook ${name}: ${hook.command.join(" ")}`],
     ),
   ];
+}
+
+/** `pointsman agent check` for `database`: the server's settings, and what it needs of systemd. */
+async function checkDatabases(config: AgentConfig): Promise<HostFinding[]> {
+  const databases = await openDatabases(config);
+  const findings: HostFinding[] = [];
+  for (const resources of config.groups) {
+    const database = databases.get(resources.group);
+    if (database === undefined) continue;
+    const what = `database of ${resources.group}`;
+    const units = await unitFaults(resources, database.writablePaths).catch((thrown: unknown) => [
+      { message: messageOf(thrown) },
+    ]);
+    const faults = await database.check(null);
+    // Only a running agent is told the group's `loss`.
+    const more = (await database.check(true)).filter(
+      (one) => !faults.some(({ message }) => message === one.message),
+    );
+    const found = [
+      ...faults.map(({ message, blocks }) => ({ what, problem: message, isNeeded: blocks })),
+      ...more.map(({ message }) => warning(`${what}, if it has \`loss: none\``, message)),
+      ...units.map(({ message }) => ({ what, problem: message, isNeeded: true })),
+    ];
+    await database.close();
+    const limit = database.whyAsynchronous === null ? "" : ", unless the group has `loss: none`";
+    findings.push(...(found.length > 0 ? found : [{ what: what + limit, problem: null, isNeeded: true }]));
+  }
+  return findings;
 }

@@ -1,19 +1,22 @@
 /** The checks of `pointsman tls check` on all witnesses, and of `config check --witness` on this machine's files. */
 
 import { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
+import { isIP, type Socket } from "node:net";
+import { Duplex, PassThrough } from "node:stream";
 import type { StatusReport } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
+import { TlsAcceptor } from "../../io/tls/acceptor.js";
+import type { Credentials } from "../../io/tls/credentials.js";
 import { TlsFiles } from "../../io/tls/files.js";
+import { startHandshake } from "../../io/tls/handshake.js";
 import { expiryWarning, hostsOf } from "../../io/tls/warnings.js";
-import { span } from "../../text/format.js";
 import type { CaChange, TlsCheck } from "../../text/tls.js";
+import { span } from "../../text/words.js";
 import { CliError } from "../exit-codes.js";
 import { machinesOf } from "../render/agents.js";
 import { askRequest } from "../request/ask.js";
 import type { AskOptions } from "../request/options.js";
 import { changeAmong, progressOf, trustOf } from "./ca-progress.js";
-import { handshakeFault } from "./own-handshake.js";
 
 /** An unauthenticated client last seen longer ago than this may have credentials by now. Unit: ms. */
 const RECENT_MS = 300_000;
@@ -151,4 +154,24 @@ export async function checkTlsFiles({ tls, witnesses }: ClusterConfig, id: strin
       isError: false,
     });
   return findings;
+}
+
+/**
+ * Runs a witness's handshake with itself, in memory, because OpenSSL enforces rules that reading the files does not
+ * show. Returns the objection of either side, or null.
+ */
+function handshakeFault(current: Credentials): Promise<string | null> {
+  const [up, down] = [new PassThrough(), new PassThrough()];
+  const end = (readable: PassThrough, writable: PassThrough): Socket =>
+    Duplex.from({ readable, writable }).on("error", () => {}) as Socket;
+  const [client, server] = [end(down, up), end(up, down)];
+  return new Promise<string | null>((resolve) => {
+    server.once("close", () => resolve("the listening side gave up"));
+    new TlsAcceptor({ files: { current }, protocol: "h2", minVersion: "TLSv1.3" }, (_, proof) =>
+      resolve(proof.kind === "invalid" ? proof.what : null),
+    ).accept(server);
+    startHandshake(client, current, (result) => {
+      if (result.kind !== "verified") resolve(result.what);
+    });
+  }).finally(() => client.destroy());
 }

@@ -7,13 +7,15 @@
  */
 import { once } from "node:events";
 import type { Command } from "commander";
+import { readFailover, reworded } from "../../core/model/legacy-text.js";
+import type { AuditRecord } from "../../core/model/state.js";
 import { messageOf } from "../../runtime/failure.js";
+import { formatOutcomes } from "../../text/outcome.js";
 import type { Cli } from "../../text/terminal.js";
 import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";
 import { Narrator } from "../demo/narrator.js";
 import type { Observer } from "../demo/observer.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { demoRecord } from "../render/demo.js";
 
 const REVIVE_SERVICE_MS = 20_000;
 const REVIVE_WITNESS_MS = 10_000;
@@ -164,4 +166,20 @@ function instructions(lab: Lab, cli: Cli): string {
     dim(`The configuration is in ${lab.configFile}. Ctrl-C stops everything.`),
     "",
   ].join("\n");
+}
+
+/**
+ * Words an audit record as `status` would: the end of a failover becomes its outcome. The demo has two sites, so a
+ * failover always leaves it without a standby.
+ */
+function demoRecord(record: AuditRecord, earlier: readonly AuditRecord[]): AuditRecord {
+  const decision = earlier.findLast(({ kind, epoch }) => kind === "decision" && epoch === record.epoch);
+  const [group, from, to] = readFailover(decision?.message ?? "");
+  if (record.kind !== "plan_done" || decision === undefined || group === undefined)
+    return { ...record, message: reworded(record.message) };
+  const [what, standby] = [`failed over to ${to}`, `No standby until ${from} returns`];
+  return {
+    ...record,
+    message: `${formatOutcomes([{ group, what, standby, tookMs: record.atMs - decision.atMs }])}.`,
+  };
 }

@@ -3,13 +3,16 @@
  * the group's last moves, which are kept longer than the records.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { MOVES_MAX } from "../../core/model/move.js";
+import { describeLoss } from "../../core/model/data-text.js";
+import { reworded } from "../../core/model/legacy-text.js";
+import { MOVES_MAX, type Move, type MoveStep } from "../../core/model/move.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { HISTORY_LIMIT_MAX, type Place } from "../../protocol/admin/requests.js";
 import { renderRecords } from "../../text/record.js";
-import type { Cli } from "../../text/terminal.js";
+import { columns, indent } from "../../text/table.js";
+import { type Cli, type Paint, printable } from "../../text/terminal.js";
+import { instant, span } from "../../text/words.js";
 import { usageError } from "../exit-codes.js";
-import { renderMoves } from "../render/moves.js";
 import { ask, askRequest } from "../request/ask.js";
 import { type ClientOptions, parseName, parsePlace, withClientOptions } from "../request/options.js";
 
@@ -90,4 +93,34 @@ function parseLimit(text: string): number {
   if (value < 1 || value > HISTORY_LIMIT_MAX)
     throw new InvalidArgumentError(`Give a number from 1 to ${HISTORY_LIMIT_MAX}.`);
   return value;
+}
+
+/** The output of `--moves`: each move's time, kind, reason and steps, oldest first. */
+export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
+  return printable(moves).flatMap((move, at) => {
+    const { kind, from, to, epoch, by, reason, endReason, steps } = move;
+    const what = reworded(`${kind} ${from ?? "(none)"} → ${to}, epoch ${epoch}, by ${by}`);
+    return [
+      ...(at === 0 ? [] : [""]),
+      `${paint.dim(instant(move.startedWallMs))}  ${what}: ${formatResult(move, paint)}`,
+      `  because ${reason}`,
+      ...(move.loss === undefined ? [] : [`  ${describeLoss(move.loss)}`]),
+      ...(endReason === null ? [] : [paint.red(`  ${endReason}`)]),
+      ...indent(columns(steps.map((step) => stepCells(step, move.startedAtMs))), 2),
+    ];
+  });
+}
+
+function formatResult({ status, startedAtMs, endedAtMs }: Move, paint: Paint): string {
+  const took = span(endedAtMs - startedAtMs);
+  if (status === "done") return `${paint.green("done")} in ${took}`;
+  return `${paint.red(status === "rolled_back" ? "rolled back" : status)} after ${took}`;
+}
+
+function stepCells(record: MoveStep, startedAtMs: number): string[] {
+  const { step, status, attempt, begunAtMs, finishedAtMs, code } = record;
+  if (begunAtMs === null) return [step, "not begun"];
+  const outcome = `${status === "begun" ? "no outcome" : status}${code === null ? "" : ` [${code}]`}`;
+  const begun = `${attempt > 1 ? `attempt ${attempt} ` : ""}began after ${span(begunAtMs - startedAtMs)}`;
+  return [step, outcome, finishedAtMs === null ? begun : `${begun}, took ${span(finishedAtMs - begunAtMs)}`];
 }

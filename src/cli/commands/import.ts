@@ -1,7 +1,7 @@
 /** `pointsman import keepalived.conf`: an initial configuration and agent files, converted from Keepalived's. */
 import { type Command, Option } from "commander";
-import { listed } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
+import { listed } from "../../text/words.js";
 import type { ImportOptions } from "../import/keepalived.js";
 import { QUESTIONS } from "../setup/questions.js";
 

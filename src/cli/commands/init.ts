@@ -1,7 +1,7 @@
 /** `pointsman init`: starts a cluster on this machine, or writes the files of a whole cluster for copying. */
 import { type Command, Option } from "commander";
-import { listed } from "../../text/format.js";
 import type { Cli } from "../../text/terminal.js";
+import { listed } from "../../text/words.js";
 import { adminOption } from "../setup/options.js";
 import { completeAnswers, GUIDED, type GuidedOptions, QUESTIONS } from "../setup/questions.js";
 

@@ -4,8 +4,8 @@
  */
 import type { Command } from "commander";
 import { readBackup } from "../../client/backup-file.js";
-import { instant } from "../../text/format.js";
 import type { Cli } from "../../text/terminal.js";
+import { instant } from "../../text/words.js";
 import { LEAVE_OUT_EPOCHS } from "../recovery/new-directory.js";
 import { type RestoreOptions, restore } from "../recovery/restore.js";
 

@@ -3,10 +3,11 @@
  * single-witness cluster. Offline.
  */
 import type { Command } from "commander";
+import type { GroupState } from "../../core/model/state.js";
 import { type Cli, printable } from "../../text/terminal.js";
+import { plural } from "../../text/words.js";
 import { LEAVE_OUT_EPOCHS } from "../recovery/new-directory.js";
-import type { RecoverOptions } from "../recovery/unsafe-recover.js";
-import { renderSurvivor } from "../render/survivor.js";
+import type { RecoverOptions, Survivor } from "../recovery/unsafe-recover.js";
 
 /** Adds the verb. */
 export function registerUnsafeRecover(program: Command, cli: Cli): void {
@@ -44,4 +45,48 @@ export function registerUnsafeRecover(program: Command, cli: Cli): void {
         "Next: move the data directories of all other witnesses aside, start this one, and add the others again (docs/incidents/restore.md).",
       );
     });
+}
+
+/**
+ * What `pointsman unsafe-recover` prints before it changes anything: where the survivor's log ends, what is known about
+ * each group, and what may be lost.
+ */
+export function renderSurvivor(
+  { state, summary, recovering }: Survivor,
+  { cluster, witness, committedOnly, leaveOutEpochs }: RecoverOptions,
+): string[] {
+  const { lastIndex, lastTerm, term, commit, uncommitted } = summary;
+  const fate = committedOnly ? "dropped (--committed-only)" : "kept";
+  return [
+    `The log of ${witness} in cluster ${cluster} ends at index ${lastIndex}, term ${lastTerm}. It knows that everything up to index ${commit} was decided; the highest term that it saw is ${term}.`,
+    ...(uncommitted === 0
+      ? []
+      : [
+          `${plural(uncommitted, "entry", "entries")} after that may or may not have been decided, and will be ${fate}.`,
+        ]),
+    ...(recovering === null
+      ? []
+      : [
+          `This disk has itself lost entries that it had acknowledged, up to index ${recovering.ackedIndex}: ${recovering.reason}`,
+        ]),
+    ...Object.values(state.groups).map((group) => groupLine(group, leaveOutEpochs)),
+    "Whatever the other witnesses decided after the end of this log is lost, even if it was acknowledged and carried out.",
+  ];
+}
+
+function groupLine(
+  { id, ticket, lastEpoch, plan, mode, holdReason }: GroupState,
+  leaveOutEpochs: number,
+): string {
+  const parts = [
+    ticket.site === null
+      ? "no primary yet"
+      : `ticket ${ticket.status} by site ${ticket.site} (epoch ${ticket.epoch})`,
+    plan === null
+      ? "no switch yet"
+      : `last switch: ${plan.kind} to ${plan.to} (epoch ${plan.epoch}), ${plan.status}`,
+    `its epochs will continue after ${lastEpoch + leaveOutEpochs}`,
+    ...(mode === "hold" ? [`on hold: ${holdReason ?? "no reason was kept"}`] : []),
+  ];
+  return `Group ${id}: ${parts.join("; ")}`;
 }

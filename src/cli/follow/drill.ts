@@ -15,8 +15,8 @@ import { outageOf } from "../../core/model/move.js";
 import type { GroupState, Plan } from "../../core/model/state.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
-import { span } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
+import { span } from "../../text/words.js";
 import { CliError, cliErrorOf, EXIT, exitOfRefusal } from "../exit-codes.js";
 import {
   type DrillMove,

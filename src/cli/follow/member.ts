@@ -5,9 +5,9 @@
  */
 import type { MemberReport, MembersReport } from "../../core/model/admin.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
-import { span } from "../../text/format.js";
 import { formatProgress, isReady } from "../../text/members.js";
 import { type Cli, printable } from "../../text/terminal.js";
+import { span } from "../../text/words.js";
 import { CliError, calledOffError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
 import { askMembers } from "../request/members.js";

@@ -6,8 +6,8 @@
  */
 import type { StatusReport, WriteRequest } from "../../core/model/admin.js";
 import { withoutStrayRemedy } from "../../core/model/legacy-text.js";
-import { listed } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
+import { listed } from "../../text/words.js";
 import { calledOffError } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
 import { silentAgents } from "../render/agents.js";

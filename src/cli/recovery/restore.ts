@@ -6,7 +6,7 @@ import { mkdir, readdir, realpath } from "node:fs/promises";
 import type { Backup } from "../../client/backup-file.js";
 import { nodeId, term, witnessId } from "../../core/base/ids.js";
 import { indexAfterRestore } from "../../core/state-machine/restore.js";
-import { instant } from "../../text/format.js";
+import { instant } from "../../text/words.js";
 import { loadNewConfig, makeDirectory, requireNewer } from "./new-directory.js";
 import { giveToOwnerOf, withSudoHint } from "./owner.js";
 import { recoveryError } from "./recovery-codes.js";

@@ -16,7 +16,7 @@ import { EMPTY_STATE, type State } from "../../core/model/state.js";
 import { indexAfterRestore, SKIPPED_NODE_IDS } from "../../core/state-machine/restore.js";
 import { replayLog } from "../../core/witness/replica/replay-log.js";
 import type { StartupState } from "../../format/startup-state.js";
-import { plural } from "../../text/format.js";
+import { plural } from "../../text/words.js";
 import { pathExists } from "../path-exists.js";
 import { loadNewConfig, makeDirectory, requireNewer, storageErrors } from "./new-directory.js";
 import { giveToOwnerOf, withSudoHint } from "./owner.js";

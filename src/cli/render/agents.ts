@@ -7,7 +7,6 @@ import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/adm
 import { reworded } from "../../core/model/legacy-text.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
 import { AGENT_OLD_MS, failsafeLines } from "../../text/failsafe.js";
-import { listed, span } from "../../text/format.js";
 import { lastLed } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
 import { observedOf } from "../../text/observing.js";
@@ -17,6 +16,7 @@ import { formatPrimary } from "../../text/status.js";
 import { renderSummary } from "../../text/summary.js";
 import { type Cell, columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
+import { listed, span } from "../../text/words.js";
 
 /** Every group that agents hold, with a line for each of them. */
 export function renderAgents(report: StatusReport, paint: Paint): string {

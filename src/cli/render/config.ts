@@ -8,8 +8,8 @@ import type { DataConfig } from "../../core/model/data.js";
 import { alike, mergeWarnings } from "../../schema/merge-warnings.js";
 import { formatProblem, mergeProblems } from "../../schema/problem.js";
 import { formatAllowedLoss } from "../../text/data.js";
-import { plural, span } from "../../text/format.js";
 import { type Paint, printable } from "../../text/terminal.js";
+import { plural, span } from "../../text/words.js";
 import type { ConfigCheck, Totals } from "../check/config.js";
 
 /** Maximum number of bounds shown, and of servers at which groups queue; the slowest are chosen. */

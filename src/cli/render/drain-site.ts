@@ -1,8 +1,8 @@
 /** The report of `pointsman drain-site`. */
 
-import { plural, span } from "../../text/format.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
+import { plural, span } from "../../text/words.js";
 
 /** The outcome for one group. `planned`: it could move, but its turn did not come. */
 export interface DrainedGroup {

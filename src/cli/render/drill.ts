@@ -4,10 +4,10 @@ import type { Move } from "../../core/model/move.js";
 import type { Readiness } from "../../core/model/readiness.js";
 import type { GroupState } from "../../core/model/state.js";
 import { STEP_ORDER, type StepName } from "../../core/model/step.js";
-import { span } from "../../text/format.js";
 import { renderReadiness } from "../../text/readiness.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
+import { span } from "../../text/words.js";
 import type { MeasuredOutage } from "../follow/client-outage.js";
 
 /** One of the two moves. */

@@ -10,7 +10,6 @@ import { reworded, withoutHoldReason } from "../../core/model/legacy-text.js";
 import type { SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
 import { IDLE_TEXT } from "../../core/model/primary-checks.js";
 import type { WitnessRecord } from "../../core/model/state.js";
-import { listed, span } from "../../text/format.js";
 import { SEE_STATUS } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
 import { renderPlan } from "../../text/plan.js";
@@ -28,6 +27,7 @@ import {
 import { indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { groupWarnings, refusedConfigWarning } from "../../text/warnings.js";
+import { listed, span } from "../../text/words.js";
 
 /** The whole answer. `status`: of the same witness, or null. */
 export function renderExplanation(

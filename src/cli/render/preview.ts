@@ -1,10 +1,10 @@
 /** The output of `pointsman plan`: a table of the steps, their total, and whether the switchover would start. */
 import type { PlanPreview, SharePreview } from "../../core/model/admin.js";
-import { span } from "../../text/format.js";
 import { SEE_STATUS } from "../../text/leaderless.js";
 import { renderReadiness } from "../../text/readiness.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
+import { span } from "../../text/words.js";
 
 type Step = PlanPreview["steps"][number];
 

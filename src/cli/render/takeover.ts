@@ -1,8 +1,8 @@
 /** What `takeover` says before it asks, and when it has ended. */
 import type { TakeoverReport } from "../../core/model/takeover.js";
-import { instant, listed, span } from "../../text/format.js";
 import { columns, indent } from "../../text/table.js";
 import type { Cli } from "../../text/terminal.js";
+import { instant, listed, span } from "../../text/words.js";
 
 type Screen = Pick<Cli, "paint">;
 

@@ -1,24 +1,26 @@
 /** The dialogue of the guided `init`. It looks before it asks, tries each answer at once, and writes no file. */
 
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { isIP, SocketAddress } from "node:net";
-import { homedir } from "node:os";
+import { createServer, isIP, isIPv6, SocketAddress } from "node:net";
+import { homedir, networkInterfaces } from "node:os";
 import { resolve } from "node:path";
 import { parseConfig } from "../../config/config.js";
 import { namesEpochRecord } from "../../core/model/legacy-text.js";
 import type { TsigKey } from "../../io/dns/tsig.js";
+import { formatHostPort } from "../../io/net/host-port.js";
 import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import { dnsName } from "../../schema/values.js";
 import { listed } from "../../text/words.js";
 import { checkUnappliedConfig } from "../../witness/preflight/preflight.js";
 import { type CliError, usageError } from "../exit-codes.js";
 import { clientOf } from "./first-files.js";
-import { guidedFile, type KeyFile, type Setup, type Site } from "./guided-file.js";
+import { guidedFile, type KeyFile, PORTS, type Setup, type Site } from "./guided-file.js";
 import { refusal } from "./init.js";
 import { findPrimary, isFromWildcard, type Records, readRecords, type Zone, zoneAt } from "./look-dns.js";
 import { type Check, checksFor, failureOf, firstPassing, targetOf } from "./look-service.js";
 import { parseHost } from "./options.js";
-import { ownAddresses, requireFreePorts } from "./own-address.js";
 import { type Prompter, reasonOf, refuse } from "./prompt.js";
 import { EMBEDDED, GUIDED, type GuidedOptions, QUESTIONS } from "./questions.js";
 
@@ -273,4 +275,34 @@ function isCheck(check: unknown): check is Check {
 
 function usage(message: string): CliError {
   return usageError(`${message}; nothing was written`);
+}
+
+/** This machine's address on the way to `host`, followed by its others of that family. Sends nothing. */
+async function ownAddresses(host: string): Promise<string[]> {
+  const socket = createSocket(isIPv6(host) ? "udp6" : "udp4");
+  socket.connect(PORTS.peer, host);
+  const routed = await once(socket, "connect").then(
+    () => [socket.address().address],
+    () => [],
+  );
+  socket.close();
+  const others = Object.values(networkInterfaces())
+    .flatMap((all) => all ?? [])
+    .filter((one) => !one.internal && !one.scopeid && isIPv6(one.address) === isIPv6(host));
+  return [...new Set([...routed, ...others.map(({ address }) => address)])];
+}
+
+/** Fails with `refuse` unless a witness could listen there. */
+async function requireFreePorts(host: string): Promise<void> {
+  for (const port of Object.values(PORTS)) {
+    const server = createServer().listen(port, host);
+    await once(server, "listening").catch(({ code }: NodeJS.ErrnoException) =>
+      refuse(
+        code === "EADDRINUSE"
+          ? `${formatHostPort({ host, port })} is in use: stop what listens there, or give another address.`
+          : `${host} is not an address of this machine (${code}).`,
+      ),
+    );
+    await once(server.close(), "close");
+  }
 }

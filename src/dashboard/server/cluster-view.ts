@@ -3,11 +3,11 @@
 import type { MemberReport, StatusReport } from "../../core/model/admin.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
-import { span } from "../../text/format.js";
 import { formatProgress } from "../../text/members.js";
 import { isLed } from "../../text/service.js";
 import { clusterWarnings } from "../../text/warnings.js";
 import { whyNotReady } from "../../text/witness-health.js";
+import { span } from "../../text/words.js";
 import type { ClusterView, WitnessView } from "./view.js";
 import { sentence } from "./words.js";
 

@@ -16,7 +16,6 @@ import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
 import { awaitedStop } from "../../core/policy/plan-status.js";
 import { withoutDataReasons } from "../../text/data.js";
 import { groupFindings } from "../../text/findings.js";
-import { listed, plural, span } from "../../text/format.js";
 import { formatHold } from "../../text/hold.js";
 import { shortTarget } from "../../text/matrix.js";
 import { type Observed, observedOf } from "../../text/observing.js";
@@ -30,6 +29,7 @@ import {
 import { formatExpected } from "../../text/readiness.js";
 import { failedClientCheck, type Unserved } from "../../text/service.js";
 import { formatPolicyStatus } from "../../text/status.js";
+import { listed, plural, span } from "../../text/words.js";
 import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
 import { brief, lastLines, remedyOf, sentence, stopped } from "./words.js";
 

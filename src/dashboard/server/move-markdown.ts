@@ -1,5 +1,5 @@
 /** A move as Markdown, for a post-mortem. Text from hooks, servers and people is escaped. Pure. */
-import { span } from "../../text/format.js";
+import { span } from "../../text/words.js";
 import type { MoveView } from "./view.js";
 
 export function moveMarkdown(move: MoveView, cluster: string): string {

@@ -6,7 +6,7 @@ import { type Move, movesOf, outageOf, readMove } from "../../core/model/move.js
 import type { AuditRecord, GroupState, Plan, StepName } from "../../core/model/state.js";
 import { previewSteps } from "../../core/plan/preview.js";
 import { briefLoss } from "../../text/data.js";
-import { listed, span } from "../../text/format.js";
+import { listed, span } from "../../text/words.js";
 import { INTERRUPTING } from "./group-facts.js";
 import { firstFailure, type HealthHistory } from "./health-history.js";
 import type { Bar, MoveLine, MoveView } from "./view.js";

@@ -7,13 +7,13 @@ import pc from "picocolors";
 import { renderExplanation } from "../../../src/cli/render/explain.js";
 import { epoch, logIndex, siteId, term } from "../../../src/core/base/ids.js";
 import type { GroupReport, StatusReport } from "../../../src/core/model/admin.js";
-import { instant, listed, plural, span } from "../../../src/text/format.js";
 import { memberWarnings, renderMembers } from "../../../src/text/members.js";
 import { renderRecords, renderWatchMessage } from "../../../src/text/record.js";
 import { renderShortStatus } from "../../../src/text/short-status.js";
 import { renderStatus } from "../../../src/text/status.js";
 import { PLAIN, printable, wantsColour } from "../../../src/text/terminal.js";
 import { clusterWarnings, groupWarnings } from "../../../src/text/warnings.js";
+import { instant, listed, plural, span } from "../../../src/text/words.js";
 import {
   EXPLANATION,
   GROUP,
