@@ -121,12 +121,6 @@ export class Lab {
     }
   }
 
-  witness(id: string): Witness {
-    const found = this.witnesses.find((witness) => witness.id === id);
-    if (found === undefined) throw new Error(`no witness ${id}`);
-    return found;
-  }
-
   pid(id: string): number | null {
     return this.#children.get(id)?.pid ?? null;
   }

@@ -77,10 +77,6 @@ export const RECOVERY_CODES = {
 export type RecoveryCode = keyof typeof RECOVERY_CODES;
 
 /** The `CliError` for that code. */
-export function recoveryError(
-  code: RecoveryCode,
-  message: string,
-  facts: Readonly<Record<string, unknown>> = {},
-): CliError {
-  return new CliError(EXIT[RECOVERY_CODES[code][0]], code, message, facts);
+export function recoveryError(code: RecoveryCode, message: string): CliError {
+  return new CliError(EXIT[RECOVERY_CODES[code][0]], code, message);
 }

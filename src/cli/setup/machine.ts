@@ -156,18 +156,14 @@ export class Machine {
    * Enables and starts the unit, and waits until `isReady`; a rejection counts as false. Without systemd, tells `note`
    * the command, and waits for somebody to run it.
    */
-  async start(
-    unit: Unit,
-    isReady: () => Promise<boolean>,
-    note: (text: string) => void,
-    patienceMs = this.hasSystemd ? 60_000 : 600_000,
-  ): Promise<void> {
+  async start(unit: Unit, isReady: () => Promise<boolean>, note: (text: string) => void): Promise<void> {
     const check = (): Promise<boolean> => isReady().catch(() => false);
     await this.systemctl("enable", "--now", unit.name);
     if (await check()) return;
     if (!this.hasSystemd)
       note(`Waiting for you to start this, in another terminal or as a service:\n  ${unit.command}`);
-    const endMs = performance.now() + patienceMs;
+    const timeoutMs = this.hasSystemd ? 60_000 : 600_000;
+    const endMs = performance.now() + timeoutMs;
     // A unit that is about to be restarted may recover, so one failure is not enough.
     for (let failures = 0; failures < 12 && performance.now() < endMs; ) {
       await sleep(250);
