@@ -4,7 +4,6 @@
  *
  * New code puts its facts in fields beside the sentence. test/project/wording.test.ts enforces that, and
  * legacy-text.test.ts checks each pattern against the code that writes the sentence.
- * The dashboard's page loads this file, so it imports only types.
  */
 import type { PolicyStatus, WithheldMove } from "./admin.js";
 import type { Opinion } from "./observation.js";

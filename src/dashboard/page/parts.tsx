@@ -1,7 +1,6 @@
 /** Shared components: icons, times, panels and lists. Each state has a colour, a shape and a label. */
 
 import { type ComponentChildren, Fragment, h, type VNode } from "preact";
-import { reworded } from "../../core/model/legacy-text.js";
 import type { Answer, Point, RecordView, Tone, WitnessView } from "../server/view.js";
 import { page, withKey } from "./live.js";
 
@@ -156,8 +155,8 @@ export function Records({
         <li key={`${index}.${seq}`}>
           <time>{time(wallMs)}</time>
           <div class={isBrief ? "brief" : ""}>
-            {reworded(message)}
-            {detail.length > 0 && <pre class="code">{reworded(detail.join("\n"))}</pre>}
+            {message}
+            {detail.length > 0 && <pre class="code">{detail.join("\n")}</pre>}
           </div>
         </li>
       ))}

@@ -1,4 +1,6 @@
-/** Each pattern reads what the real writer wrote, so rewording a writer fails here. Names are as long as they may be. */
+/**
+ * Each pattern reads what the real writer wrote, so rewording a writer fails here. Names are as long as they may be.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
