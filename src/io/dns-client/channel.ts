@@ -52,7 +52,6 @@ export function socketError(cause: unknown, server: Endpoint, maybeDone: boolean
           ? "its name does not resolve; configure an IP address, which works without DNS"
           : "check the route and the firewall to it";
     return new DnsError("dns_unreachable", `cannot reach name server ${server.text} (${code}): ${hint}`, {
-      server: server.text,
       maybeDone: false,
       retriable: true,
       cause,
@@ -61,12 +60,7 @@ export function socketError(cause: unknown, server: Endpoint, maybeDone: boolean
   return new DnsError(
     "dns_closed",
     `name server ${server.text} closed the connection (${code}) before it answered`,
-    {
-      server: server.text,
-      maybeDone: true,
-      retriable: true,
-      cause,
-    },
+    { maybeDone: true, retriable: true, cause },
   );
 }
 
@@ -81,7 +75,7 @@ function ended(
       ? `name server ${server.text} did not answer in time`
       : `the exchange with name server ${server.text} was cancelled`;
   const text = maybeDone ? what : `${what}; nothing was sent`;
-  return new DnsError(code, text, { server: server.text, maybeDone, retriable: true });
+  return new DnsError(code, text, { maybeDone, retriable: true });
 }
 
 /** Settles a promise at the deadline or on abort, whichever comes first; always cleans up. */

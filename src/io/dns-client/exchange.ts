@@ -39,7 +39,6 @@ export interface AskContext {
 function rcodeError(info: RcodeInfo, server: string, note: string): DnsError {
   const message = `name server ${server} answered ${info.mnemonic}${note}: ${info.meaning}; ${info.remedy}`;
   return new DnsError(info.code, message, {
-    server,
     maybeDone: info.code === "dns_servfail",
     retriable: info.retriable,
   });
@@ -56,11 +55,7 @@ function clockError(verdict: TsigVerdict & { kind: "bad_time" }, server: string)
   const message =
     `name server ${server}: BADTIME: ${info.meaning}: it is ${utc(verdict.ourTime)} here and ` +
     `${utc(verdict.serverTime)} there, this witness is ${Math.abs(skew)} s ${skew > 0 ? "ahead" : "behind"}; ${info.remedy}`;
-  return new DnsError(info.code, message, {
-    server,
-    maybeDone: verdict.detectedBy === "us",
-    retriable: true,
-  });
+  return new DnsError(info.code, message, { maybeDone: verdict.detectedBy === "us", retriable: true });
 }
 
 /** The error for a verdict other than "authentic"; null for an unsigned refusal, which is accepted as it is. */
@@ -83,14 +78,14 @@ function signatureError(
         "dns_unsigned_answer",
         `name server ${server} did not sign its answer to a request signed with key "${key.name}", so the answer was ignored; ` +
           "check that the address is the name server itself and not a proxy that drops signatures",
-        { server, maybeDone: true, retriable: false },
+        { maybeDone: true, retriable: false },
       );
     case "forged":
       return new DnsError(
         "dns_answer_not_authentic",
         `the answer of name server ${server} is not authentic (${verdict.reason}), so it was ignored; ` +
           "something on the path changes DNS messages, or another server answers in its place",
-        { server, maybeDone: true, retriable: true },
+        { maybeDone: true, retriable: true },
       );
   }
 }
@@ -113,7 +108,6 @@ export interface VerifiedAnswer extends DecodedMessage {
 /** Retriable: the answer was damaged or forged in transit, or the server is broken, and the next one may be good. */
 function malformed(server: string, what: string, cause?: unknown): DnsError {
   return new DnsError("dns_malformed", `the answer of name server ${server} cannot be read: ${what}`, {
-    server,
     maybeDone: true,
     retriable: true,
     cause,

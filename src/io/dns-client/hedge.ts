@@ -111,7 +111,6 @@ class HedgedChannel implements Channel {
   close(): void {
     this.#fail(
       new DnsError("dns_closed", `the channel to name server ${this.server.text} is closed`, {
-        server: this.server.text,
         maybeDone: false,
         retriable: true,
       }),

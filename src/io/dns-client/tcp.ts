@@ -59,7 +59,6 @@ class TcpChannel implements Channel {
           // This request was not sent, whatever happened to the others.
           reject(
             new DnsError("dns_closed", `the connection to name server ${this.server.text} is closed`, {
-              server: this.server.text,
               maybeDone: false,
               retriable: true,
               cause: this.#failure,
@@ -94,7 +93,7 @@ class TcpChannel implements Channel {
           new DnsError(
             "dns_closed",
             `name server ${this.server.text} sent more answers than it was asked for: the connection was closed`,
-            { server: this.server.text, maybeDone: true, retriable: true },
+            { maybeDone: true, retriable: true },
           ),
         );
         return;

@@ -32,8 +32,6 @@ export type DnsErrorCode =
 
 /** Facts of a `DnsError` besides its message. */
 export interface DnsErrorFacts {
-  /** "host:port" of the server. */
-  readonly server: string;
   /** True when the request may have reached the server and been carried out. */
   readonly maybeDone: boolean;
   /** True when the same request may succeed later although nobody changed anything. */
@@ -46,19 +44,17 @@ export interface DnsErrorFacts {
 /** An exchange with a server failed; the message says with whom, how, and what to do. */
 export class DnsError extends DriverError<DnsErrorCode> {
   override readonly name = "DnsError";
-  readonly server: string;
   /** Copies of the request that were sent: the server's answer covers only one of them. */
   readonly copies: number;
 
   constructor(code: DnsErrorCode, message: string, facts: DnsErrorFacts) {
     super(code, message, facts);
-    this.server = facts.server;
     this.copies = facts.copies ?? 1;
   }
 
   /** The same failure for a request that was sent `copies` times. */
   about(facts: { readonly maybeDone: boolean; readonly copies: number }): DnsError {
-    const { server, retriable, cause } = this;
-    return new DnsError(this.code, this.message, { server, retriable, cause, ...facts });
+    const { retriable, cause } = this;
+    return new DnsError(this.code, this.message, { retriable, cause, ...facts });
   }
 }

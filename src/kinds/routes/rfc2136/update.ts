@@ -104,7 +104,7 @@ async function readState(order: Switch, context: AskContext): Promise<NameState[
         "dns_not_authoritative",
         `name server ${server} is not authoritative for ${name}: configure the primary server of zone ${order.zone} ` +
           "(a resolver cannot be updated; or the name belongs to a zone below it)",
-        { server, maybeDone: false, retriable: false },
+        { maybeDone: false, retriable: false },
       );
     }
     return recordSet(answer, name, type).map((record) => record.rdata);

@@ -54,7 +54,7 @@ export async function askOnce(
     if (error instanceof DnsError) return error;
     // The query was validated earlier, so the fault is in the response.
     const message = `the answer of name server ${server} cannot be read: ${String(error)}`;
-    return new DnsError("dns_malformed", message, { server, maybeDone: true, retriable: true, cause: error });
+    return new DnsError("dns_malformed", message, { maybeDone: true, retriable: true, cause: error });
   }
 }
 
