@@ -6,7 +6,8 @@ import { keysOfKinds, writtenKind } from "../kinds/config.js";
 import { DATABASE_CONFIGS } from "../kinds/databases/configs.js";
 import type { DatabaseConfig } from "../kinds/databases/drivers.js";
 import { always, exactlyOne } from "../schema/combine.js";
-import type { Finding, Path, ProblemCode } from "../schema/problem.js";
+import type { Find } from "../schema/draft.js";
+import { type Finding, findingAt } from "../schema/problem.js";
 import type { GroupResources, PortFence } from "./host-config.js";
 
 export const databaseSchema = z
@@ -25,34 +26,22 @@ export function checkDatabases(site: string, groups: readonly GroupResources[]):
   for (const { group, database, addresses: moving, routes, keepalived } of groups) {
     if (database === undefined) continue;
     const { kind, data, unit, hosts } = database;
-    const add = (
-      code: ProblemCode,
-      keys: Path,
-      value: string | null,
-      message: string,
-      remedy: string,
-    ): void =>
-      void findings.push({
-        code,
-        path: ["groups", group, "database", kind, ...keys],
-        value,
-        message,
-        remedy,
-      });
+    const add: Find = (code, keys, message, remedy, value) => {
+      findings.push(findingAt(code, ["groups", group, "database", kind, ...keys], message, remedy, value));
+    };
     // The schema has checked them.
     const servers = Object.entries<string | readonly string[]>(hosts).flatMap(([name, texts]) =>
       [texts].flat().map((text) => [name, splitHostPort(text) as HostPort] as const),
     );
     const [own, ...peers] = servers.filter(([name]) => name === site).map(([, address]) => address);
     if (own === undefined)
-      add("missing", ["hosts"], null, `lacks this agent's site, ${site}`, "List the database of every site.");
+      add("missing", ["hosts"], `lacks this agent's site, ${site}`, "List the database of every site.");
     const isOnLink = routes.length === 0 && moving.some((one) => one.interface !== "lo");
     if (peers.length > 0 && isOnLink && keepalived === undefined) {
       const remedy = "Add `keepalived`, so that only one of them has it, or remove `addresses`.";
       add(
         "contradiction",
         ["hosts", site],
-        null,
         "has several hosts, which would all take the group's address",
         remedy,
       );
@@ -66,9 +55,9 @@ export function checkDatabases(site: string, groups: readonly GroupResources[]):
       add(
         "duplicate",
         [key],
-        value,
         `already belongs to group ${owner}`,
         "A database can follow only one group.",
+        value,
       );
       break;
     }
@@ -76,11 +65,11 @@ export function checkDatabases(site: string, groups: readonly GroupResources[]):
       if (watches.some((one) => one.kind === "unit" && shortName(one.name) === service)) {
         const key = services.some((one) => shortName(one.unit) === service) ? "services" : "watch";
         const remedy = "Remove it there: the agent already starts, stops and watches its database.";
-        add("duplicate", ["unit"], unit, `is also under \`${key}\` of group ${other}`, remedy);
+        add("duplicate", ["unit"], `is also under \`${key}\` of group ${other}`, remedy, unit);
       }
       for (const [name, { host }] of servers) {
         if (addresses.some(({ address }) => isWithin(host, address)))
-          add("invalid", ["hosts", name], host, `moves with group ${other}`, "Write the host's own address.");
+          add("invalid", ["hosts", name], `moves with group ${other}`, "Write the host's own address.", host);
         else if (
           (name !== site || peers.length > 0) &&
           own !== undefined &&
@@ -90,9 +79,9 @@ export function checkDatabases(site: string, groups: readonly GroupResources[]):
           add(
             "invalid",
             ["hosts", name],
-            host,
             `is not allowed through the fence on port ${own.port}`,
             remedy,
+            host,
           );
         }
       }

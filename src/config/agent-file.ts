@@ -11,10 +11,9 @@ import { type SiteId, siteId, witnessId } from "../core/base/ids.js";
 import type { TlsConfig } from "../core/model/access.js";
 import type { PeerAddress } from "../core/witness/contract.js";
 import type { BalancerConfig } from "../kinds/balancers/drivers.js";
-import type { ExecHook } from "../kinds/routes/spec.js";
 import { always, exactlyOne, named, oneOrMore, section } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
-import { describe, durationDefault } from "../schema/describe.js";
+import { describe, durationDefault, optional } from "../schema/describe.js";
 import { parseSection, withPlacesOfKeys } from "../schema/finding.js";
 import { type ConfigProblem, type ConfigUse, type Finding, inOrder, isError } from "../schema/problem.js";
 import {
@@ -25,11 +24,13 @@ import {
   id,
   leaf,
   Malformed,
+  matching,
   Refused,
   Suspicious,
   scalarText,
   siteName,
   TEXT,
+  timeLimit,
   witnessName,
   word,
 } from "../schema/values.js";
@@ -51,6 +52,7 @@ import {
 } from "./host-config.js";
 import { readConfigText } from "./read-file.js";
 import { machineTlsSchema } from "./schema.js";
+import { buildHook } from "./step-schema.js";
 
 /** An agent's file, as the program uses it. */
 export interface AgentConfig extends HostConfig {
@@ -129,13 +131,13 @@ const source = leaf("an address, a network such as 10.0.0.0/8, or `witnesses`", 
     : new Malformed("is not an address or network", remedy);
 });
 
-const protocolName = leaf("the name of a protocol in bird.conf", (value) =>
-  typeof value === "string" && /^[A-Za-z_][A-Za-z0-9_]{0,63}$/.test(value)
-    ? value
-    : new Malformed(
-        "is not the name of a protocol",
-        "Write it as bird.conf has it: letters, digits and underscores.",
-      ),
+const protocolName = matching(
+  "the name of a protocol in bird.conf",
+  /^[A-Za-z_][A-Za-z0-9_]{0,63}$/,
+  new Malformed(
+    "is not the name of a protocol",
+    "Write it as bird.conf has it: letters, digits and underscores.",
+  ),
 );
 
 const nextHop = leaf("an address, or self", (value) =>
@@ -146,40 +148,30 @@ const nextHop = leaf("an address, or self", (value) =>
 
 const hook = z.strictObject({
   exec: describe(command, "The hook's command, run by the agent on this host."),
-  rehearse: describe(
-    command.optional(),
+  rehearse: optional(
+    command,
     "A [dry run](guides/hooks.md#hooks-of-an-agent) of `exec` that you provide: it should change nothing, and fail if `exec` would fail.",
   ),
-  timeout: describe(
-    duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
-    "The time limit for the command.",
-    durationDefault(DEFAULTS.hookTimeoutMs),
-  ),
+  timeout: optional(timeLimit, "The time limit for the command.", durationDefault(DEFAULTS.hookTimeoutMs)),
 });
 
 const routeSchema = z
   .strictObject({
-    bird: describe(
-      z
-        .strictObject({
-          socket: describe(filePath.optional(), "BIRD's control socket.", {
-            default: DEFAULTS.agent.birdSocket,
-          }),
-          protocol: describe(protocolName, "The protocol in BIRD that the agent enables."),
-        })
-        .optional(),
+    bird: optional(
+      z.strictObject({
+        socket: optional(filePath, "BIRD's control socket.", { default: DEFAULTS.agent.birdSocket }),
+        protocol: describe(protocolName, "The protocol in BIRD that the agent enables."),
+      }),
       "Announces the route through BIRD. Write either `bird` or `exabgp`.",
     ),
-    exabgp: describe(
-      z
-        .strictObject({
-          socket: describe(filePath, "The socket given to the helper that ExaBGP runs."),
-          prefix: describe(addressWithPrefix, "The prefix to announce."),
-          nextHop: describe(nextHop.optional(), "The next hop of the announced route.", {
-            default: DEFAULTS.agent.nextHop,
-          }),
-        })
-        .optional(),
+    exabgp: optional(
+      z.strictObject({
+        socket: describe(filePath, "The socket given to the helper that ExaBGP runs."),
+        prefix: describe(addressWithPrefix, "The prefix to announce."),
+        nextHop: optional(nextHop, "The next hop of the announced route.", {
+          default: DEFAULTS.agent.nextHop,
+        }),
+      }),
       "Announces the route through ExaBGP.",
     ),
   })
@@ -202,29 +194,26 @@ const watchedName = leaf(
 
 const watchSchema = z
   .strictObject({
-    pidFile: describe(
-      filePath.optional(),
-      "Running while a process with the PID on this file's first line exists.",
-    ),
-    process: describe(
-      watchedName.optional(),
+    pidFile: optional(filePath, "Running while a process with the PID on this file's first line exists."),
+    process: optional(
+      watchedName,
       "Running while any process has this name, as `ps -e` shows it. Workers that outlive their master count too.",
     ),
-    unit: describe(
-      watchedName.optional(),
+    unit: optional(
+      watchedName,
       "Running while `systemctl` reports this unit as active, and the unit's main process, if it has one, exists.",
     ),
-    container: describe(
-      watchedName.optional(),
+    container: optional(
+      watchedName,
       "Running while `docker`, or else `podman`, reports this container as running, and its main process exists.",
     ),
-    confirm: describe(
-      duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
+    confirm: optional(
+      duration({ minMs: 0, maxMs: 3_600_000 }),
       "How long the process may be absent, as during a restart.",
       durationDefault(DEFAULTS.agent.watchConfirmMs),
     ),
-    runsAt: describe(
-      word(["all", "primary"]).optional(),
+    runsAt: optional(
+      word(["all", "primary"]),
       "If a hook starts the process, use `primary`. A missing process is then ignored until this host has served for `confirm` or 3 s, whichever is longer.",
       { default: "all" },
     ),
@@ -232,63 +221,58 @@ const watchSchema = z
   .superRefine(exactlyOne(WATCH_KINDS), always);
 
 const groupSchema = z.strictObject({
-  addresses: describe(
+  addresses: optional(
     oneOrMore(
       z.strictObject({
         address: describe(addressWithPrefix, "The address as `ip addr` shows it; IPv6 in quotes."),
         interface: describe(interfaceName, "The interface that gets the address."),
       }),
-    ).optional(),
+    ),
     "The addresses that this host has while the site is primary.",
   ),
-  keepalived: describe(
-    filePath.optional(),
+  keepalived: optional(
+    filePath,
     "The lease file for [Keepalived](guides/keepalived.md), which then adds the addresses in place of the agent. Keepalived keeps them only while this file says that the host holds the lease.",
   ),
-  ports: describe(
-    z
-      .strictObject({
-        tcp: describe(oneOrMore(portRange).optional(), "The TCP ports."),
-        udp: describe(oneOrMore(portRange).optional(), "The UDP ports."),
-        allow: describe(
-          oneOrMore(source).optional(),
-          "Sources that may always connect, such as the other site's replication. `witnesses` stands for the IP addresses in the witnesses' `peer`.",
-        ),
-        refuse: describe(
-          word(["drop", "reset"]).optional(),
-          "When the lease expires, connections hang (`drop`) or are reset.",
-          { default: DEFAULTS.agent.refuse },
-        ),
-      })
-      .optional(),
+  ports: optional(
+    z.strictObject({
+      tcp: optional(oneOrMore(portRange), "The TCP ports."),
+      udp: optional(oneOrMore(portRange), "The UDP ports."),
+      allow: optional(
+        oneOrMore(source),
+        "Sources that may always connect, such as the other site's replication. `witnesses` stands for the IP addresses in the witnesses' `peer`.",
+      ),
+      refuse: optional(
+        word(["drop", "reset"]),
+        "When the lease expires, connections hang (`drop`) or are reset.",
+        { default: DEFAULTS.agent.refuse },
+      ),
+    }),
     "Ports on the host's own addresses that answer only while the site is primary.",
   ),
-  routes: describe(
-    oneOrMore(routeSchema).optional(),
-    "Host routes that are announced while the site is primary.",
-  ),
-  database: describe(
-    databaseSchema.optional(),
+  routes: optional(oneOrMore(routeSchema), "Host routes that are announced while the site is primary."),
+  database: optional(
+    databaseSchema,
     "The [database](guides/databases.md) on this host, which is writable only while the site is primary. The group needs `data` in the witnesses' configuration.",
   ),
-  services: describe(
-    oneOrMore(serviceSchema).optional(),
+  services: optional(
+    oneOrMore(serviceSchema),
     "[Units of systemd](guides/services.md) that run only while the site is primary. They start in this order, and stop in reverse.",
   ),
-  watch: describe(
-    oneOrMore(watchSchema).optional(),
+  watch: optional(
+    oneOrMore(watchSchema),
     "[Processes](guides/agents.md#watch-a-process) that must be running; otherwise the site counts as down. Each entry has exactly one of `pidFile`, `process`, `unit` and `container`.",
   ),
-  drain: describe(
-    hook.optional(),
+  drain: optional(
+    hook,
     "A hook that runs on the old site's host during a switch. `fence.agent.drain` in the witnesses' configuration must give it a time limit.",
   ),
-  promote: describe(
-    hook.optional(),
+  promote: optional(
+    hook,
     "A hook that runs on the new site's host during a switch. `fence.agent.promote` in the witnesses' configuration must give it a time limit.",
   ),
-  demote: describe(
-    hook.optional(),
+  demote: optional(
+    hook,
     "A hook that runs on this host after the site has stopped serving. No switch waits for it.",
   ),
 });
@@ -296,14 +280,14 @@ const groupSchema = z.strictObject({
 /** The top level; each group is validated separately. */
 export const agentFileSchema = z.strictObject({
   cluster: describe(id, "The cluster's name, as in the witnesses' configuration."),
-  agent: describe(
-    id.optional(),
+  agent: optional(
+    id,
     "The agent's name, as listed under the site's `agents` in the witnesses' configuration.",
     { defaultText: "the site's name" },
   ),
   site: describe(siteName, "The site where this host is."),
-  data: describe(
-    filePath.optional(),
+  data: optional(
+    filePath,
     "Where the agent stores the highest epochs (switch numbers) that it has seen. The parent directory must exist.",
     { default: DEFAULTS.agent.dataDir },
   ),
@@ -311,23 +295,23 @@ export const agentFileSchema = z.strictObject({
     named("witness", oneOrMore(hostPort()), witnessName),
     "Each witness's name, mapped to its `peer` addresses. With TLS, the agent also learns of later changes.",
   ),
-  listen: describe(
-    hostPort(AGENT_PORT).optional(),
+  listen: optional(
+    hostPort(AGENT_PORT),
     "This host's own address, at which the agents of the other sites reach it. Without it, the failsafe needs a running witness to relay their messages.",
   ),
-  watchdog: describe(
-    filePath.optional(),
+  watchdog: optional(
+    filePath,
     "A [device](guides/services.md#watchdog) that resets the host if the agent hangs.",
   ),
-  tls: describe(machineTlsSchema.optional(), "The agent's [certificates](operate/certificates.md).", {
+  tls: optional(machineTlsSchema, "The agent's [certificates](operate/certificates.md).", {
     defaultText: "`{ mode: prefer }`",
   }),
   groups: describe(
     section(() => named("group", groupSchema)),
     "The resources that this host holds for each group while its site is primary. Required, unless there are `balancers`.",
   ),
-  balancers: describe(
-    balancersSchema.optional(),
+  balancers: optional(
+    balancersSchema,
     "For each group, the [balancer](guides/balancers.md) on this host that sends clients to its primary. Each has exactly one kind.",
   ),
 });
@@ -397,7 +381,11 @@ function buildGroup(group: string, section: GroupSection): GroupResources {
     ...(keepalived === undefined ? {} : { keepalived }),
     ports: ports === undefined ? null : buildPorts(ports),
     routes: (routes ?? []).map(buildRoute),
-    hooks: { drain: buildHook(drain), promote: buildHook(promote), demote: buildHook(demote) },
+    hooks: {
+      drain: drain ? buildHook(drain) : null,
+      promote: promote ? buildHook(promote) : null,
+      demote: demote ? buildHook(demote) : null,
+    },
     ...(watches.length === 0 ? {} : { watches }),
     ...(services.length === 0 ? {} : { services: services.map(buildService) }),
     ...(section.database && { database: buildDatabase(section.database) }),
@@ -444,14 +432,4 @@ function buildRoute({ bird, exabgp }: z.output<typeof routeSchema>): RouteAnnoun
     prefix: `${prefix.address}/${prefix.prefix}`,
     nextHop: exabgp.nextHop ?? DEFAULTS.agent.nextHop,
   };
-}
-
-function buildHook(section: z.output<typeof hook> | undefined): ExecHook | null {
-  return section === undefined
-    ? null
-    : {
-        command: section.exec,
-        ...(section.rehearse && { rehearse: section.rehearse }),
-        timeoutMs: section.timeout ?? DEFAULTS.hookTimeoutMs,
-      };
 }

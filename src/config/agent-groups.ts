@@ -7,7 +7,14 @@
  */
 import { isIPv6 } from "node:net";
 import { ipv6Hex } from "../core/base/ipv6.js";
-import { type Finding, type Path, type ProblemCode, repeated, showValue } from "../schema/problem.js";
+import {
+  type Finding,
+  findingAt,
+  type Path,
+  type ProblemCode,
+  repeated,
+  showValue,
+} from "../schema/problem.js";
 import { plainHost } from "../schema/values.js";
 import { checkServices } from "./agent-services.js";
 import { checkCommand, commandsOfAgent } from "./commands.js";
@@ -42,13 +49,15 @@ export function checkAgentGroups(groups: readonly GroupResources[]): Finding[] {
 
 function checkLeaseFiles(groups: readonly GroupResources[]): Finding[] {
   const tracked = groups.filter(({ keepalived }) => keepalived !== undefined);
-  return repeated(tracked.map(({ keepalived = "" }) => keepalived)).map(([at, value]) => ({
-    code: "duplicate",
-    path: ["groups", tracked[at]?.group ?? "", "keepalived"],
-    message: "is already used by another group",
-    remedy: "Give each group its own.",
-    value,
-  }));
+  return repeated(tracked.map(({ keepalived = "" }) => keepalived)).map(([at, value]) =>
+    findingAt(
+      "duplicate",
+      ["groups", tracked[at]?.group ?? "", "keepalived"],
+      "is already used by another group",
+      "Give each group its own.",
+      value,
+    ),
+  );
 }
 
 function checkResources(resources: GroupResources): Finding[] {
@@ -58,23 +67,17 @@ function checkResources(resources: GroupResources): Finding[] {
   const holds = addresses.length + (ports?.ports.length ?? 0) + routes.length + services.length > 0;
   if (!holds && resources.database === undefined && Object.values(hooks).every((one) => one === null)) {
     const remedy = "Write `addresses`, `ports` or `routes`: what belongs to whoever is primary.";
-    findings.push({ code: "missing", path, message: "has nothing to hold", remedy, value: null });
+    findings.push(findingAt("missing", path, "has nothing to hold", remedy));
   }
   if (resources.keepalived !== undefined && addresses.length === 0) {
     const remedy =
       "Write the `addresses` of Keepalived's instance too: only the gate keeps two sites from serving them.";
-    findings.push({
-      code: "missing",
-      path: [...path, "keepalived"],
-      message: "has no addresses",
-      remedy,
-      value: null,
-    });
+    findings.push(findingAt("missing", [...path, "keepalived"], "has no addresses", remedy));
   }
   if (ports !== null && ports.ports.length === 0) {
     const place = [...path, "ports"];
     const remedy = "Write `tcp` or `udp` with the ports that answer only while the site is primary.";
-    findings.push({ code: "missing", path: place, message: "names no port", remedy, value: null });
+    findings.push(findingAt("missing", place, "names no port", remedy));
   }
   ports?.allow.forEach((network, at) => {
     const place = [...path, "ports", "allow", at];

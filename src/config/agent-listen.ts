@@ -1,7 +1,7 @@
 /** Checks an agent's `listen`: other agents must be able to dial it as written, even while the gate is shut. */
 import { isIPv6 } from "node:net";
 import { splitHostPort } from "../io/net/host-port.js";
-import { type Finding, showValue } from "../schema/problem.js";
+import { type Finding, findingAt, showValue } from "../schema/problem.js";
 import { plainHost } from "../schema/values.js";
 import type { GroupResources } from "./host-config.js";
 
@@ -13,7 +13,7 @@ export function checkListen(listen: string, groups: readonly GroupResources[]): 
   if (typeof found === "string") return [];
   const path = ["listen"];
   const wrong = (code: Finding["code"], message: string, remedy: string): Finding[] => [
-    { code, path, message, remedy, value: showValue(path, listen) },
+    findingAt(code, path, message, remedy, showValue(path, listen)),
   ];
   const host = canonical(found.host);
   const ownAddress = "Write this host's own address or name: the agents of the other sites connect to it.";

@@ -1,9 +1,9 @@
 /** `services` in an agent's file: the systemd units that run only while the site is primary. */
 import { z } from "zod";
 import { DEFAULTS } from "../schema/defaults.js";
-import { describe, durationDefault } from "../schema/describe.js";
-import { type Finding, repeated } from "../schema/problem.js";
-import { duration, leaf, Malformed, Refused, scalarText, TEXT } from "../schema/values.js";
+import { describe, durationDefault, optional } from "../schema/describe.js";
+import { type Finding, findingAt, repeated } from "../schema/problem.js";
+import { duration, leaf, Malformed, Refused, scalarText, TEXT, timeLimit } from "../schema/values.js";
 import type { GroupResources, ProcessWatch, ServiceConfig } from "./host-config.js";
 
 const unitName = leaf(
@@ -29,13 +29,13 @@ const unitName = leaf(
 
 export const serviceSchema = z.strictObject({
   unit: describe(unitName, "A service, timer or mount of systemd."),
-  stop: describe(
-    duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
+  stop: optional(
+    timeLimit,
     "The time limit for its whole stop. A service, or a timer's job, is then killed.",
     durationDefault(DEFAULTS.agent.serviceStopMs),
   ),
-  confirm: describe(
-    duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
+  confirm: optional(
+    duration({ minMs: 0, maxMs: 3_600_000 }),
     "How long it may be inactive, as during a restart, before the site counts as down.",
     durationDefault(DEFAULTS.agent.watchConfirmMs),
   ),
@@ -61,11 +61,13 @@ export function checkServices(groups: readonly GroupResources[]): Finding[] {
   const all = groups.flatMap(({ group, services = [] }) =>
     services.map(({ unit }, at) => ({ unit, path: ["groups", group, "services", at, "unit"] })),
   );
-  return repeated(all.map(({ unit }) => unit)).map(([at, value]) => ({
-    code: "duplicate",
-    path: all[at]?.path ?? [],
-    message: "is already listed",
-    remedy: "List each unit once, in one group.",
-    value,
-  }));
+  return repeated(all.map(({ unit }) => unit)).map(([at, value]) =>
+    findingAt(
+      "duplicate",
+      all[at]?.path ?? [],
+      "is already listed",
+      "List each unit once, in one group.",
+      value,
+    ),
+  );
 }

@@ -17,7 +17,6 @@ export const balancersSchema = named("group", balancerSchema).superRefine((group
   for (const [, what] of repeated(resources))
     report(
       context,
-      what,
       new Refused(`has ${what} in two groups`, "Give each group its own.", { code: "duplicate", hide: true }),
     );
 });

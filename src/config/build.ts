@@ -22,16 +22,15 @@ import type {
 import type { DataConfig } from "../core/model/data.js";
 import type { RetryConfig, StepConfig, StepsConfig } from "../core/model/step.js";
 import { normalHostName } from "../io/net/host-port.js";
-import type { ExecHook } from "../kinds/routes/spec.js";
 import { DEFAULTS, PROFILES, type Profile } from "../schema/defaults.js";
-import { type Finding, type Path, showValue } from "../schema/problem.js";
+import { type Finding, findingAt, type Path, showValue } from "../schema/problem.js";
 import { dnsName } from "../schema/values.js";
 import { buildData, checkData } from "./data.js";
 import type { GroupSection, RecordsSection, RetrySection } from "./group-schema.js";
 import { buildProbe, buildSentProbe, buildVerifyProbe } from "./probe-build.js";
 import { buildRoute } from "./route-schema.js";
 import type { DnsSection, TimingsSection, WitnessesSection } from "./schema.js";
-import type { AnnounceSection, HookSection } from "./step-schema.js";
+import { type AnnounceSection, buildHook } from "./step-schema.js";
 import type { ProbesSection, TargetSection } from "./target-schema.js";
 
 /** Witnesses in the order of the configuration, which is the order of their Raft ids. */
@@ -131,13 +130,7 @@ export function buildGroup(
 /** Checked as written, because `failsafe: standbys` is stored as absent. */
 function checkFailsafe({ fence, failsafe, powerOff }: GroupSection, path: Path): Finding[] {
   const unused = (key: string, because: string, remedy: string, value: string | null): Finding[] => [
-    {
-      code: "contradiction",
-      path: [...path, key],
-      message: `has no effect, because ${because}`,
-      remedy,
-      value,
-    },
+    findingAt("contradiction", [...path, key], `has no effect, because ${because}`, remedy, value),
   ];
   if (buildFence(fence).kind === "agent")
     return powerOff !== undefined && failsafe === "off"
@@ -219,14 +212,6 @@ function buildSteps(section: NonNullable<GroupSection["steps"]>, usual: RetryCon
   return Object.fromEntries(steps);
 }
 
-function buildHook({ exec, rehearse, timeout }: HookSection): ExecHook {
-  return {
-    command: exec,
-    ...(rehearse === undefined ? {} : { rehearse }),
-    timeoutMs: timeout ?? DEFAULTS.hookTimeoutMs,
-  };
-}
-
 function buildTarget(id: string, target: TargetSection, { profile, probes }: GroupDefaults): TargetConfig {
   const { heartbeat, weight } = target;
   const confirmMs = heartbeat === undefined ? (target.confirm ?? probes.confirm) : undefined;
@@ -305,13 +290,9 @@ function buildRecords(section: RecordsSection, path: Path, findings: Finding[]):
         const remedy = badRecord(type, value);
         if (remedy === null) return type === "CNAME" ? normalHostName(value) : value;
         const place = [...path, name, type, at];
-        findings.push({
-          code: "invalid",
-          path: place,
-          message: `is not a valid ${type} record`,
-          remedy,
-          value: showValue(place, value),
-        });
+        findings.push(
+          findingAt("invalid", place, `is not a valid ${type} record`, remedy, showValue(place, value)),
+        );
         return value;
       });
       return [{ name, type, values, ...(name.startsWith("*") ? { isWildcard: true as const } : {}) }];

@@ -20,19 +20,27 @@ import type { RouteConfig } from "../core/model/route.js";
 import { FRAME_BYTES_MAX, OBSERVATIONS_MAX } from "../io/limits/peers.js";
 import { isInside } from "../kinds/routes/zone/zone-names.js";
 import type { Draft, Find } from "../schema/draft.js";
-import { type Finding, listNames, nearest, type Path, repeated, showValue } from "../schema/problem.js";
+import {
+  type Finding,
+  findingAt,
+  listNames,
+  nearest,
+  type Path,
+  repeated,
+  showValue,
+} from "../schema/problem.js";
 import { formatDuration, plainHost } from "../schema/values.js";
 import { checkCommand, commandsOfGroup } from "./commands.js";
 import { checkLongNames, checkRouteKinds, checkRoutes } from "./route-check.js";
 import { probesOfGroup } from "./single-probes.js";
-import { checkSteps } from "./step-check.js";
+import { checkRetry, checkSteps } from "./step-check.js";
 import { checkTogether } from "./together-check.js";
 
 /** Everything that contradicts itself. */
 export function checkDraft(draft: Draft): Finding[] {
   const findings: Finding[] = [];
   const find: Find = (code, path, message, remedy, value = null) => {
-    findings.push({ code, path, message, remedy, value });
+    findings.push(findingAt(code, path, message, remedy, value));
   };
   const findNew: Find = (code, path, message, remedy, value = null) => {
     findings.push({ code, path, message, remedy, value, wasAccepted: true });
@@ -276,18 +284,8 @@ function checkGroup(group: GroupConfig, sites: KnownSites, find: Find): void {
     );
   checkRecordsAgree(group, path, find);
   checkRoutes(group, path, find);
-  for (const { code, path: at, message, remedy, value } of checkSteps(group, path))
-    find(code, at, message, remedy, value);
-  if (group.retry.backoffMaxMs < group.retry.backoffMs) {
-    const value = formatDuration(group.retry.backoffMaxMs);
-    find(
-      "contradiction",
-      [...path, "retry", "backoffMax"],
-      "is shorter than the first backoff",
-      "Write at least `backoff`.",
-      value,
-    );
-  }
+  checkSteps(group, path, find);
+  checkRetry(group.retry, [...path, "retry"], find);
 }
 
 /** With one name at two sites, the heartbeats of the standby would hide that the primary is dead. */

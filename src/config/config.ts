@@ -5,6 +5,7 @@
  * consistent, advise.ts warns about valid but unwise settings. Nothing here throws on any text.
  */
 import { createHash } from "node:crypto";
+import type { z } from "zod";
 import type { ClusterConfig, EmbeddedDnsConfig, GroupConfig } from "../core/model/config.js";
 import { isObject } from "../core/model/shape.js";
 import type { Advice } from "../schema/advice-codes.js";
@@ -18,6 +19,7 @@ import {
   isError,
   type ProblemCode,
 } from "../schema/problem.js";
+import { isMapping } from "../schema/written-path.js";
 import { adviseConfig } from "./advise.js";
 import { buildDns, buildGroup, buildSites, buildTimings, buildWitnesses } from "./build.js";
 import { checkDraft, checkReplicatedSize } from "./check.js";
@@ -99,37 +101,22 @@ function valueAt(root: unknown, path: Advice["path"]): unknown {
 }
 
 /** Reads each section on its own, so that all mistakes show at once. Null when there are errors at a start. */
-function readConfig(value: unknown, findings: Finding[]): ClusterConfig | null {
-  const root = parseSection(rootSchema, value, [], findings);
-  const raw = (typeof value === "object" && value !== null && !Array.isArray(value) ? value : null) as Record<
-    string,
-    unknown
-  > | null;
-  if (raw === null) return null;
-  const witnesses = parseSection(witnessesSchema, raw["witnesses"], ["witnesses"], findings);
-  const sites = parseSection(sitesSchema, raw["sites"], ["sites"], findings);
-  const leaders =
-    raw["leaders"] === undefined
-      ? undefined
-      : parseSection(leadersSchema, raw["leaders"], ["leaders"], findings);
-  const timings = parseSection(
-    timingsSchema,
-    raw["timings"] === undefined ? {} : raw["timings"],
-    ["timings"],
-    findings,
-  );
-  const probes = parseSection(
-    probesSchema,
-    raw["probes"] === undefined ? {} : raw["probes"],
-    ["probes"],
-    findings,
-  );
+function readConfig(raw: unknown, findings: Finding[]): ClusterConfig | null {
+  const root = parseSection(rootSchema, raw, [], findings);
+  if (!isMapping(raw)) return null;
+  const read = <T>(key: string, schema: z.ZodType<T, unknown>, ifOmitted?: object): T | null =>
+    parseSection(schema, raw[key] === undefined ? ifOmitted : raw[key], [key], findings);
+  const witnesses = read("witnesses", witnessesSchema);
+  const sites = read("sites", sitesSchema);
+  const leaders = raw["leaders"] === undefined ? undefined : read("leaders", leadersSchema);
+  const timings = read("timings", timingsSchema, {});
+  const probes = read("probes", probesSchema, {});
   const dns = raw["dns"] === undefined ? ("absent" as const) : readDns(raw["dns"], findings);
-  const tls = raw["tls"] === undefined ? null : parseSection(tlsSchema, raw["tls"], ["tls"], findings);
+  const tls = raw["tls"] === undefined ? null : read("tls", tlsSchema);
   // If the profile is unreadable, any profile will do: the configuration is rejected anyway.
   const defaults = { profile: PROFILES[timings?.profile ?? "wan"], probes: probes ?? {} };
   const groups: GroupConfig[] = [];
-  const written = parseSection(groupsSchema, raw["groups"], ["groups"], findings) ?? {};
+  const written = read("groups", groupsSchema) ?? {};
   for (const [id, group] of Object.entries(written)) {
     const path = ["groups", id];
     const section = parseSection(groupSchema, group, path, findings);

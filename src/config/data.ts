@@ -5,9 +5,9 @@ import type { DataConfig } from "../core/model/data.js";
 import { BYTE_UNITS } from "../core/model/data-text.js";
 import type { Warn } from "../schema/advice-codes.js";
 import { DEFAULTS } from "../schema/defaults.js";
-import { describe, durationDefault } from "../schema/describe.js";
-import type { Finding, Path } from "../schema/problem.js";
-import { duration, leaf, Malformed, Refused } from "../schema/values.js";
+import { describe, durationDefault, optional } from "../schema/describe.js";
+import { type Finding, findingAt, type Path } from "../schema/problem.js";
+import { leaf, Malformed, outOfBounds, Refused, timeLimit } from "../schema/values.js";
 
 const LOSS_MAX = 1024 ** 4;
 
@@ -30,9 +30,7 @@ const loss = leaf(
         "is not an amount of data",
         "Write `none`, or a number with kB, MB or GB, such as 16MB.",
       );
-    return bytes <= LOSS_MAX
-      ? bytes
-      : new Refused("is out of bounds", "Write at most 1TB.", { code: "out_of_range" });
+    return bytes <= LOSS_MAX ? bytes : outOfBounds("Write at most 1TB.");
   },
   { title: "none, or an amount such as 16MB", type: "string" },
 );
@@ -42,8 +40,8 @@ export const dataSchema = z.strictObject({
     loss,
     "`none`: each commit waits for the standby, and a failover loses nothing that was acknowledged. An amount: replication is asynchronous, and a standby that was further behind does not take over.",
   ),
-  apply: describe(
-    duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
+  apply: optional(
+    timeLimit,
     "A standby that needs longer to apply what it has received does not take over.",
     durationDefault(DEFAULTS.data.applyMs),
   ),
@@ -60,21 +58,24 @@ export function buildData(section: z.output<typeof dataSchema>): DataConfig {
 export function checkData(fence: string, onDrainFailure: string | undefined, path: Path): Finding[] {
   const findings: Finding[] = [];
   if (fence !== "agent")
-    findings.push({
-      code: "contradiction",
-      path: [...path, "data"],
-      message: "needs agents, which manage the databases",
-      remedy: "Write `fence: agent`, or leave out `data`.",
-      value: null,
-    });
+    findings.push(
+      findingAt(
+        "contradiction",
+        [...path, "data"],
+        "needs agents, which manage the databases",
+        "Write `fence: agent`, or leave out `data`.",
+      ),
+    );
   if (onDrainFailure === "skip")
-    findings.push({
-      code: "contradiction",
-      path: [...path, "steps", "drain", "onFailure"],
-      message: "would let a planned move lose data",
-      remedy: "Leave it out in a group with `data`.",
-      value: onDrainFailure,
-    });
+    findings.push(
+      findingAt(
+        "contradiction",
+        [...path, "steps", "drain", "onFailure"],
+        "would let a planned move lose data",
+        "Leave it out in a group with `data`.",
+        onDrainFailure,
+      ),
+    );
   return findings;
 }
 

@@ -19,7 +19,7 @@ import type { ConfigProblem } from "../schema/problem.js";
 import type { AgentConfigResult } from "./agent-file.js";
 import type { ConfigResult } from "./config.js";
 import type { LocalConfigResult } from "./local-file.js";
-import { readConfigText } from "./read-file.js";
+import { readConfigText, refusedFile } from "./read-file.js";
 
 /** The kinds of file, and the result of loading each. */
 export interface ConfigFiles {
@@ -71,7 +71,7 @@ export async function parseInChild<K extends keyof ConfigFiles>(
 
 function refusal(file: string, message: string): ConfigProblem {
   const remedy = "Is this the right file? `config check` and `agent check` have no time limit.";
-  return { code: "unreadable", file, line: 0, column: 0, path: "", message, remedy, value: null };
+  return refusedFile(file, message, remedy);
 }
 
 /** How the child process ended. */

@@ -6,7 +6,7 @@ import { z } from "zod";
 import type { AllowLists } from "../io/allow/allowance.js";
 import { AWS_CREDENTIALS } from "../kinds/routes/route53/spec.js";
 import { always, exactlyOne, listOf, oneOrMore } from "../schema/combine.js";
-import { describe } from "../schema/describe.js";
+import { describe, optional } from "../schema/describe.js";
 import { parseSection } from "../schema/finding.js";
 import { type ConfigProblem, inOrder } from "../schema/problem.js";
 import { envName, filePath, hostPort, httpUrl, id, leaf, Malformed } from "../schema/values.js";
@@ -40,71 +40,52 @@ const destination = leaf("host:port, or a URL without a path", (value) => {
 const AS_CONFIGURED = { defaultText: "as in the configuration" };
 
 export const localFileSchema = z.strictObject({
-  cluster: describe(
-    id.optional(),
-    "The cluster's name. Needed only if the witness starts without `--config`.",
-  ),
-  witness: describe(
-    id.optional(),
-    "This witness's name. Needed only if the witness starts without `--witness`.",
-  ),
-  listen: describe(
-    z
-      .strictObject({
-        peer: describe(
-          oneOrMore(hostPort()).optional(),
-          "For other witnesses and for agents.",
-          AS_CONFIGURED,
-        ),
-        admin: describe(hostPort().optional(), "For the admin API.", AS_CONFIGURED),
-        dns: describe(hostPort(53).optional(), "For the embedded name server.", AS_CONFIGURED),
-        metrics: describe(hostPort().optional(), "For monitoring.", AS_CONFIGURED),
-        dashboard: describe(hostPort().optional(), "For the dashboard.", AS_CONFIGURED),
-      })
-      .optional(),
+  cluster: optional(id, "The cluster's name. Needed only if the witness starts without `--config`."),
+  witness: optional(id, "This witness's name. Needed only if the witness starts without `--witness`."),
+  listen: optional(
+    z.strictObject({
+      peer: optional(oneOrMore(hostPort()), "For other witnesses and for agents.", AS_CONFIGURED),
+      admin: optional(hostPort(), "For the admin API.", AS_CONFIGURED),
+      dns: optional(hostPort(53), "For the embedded name server.", AS_CONFIGURED),
+      metrics: optional(hostPort(), "For monitoring.", AS_CONFIGURED),
+      dashboard: optional(hostPort(), "For the dashboard.", AS_CONFIGURED),
+    }),
     "Where to listen, if not at the addresses in the configuration.",
   ),
-  tls: describe(
-    z
-      .strictObject({ directory: describe(filePath, "The directory with this machine's certificates.") })
-      .optional(),
+  tls: optional(
+    z.strictObject({ directory: describe(filePath, "The directory with this machine's certificates.") }),
     "This machine's own TLS settings.",
     AS_CONFIGURED,
   ),
-  allow: describe(
-    z
-      .strictObject({
-        programs: describe(
-          oneOrMore(filePath).optional(),
-          "Directories. Any program in or below them may be run with any arguments, so do not list a directory that contains a shell. Symbolic links are followed.",
+  allow: optional(
+    z.strictObject({
+      programs: optional(
+        oneOrMore(filePath),
+        "Directories. Any program in or below them may be run with any arguments, so do not list a directory that contains a shell. Symbolic links are followed.",
+      ),
+      secrets: optional(
+        listOf(
+          z
+            .strictObject({
+              secretFile: optional(filePath, "A file with a secret, as named in the configuration."),
+              secretEnv: optional(
+                envName,
+                "An environment variable with a secret, as named in the configuration.",
+              ),
+              awsCredentials: optional(
+                z.literal(true),
+                "The machine's own AWS credentials, which Route 53 updates use if you configure no key.",
+              ),
+              to: optional(
+                oneOrMore(destination),
+                "Where the secret may be sent. Omit it for a secret that is itself a webhook's URL.",
+              ),
+            })
+            .superRefine(exactlyOne(["secretFile", "secretEnv", "awsCredentials"]), always),
         ),
-        secrets: describe(
-          listOf(
-            z
-              .strictObject({
-                secretFile: describe(
-                  filePath.optional(),
-                  "A file with a secret, as named in the configuration.",
-                ),
-                secretEnv: describe(
-                  envName.optional(),
-                  "An environment variable with a secret, as named in the configuration.",
-                ),
-                awsCredentials: describe(
-                  z.literal(true).optional(),
-                  "The machine's own AWS credentials, which Route 53 updates use if you configure no key.",
-                ),
-                to: describe(
-                  oneOrMore(destination).optional(),
-                  "Where the secret may be sent. Omit it for a secret that is itself a webhook's URL.",
-                ),
-              })
-              .superRefine(exactlyOne(["secretFile", "secretEnv", "awsCredentials"]), always),
-          ).optional(),
-          "The secrets that may be used. Each entry has exactly one of `secretFile`, `secretEnv` and `awsCredentials`.",
-        ),
-      })
-      .optional(),
+        "The secrets that may be used. Each entry has exactly one of `secretFile`, `secretEnv` and `awsCredentials`.",
+      ),
+    }),
     "What a replicated configuration [may do on this machine](operate/changes.md#the-local-file), beyond what the witness's own `--config` file does.",
   ),
 });

@@ -12,9 +12,9 @@ import { keysOfKinds, writtenKind } from "../kinds/config.js";
 import { NOTIFIER_CONFIGS } from "../kinds/notifiers/configs.js";
 import { always, exactlyOne, named, oneOrMore } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
-import { describe, durationDefault } from "../schema/describe.js";
+import { durationDefault, optional } from "../schema/describe.js";
 import { parseSection } from "../schema/finding.js";
-import type { Finding } from "../schema/problem.js";
+import { type Finding, findingAt } from "../schema/problem.js";
 import { duration, text, word } from "../schema/values.js";
 import { checkCommand, commandsOfReceivers } from "./commands.js";
 
@@ -28,28 +28,28 @@ const channels = Object.fromEntries(
 const receiverSchema = z
   .strictObject({
     ...keysOfKinds(channels),
-    events: describe(
-      oneOrMore(word(ALL_EVENTS)).optional(),
+    events: optional(
+      oneOrMore(word(ALL_EVENTS)),
       "Which [events](reference/events.md#events) the receiver gets. Any critical event, and `witness_lost`, implies `no_leader` and `leader_back`; `switch_done` and `switch_failed` imply `data_set_aside`.",
       { defaultText: "all; for `pagerduty` and `opsgenie`, only critical events" },
     ),
-    groups: describe(
-      oneOrMore(text("the name of a group, or a pattern such as shop-*")).optional(),
+    groups: optional(
+      oneOrMore(text("the name of a group, or a pattern such as shop-*")),
       "The groups to report on, as names or as patterns with `*` and `?`. Events that belong to no group are always sent.",
       { defaultText: "all" },
     ),
-    timeout: describe(
-      duration({ minMs: 100, maxMs: 60_000 }).optional(),
+    timeout: optional(
+      duration({ minMs: 100, maxMs: 60_000 }),
       "The time limit for one delivery attempt.",
       durationDefault(DEFAULTS.notify.timeoutMs),
     ),
-    gather: describe(
-      duration({ minMs: 100, maxMs: 600_000 }).optional(),
+    gather: optional(
+      duration({ minMs: 100, maxMs: 600_000 }),
       "How long to wait for more events, so that they go in one message. A critical event waits one second at most.",
       durationDefault(DEFAULTS.notify.gatherMs),
     ),
-    flapWindow: describe(
-      duration({ minMs: 1000, maxMs: 86_400_000 }).optional(),
+    flapWindow: optional(
+      duration({ minMs: 1000, maxMs: 86_400_000 }),
       "How often a summary is sent for something that [keeps changing state](reference/events.md#many-events-few-messages).",
       durationDefault(DEFAULTS.notify.flapWindowMs),
     ),
@@ -71,18 +71,20 @@ export function readNotify(
   if (receivers.length > RECEIVERS_MAX) {
     const message = `has ${receivers.length} receivers, and at most ${RECEIVERS_MAX} are allowed`;
     const remedy = "Use one receiver that forwards messages, such as a mailing list.";
-    findings.push({ code: "out_of_range", path: ["notify"], message, remedy, value: null });
+    findings.push(findingAt("out_of_range", ["notify"], message, remedy));
   }
   for (const { id, groups: patterns } of receivers)
     for (const [at, pattern] of patterns.entries())
       if (!groups.some((group) => matchesGlob(pattern, group)))
-        findings.push({
-          code: "invalid",
-          path: ["notify", id, "groups", at],
-          message: "matches no group",
-          remedy: "Write the name of a group, or a pattern such as shop-*.",
-          value: JSON.stringify(pattern.slice(0, 60)),
-        });
+        findings.push(
+          findingAt(
+            "invalid",
+            ["notify", id, "groups", at],
+            "matches no group",
+            "Write the name of a group, or a pattern such as shop-*.",
+            JSON.stringify(pattern.slice(0, 60)),
+          ),
+        );
   for (const one of commandsOfReceivers(receivers))
     findings.push(...checkCommand(one.command, one.path).map(({ wasAccepted: _, ...finding }) => finding));
   return receivers;

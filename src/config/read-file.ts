@@ -83,6 +83,7 @@ const READ_ERRORS: Record<string, readonly [string, string]> = {
   EACCES: ["is not readable by this user", "Check its owner and mode."],
 };
 
-function refusedFile(file: string, message: string, remedy: string): ConfigProblem {
+/** A problem with a file as a whole. */
+export function refusedFile(file: string, message: string, remedy: string): ConfigProblem {
   return { code: "unreadable", file, line: 0, column: 0, path: "", message, remedy, value: null };
 }

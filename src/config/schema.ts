@@ -9,7 +9,7 @@ import { LEASE_DEFAULTS } from "../core/model/lease.js";
 import { TLS_DIRECTORY } from "../io/tls/credentials.js";
 import { named, oneOrMore, section } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
-import { describe, durationDefault, profileDefault } from "../schema/describe.js";
+import { describe, durationDefault, optional, profileDefault } from "../schema/describe.js";
 import {
   clockDrift,
   contactName,
@@ -78,19 +78,19 @@ export const rootSchema = z.strictObject({
 export const witnessesSchema = named(
   "witness",
   z.strictObject({
-    site: describe(siteName.optional(), "The witness's site. Omit it for a witness in a third location."),
+    site: optional(siteName, "The witness's site. Omit it for a witness in a third location."),
     peer: describe(
       oneOrMore(hostPort()),
       "Where the other witnesses reach this witness: one address for each network link or provider, all used simultaneously.",
     ),
     admin: describe(hostPort(), "The address of the admin API, for the CLI."),
-    dns: describe(hostPort(53).optional(), "Where the embedded name server listens, on UDP and TCP."),
-    metrics: describe(
-      hostPort().optional(),
+    dns: optional(hostPort(53), "Where the embedded name server listens, on UDP and TCP."),
+    metrics: optional(
+      hostPort(),
       "The address for [monitoring](operate/monitoring.md) over HTTP, or HTTPS with `tls`.",
     ),
-    dashboard: describe(
-      hostPort().optional(),
+    dashboard: optional(
+      hostPort(),
       "The address of the [dashboard](operate/dashboard.md) over HTTP, or HTTPS with `tls`.",
     ),
   }),
@@ -128,53 +128,53 @@ export const leadersSchema = oneOrMore(witnessName);
 const shortTime = duration({ minMs: 1, maxMs: 600_000 });
 
 export const timingsSchema = z.strictObject({
-  profile: describe(
-    word(["wan", "fast"]).optional(),
+  profile: optional(
+    word(["wan", "fast"]),
     "The set of defaults for the whole file. `wan` suits sites that are tens of milliseconds apart; `fast` suits a lab, or two sites in one city.",
     { default: DEFAULTS.profile },
   ),
-  tick: describe(
-    duration({ minMs: 5, maxMs: 10_000 }).optional(),
+  tick: optional(
+    duration({ minMs: 5, maxMs: 10_000 }),
     "The timer resolution for elections and heartbeats; at most `heartbeat`.",
     profileDefault(({ timings }) => timings.tickMs),
   ),
-  heartbeat: describe(
-    shortTime.optional(),
+  heartbeat: optional(
+    shortTime,
     "How often the leader sends a heartbeat.",
     profileDefault(({ timings }) => timings.heartbeatMs),
   ),
-  electionMin: describe(
-    shortTime.optional(),
+  electionMin: optional(
+    shortTime,
     "A witness starts an election when the leader has been silent for a random time between `electionMin` and `electionMax`. At least 3 × `heartbeat`, and at least 10 network round trips.",
     profileDefault(({ timings }) => timings.electionMinMs),
   ),
-  electionMax: describe(
-    shortTime.optional(),
+  electionMax: optional(
+    shortTime,
     "The longest election timeout; at least `electionMin` + 2 × `tick`.",
     profileDefault(({ timings }) => timings.electionMaxMs),
   ),
-  viewInterval: describe(
-    shortTime.optional(),
+  viewInterval: optional(
+    shortTime,
     "How often each witness resends its observations.",
     profileDefault(({ timings }) => timings.viewIntervalMs),
   ),
-  viewTimeout: describe(
-    shortTime.optional(),
+  viewTimeout: optional(
+    shortTime,
     "After this much silence, a witness's observations no longer count; at least 2 × `viewInterval`.",
     profileDefault(({ timings }) => timings.viewTimeoutMs),
   ),
-  lease: describe(
-    duration({ minMs: 100, maxMs: 600_000 }).optional(),
+  lease: optional(
+    duration({ minMs: 100, maxMs: 600_000 }),
     "With `fence: agent`: how long a site may serve without hearing from the leader. It must be longer than one round of an election.",
     profileDefault(({ timings }) => LEASE_DEFAULTS[timings.profile].leaseMs),
   ),
-  renewEvery: describe(
-    duration({ minMs: 20, maxMs: 5000 }).optional(),
+  renewEvery: optional(
+    duration({ minMs: 20, maxMs: 5000 }),
     "How often agents renew their lease; at most half a lease.",
     profileDefault(({ timings }) => LEASE_DEFAULTS[timings.profile].renewEveryMs),
   ),
-  maxClockDrift: describe(
-    clockDrift.optional(),
+  maxClockDrift: optional(
+    clockDrift,
     "The maximum error in any [clock's rate](start/install.md#clocks): 0.1% to 10%.",
     profileDefault(
       ({ timings }) => LEASE_DEFAULTS[timings.profile].maxClockDrift,
@@ -189,22 +189,22 @@ const zoneSchema = z.strictObject({
     "The NS records. Names inside the zone need an address in `records`.",
   ),
   contact: describe(contactName, "The mailbox for the SOA record."),
-  ttl: describe(
-    ttl.optional(),
+  ttl: optional(
+    ttl,
     "The TTL of every record, in whole seconds.",
     durationDefault(DEFAULTS.dns.ttlSeconds * 1000),
   ),
-  negativeTtl: describe(
-    ttl.optional(),
+  negativeTtl: optional(
+    ttl,
     'How long "no such name" may be cached, in whole seconds.',
     durationDefault(DEFAULTS.dns.negativeTtlSeconds * 1000),
   ),
-  records: describe(recordsSchema.optional(), "Records that do not move, by domain name."),
+  records: optional(recordsSchema, "Records that do not move, by domain name."),
 });
 
 export const dnsSchema = z.strictObject({
-  maxStaleness: describe(
-    duration({ minMs: 100 }).optional(),
+  maxStaleness: optional(
+    duration({ minMs: 100 }),
     "After this time without a leader, a witness answers according to `whenStale`.",
     durationDefault(DEFAULTS.dns.maxStalenessMs),
   ),

@@ -3,8 +3,15 @@
  * rests, and nothing that could never take effect.
  */
 import type { GroupConfig } from "../core/model/config.js";
-import { isSkippable, type StepConfig, type StepFailure, type StepName } from "../core/model/step.js";
-import type { Finding, Path } from "../schema/problem.js";
+import {
+  isSkippable,
+  type RetryConfig,
+  type StepConfig,
+  type StepFailure,
+  type StepName,
+} from "../core/model/step.js";
+import type { Find } from "../schema/draft.js";
+import type { Path } from "../schema/problem.js";
 import { formatDuration } from "../schema/values.js";
 
 /** What is lost when the plan goes on without the step. */
@@ -15,20 +22,25 @@ const WHY_NOT: Readonly<Partial<Record<StepName, string>>> = {
   route: "the new site would be primary and nobody would reach it",
 };
 
-/** Everything in the `steps` of a group that contradicts itself. */
-export function checkSteps(group: GroupConfig, path: Path): Finding[] {
-  return Object.entries(group.steps ?? {}).flatMap(([name, config]) => {
-    const step = name as StepName;
-    return [...checkFailure(step, config, path), ...checkTimes(step, config, path)];
-  });
+/** Reports everything in the `steps` of a group that contradicts itself. */
+export function checkSteps(group: GroupConfig, path: Path, find: Find): void {
+  for (const [step, config] of Object.entries(group.steps ?? {}))
+    checkStep(step as StepName, config, [...path, "steps", step], find);
 }
 
-function checkFailure(step: StepName, { onFailure }: StepConfig, path: Path): Finding[] {
+function checkStep(
+  step: StepName,
+  { onFailure, deadlineMs, retry }: StepConfig,
+  path: Path,
+  find: Find,
+): void {
   const refusal = onFailure === null ? null : refusalOf(step, onFailure);
-  if (refusal === null) return [];
-  const [message, remedy] = refusal;
-  const place = [...path, "steps", step, "onFailure"];
-  return [{ code: "contradiction", path: place, message, remedy, value: onFailure }];
+  if (refusal !== null) find("contradiction", [...path, "onFailure"], ...refusal, onFailure);
+  if (step === "precheck" && deadlineMs !== null) {
+    const message = "has no effect: a precheck is evaluated immediately";
+    find("contradiction", [...path, "deadline"], message, "Leave it out.", formatDuration(deadlineMs));
+  }
+  if (retry !== null) checkRetry(retry, path, find);
 }
 
 function refusalOf(step: StepName, onFailure: StepFailure): readonly [string, string] | null {
@@ -50,20 +62,10 @@ function refusalOf(step: StepName, onFailure: StepFailure): readonly [string, st
   return null;
 }
 
-function checkTimes(step: StepName, { deadlineMs, retry }: StepConfig, path: Path): Finding[] {
-  const findings: Finding[] = [];
-  const contradict = (key: string, message: string, remedy: string, valueMs: number): void => {
-    const place = [...path, "steps", step, key];
-    findings.push({ code: "contradiction", path: place, message, remedy, value: formatDuration(valueMs) });
-  };
-  if (step === "precheck" && deadlineMs !== null)
-    contradict("deadline", "has no effect: a precheck is evaluated immediately", "Leave it out.", deadlineMs);
-  if (retry !== null && retry.backoffMaxMs < retry.backoffMs)
-    contradict(
-      "backoffMax",
-      "is shorter than the first backoff",
-      "Write at least `backoff`.",
-      retry.backoffMaxMs,
-    );
-  return findings;
+/** Checks the retries of a group or of one step. */
+export function checkRetry({ backoffMs, backoffMaxMs }: RetryConfig, path: Path, find: Find): void {
+  if (backoffMaxMs >= backoffMs) return;
+  const message = "is shorter than the first backoff";
+  const value = formatDuration(backoffMaxMs);
+  find("contradiction", [...path, "backoffMax"], message, "Write at least `backoff`.", value);
 }

@@ -2,37 +2,47 @@
 import { z } from "zod";
 import { always, exactlyOne, report } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
-import { describe, durationDefault, profileDefault } from "../schema/describe.js";
-import { duration, integer, leaf, needed, probability, Refused, TEXT, word } from "../schema/values.js";
+import { durationDefault, optional, profileDefault } from "../schema/describe.js";
+import {
+  contradiction,
+  duration,
+  integer,
+  leaf,
+  needed,
+  probability,
+  Refused,
+  TEXT,
+  word,
+} from "../schema/values.js";
 import { atLeastSchema, checkAtLeast, probeKinds } from "./probe-schema.js";
 
 const probeShape = {
-  interval: describe(
-    duration({ minMs: 20, maxMs: 3_600_000 }).optional(),
+  interval: optional(
+    duration({ minMs: 20, maxMs: 3_600_000 }),
     "The time between probes.",
     profileDefault(({ probe }) => probe.intervalMs),
   ),
-  timeout: describe(
-    duration({ minMs: 10, maxMs: 600_000 }).optional(),
+  timeout: optional(
+    duration({ minMs: 10, maxMs: 600_000 }),
     "The time limit for the whole probe.",
     profileDefault(({ probe }) => probe.timeoutMs),
   ),
-  fall: describe(
-    integer(1, 100).optional(),
+  fall: optional(
+    integer(1, 100),
     "Consecutive refused connections or wrong responses before the target is down. For timeouts, this is only the minimum: see `falseAlarm`.",
     profileDefault(({ probe }) => probe.fall, Number),
   ),
-  confirm: describe(
-    duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
+  confirm: optional(
+    duration({ minMs: 0, maxMs: 3_600_000 }),
     "How long a target must keep [refusing connections](concepts/detection.md#refusal-and-silence) before it is down, accurate to one `tick`. A short value also [detects a silent host sooner](concepts/detection.md#refusal-and-silence).",
   ),
-  rise: describe(
-    integer(1, 100).optional(),
+  rise: optional(
+    integer(1, 100),
     "Consecutive successes before the target is up.",
     profileDefault(({ probe }) => probe.rise, Number),
   ),
-  falseAlarm: describe(
-    probability.optional(),
+  falseAlarm: optional(
+    probability,
     "The accepted risk that packet loss is mistaken for a dead target; it rarely needs changing. The default requires 8 timeouts in a row on a clean link, and more on a lossy one.",
     profileDefault(({ probe }) => probe.falseAlarm, Number),
   ),
@@ -45,17 +55,17 @@ export const targetSchema = z
   .strictObject({
     ...probeKinds,
     atLeast: atLeastSchema.optional(),
-    required: describe(
-      needed.optional(),
+    required: optional(
+      needed,
       "If a required target is down, so is its site. `promotion` makes it a [check before a promotion](guides/checks.md#checks-before-a-promotion). With `primary` it counts only [where the service should be running](guides/checks.md#a-cold-standby).",
       { defaultText: "`true`, or `false` with `weight` or `passesAt`" },
     ),
-    passesAt: describe(
-      word(["primary"]).optional(),
+    passesAt: optional(
+      word(["primary"]),
       "Marks a check that passes only at the serving site. It shows [which site already serves](concepts/overview.md#the-first-primary) when you add a group.",
     ),
-    weight: describe(
-      integer(1, 255).optional(),
+    weight: optional(
+      integer(1, 255),
       "How much the target's failure [degrades the site](guides/checks.md#a-degraded-site).",
     ),
     ...probeShape,
@@ -65,12 +75,7 @@ export const targetSchema = z
   .superRefine((target, context) => {
     const refuseKey = (key: keyof typeof target, other: string, remedy: string): void => {
       if (target[key] === undefined) return;
-      report(
-        context,
-        target[key],
-        new Refused(`cannot be combined with ${other}`, remedy, { code: "contradiction" }),
-        [key],
-      );
+      report(context, contradiction(`cannot be combined with ${other}`, remedy), [key]);
     };
     if (target.heartbeat !== undefined)
       for (const key of ["interval", "timeout", "confirm", "rise", "falseAlarm"] as const)
@@ -101,12 +106,7 @@ export const targetSchema = z
       return;
     const remedy =
       "Leave it out, or write `primary`: a check that passes only at the primary cannot be required of a standby.";
-    report(
-      context,
-      required,
-      new Refused("cannot be combined with passesAt", remedy, { code: "contradiction" }),
-      ["required"],
-    );
+    report(context, contradiction("cannot be combined with passesAt", remedy), ["required"]);
   });
 
 const { heartbeat: _, ...clientKinds } = probeKinds;
@@ -115,7 +115,7 @@ const { heartbeat: _, ...clientKinds } = probeKinds;
 export const clientSchema = z
   .strictObject({
     ...clientKinds,
-    heartbeat: describe(
+    heartbeat: optional(
       leaf<never>(
         "nothing",
         () =>
@@ -125,17 +125,17 @@ export const clientSchema = z
             { hide: true },
           ),
         TEXT,
-      ).optional(),
+      ),
       "Refused here: a beat does not show that clients can reach the service.",
     ),
     atLeast: atLeastSchema.optional(),
-    interval: describe(
-      duration({ minMs: 20, maxMs: 3_600_000 }).optional(),
+    interval: optional(
+      duration({ minMs: 20, maxMs: 3_600_000 }),
       "The time between probes.",
       durationDefault(DEFAULTS.client.intervalMs),
     ),
-    timeout: describe(
-      duration({ minMs: 10, maxMs: 600_000 }).optional(),
+    timeout: optional(
+      duration({ minMs: 10, maxMs: 600_000 }),
       "The time limit for the whole probe, including the lookup of the name.",
       durationDefault(DEFAULTS.client.timeoutMs),
     ),

@@ -5,6 +5,8 @@
 
 import type { z } from "zod";
 import { assert } from "../core/base/assert.js";
+import { optional } from "../schema/describe.js";
+import { filePath } from "../schema/values.js";
 
 /** The long form of a section that also has a short one. `Key` is a key that only the long form has. */
 export type Long<Schema extends z.ZodType, Key extends string> = Extract<
@@ -30,3 +32,8 @@ export function writtenKind<Kind extends string>(
   assert(kind !== undefined, "the schema accepted a section without a kind");
   return kind;
 }
+
+/** The `caFile` of a kind that connects with TLS. */
+export const caFileKey = optional(filePath, "The CA certificates to trust (PEM), at every witness.", {
+  defaultText: "the system's",
+});

@@ -7,7 +7,7 @@ import { normalHostName } from "../io/net/host-port.js";
 import { knownKeys } from "./finding.js";
 import { type JsonSchema, jsonSchemaOf, withForm } from "./json-form.js";
 import { repeated } from "./problem.js";
-import { id, Malformed, Refused } from "./values.js";
+import { contradiction, id, Malformed, Refused } from "./values.js";
 import { isMapping, namedItem } from "./written-path.js";
 
 /** A key whose value is read on its own, with `parseSection`; `schema` is what reads it, for the JSON Schema. */
@@ -31,7 +31,7 @@ export function listOf<T>(schema: z.ZodType<T, unknown>) {
 export function oneOrMore<T>(schema: z.ZodType<T, unknown>) {
   return listOf(schema).superRefine((list, context) => {
     if (list.length === 0)
-      report(context, list, new Refused("is an empty list", "Write at least one.", { code: "empty" }));
+      report(context, new Refused("is an empty list", "Write at least one.", { code: "empty" }));
   });
 }
 
@@ -64,18 +64,13 @@ function asMapping(value: unknown, context: z.core.$RefinementCtx): unknown {
         if (named !== null && named.name !== "__proto__") return [[named.name, named.value]];
         const remedy =
           "Write each item as `- name: a` with its other keys below, or write a mapping: `a: { … }`.";
-        report(
-          context,
-          item,
-          new Malformed("is not a mapping with a name", remedy, { about: "collection" }),
-          [at],
-        );
+        report(context, new Malformed("is not a mapping with a name", remedy, { about: "collection" }), [at]);
         return [];
       });
   // A domain name has many spellings, and the later one would replace the earlier silently.
   for (const [at] of repeated(entries.map(([name]) => normalHostName(name)))) {
     const refused = new Refused("appears twice", "Keep one of them.", { code: "duplicate", hide: true });
-    report(context, value, refused, [entries[at]?.[0] ?? ""]);
+    report(context, refused, [entries[at]?.[0] ?? ""]);
   }
   return isMapping(value) ? value : Object.fromEntries(entries);
 }
@@ -84,7 +79,7 @@ function asMapping(value: unknown, context: z.core.$RefinementCtx): unknown {
 export function named<T>(what: string, schema: z.ZodType<T, unknown>, key: z.ZodType<string, unknown> = id) {
   return byName(schema, key).superRefine((map, context) => {
     if (Object.keys(map).length > 0) return;
-    report(context, map, new Refused("is empty", `Name at least one ${what}.`, { code: "empty" }));
+    report(context, new Refused("is empty", `Name at least one ${what}.`, { code: "empty" }));
   });
 }
 
@@ -95,7 +90,7 @@ export function shortOr<Short, Long>(
   example?: string,
 ) {
   const schema = z.unknown().transform((value, context): Short | Long => {
-    const isLong = typeof value === "object" && value !== null && !Array.isArray(value);
+    const isLong = isMapping(value);
     const result = isLong
       ? long.safeParse(value, { error: knownKeys })
       : short.safeParse(value, { error: knownKeys });
@@ -127,19 +122,16 @@ export function exactlyOne(keys: readonly string[]) {
     const refused =
       found.length === 0
         ? new Refused(`has none of ${list}`, "Write exactly one of them.", { code: "missing" })
-        : new Refused(`has ${found.join(" and ")}`, `Write exactly one of ${list}.`, {
-            code: "contradiction",
-          });
-    report(context, value, refused);
+        : contradiction(`has ${found.join(" and ")}`, `Write exactly one of ${list}.`);
+    report(context, refused);
   };
 }
 
 /** Refuses the value, or what lies at `path` inside it. */
 export function report(
   context: z.core.$RefinementCtx,
-  input: unknown,
   refused: Refused,
   path: readonly (string | number)[] = [],
 ): void {
-  context.addIssue({ code: "custom", input, message: refused.message, params: refused, path: [...path] });
+  context.addIssue({ code: "custom", message: refused.message, params: refused, path: [...path] });
 }

@@ -18,6 +18,11 @@ export function describe<S extends z.ZodType>(schema: S, description: string, sh
   return withAnnotations(schema, { description, ...shown });
 }
 
+/** The same for a key that may be omitted. */
+export function optional<S extends z.ZodType>(schema: S, description: string, shown?: ShownDefault) {
+  return describe(schema.optional(), description, shown);
+}
+
 /** A default duration. */
 export function durationDefault(ms: number): ShownDefault {
   return { default: formatDuration(ms) };

@@ -13,6 +13,7 @@ import { jsonSchemaOf, placesOfKeys } from "./json-form.js";
 import { oddCharacterIn } from "./plain-text.js";
 import {
   type Finding,
+  findingAt,
   formatPath,
   keyRemedy,
   moreProblems,
@@ -114,33 +115,18 @@ function toFindings(issue: z.core.$ZodIssue, section: unknown, base: Path): Find
     const remedy = list
       ? "Write a list: [a, b], or lines that begin with a hyphen."
       : `Write a mapping${formOf(path)}.`;
-    if (value === undefined) return [{ code: "missing", path, message: "is missing", remedy, value: null }];
-    if (value === null) return [{ code: "empty", path, message: "is empty", remedy, value: null }];
+    if (value === undefined) return [findingAt("missing", path, "is missing", remedy)];
+    if (value === null) return [findingAt("empty", path, "is empty", remedy)];
     const message = list ? "is not a list" : "is not a mapping";
     // A file that is one word is likely a key that was given by mistake.
     if (path.length === 0)
       return [
-        {
-          code: "invalid",
-          path,
-          message,
-          remedy: `Is this the right file? ${remedy}`,
-          value: null,
-          about: "collection",
-        },
+        { ...findingAt("invalid", path, message, `Is this the right file? ${remedy}`), about: "collection" },
       ];
     const cause = causeOf(value, false) ?? ({ message, remedy, about: "collection" } as const);
     return [{ code: "invalid", path, ...cause, value: showValue(path, value) }];
   }
-  return [
-    {
-      code: "invalid",
-      path,
-      message: issue.message,
-      remedy: UNEXPLAINED.remedy,
-      value: showValue(path, value),
-    },
-  ];
+  return [findingAt("invalid", path, issue.message, UNEXPLAINED.remedy, showValue(path, value))];
 }
 
 /** What the mapping looks like, where people are likely to leave it out. */
@@ -194,25 +180,13 @@ function unknownKey(path: Path, key: string, known: readonly string[]): Finding 
     const remedy =
       "The configuration is replicated and shown, so it must not hold secrets. Name a file (secretFile: /etc/pointsman/tsig.key) " +
       "or an environment variable (secretEnv: POINTSMAN_TSIG_KEY), and replace the secret that was written here: it may have been seen.";
-    return {
-      code: "literal_secret",
-      path: [...path, key],
-      message: "is a secret in the configuration",
-      remedy,
-      value: null,
-    };
+    return findingAt("literal_secret", [...path, key], "is a secret in the configuration", remedy);
   }
   // In braces, `key:value` without a space is one key.
   const [before = "", after] = key.split(":", 2);
   if (after !== undefined && known.includes(before)) {
     const message = "has no space after its colon";
-    return {
-      code: "unknown_key",
-      path: [...path, key],
-      message,
-      remedy: "Put a space after the colon.",
-      value: null,
-    };
+    return findingAt("unknown_key", [...path, key], message, "Put a space after the colon.");
   }
   const remedy = /^[•–—*] /.test(key)
     ? { remedy: "Begin an item of a list with a hyphen (-)." }

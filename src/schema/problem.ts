@@ -61,6 +61,17 @@ export interface Finding {
   readonly offset?: number;
 }
 
+/** A finding at `path`. `value` is what was found there, if it should be shown. */
+export function findingAt(
+  code: ProblemCode,
+  path: Path,
+  message: string,
+  remedy: string,
+  value: string | null = null,
+): Finding {
+  return { code, path, message, remedy, value };
+}
+
 /** Why a file is read: to validate it, or to start a process, which tolerates what used to be accepted. */
 export type ConfigUse = "check" | "start";
 

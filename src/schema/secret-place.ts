@@ -1,17 +1,17 @@
 /** The keys that say where a secret is stored. */
 
 import type { SecretRef } from "../kinds/spec.js";
-import { describe } from "./describe.js";
+import { optional } from "./describe.js";
 import { envName, filePath } from "./values.js";
 
 /** For a mapping whose `superRefine` asks for exactly one of them. */
 export const SECRET_PLACES = ["secretFile", "secretEnv"] as const;
 export const secretPlaces = {
-  secretFile: describe(
-    filePath.optional(),
+  secretFile: optional(
+    filePath,
     "The [file with the secret](operate/changes.md#secrets), on every witness, with mode 0600. Write either this or `secretEnv`.",
   ),
-  secretEnv: describe(envName.optional(), "The environment variable with the secret, on every witness."),
+  secretEnv: optional(envName, "The environment variable with the secret, on every witness."),
 };
 
 interface SecretPlace {

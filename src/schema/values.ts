@@ -42,6 +42,16 @@ export class Refused {
 /** A value of the wrong form. If a cause is found, such as an invisible character, the error names that instead. */
 export class Malformed extends Refused {}
 
+/** Refuses a value that does not fit the other keys of its section. */
+export function contradiction(message: string, remedy: string): Refused {
+  return new Refused(message, remedy, { code: "contradiction" });
+}
+
+/** Refuses a value that is too small or too large. */
+export function outOfBounds(remedy: string): Refused {
+  return new Refused("is out of bounds", remedy, { code: "out_of_range" });
+}
+
 /** A likely mistake that earlier releases accepted: a check refuses it, a start warns and uses the value. */
 export class Suspicious<T> {
   readonly value: T;
@@ -134,10 +144,7 @@ export function duration(bounds: { minMs?: number; maxMs?: number } = {}) {
         return wrong("Write a number with its unit: ms, s, m, h or d, such as 500ms, 1.5s or 1m30s.");
       const ms = Math.round(exactMs);
       if (Math.abs(ms - exactMs) > 1e-6) return wrong("Write whole milliseconds.");
-      if (ms < minMs || ms > maxMs) {
-        const remedy = `Accepted: ${min} to ${max}.`;
-        return new Refused("is out of bounds", remedy, { code: "out_of_range" });
-      }
+      if (ms < minMs || ms > maxMs) return outOfBounds(`Accepted: ${min} to ${max}.`);
       return ms;
     },
     { title: `duration${range}`, type: "string", pattern: "^ *([0-9.]+ ?[A-Za-z]+ *)+$" },
@@ -153,19 +160,15 @@ export function formatDuration(ms: number): string {
   return `${ms}ms`;
 }
 
+/** The time limit of a hook, route or step. Unit: ms. */
+export const timeLimit = duration({ minMs: 100, maxMs: 3_600_000 });
+
 /** A time to live: a duration of whole seconds, at most a week. Unit: s. */
 export const ttl = duration({ minMs: 0, maxMs: 7 * DAY_MS }).transform((ms, context): number => {
   if (ms % 1000 === 0) return ms / 1000;
-  context.issues.push({
-    code: "custom",
-    input: `${ms}ms`,
-    message: "is not a whole number of seconds",
-    params: {
-      code: "invalid",
-      remedy: "DNS counts a time to live in seconds: write 1s, 30s or 5m.",
-      hide: false,
-    },
-  });
+  const remedy = "DNS counts a time to live in seconds: write 1s, 30s or 5m.";
+  const params = new Refused("is not a whole number of seconds", remedy);
+  context.issues.push({ code: "custom", input: `${ms}ms`, message: params.message, params });
   return z.NEVER;
 });
 
@@ -177,9 +180,7 @@ export function integer(min: number, max: number) {
       const remedy = `Write a whole number from ${min} to ${max}.`;
       if (typeof value !== "number" || !Number.isInteger(value))
         return new Malformed("is not a whole number", remedy);
-      return value >= min && value <= max
-        ? value
-        : new Refused("is out of bounds", remedy, { code: "out_of_range" });
+      return value >= min && value <= max ? value : outOfBounds(remedy);
     },
     {
       title: max === Number.MAX_SAFE_INTEGER ? `whole number from ${min}` : `${min} to ${max}`,
@@ -202,9 +203,7 @@ export const probability = leaf(
     const number =
       typeof value === "number" ? value : percent === null ? Number.NaN : Number(percent[1]) / 100;
     if (!Number.isFinite(number)) return new Malformed("is not a probability", remedy);
-    return number > 0 && number <= 0.5
-      ? number
-      : new Refused("is out of bounds", remedy, { code: "out_of_range" });
+    return number > 0 && number <= 0.5 ? number : outOfBounds(remedy);
   },
   NUMBER_OR_TEXT,
 );
@@ -218,9 +217,7 @@ export const clockDrift = leaf(
     const number =
       typeof value === "number" ? value : percent === null ? Number.NaN : Number(percent[1]) / 100;
     if (!Number.isFinite(number)) return new Malformed("is not a percentage", remedy);
-    return number >= 0.001 && number <= 0.1
-      ? number
-      : new Refused("is out of bounds", remedy, { code: "out_of_range" });
+    return number >= 0.001 && number <= 0.1 ? number : outOfBounds(remedy);
   },
   NUMBER_OR_TEXT,
 );
@@ -259,6 +256,11 @@ export function text(what: string) {
   );
 }
 
+/** Text that matches `pattern`. `what` and `form` are as for `leaf`. */
+export function matching(what: string, pattern: RegExp, refused: Refused, form?: JsonSchema) {
+  return leaf(what, (value) => (typeof value === "string" && pattern.test(value) ? value : refused), form);
+}
+
 /** One of a few words, case-insensitive. */
 export function word<const Words extends readonly string[]>(words: Words) {
   const list = words.join(", ");
@@ -275,15 +277,13 @@ export function word<const Words extends readonly string[]>(words: Words) {
  * A name of ours: a letter, then letters, digits and hyphens, at most 63. It begins with a letter because JavaScript
  * would reorder mapping keys that look like numbers, and the order of the configuration means something.
  */
-export const id = leaf(
+export const id = matching(
   "a name such as site-a",
-  (value) =>
-    typeof value === "string" && ID_PATTERN.test(value)
-      ? value
-      : new Malformed(
-          "is not a valid name",
-          "Use lower-case letters, digits and hyphens, beginning with a letter, not ending with a hyphen, at most 63.",
-        ),
+  ID_PATTERN,
+  new Malformed(
+    "is not a valid name",
+    "Use lower-case letters, digits and hyphens, beginning with a letter, not ending with a hyphen, at most 63.",
+  ),
   { title: "name", type: "string", pattern: ID_PATTERN.source },
 );
 

@@ -47,7 +47,6 @@ export function serversSchema(parameter: RegExp, example: string, ports: HostPor
     for (const [, address] of repeated(Object.values(sites).flat().map(formatHostPort)))
       report(
         context,
-        address,
         new Refused(`has ${address} twice`, "A server belongs to one site.", {
           code: "duplicate",
           hide: true,

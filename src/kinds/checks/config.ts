@@ -5,10 +5,11 @@ import { type HostPort, readHostPort } from "../../io/net/host-port.js";
 import { isSecretName } from "../../io/secrets/detect.js";
 import type { Warn } from "../../schema/advice-codes.js";
 import { exactlyOne, report, shortOr } from "../../schema/combine.js";
-import { describe } from "../../schema/describe.js";
+import { describe, optional } from "../../schema/describe.js";
 import type { Path } from "../../schema/problem.js";
 import { buildOptionalSecret, SECRET_PLACES, secretPlaces } from "../../schema/secret-place.js";
-import { dnsName, filePath, flag, httpUrl, Malformed, Refused, text } from "../../schema/values.js";
+import { dnsName, flag, httpUrl, Malformed, Refused, text } from "../../schema/values.js";
+import { caFileKey } from "../config.js";
 import type { Monitor, ProbeTls } from "./spec.js";
 
 export interface CheckConfig<C, Schema extends z.ZodType = z.ZodType> {
@@ -23,59 +24,61 @@ export interface CheckConfig<C, Schema extends z.ZodType = z.ZodType> {
   isRelative?(check: C): boolean;
 }
 
-export const headersSchema = z
-  .record(z.string(), text("the header's value"))
-  .superRefine((headers, context) => {
-    for (const [name, value] of Object.entries(headers)) {
-      if (isSecretName(name)) {
-        const remedy =
-          "The configuration is replicated and shown, so it must not hold secrets: allow the witnesses' addresses to access the health path, or use an exec probe that reads its own secret. Prometheus and Alertmanager checks log in with secretFile.";
-        report(
-          context,
-          value,
-          new Refused("is a secret in the configuration", remedy, { code: "literal_secret", hide: true }),
-          [name],
-        );
-      } else if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(name) || !/^[\t\x20-\x7e]*$/.test(value)) {
-        report(
-          context,
-          value,
-          new Malformed("is not a valid HTTP header", "Use printable ASCII, no spaces in the name."),
-          [name],
-        );
-      }
+const headersSchema = z.record(z.string(), text("the header's value")).superRefine((headers, context) => {
+  for (const [name, value] of Object.entries(headers)) {
+    if (isSecretName(name)) {
+      const remedy =
+        "The configuration is replicated and shown, so it must not hold secrets: allow the witnesses' addresses to access the health path, or use an exec probe that reads its own secret. Prometheus and Alertmanager checks log in with secretFile.";
+      report(
+        context,
+        new Refused("is a secret in the configuration", remedy, { code: "literal_secret", hide: true }),
+        [name],
+      );
+    } else if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(name) || !/^[\t\x20-\x7e]*$/.test(value)) {
+      report(
+        context,
+        new Malformed("is not a valid HTTP header", "Use printable ASCII, no spaces in the name."),
+        [name],
+      );
     }
-  });
+  }
+});
+
+export const headersKey = optional(
+  headersSchema,
+  "Header names and values. Headers that carry credentials are refused.",
+);
 
 export const trustSchema = z.strictObject({
-  verify: describe(flag.optional(), "Whether the certificate is checked.", { default: true }),
-  caFile: describe(filePath.optional(), "The CA certificates to trust (PEM), at every witness.", {
-    defaultText: "the system's",
-  }),
-  serverName: describe(dnsName.optional(), "The name to send (SNI) and to expect in the certificate.", {
+  verify: optional(flag, "Whether the certificate is checked.", { default: true }),
+  caFile: caFileKey,
+  serverName: optional(dnsName, "The name to send (SNI) and to expect in the certificate.", {
     defaultText: "the host that is checked",
   }),
 });
 
 /** Where no URL says whether TLS is used. */
-export const tlsSchema = shortOr(flag, trustSchema, "{ caFile: /etc/ssl/ca.pem }");
+const tlsSchema = shortOr(flag, trustSchema, "{ caFile: /etc/ssl/ca.pem }");
+
+export const tlsKey = optional(
+  tlsSchema,
+  "TLS from the first byte. STARTTLS and client certificates are not supported.",
+  { default: false },
+);
 
 export const monitorShape = {
   url: describe(
     httpUrl.superRefine((url, context) => {
       if (!/[?#]|\/api\/v[12](\/|$)/.test(url)) return;
       const remedy = "Write it without /api/… and without parameters, such as http://10.1.0.9:9090.";
-      report(context, url, new Malformed("is not the root of the server", remedy));
+      report(context, new Malformed("is not the root of the server", remedy));
     }),
     "The server's base URL.",
   ),
-  headers: describe(
-    headersSchema.optional(),
-    "Header names and values. Headers that carry credentials are refused.",
-  ),
-  tls: describe(trustSchema.optional(), "How to check the server's certificate."),
-  user: describe(
-    text("the name to log in with").optional(),
+  headers: headersKey,
+  tls: optional(trustSchema, "How to check the server's certificate."),
+  user: optional(
+    text("the name to log in with"),
     "The user name for basic authentication; the secret is its password.",
     { defaultText: "a secret is sent as a bearer token" },
   ),
@@ -90,7 +93,7 @@ export function checkLogin(section: WrittenMonitor, context: z.RefinementCtx): v
     exactlyOne(SECRET_PLACES)(section, context);
   if (!user?.includes(":")) return;
   const remedy = "Write the name alone, and keep the password in a secretFile.";
-  report(context, user, new Refused("contains a colon", remedy, { hide: true }), ["user"]);
+  report(context, new Refused("contains a colon", remedy, { hide: true }), ["user"]);
 }
 
 export function adviseMonitor({ url, login }: Monitor, path: Path, warn: Warn): void {

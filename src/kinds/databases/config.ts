@@ -3,7 +3,7 @@ import type { z } from "zod";
 import { named, report } from "../../schema/combine.js";
 import { describe } from "../../schema/describe.js";
 import { repeated } from "../../schema/problem.js";
-import { hostPort, leaf, Malformed, Refused, siteName, TEXT } from "../../schema/values.js";
+import { hostPort, Malformed, matching, Refused, siteName, TEXT } from "../../schema/values.js";
 
 export interface DatabaseKindConfig<D, Schema extends z.ZodType = z.ZodType> {
   readonly schema: Schema;
@@ -11,8 +11,7 @@ export interface DatabaseKindConfig<D, Schema extends z.ZodType = z.ZodType> {
 }
 
 export function name(pattern: RegExp, what: string): z.ZodType<string, unknown> {
-  const refused = new Malformed("is not a valid name", `Write ${what}.`);
-  return leaf(what, (value) => (typeof value === "string" && pattern.test(value) ? value : refused), TEXT);
+  return matching(what, pattern, new Malformed("is not a valid name", `Write ${what}.`), TEXT);
 }
 
 export function hostsKey(port: number): z.ZodType<Record<string, string>, unknown> {
@@ -28,11 +27,7 @@ export function bySite<T extends string | string[]>(
   return named("site", addresses, siteName).superRefine((sites, context) => {
     for (const [, address] of repeated(Object.values<string | string[]>(sites).flat())) {
       const remedy = "Write each server's own address, not the one that moves.";
-      report(
-        context,
-        address,
-        new Refused(`has ${address} twice`, remedy, { code: "duplicate", hide: true }),
-      );
+      report(context, new Refused(`has ${address} twice`, remedy, { code: "duplicate", hide: true }));
     }
   });
 }

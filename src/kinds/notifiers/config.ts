@@ -2,10 +2,9 @@
 import type { z } from "zod";
 import type { NotifyEvent } from "../../core/model/notify.js";
 import type { Warn } from "../../schema/advice-codes.js";
-import { describe } from "../../schema/describe.js";
 import type { Path } from "../../schema/problem.js";
 import { secretPlaces } from "../../schema/secret-place.js";
-import { filePath } from "../../schema/values.js";
+import { caFileKey } from "../config.js";
 
 export interface NotifierConfig<C, Written = unknown> {
   /** The keys of a receiver that select this kind. Each chat or pager service has its own. */
@@ -33,7 +32,5 @@ export interface TypedReceiver {
 /** The keys for a secret and for whom to trust. */
 export const access = {
   ...secretPlaces,
-  caFile: describe(filePath.optional(), "The CA certificates to trust (PEM), at every witness.", {
-    defaultText: "the system's",
-  }),
+  caFile: caFileKey,
 };

@@ -5,10 +5,10 @@ import { DEFAULT_CONCURRENCY } from "../../core/model/route.js";
 import type { Warn } from "../../schema/advice-codes.js";
 import { shortOr } from "../../schema/combine.js";
 import type { Profile } from "../../schema/defaults.js";
-import { describe, profileDefault } from "../../schema/describe.js";
+import { describe, durationDefault, optional, profileDefault } from "../../schema/describe.js";
 import type { Draft, Find } from "../../schema/draft.js";
 import type { Path } from "../../schema/problem.js";
-import { duration, httpUrl, integer, leaf, Malformed, TEXT, ttl } from "../../schema/values.js";
+import { httpUrl, integer, leaf, Malformed, TEXT, timeLimit, ttl } from "../../schema/values.js";
 import type { SecretRef } from "../spec.js";
 import type { Drain, LimitedRoute } from "./spec.js";
 
@@ -33,42 +33,41 @@ export interface RouteKindConfig<R, Schema extends z.ZodType = z.ZodType> {
 }
 
 /** The `ttl` key of a DNS route whose default comes from the profile. */
-export const ttlKey = describe(
-  ttl.optional(),
+export const ttlKey = optional(
+  ttl,
   "How long caches may keep the old answer, in whole seconds.",
   profileDefault(({ ttlSeconds }) => ttlSeconds * 1000),
 );
 
-export const limitKeys = {
-  timeout: duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
-  concurrency: describe(
-    integer(1, 10_000).optional(),
-    "How many groups may [change their route at this server](reference/routes.md#many-groups-on-one-server) at once.",
-    { default: DEFAULT_CONCURRENCY },
-  ),
-};
+/** The keys `timeout` and `concurrency`. `timeoutText` describes what the timeout covers for this kind. */
+export function limitKeys(timeoutText: string, defaultTimeoutMs: number) {
+  return {
+    timeout: optional(timeLimit, timeoutText, durationDefault(defaultTimeoutMs)),
+    concurrency: optional(
+      integer(1, 10_000),
+      "How many groups may [change their route at this server](reference/routes.md#many-groups-on-one-server) at once.",
+      { default: DEFAULT_CONCURRENCY },
+    ),
+  };
+}
 
 export function buildLimits(
-  { timeout, concurrency }: z.output<z.ZodObject<typeof limitKeys>>,
+  { timeout, concurrency }: z.output<z.ZodObject<ReturnType<typeof limitKeys>>>,
   defaultTimeoutMs: number,
 ): LimitedRoute {
   return { timeoutMs: timeout ?? defaultTimeoutMs, ...(concurrency === undefined ? {} : { concurrency }) };
 }
 
-const drainTime = duration({ minMs: 100, maxMs: 3_600_000 });
-
-export const drain = describe(
+export const drain = optional(
   shortOr(
-    drainTime.transform((limit) => ({ timeout: limit })),
+    timeLimit.transform((limit) => ({ timeout: limit })),
     z.strictObject({
-      timeout: describe(drainTime, "The longest wait."),
-      sessions: describe(
-        integer(0, 1_000_000).optional(),
-        "Stop waiting when at most this many sessions remain.",
-        { default: 0 },
-      ),
+      timeout: describe(timeLimit, "The longest wait."),
+      sessions: optional(integer(0, 1_000_000), "Stop waiting when at most this many sessions remain.", {
+        default: 0,
+      }),
     }),
-  ).optional(),
+  ),
   "Before a switchover or failback: how long to wait for the old site's sessions to end. That site gets no new sessions meanwhile.",
 );
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { formatHostPort } from "../../../io/net/host-port.js";
 import { always, exactlyOne, report } from "../../../schema/combine.js";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { integer, leaf, Malformed, Refused, TEXT } from "../../../schema/values.js";
 import { type BalancerKindConfig, buildServers, readAddress, serversSchema } from "../config.js";
 import type { IpvsConfig } from "./driver.js";
@@ -26,12 +26,12 @@ const service = leaf(
 const schema = describe(
   z
     .strictObject({
-      tcp: describe(
-        service.optional(),
+      tcp: optional(
+        service,
         "The virtual service, if it uses TCP. Write exactly one of `tcp`, `udp` and `fwmark`.",
       ),
-      udp: describe(service.optional(), "The virtual service, if it uses UDP."),
-      fwmark: describe(integer(1, 2 ** 32 - 1).optional(), "The virtual service's firewall mark."),
+      udp: optional(service, "The virtual service, if it uses UDP."),
+      fwmark: optional(integer(1, 2 ** 32 - 1), "The virtual service's firewall mark."),
       servers: describe(
         serversSchema(/^weight=[1-9]\d{0,3}$/, "weight=2", { defaultPort: 0, lowestPort: 0 }),
         "For each site, its servers: IP address and port, then optionally `weight=N`. With `fwmark` or a virtual service on port 0, the port may be 0 or left out.",
@@ -42,10 +42,7 @@ const schema = describe(
       if ((tcp ?? udp ?? ":0").endsWith(":0")) return;
       for (const { site, host } of buildServers(servers).filter(({ port }) => port === 0)) {
         const remedy = "Write it as `ipvsadm -Ln` shows it: 10.1.0.11:443.";
-        report(context, host, new Refused(`has ${host} without a port`, remedy, { hide: true }), [
-          "servers",
-          site,
-        ]);
+        report(context, new Refused(`has ${host} without a port`, remedy, { hide: true }), ["servers", site]);
       }
     }),
   "Switches [IPVS](guides/balancers.md#ipvs) by changing weights.",

@@ -1,6 +1,6 @@
 /** The keys of an `nginx` balancer. */
 import { z } from "zod";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { filePath } from "../../../schema/values.js";
 import { type BalancerKindConfig, buildServers, serversSchema } from "../config.js";
 import type { NginxConfig } from "./driver.js";
@@ -10,12 +10,10 @@ const PID_FILE = "/run/nginx.pid";
 const schema = describe(
   z.strictObject({
     file: describe(filePath, "The file that the agent writes. Include it in an `upstream` block."),
-    config: describe(filePath.optional(), "nginx's main configuration file, if nginx runs with `-c`.", {
+    config: optional(filePath, "nginx's main configuration file, if nginx runs with `-c`.", {
       defaultText: "nginx's own",
     }),
-    pidFile: describe(filePath.optional(), "Where nginx writes the PID of its master process.", {
-      default: PID_FILE,
-    }),
+    pidFile: optional(filePath, "Where nginx writes the PID of its master process.", { default: PID_FILE }),
     servers: describe(
       serversSchema(
         /^(backup|weight=[1-9]\d{0,4}|(max_fails|max_conns)=\d{1,6}|fail_timeout=\d{1,6}[smh]?)$/,

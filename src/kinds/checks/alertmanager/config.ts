@@ -1,16 +1,14 @@
 /** The keys of an `alertmanager` check. */
 import { z } from "zod";
-import { describe } from "../../../schema/describe.js";
-import { leaf, Malformed, TEXT, text } from "../../../schema/values.js";
+import { describe, optional } from "../../../schema/describe.js";
+import { Malformed, matching, TEXT, text } from "../../../schema/values.js";
 import { adviseMonitor, buildMonitor, type CheckConfig, checkLogin, monitorShape } from "../config.js";
 import type { AlertmanagerProbe } from "./spec.js";
 
-const labelName = leaf(
+const labelName = matching(
   "the name of a label",
-  (value) =>
-    typeof value === "string" && /^[A-Za-z_]\w*$/.test(value)
-      ? value
-      : new Malformed("is not the name of a label", "Use letters, digits and underscores."),
+  /^[A-Za-z_]\w*$/,
+  new Malformed("is not the name of a label", "Use letters, digits and underscores."),
   TEXT,
 );
 
@@ -22,8 +20,8 @@ const schema = describe(
         text("the name of an alert"),
         "The alert's name. A misspelt name never fires, so the check always passes.",
       ),
-      labels: describe(
-        z.record(labelName as z.ZodType<string, string>, text("the label's value")).optional(),
+      labels: optional(
+        z.record(labelName as z.ZodType<string, string>, text("the label's value")),
         "Only alerts with all these labels count.",
       ),
     })

@@ -3,7 +3,7 @@
 import { isIP } from "node:net";
 import { z } from "zod";
 import { oneOrMore, report } from "../../../schema/combine.js";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { dnsName, hostPort, leaf, Malformed, Refused, TEXT, text, word } from "../../../schema/values.js";
 import { addressOf, type CheckConfig } from "../config.js";
 import type { DnsProbe } from "./spec.js";
@@ -28,18 +28,16 @@ const schema = describe(
         ),
         "The name to look up.",
       ),
-      type: describe(word(QUESTION_TYPES).optional(), "The record type to ask for.", { default: "A" }),
-      expect: describe(
-        oneOrMore(text("a value of the record")).optional(),
-        "Values that the answer must contain.",
-        { defaultText: "any value" },
-      ),
+      type: optional(word(QUESTION_TYPES), "The record type to ask for.", { default: "A" }),
+      expect: optional(oneOrMore(text("a value of the record")), "Values that the answer must contain.", {
+        defaultText: "any value",
+      }),
     })
     .superRefine(({ type = "A", expect = [] }, context) => {
       for (const [at, value] of expect.entries()) {
         const remedy = impossibleAnswer(type, value);
         if (remedy !== null)
-          report(context, value, new Refused(`cannot be an answer of type ${type}`, remedy), ["expect", at]);
+          report(context, new Refused(`cannot be an answer of type ${type}`, remedy), ["expect", at]);
       }
     }),
   "Up when the [name server](reference/checks.md#grpc-and-dns) answers a query.",

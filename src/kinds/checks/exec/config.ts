@@ -1,7 +1,7 @@
 /** The keys of an `exec` check. */
 import { z } from "zod";
 import { oneOrMore, shortOr } from "../../../schema/combine.js";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { command, integer } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import type { CheckConfig } from "../config.js";
@@ -15,9 +15,7 @@ const schema = describe(
     command.transform((parts) => ({ command: parts })),
     z.strictObject({
       command: describe(command, "The command, run by every witness."),
-      expectExit: describe(oneOrMore(integer(0, 255)).optional(), "The exit codes that mean up.", {
-        default: 0,
-      }),
+      expectExit: optional(oneOrMore(integer(0, 255)), "The exit codes that mean up.", { default: 0 }),
     }),
   ),
   "Up when the command's [exit code](reference/checks.md#exit-codes) is as expected.",

@@ -3,12 +3,13 @@ import { z } from "zod";
 import { withoutSecrets } from "../../../io/secrets/detect.js";
 import { always, exactlyOne, oneOrMore, report, shortOr } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import {
+  contradiction,
   httpUrl,
   leaf,
   Malformed,
-  Refused,
+  type Refused,
   Suspicious,
   scalarText,
   TEXT,
@@ -16,7 +17,7 @@ import {
   word,
 } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
-import { buildTls, type CheckConfig, headersSchema, trustSchema } from "../config.js";
+import { buildTls, type CheckConfig, headersKey, trustSchema } from "../config.js";
 import { parseJsonPath } from "./json-path.js";
 import type { HttpProbe } from "./spec.js";
 
@@ -85,17 +86,14 @@ const scalarOrNull = z.custom<string | number | boolean | null>(
 
 const bodySchema = z
   .strictObject({
-    contains: describe(text("the text to look for").optional(), "Text that the body must contain."),
-    matches: describe(
-      pattern.optional(),
+    contains: optional(text("the text to look for"), "Text that the body must contain."),
+    matches: optional(
+      pattern,
       "JavaScript syntax with the `u` flag; use single quotes. If matching takes longer than 200 ms, the probe does not count (warning `slow_pattern`).",
     ),
-    json: describe(
-      jsonPath.optional(),
-      "The place in a JSON body to compare with `equals`, such as `checks[0].state`.",
-    ),
-    equals: describe(
-      scalarOrNull.optional(),
+    json: optional(jsonPath, "The place in a JSON body to compare with `equals`, such as `checks[0].state`."),
+    equals: optional(
+      scalarOrNull,
       "The value expected at that place: text, a number, `true`, `false` or `null`.",
     ),
   })
@@ -103,7 +101,7 @@ const bodySchema = z
   .superRefine((body, context) => {
     if ((body.json === undefined) === (body.equals === undefined)) return;
     const remedy = "Write both: { json: status.db, equals: ok }.";
-    report(context, body, new Refused("has only one of json and equals", remedy, { code: "contradiction" }));
+    report(context, contradiction("has only one of json and equals", remedy));
   });
 
 const schema = describe(
@@ -111,21 +109,18 @@ const schema = describe(
     httpUrl.transform((url) => ({ url })),
     z.strictObject({
       url: describe(httpUrl, "An `http:` or `https:` URL. Redirects are not followed."),
-      method: describe(word(["GET", "HEAD", "OPTIONS", "POST"]).optional(), "The request's method.", {
+      method: optional(word(["GET", "HEAD", "OPTIONS", "POST"]), "The request's method.", {
         default: DEFAULTS.http.method,
       }),
-      headers: describe(
-        headersSchema.optional(),
-        "Header names and values. Headers that carry credentials are refused.",
-      ),
-      expectStatus: describe(oneOrMore(statusRange).optional(), "The status codes that mean up.", {
+      headers: headersKey,
+      expectStatus: optional(oneOrMore(statusRange), "The status codes that mean up.", {
         default: DEFAULTS.http.expectStatus[0].join("-"),
       }),
-      expectBody: describe(
-        bodySchema.optional(),
+      expectBody: optional(
+        bodySchema,
         "What the body must hold: exactly one of `contains`, `matches` and `json`.",
       ),
-      tls: describe(trustSchema.optional(), "How to check the server's certificate."),
+      tls: optional(trustSchema, "How to check the server's certificate."),
     }),
   ),
   "Up when the [response](reference/checks.md#http) is as expected.",

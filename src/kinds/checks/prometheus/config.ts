@@ -1,8 +1,8 @@
 /** The keys of a `prometheus` check. */
 import { z } from "zod";
 import { report } from "../../../schema/combine.js";
-import { describe } from "../../../schema/describe.js";
-import { duration, leaf, Malformed, Refused, TEXT, text } from "../../../schema/values.js";
+import { describe, optional } from "../../../schema/describe.js";
+import { contradiction, duration, leaf, Malformed, Refused, TEXT, text } from "../../../schema/values.js";
 import { adviseMonitor, buildMonitor, type CheckConfig, checkLogin, monitorShape } from "../config.js";
 import type { PrometheusProbe } from "./spec.js";
 
@@ -20,13 +20,13 @@ const schema = describe(
     .strictObject({
       ...monitorShape,
       query: describe(text("a PromQL expression"), "A PromQL query that returns one or more numbers."),
-      above: describe(
-        threshold.optional(),
+      above: optional(
+        threshold,
         "The check fails if any of the numbers is above this limit. Either `above` or `below` is required.",
       ),
-      below: describe(threshold.optional(), "The check fails if any of the numbers is below this limit."),
-      for: describe(
-        duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
+      below: optional(threshold, "The check fails if any of the numbers is below this limit."),
+      for: optional(
+        duration({ minMs: 0, maxMs: 3_600_000 }),
         "The check fails only if a number has been beyond the limit for this long. The failover time that `config check` prints does not include this wait.",
       ),
     })
@@ -39,14 +39,12 @@ const schema = describe(
           "ends with a comparison, which returns no data while it is false",
           remedy,
         );
-        report(context, section.query, refused, ["query"]);
+        report(context, refused, ["query"]);
       } else if (above === undefined && below === undefined) {
-        report(context, section, new Refused("has neither above nor below", remedy, { code: "missing" }));
+        report(context, new Refused("has neither above nor below", remedy, { code: "missing" }));
       } else if (above !== undefined && below !== undefined && below > above) {
         const swap = "The check fails above `above` and below `below`, so it could never pass: swap them.";
-        report(context, below, new Refused("is greater than above", swap, { code: "contradiction" }), [
-          "below",
-        ]);
+        report(context, contradiction("is greater than above", swap), ["below"]);
       }
     }),
   "Down while a [query's value](guides/checks.md#prometheus-and-alertmanager) is beyond a limit. Any server with Prometheus's HTTP API works.",

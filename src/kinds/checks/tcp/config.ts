@@ -2,10 +2,10 @@
 import { z } from "zod";
 import { SEARCH_TEXT_INLINE_MAX } from "../../../io/limits/probes.js";
 import { report, shortOr } from "../../../schema/combine.js";
-import { describe } from "../../../schema/describe.js";
-import { hostPort, Refused, text } from "../../../schema/values.js";
+import { describe, optional } from "../../../schema/describe.js";
+import { contradiction, hostPort, Refused, text } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
-import { addressOf, buildTls, type CheckConfig, tlsSchema } from "../config.js";
+import { addressOf, buildTls, type CheckConfig, tlsKey } from "../config.js";
 import type { TcpProbe } from "./spec.js";
 
 /** What is sent or expected on a TCP connection. `validate`: what else may be wrong with it. */
@@ -20,7 +20,7 @@ function wireText(what: string, lengthMax: number, validate?: (value: string) =>
     );
     const refused =
       validate?.(value) ?? (value.length > lengthMax ? tooLong : /\\[rn]/.test(value) ? unquoted : null);
-    if (refused !== null) report(context, value, refused);
+    if (refused !== null) report(context, refused);
   });
 }
 
@@ -43,24 +43,20 @@ const schema = describe(
     z
       .strictObject({
         address: describe(hostPort(), "Where to connect."),
-        send: describe(
-          wireText("the text to send, such as PING", SEND_MAX, validateSend).optional(),
+        send: optional(
+          wireText("the text to send, such as PING", SEND_MAX, validateSend),
           "Sent as UTF-8 after connecting. CR LF is added unless the text ends with a line break.",
         ),
-        expect: describe(
-          wireText("the text to wait for, such as PONG", SEARCH_TEXT_INLINE_MAX).optional(),
+        expect: optional(
+          wireText("the text to wait for, such as PONG", SEARCH_TEXT_INLINE_MAX),
           "Text that the answer must contain.",
         ),
-        tls: describe(
-          tlsSchema.optional(),
-          "TLS from the first byte. STARTTLS and client certificates are not supported.",
-          { default: false },
-        ),
+        tls: tlsKey,
       })
       .superRefine(({ send, expect }, context) => {
         if (send === undefined || expect !== undefined) return;
         const remedy = "Add the text to wait for: { send: PING, expect: PONG }.";
-        report(context, send, new Refused("needs expect", remedy, { code: "contradiction" }), ["send"]);
+        report(context, contradiction("needs expect", remedy), ["send"]);
       }),
   ),
   "Up when a connection can be made, or when [the answer is as expected](reference/checks.md#tcp).",

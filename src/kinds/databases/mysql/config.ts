@@ -1,7 +1,7 @@
 /** The keys of a `mysql` or `mariadb` database. */
 import { resolve } from "node:path";
 import { z } from "zod";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { filePath } from "../../../schema/values.js";
 import { type DatabaseKindConfig, hostsKey, name, unitKey } from "../config.js";
 import type { MysqlConfig } from "./server.js";
@@ -14,14 +14,12 @@ function configOf<Kind extends string>(kind: Kind, text: string): DatabaseKindCo
     hosts: hostsKey(3306),
     secretFile: describe(filePath, "The file with the password of `user`."),
     unit: unitKey(kind, "none: the agent starts the server itself"),
-    config: describe(filePath.optional(), "The server's option file, as in `--defaults-file`.", {
+    config: optional(filePath, "The server's option file, as in `--defaults-file`.", {
       defaultText: "the server's usual files",
     }),
-    bin: describe(filePath.optional(), "The directory of the server's programs.", {
-      defaultText: "found in `PATH`",
-    }),
-    user: describe(
-      name(/^\w{1,32}$/, "a user such as replicator").optional(),
+    bin: optional(filePath, "The directory of the server's programs.", { defaultText: "found in `PATH`" }),
+    user: optional(
+      name(/^\w{1,32}$/, "a user such as replicator"),
       "The account for the agent and for replication.",
       { default: USER },
     ),

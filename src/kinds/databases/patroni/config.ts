@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { z } from "zod";
 import { oneOrMore } from "../../../schema/combine.js";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { filePath, hostPort } from "../../../schema/values.js";
 import { bySite, type DatabaseKindConfig, unitKey } from "../config.js";
 import type { PatroniConfig } from "./file.js";
@@ -16,10 +16,10 @@ const schema = describe(
       "For each site, the `postgresql.connect_address` of every member.",
     ),
     unit: unitKey("patroni@15-main", "none: the agent runs `patroni`"),
-    bin: describe(filePath.optional(), "The directory of `patroni` and `patronictl`.", {
+    bin: optional(filePath, "The directory of `patroni` and `patronictl`.", {
       defaultText: "found in `PATH`",
     }),
-    passFile: describe(filePath.optional(), "The password file for Patroni's replication role.", {
+    passFile: optional(filePath, "The password file for Patroni's replication role.", {
       defaultText: "the owner's `~/.pgpass`",
     }),
   }),

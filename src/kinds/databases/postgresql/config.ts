@@ -1,7 +1,7 @@
 /** The keys of a `postgresql` database. */
 import { resolve } from "node:path";
 import { z } from "zod";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { filePath } from "../../../schema/values.js";
 import { type DatabaseKindConfig, hostsKey, name, unitKey } from "../config.js";
 import type { PostgresqlConfig } from "./installation.js";
@@ -13,15 +13,15 @@ const schema = describe(
     data: describe(filePath, "The data directory. PostgreSQL's programs run as its owner."),
     hosts: hostsKey(5432),
     unit: unitKey("postgresql@15-main", "none: the agent uses `pg_ctl`"),
-    bin: describe(filePath.optional(), "The directory of `pg_ctl` and the other programs.", {
+    bin: optional(filePath, "The directory of `pg_ctl` and the other programs.", {
       defaultText: "found by the data directory's version",
     }),
-    user: describe(
-      name(/^[a-z_][a-z0-9_]{0,62}$/, "a role in lower case, such as replicator").optional(),
+    user: optional(
+      name(/^[a-z_][a-z0-9_]{0,62}$/, "a role in lower case, such as replicator"),
       "The role for replication and rewind.",
       { default: USER },
     ),
-    passFile: describe(filePath.optional(), "The password file for that role.", {
+    passFile: optional(filePath, "The password file for that role.", {
       defaultText: "the owner's `~/.pgpass`",
     }),
   }),

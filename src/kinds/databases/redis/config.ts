@@ -1,7 +1,7 @@
 /** The keys of a `redis` or `valkey` database. */
 import { resolve } from "node:path";
 import { z } from "zod";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { filePath } from "../../../schema/values.js";
 import { type DatabaseKindConfig, hostsKey, name, unitKey } from "../config.js";
 import type { RedisConfig } from "./server.js";
@@ -12,22 +12,12 @@ function kindConfig(kind: RedisConfig["kind"], description: string): DatabaseKin
     data: describe(filePath, "The server's `dir`, which no other server may share."),
     hosts: hostsKey(6379),
     unit: unitKey(`${kind}-server`, "none: the agent starts the server as the owner of `data`"),
-    bin: describe(filePath.optional(), `The directory of \`${kind}-server\`.`, {
-      defaultText: "found in `PATH`",
+    bin: optional(filePath, `The directory of \`${kind}-server\`.`, { defaultText: "found in `PATH`" }),
+    config: optional(filePath, "The server's file. The agent appends an `include` line.", { default: file }),
+    user: optional(name(/^\S+$/, "a user such as pointsman"), "The agent's ACL user at every site.", {
+      default: "default",
     }),
-    config: describe(filePath.optional(), "The server's file. The agent appends an `include` line.", {
-      default: file,
-    }),
-    user: describe(
-      name(/^\S+$/, "a user such as pointsman").optional(),
-      "The agent's ACL user at every site.",
-      {
-        default: "default",
-      },
-    ),
-    secretFile: describe(filePath.optional(), "The file with that user's password.", {
-      defaultText: "no password",
-    }),
+    secretFile: optional(filePath, "The file with that user's password.", { defaultText: "no password" }),
   });
   return {
     schema: describe(schema, description),

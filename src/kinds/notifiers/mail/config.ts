@@ -2,9 +2,9 @@
 import { z } from "zod";
 import { isHostName, readHostPort } from "../../../io/net/host-port.js";
 import { exactlyOne, oneOrMore, report } from "../../../schema/combine.js";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { buildOptionalSecret, SECRET_PLACES } from "../../../schema/secret-place.js";
-import { leaf, Malformed, Refused, text, word } from "../../../schema/values.js";
+import { contradiction, leaf, Malformed, Refused, text, word } from "../../../schema/values.js";
 import { access, type NotifierConfig } from "../config.js";
 import { MAIL_SECURITIES, type MailChannel } from "./spec.js";
 
@@ -39,17 +39,17 @@ const schema = describe(
         mailServer,
         `The mail server, as host or host:port. The default port is ${PORTS.starttls} with starttls, ${PORTS.tls} with tls and ${PORTS.none} with none.`,
       ),
-      security: describe(
-        word(MAIL_SECURITIES).optional(),
+      security: optional(
+        word(MAIL_SECURITIES),
         "With `starttls`, mail is sent only if the server offers STARTTLS. `none` is for a relay without a login.",
         { defaultText: `\`starttls\`; \`tls\` on port ${PORTS.tls}` },
       ),
       from: describe(address, "The sender's plain address, without a display name."),
       to: describe(oneOrMore(address), "The recipients' plain addresses."),
-      user: describe(text("the name to log in with").optional(), "The user name for the login.", {
+      user: optional(text("the name to log in with"), "The user name for the login.", {
         defaultText: "no login",
       }),
-      helo: describe(greeting.optional(), "The name with which a witness greets the server (EHLO).", {
+      helo: optional(greeting, "The name with which a witness greets the server (EHLO).", {
         defaultText: "the host's name if it is fully qualified, otherwise the domain of `from`",
       }),
       ...access,
@@ -59,12 +59,12 @@ const schema = describe(
       if (user !== undefined) exactlyOne(SECRET_PLACES)(section, context);
       else if (buildOptionalSecret(section) !== null) {
         const remedy = "Write the name that the password belongs to.";
-        report(context, user, new Refused("is missing", remedy, { code: "missing" }), ["user"]);
+        report(context, new Refused("is missing", remedy, { code: "missing" }), ["user"]);
       }
       if (user === undefined || security !== "none") return;
       const remedy = "Write starttls or tls, or use a relay that needs no login.";
-      const refused = new Refused("would send the password unencrypted", remedy, { code: "contradiction" });
-      report(context, security, refused, ["security"]);
+      const refused = contradiction("would send the password unencrypted", remedy);
+      report(context, refused, ["security"]);
     }),
   "Sends [mail](reference/events.md#mail). The secret is the password of `user`.",
 );

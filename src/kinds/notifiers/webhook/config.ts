@@ -3,7 +3,7 @@ import { z } from "zod";
 import { PAGER_EVENTS } from "../../../core/model/notify.js";
 import { withoutSecrets } from "../../../io/secrets/detect.js";
 import { always, exactlyOne, shortOr } from "../../../schema/combine.js";
-import { describe } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import {
   buildOptionalSecret,
   buildSecret,
@@ -48,12 +48,12 @@ const chat = withSecret(access);
 const signingKey = withSecret(secretPlaces);
 const signedChat = withSecret({
   ...access,
-  sign: describe(signingKey.optional(), "The robot's signing key, if it verifies signatures."),
+  sign: optional(signingKey, "The robot's signing key, if it verifies signatures."),
 });
 
 const serviceShape = {
   ...access,
-  url: describe(httpUrl.optional(), "Where messages are sent.", {
+  url: optional(httpUrl, "Where messages are sent.", {
     defaultText: "the service's own; for a `webhook`, the secret is the URL",
   }),
 };

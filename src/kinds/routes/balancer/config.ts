@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { oneOrMore } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault } from "../../../schema/describe.js";
+import { describe } from "../../../schema/describe.js";
 import { repeated } from "../../../schema/problem.js";
 import { id } from "../../../schema/values.js";
 import { buildDrain, buildLimits, drain, limitKeys, type RouteKindConfig } from "../config.js";
@@ -12,12 +12,7 @@ const schema = describe(
   z.strictObject({
     agents: describe(oneOrMore(id), "The agent on each balancer's host."),
     drain,
-    ...limitKeys,
-    timeout: describe(
-      limitKeys.timeout,
-      "The time limit for changing all hosts.",
-      durationDefault(DEFAULTS.routeTimeoutMs),
-    ),
+    ...limitKeys("The time limit for changing all hosts.", DEFAULTS.routeTimeoutMs),
   }),
   "Switches [nginx or IPVS](guides/balancers.md) through agents.",
 );

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { always, exactlyOne } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault } from "../../../schema/describe.js";
+import { describe, durationDefault, optional } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
 import { dnsName, flag, formatDuration, ttl } from "../../../schema/values.js";
 import { buildLimits, limitKeys, type RouteKindConfig, url, zoneId } from "../config.js";
@@ -17,23 +17,16 @@ const schema = describe(
       zone: describe(dnsName, "This route moves the group's names in this zone."),
       zoneId: describe(zoneId, "The id on the zone's overview page."),
       ...secretPlaces,
-      proxied: describe(
-        flag.optional(),
-        "Cloudflare answers with its own addresses and proxies the traffic.",
-        { default: false },
-      ),
-      url: describe(url.optional(), "The API's URL.", { default: DEFAULTS.cloudflare.url }),
-      ttl: describe(
-        ttl.optional(),
+      proxied: optional(flag, "Cloudflare answers with its own addresses and proxies the traffic.", {
+        default: false,
+      }),
+      url: optional(url, "The API's URL.", { default: DEFAULTS.cloudflare.url }),
+      ttl: optional(
+        ttl,
         "The TTL of the records, in whole seconds; at most 1d. Enterprise plans accept a TTL as low as 30s. With `proxied`, Cloudflare chooses the TTL.",
         durationDefault(DEFAULTS.cloudflare.ttlSeconds * 1000),
       ),
-      ...limitKeys,
-      timeout: describe(
-        limitKeys.timeout,
-        "The time limit for the whole change.",
-        durationDefault(DEFAULTS.cloudflare.timeoutMs),
-      ),
+      ...limitKeys("The time limit for the whole change.", DEFAULTS.cloudflare.timeoutMs),
     })
     .superRefine(exactlyOne(SECRET_PLACES), always),
   "Changes records at Cloudflare. The secret is an API token with the permission DNS Write for this zone.",

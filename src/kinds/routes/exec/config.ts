@@ -3,7 +3,7 @@ import { z } from "zod";
 import { siteId } from "../../../core/base/ids.js";
 import { named, report, shortOr } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault } from "../../../schema/describe.js";
+import { describe, durationDefault, optional } from "../../../schema/describe.js";
 import { repeated } from "../../../schema/problem.js";
 import { command, duration, leaf, Malformed, Refused, siteName, TEXT } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
@@ -37,29 +37,24 @@ const schema = describe(
           command,
           "Run by the leader as a [hook](guides/hooks.md), with `records` in its JSON.",
         ),
-        rehearse: describe(
-          command.optional(),
+        rehearse: optional(
+          command,
           "A [dry run](guides/hooks.md#rehearse-a-hook) of the command, as with a hook.",
         ),
-        values: describe(
-          named("site", siteValue, siteName).optional(),
+        values: optional(
+          named("site", siteValue, siteName),
           "For each site, what the provider calls it. `command` and `rehearse` get the new site's in `POINTSMAN_VALUE`.",
         ),
-        read: describe(
-          command.optional(),
+        read: optional(
+          command,
           "Prints the current value, so that the route is [read back](guides/own-route.md#read-the-route-back). Needs `values`.",
         ),
-        readEvery: describe(
-          duration({ minMs: 1000, maxMs: 3_600_000 }).optional(),
+        readEvery: optional(
+          duration({ minMs: 1000, maxMs: 3_600_000 }),
           "How often the leader runs `read` between switches.",
           durationDefault(READ_EVERY_MS),
         ),
-        ...limitKeys,
-        timeout: describe(
-          limitKeys.timeout,
-          "The time limit for the command.",
-          durationDefault(DEFAULTS.hookTimeoutMs),
-        ),
+        ...limitKeys("The time limit for the command.", DEFAULTS.hookTimeoutMs),
       })
       .superRefine((written, context) => {
         for (const [key, needed] of [
@@ -68,7 +63,7 @@ const schema = describe(
         ] as const) {
           if (written[key] === undefined || written[needed] !== undefined) continue;
           const remedy = `Add \`${needed}\`, or remove \`${key}\`.`;
-          report(context, written, new Refused(`needs \`${needed}\``, remedy, { hide: true }), [key]);
+          report(context, new Refused(`needs \`${needed}\``, remedy, { hide: true }), [key]);
         }
       }),
   ),

@@ -5,10 +5,10 @@ import type { GroupConfig } from "../../../core/model/config.js";
 import { formatHostPort, readHostPort } from "../../../io/net/host-port.js";
 import { named, oneOrMore } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault } from "../../../schema/describe.js";
+import { describe } from "../../../schema/describe.js";
 import type { Find } from "../../../schema/draft.js";
 import { type Path, repeated } from "../../../schema/problem.js";
-import { leaf, Malformed, plainHost, siteName, TEXT } from "../../../schema/values.js";
+import { leaf, Malformed, matching, plainHost, siteName, TEXT } from "../../../schema/values.js";
 import {
   adviseStaleRequest,
   buildDrain,
@@ -22,15 +22,13 @@ import {
 import type { HaproxyRoute } from "./spec.js";
 
 /** Names in haproxy.cfg. */
-const haproxyName = leaf(
+const haproxyName = matching(
   "a name as in haproxy.cfg",
-  (value) =>
-    typeof value === "string" && /^[A-Za-z0-9_.:-]{1,128}$/.test(value)
-      ? value
-      : new Malformed(
-          "is not a name that HAProxy accepts",
-          "Write it as in haproxy.cfg: letters, digits, - _ . and :.",
-        ),
+  /^[A-Za-z0-9_.:-]{1,128}$/,
+  new Malformed(
+    "is not a name that HAProxy accepts",
+    "Write it as in haproxy.cfg: letters, digits, - _ . and :.",
+  ),
   TEXT,
 );
 
@@ -62,12 +60,7 @@ const schema = describe(
       "For each site, its servers in the backend.",
     ),
     drain,
-    ...limitKeys,
-    timeout: describe(
-      limitKeys.timeout,
-      "The time limit for changing all instances.",
-      durationDefault(DEFAULTS.routeTimeoutMs),
-    ),
+    ...limitKeys("The time limit for changing all instances.", DEFAULTS.routeTimeoutMs),
   }),
   "Enables the primary site's servers in a HAProxy backend.",
 );

@@ -2,9 +2,10 @@
 import { z } from "zod";
 import { always, exactlyOne } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault } from "../../../schema/describe.js";
+import { describe } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
-import { dnsName, filePath, leaf, Suspicious } from "../../../schema/values.js";
+import { dnsName, leaf, Suspicious } from "../../../schema/values.js";
+import { caFileKey } from "../../config.js";
 import { adviseClearText, buildLimits, limitKeys, type RouteKindConfig, ttlKey, url } from "../config.js";
 import type { PowerdnsRoute } from "./spec.js";
 
@@ -24,17 +25,10 @@ const schema = describe(
     .strictObject({
       zone: describe(dnsName, "This route moves the group's names in this zone."),
       url: describe(powerdnsUrl, "The API's URL, without a path."),
-      caFile: describe(filePath.optional(), "The CA certificates to trust (PEM), at every witness.", {
-        defaultText: "the system's",
-      }),
+      caFile: caFileKey,
       ...secretPlaces,
       ttl: ttlKey,
-      ...limitKeys,
-      timeout: describe(
-        limitKeys.timeout,
-        "The time limit for the whole change.",
-        durationDefault(DEFAULTS.routeTimeoutMs),
-      ),
+      ...limitKeys("The time limit for the whole change.", DEFAULTS.routeTimeoutMs),
     })
     .superRefine(exactlyOne(SECRET_PLACES), always),
   "Changes records through the PowerDNS API. The secret is the API key.",

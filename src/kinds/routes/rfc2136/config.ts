@@ -6,7 +6,7 @@ import type { ClusterConfig, DnsRecordSet } from "../../../core/model/config.js"
 import type { Warn } from "../../../schema/advice-codes.js";
 import { always, exactlyOne, oneOrMore } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
 import { dnsName, hostPort, word } from "../../../schema/values.js";
 import { buildLimits, limitKeys, type RouteKindConfig, type RouteUse, ttlKey } from "../config.js";
@@ -16,7 +16,7 @@ import type { Rfc2136Route } from "./spec.js";
 const keySchema = z
   .strictObject({
     name: describe(dnsName, "The key's name on the server."),
-    algorithm: describe(word(["hmac-sha256", "hmac-sha512"]).optional(), "The key's algorithm.", {
+    algorithm: optional(word(["hmac-sha256", "hmac-sha512"]), "The key's algorithm.", {
       default: "hmac-sha256",
     }),
     ...secretPlaces,
@@ -30,17 +30,9 @@ const schema = describe(
       oneOrMore(hostPort(53)),
       "The zone's primary server. Additional servers are tried in order.",
     ),
-    key: describe(
-      keySchema.optional(),
-      "The TSIG key. Without it, the server has to allow updates by IP address.",
-    ),
+    key: optional(keySchema, "The TSIG key. Without it, the server has to allow updates by IP address."),
     ttl: ttlKey,
-    ...limitKeys,
-    timeout: describe(
-      limitKeys.timeout,
-      "The time limit for each server.",
-      durationDefault(DEFAULTS.routeTimeoutMs),
-    ),
+    ...limitKeys("The time limit for each server.", DEFAULTS.routeTimeoutMs),
   }),
   "Sends dynamic updates (RFC 2136) to your name server.",
 );

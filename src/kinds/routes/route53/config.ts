@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { always, exactlyOne } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault } from "../../../schema/describe.js";
+import { describe, optional } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
 import { dnsName, text } from "../../../schema/values.js";
 import { buildLimits, limitKeys, type RouteKindConfig, ttlKey, url, zoneId } from "../config.js";
@@ -12,21 +12,18 @@ const schema = describe(
   z.strictObject({
     zone: describe(dnsName, "This route moves the group's names in this zone."),
     hostedZoneId: describe(zoneId, "The id of the hosted zone, such as `Z0123456789ABCDEFGHIJ`."),
-    key: describe(
+    key: optional(
       z
         .strictObject({ id: describe(text("the access key's id"), "The access key's id."), ...secretPlaces })
-        .superRefine(exactlyOne(SECRET_PLACES), always)
-        .optional(),
+        .superRefine(exactlyOne(SECRET_PLACES), always),
       "An access key; the secret is its secret access key.",
       { defaultText: "found by the AWS client: environment, shared files, the machine's role" },
     ),
-    url: describe(url.optional(), "The API's URL.", { defaultText: "AWS's own" }),
+    url: optional(url, "The API's URL.", { defaultText: "AWS's own" }),
     ttl: ttlKey,
-    ...limitKeys,
-    timeout: describe(
-      limitKeys.timeout,
+    ...limitKeys(
       "The time limit until all name servers of the zone have the change.",
-      durationDefault(DEFAULTS.route53TimeoutMs),
+      DEFAULTS.route53TimeoutMs,
     ),
   }),
   "Changes records in Amazon Route 53.",

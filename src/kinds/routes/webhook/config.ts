@@ -2,10 +2,10 @@
 import { z } from "zod";
 import { report, shortOr } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
-import { describe, durationDefault } from "../../../schema/describe.js";
+import { describe } from "../../../schema/describe.js";
 import { buildOptionalSecret, secretPlaces } from "../../../schema/secret-place.js";
-import { filePath, httpUrl, Refused } from "../../../schema/values.js";
-import type { Long } from "../../config.js";
+import { contradiction, httpUrl } from "../../../schema/values.js";
+import { caFileKey, type Long } from "../../config.js";
 import {
   adviseClearText,
   adviseStaleRequest,
@@ -24,23 +24,14 @@ const schema = describe(
           httpUrl,
           "Receives a POST with the [hook JSON](reference/switches.md#input-of-a-hook) and the new site's `records`. Return 2xx when done, or 409 to refuse an outdated request.",
         ),
-        caFile: describe(filePath.optional(), "The CA certificates to trust (PEM), at every witness.", {
-          defaultText: "the system's",
-        }),
+        caFile: caFileKey,
         ...secretPlaces,
-        ...limitKeys,
-        timeout: describe(
-          limitKeys.timeout,
-          "The time limit for the request.",
-          durationDefault(DEFAULTS.webhookTimeoutMs),
-        ),
+        ...limitKeys("The time limit for the request.", DEFAULTS.webhookTimeoutMs),
       })
       .superRefine(({ secretFile, secretEnv }, context) => {
         if (secretFile === undefined || secretEnv === undefined) return;
-        const refused = new Refused("has both secretFile and secretEnv", "Write one of them.", {
-          code: "contradiction",
-        });
-        report(context, secretEnv, refused, ["secretEnv"]);
+        const refused = contradiction("has both secretFile and secretEnv", "Write one of them.");
+        report(context, refused, ["secretEnv"]);
       }),
   ),
   "Calls your own endpoint. The optional secret is sent as a bearer token.",
