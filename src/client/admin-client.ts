@@ -51,8 +51,8 @@ import type { MessageCodec } from "../protocol/protobuf/codec.js";
 import { type Answered, type AnswerOf, ask, expectKind } from "./ask.js";
 import { type BeatResult, sendBeat } from "./beat.js";
 import type { AdminConnection, ExerciseAnswer } from "./connection.js";
-import { AdminError, errorOfRefusal } from "./error.js";
-import { newSession, retryCall, retryWrite } from "./retry-write.js";
+import { AdminError, errorOfRefusal, usage } from "./error.js";
+import { newSession, retryCall } from "./retry-write.js";
 import { type AdminClientOptions, type Settings, settingsOf } from "./settings.js";
 import { type BackupOptions, type Taken, takeBackup } from "./take-backup.js";
 import { type SwitchResult, type WaitOptions, waitForSwitch } from "./wait-for-switch.js";
@@ -85,6 +85,8 @@ type Given<T, Needed extends keyof T = never> = Pick<T, Needed> & {
   readonly [F in keyof T]?: T[F] | undefined;
 };
 
+type WitnessWork<T> = (witness: AdminConnection, deadline: Deadline) => Promise<T | Refusal>;
+
 const TOKEN_LIFETIME_MS = 365 * 24 * 3_600_000;
 /** Longer than a witness waits for any receiver. Unit: ms. */
 const NOTIFY_TEST_MS = 65_000;
@@ -113,7 +115,7 @@ export class AdminClient {
     const query = valid(
       readQuery(historyQuery, historyQuery.encode({ group, since: placeOf(since), limit })),
     );
-    return (await this.withWitness((witness, { leftMs }) => witness.history(query, leftMs))).answer;
+    return this.#ask((witness, { leftMs }) => witness.history(query, leftMs));
   }
 
   /** The last moves of a group. */
@@ -135,11 +137,8 @@ export class AdminClient {
   async backup(options: BackupOptions): Promise<Taken> {
     const { out, force = false, onProgress = () => undefined } = fieldsOf("backup", options);
     if (typeof out !== "string" || out === "")
-      throw new AdminError("usage", "usage", "out is missing: give the path of the file to write");
-    const taken = await this.withWitness<Taken>((witness, { leftMs }) =>
-      takeBackup(witness, leftMs, { out, force }, onProgress),
-    );
-    return taken.answer;
+      throw usage("out is missing: give the path of the file to write");
+    return this.#ask<Taken>((witness, { leftMs }) => takeBackup(witness, leftMs, { out, force }, onProgress));
   }
 
   /** What a switchover would do now, and why it would be refused, if it would. Changes nothing. */
@@ -217,10 +216,9 @@ export class AdminClient {
   /** Has one witness send a test message to these receivers, or to all. Takes as long as the slowest of them. */
   async testNotify(request: Partial<NotifyTestQuery> = {}): Promise<NotifyTestReport> {
     const { receivers = [], by = this.#settings.by, everyWitness } = fieldsOf("testNotify", request);
-    if (!Array.isArray(receivers))
-      throw new AdminError("usage", "usage", "receivers is not an array of names");
+    if (!Array.isArray(receivers)) throw usage("receivers is not an array of names");
     const query = valid(readQuery(notifyTestQuery, notifyTestQuery.encode({ receivers, by, everyWitness })));
-    return (await this.withWitness((witness) => witness.testNotify(query, NOTIFY_TEST_MS))).answer;
+    return this.#ask((witness) => witness.testNotify(query, NOTIFY_TEST_MS));
   }
 
   /** Sends one beat of a heartbeat to all addresses at once. Fails only if none of them accepts it. */
@@ -259,7 +257,7 @@ export class AdminClient {
   /** The active version and the recent ones; `withDocument` adds the text of one of them. */
   async getConfig(request: Given<ConfigQuery> = {}): Promise<ConfigReport> {
     const query = filled(configQuery, { version: null, withDocument: false, linearizable: false }, request);
-    return (await this.withWitness((witness, { leftMs }) => witness.getConfig(query, leftMs))).answer;
+    return this.#ask((witness, { leftMs }) => witness.getConfig(query, leftMs));
   }
 
   /** Previews `applyConfig`: the differences, their effects on the services, and each witness's trial results. */
@@ -271,26 +269,18 @@ export class AdminClient {
   /** Tests a configuration and activates it as the version after `baseVersion`. */
   async applyConfig(request: Given<ConfigProposal, "document">): Promise<AcceptedResponse> {
     const proposal = { session: newSession(), ...this.#proposal(request) };
-    return expectKind(
-      await this.#withTrial((witness) => witness.applyConfig(proposal, CALL_TIMEOUT_MS)),
-      "accepted",
-    );
+    const answer = await this.#withTrial((witness) => witness.applyConfig(proposal, CALL_TIMEOUT_MS));
+    return expectKind(answer, "accepted");
   }
 
   /** Makes the cluster the source of the configuration; with `source: "files"`, reverts to the witnesses' files. */
   async adoptConfig(request: Given<ConfigAdoption> = {}): Promise<AcceptedResponse> {
     const defaults = { source: "cluster", by: this.#settings.by, reason: "", session: newSession() } as const;
     if (![undefined, "cluster", "files"].includes(fieldsOf("adoptConfig", request).source))
-      throw new AdminError(
-        "usage",
-        "usage",
-        `source is ${JSON.stringify(request.source)}: give "cluster" or "files"`,
-      );
+      throw usage(`source is ${JSON.stringify(request.source)}: give "cluster" or "files"`);
     const adoption = filled(configAdoption, defaults, request);
-    return expectKind(
-      await this.#withTrial((witness) => witness.adoptConfig(adoption, CALL_TIMEOUT_MS)),
-      "accepted",
-    );
+    const answer = await this.#withTrial((witness) => witness.adoptConfig(adoption, CALL_TIMEOUT_MS));
+    return expectKind(answer, "accepted");
   }
 
   /** The tokens, and the revoked certificates. */
@@ -303,7 +293,7 @@ export class AdminClient {
     request: Omit<RequestOf<"access_grant", "role" | "expiresWallMs">, "sha256" | "session">,
   ): Promise<AcceptedResponse & { readonly token: string }> {
     if ("session" in fieldsOf("grantAccess", request))
-      throw new AdminError("usage", "usage", "grantAccess takes no session: each call makes a new token");
+      throw usage("grantAccess takes no session: each call makes a new token");
     const { hashToken } = await import("../io/tls/logins.js");
     // Generated here, so that a retry grants the same token.
     const token = `pm_${randomBytes(32).toString("base64url")}`;
@@ -330,12 +320,12 @@ export class AdminClient {
 
   /** For `pointsman invite`: waits a second for a message from `join`, or answers one. Use a single address. */
   async relayJoin(request: RelayJoinRequest): Promise<JoinDelivery> {
-    return (await this.withWitness((witness) => witness.relayJoin(request, CALL_TIMEOUT_MS))).answer;
+    return this.#ask((witness) => witness.relayJoin(request, CALL_TIMEOUT_MS));
   }
 
   /** Sends a message to the `pointsman invite` that waits at this witness, as `pointsman join` does. */
   async join(request: JoinRequest): Promise<JoinDelivery> {
-    return (await this.withWitness((witness) => witness.join(request, CALL_TIMEOUT_MS))).answer;
+    return this.#ask((witness) => witness.join(request, CALL_TIMEOUT_MS));
   }
 
   /**
@@ -344,15 +334,13 @@ export class AdminClient {
    */
   async exercise(entries: readonly Uint8Array[]): Promise<readonly ExerciseAnswer[]> {
     if (!Array.isArray(entries) || !entries.every((entry) => entry instanceof Uint8Array))
-      throw new AdminError("usage", "usage", "exercise takes an array of Uint8Array");
-    return (await this.withWitness((witness, { leftMs }) => witness.exercise(entries, leftMs))).answer;
+      throw usage("exercise takes an array of Uint8Array");
+    return this.#ask((witness, { leftMs }) => witness.exercise(entries, leftMs));
   }
 
   /** Any read, as plain data; `kind` is the expected kind of response. */
   async read<K extends AdminResponse["kind"]>(request: AdminRequest, kind: K): Promise<AnswerOf<K>> {
-    const { answer } = await this.withWitness<AdminResponse>((witness, { leftMs }) =>
-      witness.request(request, leftMs),
-    );
+    const answer = await this.#ask<AdminResponse>((witness, { leftMs }) => witness.request(request, leftMs));
     return expectKind(answer, kind);
   }
 
@@ -360,20 +348,23 @@ export class AdminClient {
   async write(request: WriteRequest): Promise<AcceptedResponse> {
     const settings = this.#settings;
     if (settings.patience === 0) return this.read(request, "accepted");
-    return expectKind((await retryWrite(settings, settings.note, request)).answer, "accepted");
+    const keyed = { ...request, session: request.session ?? newSession() };
+    const { answer } = await retryCall(settings, (witness, timeoutMs) => witness.request(keyed, timeoutMs));
+    return expectKind(answer, "accepted");
   }
 
   /** Makes several calls to one witness. If `work` returns a refusal that is safe to retry, tries the next witness. */
-  withWitness<T extends object>(
-    work: (witness: AdminConnection, deadline: Deadline) => Promise<T | Refusal>,
-  ): Promise<Answered<T>> {
-    return ask(this.#settings, this.#settings.note, work);
+  withWitness<T extends object>(work: WitnessWork<T>): Promise<Answered<T>> {
+    return ask(this.#settings, work);
+  }
+
+  async #ask<T extends object>(work: WitnessWork<T>): Promise<T> {
+    return (await this.withWitness(work)).answer;
   }
 
   #proposal(request: Given<ConfigProposal, "document">): ConfigProposal {
     const { document } = fieldsOf("a configuration", request);
-    if (typeof document !== "string")
-      throw new AdminError("usage", "usage", "document is missing: give its text");
+    if (typeof document !== "string") throw usage("document is missing: give its text");
     const defaults = {
       baseVersion: null,
       despiteTrial: false,
@@ -387,9 +378,7 @@ export class AdminClient {
   /** A trial takes as long as the checks and hooks that it runs, so the timeout is only for the connection. */
   async #withTrial<T extends object>(send: (witness: AdminConnection) => Promise<T | Refusal>): Promise<T> {
     const settings = this.#settings;
-    return (
-      await (settings.patience === 0 ? this.withWitness(send) : retryCall(settings, settings.note, send))
-    ).answer;
+    return settings.patience === 0 ? this.#ask(send) : (await retryCall(settings, send)).answer;
   }
 
   #change(kind: WriteRequest["kind"], defaults: object, request: object): Promise<AcceptedResponse> {
@@ -414,11 +403,7 @@ function checked<K extends Kind>(
         ([key, value]) => !(key in sent || key === "filter" || value === false || value === null),
       ) ?? [];
     if (lost !== undefined)
-      throw new AdminError(
-        "usage",
-        "usage",
-        `${lost} is not a field of ${kind}: docs/reference/client.md lists the fields`,
-      );
+      throw usage(`${lost} is not a field of ${kind}: docs/reference/client.md lists the fields`);
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
     const message = `a field of ${JSON.stringify(given)} is missing or of a wrong type: docs/reference/client.md lists the fields`;
@@ -430,11 +415,7 @@ function checked<K extends Kind>(
 function placeOf(since: Since | null): Place | null {
   if (since === null) return null;
   if (typeof since.index === "number") return { index: since.index, seq: since.seq ?? null };
-  throw new AdminError(
-    "usage",
-    "usage",
-    `since is ${JSON.stringify(since)}: give a place, such as { index: 4711 }`,
-  );
+  throw usage(`since is ${JSON.stringify(since)}: give a place, such as { index: 4711 }`);
 }
 
 /** Fills in the defaults, and validates the fields as a witness would. */
@@ -444,15 +425,14 @@ function filled<T extends object>(codec: MessageCodec<T>, defaults: T, given: ob
   );
   const { version, baseVersion } = given as Record<string, unknown>;
   const number = version ?? baseVersion ?? 0;
-  if (!isCount(number))
-    throw new AdminError("usage", "usage", `the version is ${JSON.stringify(number)}: give a whole number`);
+  if (!isCount(number)) throw usage(`the version is ${JSON.stringify(number)}: give a whole number`);
   return valid(readQuery(codec, codec.encode({ ...defaults, ...Object.fromEntries(fields) })));
 }
 
 function fieldsOf<T>(what: string, given: T): T {
   if (typeof given === "object" && given !== null) return given;
   const message = `the request of ${what} is ${JSON.stringify(given)}: give an object, such as { group: "web" }`;
-  throw new AdminError("usage", "usage", message);
+  throw usage(message);
 }
 
 function valid<T extends object>(read: T | Refusal): T {

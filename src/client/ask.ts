@@ -5,7 +5,7 @@
  * nothing can have happened: there was no connection, a read got no response, or the refusal guarantees it. After an
  * unknown outcome no other witness is tried, because a switchover is not idempotent.
  */
-import type { AdminResponse, Refusal } from "../core/model/admin.js";
+import { type AdminResponse, type Refusal, refuse } from "../core/model/admin.js";
 import { isSafeToRetry } from "../core/model/code.js";
 import { Deadline } from "../io/net/deadline.js";
 import { isRefusal } from "../protocol/admin/requests.js";
@@ -23,16 +23,16 @@ export interface Answered<T> {
 
 /**
  * Runs `work` against each address in turn, until one returns anything but a retriable failure. Throws `AdminError` if
- * none does before the timeout; `work` must respect the deadline it is given. `note` is called for each witness that is
- * skipped.
+ * none does before the timeout; `work` must respect the deadline it is given. `options.note` is called for each witness
+ * that is skipped.
  */
 export async function ask<T extends object>(
   options: Settings,
-  note: (text: string) => void,
   work: (connection: AdminConnection, deadline: Deadline) => Promise<T | Refusal>,
 ): Promise<Answered<T>> {
   const { AdminClientError } = await import("./connection.js");
-  const deadline = Deadline.in(options.timeout);
+  const { note, timeout } = options;
+  const deadline = Deadline.in(timeout);
   const failures = new Failures(options.address);
   const reach = new Reach(options.address, deadline, options);
   const passOver = (address: string, error: AdminClientError): void => {
@@ -75,5 +75,5 @@ export function expectKind<K extends AdminResponse["kind"]>(answer: AdminRespons
 /** The refusal to use for a witness that has no leader and has not seen a change that another witness accepted. */
 export function cutOff(witness: string): Refusal {
   const message = `${witness} has no leader, and has not heard of the change yet`;
-  return { kind: "refused", code: "no_leader", message, leader: null };
+  return refuse("no_leader", message);
 }

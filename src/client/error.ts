@@ -44,3 +44,8 @@ export function errorOfRefusal({ code, message, leader }: Refusal): AdminError {
   const hint = leader === null ? "" : ` (leader: ${leader})`;
   return new AdminError(kindOfRefusal(code), code, `${message}${hint}`, { leader });
 }
+
+/** An invalid option or request; nothing was sent. */
+export function usage(message: string): AdminError {
+  return new AdminError("usage", "usage", message);
+}

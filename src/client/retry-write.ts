@@ -11,7 +11,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AdminResponse, Refusal, WriteRequest } from "../core/model/admin.js";
+import type { Refusal } from "../core/model/admin.js";
 import type { SessionKey } from "../core/model/state.js";
 import { Deadline } from "../io/net/deadline.js";
 import { isRefusal } from "../protocol/admin/requests.js";
@@ -33,28 +33,20 @@ const TRIES = 3;
 /** These occur before the session is looked up, so they say nothing about an earlier attempt. */
 const LOGIN_REFUSALS: readonly string[] = ["no_identity", "tls_required", "not_allowed"];
 
-/** Retries until a witness reports the outcome of the write; throws `AdminError` if none does in time. */
-export function retryWrite(
-  options: Settings,
-  note: (text: string) => void,
-  write: WriteRequest,
-): Promise<Answered<Exclude<AdminResponse, Refusal>>> {
-  const request = { ...write, session: write.session ?? newSession() };
-  return retryCall(options, note, (connection, timeoutMs) => connection.request(request, timeoutMs));
-}
-
 /** The key for the first write of a new session. */
 export function newSession(): SessionKey {
   return { id: randomBytes(16).toString("hex"), sequence: 1 };
 }
 
-/** Retries any call that is safe to repeat. `send` receives the timeout for one attempt. */
+/**
+ * Retries a call that is safe to repeat until a witness reports its outcome; throws `AdminError` if none does in time.
+ * `send` receives the timeout for one attempt.
+ */
 export async function retryCall<T extends object>(
   options: Settings,
-  note: (text: string) => void,
   send: (connection: AdminConnection, timeoutMs: number) => Promise<T | Refusal>,
 ): Promise<Answered<T>> {
-  const { address: addresses, patience, timeout } = options;
+  const { address: addresses, patience, timeout, note } = options;
   const { AdminClientError } = await import("./connection.js");
   const deadline = Deadline.in(patience);
   const failures = new Failures(addresses);

@@ -4,7 +4,7 @@ import { accessSync, constants } from "node:fs";
 import { homedir, userInfo } from "node:os";
 import { join } from "node:path";
 import { splitHostPort } from "../io/net/host-port.js";
-import { AdminError } from "./error.js";
+import { usage } from "./error.js";
 
 export interface AdminClientOptions {
   /**
@@ -160,10 +160,6 @@ function userName(): string {
     // The user of a container may have no name.
     return "unknown";
   }
-}
-
-function usage(message: string): AdminError {
-  return new AdminError("usage", "usage", message);
 }
 
 export function usualIdentityPath(): string {

@@ -15,7 +15,7 @@ import type { AcceptedResponse } from "../protocol/admin/wire.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { span } from "../text/words.js";
 import { ask, cutOff, expectKind } from "./ask.js";
-import { AdminError } from "./error.js";
+import { AdminError, usage } from "./error.js";
 import { duration, type Settings } from "./settings.js";
 
 export interface WaitOptions {
@@ -55,7 +55,7 @@ export async function waitForSwitch(
   { timeoutMs = 300_000, onProgress }: WaitOptions,
 ): Promise<SwitchResult> {
   if (typeof epoch !== "number")
-    throw new AdminError("usage", "usage", "no switch was started: give the answer of switchover or approve");
+    throw usage("no switch was started: give the answer of switchover or approve");
   const deadline = Deadline.in(duration("timeoutMs", timeoutMs));
   let isUnreachable = false;
   while (deadline.leftMs > 0) {
@@ -91,42 +91,38 @@ function resultOf(plan: Plan, isHeld: boolean): SwitchResult {
 }
 
 async function pollPlan(group: string, epoch: Epoch, decidedAt: number, options: Settings): Promise<Poll> {
-  const { answer } = await ask<Poll>(
-    options,
-    () => undefined,
-    async (connection, deadline) => {
-      const response = await connection.request(
-        { kind: "status", linearizable: false, filter: { groups: [group] } },
-        deadline.leftMs,
-      );
-      if (response.kind === "refused") return response;
-      const { status } = expectKind(response, "status");
-      const nowMs = status.clusterTimeMs;
-      if (status.raft.applied < decidedAt && status.raft.leader === null) return cutOff(status.witness);
-      const state = status.groups.find((candidate) => candidate.group.id === group)?.group;
-      // A follower may not have applied the decision yet.
-      if (status.raft.applied < decidedAt || state === undefined || state.lastEpoch < epoch) {
-        return { kind: "waiting", plan: null, nowMs };
-      }
-      const { plan } = state;
-      if (plan !== null && plan.epoch === epoch) {
-        const isRunning = hasUnrecognized(plan.status) ? plan.endedAtMs === null : plan.status === "running";
-        if (isRunning) return { kind: "waiting", plan, nowMs };
-        return { kind: "ended", plan, nowMs, isHeld: state.mode === "hold" };
-      }
-      const page = await connection.history(
-        { group, since: { index: decidedAt - 1, seq: null }, limit: 2000 },
-        deadline.leftMs,
-      );
-      if (!("records" in page)) return page;
-      const closing = page.records.filter((record) => CLOSING.has(record.kind) && record.epoch === epoch);
-      // A grant is not enough: a plan that failed at a later step had one too, and its rollback may be unfinished.
-      return {
-        kind: "replaced",
-        reached: closing.some((record) => record.kind === "plan_done"),
-        closing: closing.map((record) => record.message),
-      };
-    },
-  );
+  const { answer } = await ask<Poll>({ ...options, note: () => undefined }, async (connection, deadline) => {
+    const response = await connection.request(
+      { kind: "status", linearizable: false, filter: { groups: [group] } },
+      deadline.leftMs,
+    );
+    if (response.kind === "refused") return response;
+    const { status } = expectKind(response, "status");
+    const nowMs = status.clusterTimeMs;
+    if (status.raft.applied < decidedAt && status.raft.leader === null) return cutOff(status.witness);
+    const state = status.groups.find((candidate) => candidate.group.id === group)?.group;
+    // A follower may not have applied the decision yet.
+    if (status.raft.applied < decidedAt || state === undefined || state.lastEpoch < epoch) {
+      return { kind: "waiting", plan: null, nowMs };
+    }
+    const { plan } = state;
+    if (plan !== null && plan.epoch === epoch) {
+      const isRunning = hasUnrecognized(plan.status) ? plan.endedAtMs === null : plan.status === "running";
+      if (isRunning) return { kind: "waiting", plan, nowMs };
+      return { kind: "ended", plan, nowMs, isHeld: state.mode === "hold" };
+    }
+    const page = await connection.history(
+      { group, since: { index: decidedAt - 1, seq: null }, limit: 2000 },
+      deadline.leftMs,
+    );
+    if (!("records" in page)) return page;
+    const closing = page.records.filter((record) => CLOSING.has(record.kind) && record.epoch === epoch);
+    // A grant is not enough: a plan that failed at a later step had one too, and its rollback may be unfinished.
+    return {
+      kind: "replaced",
+      reached: closing.some((record) => record.kind === "plan_done"),
+      closing: closing.map((record) => record.message),
+    };
+  });
   return answer;
 }
