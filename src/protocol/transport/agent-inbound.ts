@@ -21,7 +21,8 @@ import { TokenBucket } from "../../io/token-bucket.js";
 import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../../kinds/balancers/contract.js";
 import { REFUSAL_REASONS, type RefusalReason } from "./errors.js";
 import { LatenessGauge } from "./freshness.js";
-import { type ByteStream, GRPC_STATUS, type StreamStatus } from "./grpc/server.js";
+import type { ByteStream, StreamStatus } from "./grpc/server.js";
+import { quoted, refusalStatus } from "./inbound.js";
 import type { RateLimitedLog } from "./log.js";
 import {
   AGENT_PROTOCOL,
@@ -278,13 +279,11 @@ class InboundAgentStream {
 
   /** Dropped if the stream is full: orders are repeated. */
   order(order: Numbered<BalancerOrder>): void {
-    if (!this.ended && !this.stream.isFull)
-      this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, order }));
+    if (!this.ended && !this.stream.isFull) this.write({ order });
   }
 
   prompt(): void {
-    if (!this.ended && !this.stream.isFull)
-      this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, reportNow: true }));
+    if (!this.ended && !this.stream.isFull) this.write({ reportNow: true });
   }
 
   start(): void {
@@ -299,7 +298,7 @@ class InboundAgentStream {
   reply(reply: AgentReply): void {
     if (this.ended) return;
     if (this.stream.isFull) this.waiting = reply;
-    else this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply }));
+    else this.write({ reply });
   }
 
   /** Sends another agent's message, or keeps it until the stream has room. */
@@ -307,7 +306,7 @@ class InboundAgentStream {
     if (this.ended) return;
     if (this.stream.isFull)
       this.waitingMessages.set(`${panelMessage.kind} ${panelMessage.from}`, panelMessage);
-    else this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, panelMessage }));
+    else this.write({ panelMessage });
   }
 
   /** Ends the stream and tells the agent why. */
@@ -317,9 +316,7 @@ class InboundAgentStream {
     const agent = this.hello?.agent;
     const fields = { agent, remote: this.remote, reason };
     this.inbound.options.quiet.warn(`refuse agent ${agent} ${reason}`, fields, `${what}: ${remedy}`);
-    const isInvalid = reason === "bad_hello" || reason === "malformed";
-    const code = isInvalid ? GRPC_STATUS.invalidArgument : GRPC_STATUS.failedPrecondition;
-    this.end({ code, details: `${reason}: ${what}; ${remedy}` });
+    this.end(refusalStatus(reason, what));
   }
 
   private onFrame(bytes: Buffer): void {
@@ -343,8 +340,12 @@ class InboundAgentStream {
     if (this.ended) return;
     this.inbound.options.onAlive(this.remote);
     if (this.stream.isFull) return;
-    const told = { ...(this.frames === 1 && this.greeting()), ...this.newMembers() };
-    this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, ...told }));
+    this.write({ ...(this.frames === 1 && this.greeting()), ...this.newMembers() });
+  }
+
+  /** Every frame also acknowledges those received so far. */
+  private write(content: Partial<WitnessFrame>): void {
+    this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, ...content }));
   }
 
   private newMembers(): Pick<WitnessFrame, "members"> {
@@ -438,8 +439,4 @@ class InboundAgentStream {
     if (this.hello !== null) this.inbound.leave(this.hello.agent, this);
     this.stream.end(status);
   }
-}
-
-function quoted(text: string): string {
-  return JSON.stringify(text);
 }

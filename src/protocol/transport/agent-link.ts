@@ -51,8 +51,6 @@ export interface AgentLinkOptions {
 export interface LinkContact {
   readonly isUp: boolean;
   readonly rttMs: number | null;
-  /** Time since the last acknowledgement; null: never. */
-  readonly heardAgeMs: number | null;
   /** Why the last connection ended; null: none has ended since the link came up. */
   readonly trouble: string | null;
 }
@@ -141,12 +139,7 @@ export class AgentLink {
   }
 
   contact(nowMs: number): LinkContact {
-    return {
-      isUp: this.isUp(nowMs),
-      rttMs: this.pool.roundTrips().rttMs,
-      heardAgeMs: this.lastAckMs === null ? null : nowMs - this.lastAckMs,
-      trouble: this.trouble,
-    };
+    return { isUp: this.isUp(nowMs), rttMs: this.pool.roundTrips().rttMs, trouble: this.trouble };
   }
 
   close(reason: string): void {

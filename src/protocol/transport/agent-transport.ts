@@ -175,24 +175,12 @@ function strictTls({ tls, pins, witnesses }: AgentTransportOptions): TlsEndpoint
 function linkToWitness(
   { witness, addresses }: PeerAddress,
   context: LinkContext,
-  {
-    agent,
-    incarnation,
-    tls,
-    pins,
-    onReply,
-    onMessage,
-    onOrder,
-    onBack,
-    onPrompted,
-    onStops,
-    onMembers,
-  }: AgentTransportOptions,
+  { agent, incarnation, tls, pins, ...receiver }: AgentTransportOptions,
   defer: (callback: () => void) => void,
 ): AgentLink {
   // A response that no connection has room for is dropped; the witness resends the order.
   const carryOut = async ({ id, ...order }: Numbered<BalancerOrder>): Promise<void> => {
-    const answer = await onOrder?.(order);
+    const answer = await receiver.onOrder?.(order);
     if (answer === undefined) return;
     const body = { kind: "answer", answer: { ...answer, id } } as const;
     link.sendOnce(encodeAgentFrame({ sentMs: context.nowMs(), body }));
@@ -211,14 +199,15 @@ function linkToWitness(
           `witness ${witness} gives this agent no lease: unknown_agent: ${REFUSAL_REASONS.unknown_agent}`,
         );
       if (isTls && tlsRequired !== undefined) pins?.set(witness, tlsRequired);
-      if (reply?.agent === agent && reply.incarnation === incarnation) defer(() => onReply(reply, witness));
-      if (panelMessage?.to === agent) defer(() => onMessage?.(panelMessage, false));
-      if (isTls && members !== undefined) defer(() => onMembers?.(members));
-      if (reportNow === true) defer(() => onPrompted?.());
-      if (stops !== undefined) onStops?.(stops);
+      if (reply?.agent === agent && reply.incarnation === incarnation)
+        defer(() => receiver.onReply(reply, witness));
+      if (panelMessage?.to === agent) defer(() => receiver.onMessage?.(panelMessage, false));
+      if (isTls && members !== undefined) defer(() => receiver.onMembers?.(members));
+      if (reportNow === true) defer(() => receiver.onPrompted?.());
+      if (stops !== undefined) receiver.onStops?.(stops);
       if (order !== undefined) void carryOut(order);
     },
-    onBack: () => onBack?.(witness),
+    onBack: () => receiver.onBack?.(witness),
   });
   return link;
 }

@@ -93,10 +93,6 @@ export class ConnectionPool {
     return this.allSlots().filter((slot) => slot.isHealthy(nowMs)).length;
   }
 
-  get wanted(): number {
-    return this.allSlots().length;
-  }
-
   /** The best path's figures: its smoothed round trip in ms and its loss. */
   roundTrips(): { rttMs: number | null; lossEstimate: number } {
     const known = this.slots.map(({ path }) => path.roundTrips).filter((trips) => trips.rttMs !== null);

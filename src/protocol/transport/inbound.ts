@@ -179,9 +179,7 @@ class InboundStream {
       { peer: this.sender?.id, remote: this.remote, reason },
       `${what}: ${remedy}`,
     );
-    const isInvalid = reason === "bad_hello" || reason === "malformed";
-    const code = isInvalid ? GRPC_STATUS.invalidArgument : GRPC_STATUS.failedPrecondition;
-    this.end({ code, details: `${reason}: ${what}; ${remedy}` });
+    this.end(refusalStatus(reason, what));
   }
 
   private onFrame(bytes: Buffer): void {
@@ -319,6 +317,13 @@ class InboundStream {
   }
 }
 
-function quoted(text: string): string {
+/** The status that ends a refused stream of a peer or an agent. */
+export function refusalStatus(reason: RefusalReason, what: string): StreamStatus {
+  const isInvalid = reason === "bad_hello" || reason === "malformed";
+  const code = isInvalid ? GRPC_STATUS.invalidArgument : GRPC_STATUS.failedPrecondition;
+  return { code, details: `${reason}: ${what}; ${REFUSAL_REASONS[reason]}` };
+}
+
+export function quoted(text: string): string {
   return JSON.stringify(text);
 }

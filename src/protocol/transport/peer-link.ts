@@ -87,12 +87,12 @@ export interface SentCounters {
 export class PeerLink {
   readonly peer: WitnessId;
   readonly queue: PeerQueue;
+  readonly pool: ConnectionPool;
   readonly sent: SentCounters = { messages: 0, tooLarge: 0, replaced: 0, refused: {} };
   /** Why the last lost or refused connection ended, for display; null if there has been none. */
   lastTrouble: string | null = null;
   lastAckMs: number | null = null;
   private readonly options: PeerLinkOptions;
-  private readonly pool: ConnectionPool;
   private bulk: Connection | null = null;
   private seq: number;
   /** Null until the first state change is logged. */
@@ -130,11 +130,6 @@ export class PeerLink {
       },
       options.addresses,
     );
-  }
-
-  /** Closes connections to removed addresses, dials new addresses, and keeps the rest. */
-  updateAddresses(addresses: readonly HostPort[]): void {
-    this.pool.updateAddresses(addresses);
   }
 
   /** The number that the next message gets. */
@@ -245,25 +240,6 @@ export class PeerLink {
     this.logReachability(nowMs);
   }
 
-  /** The number of healthy connections. */
-  connectionsUp(nowMs: number): number {
-    return this.pool.up(nowMs);
-  }
-
-  get connectionsWanted(): number {
-    return this.pool.wanted;
-  }
-
-  /** Connections dialled so far. */
-  get dials(): number {
-    return this.pool.dials;
-  }
-
-  /** The best path's figures: its smoothed round trip in ms and its loss. */
-  roundTrips(): { rttMs: number | null; lossEstimate: number } {
-    return this.pool.roundTrips();
-  }
-
   /** The peer was removed: like `close`, but also fails a snapshot in progress. */
   remove(): void {
     this.snapshot?.fail("snapshot_peer_removed", "the peer was removed");
@@ -327,7 +303,7 @@ export class PeerLink {
 
   private isWorthCopies({ traffic }: Outgoing): boolean {
     if (traffic === "single") return true;
-    const { rttMs, lossEstimate } = this.roundTrips();
+    const { rttMs, lossEstimate } = this.pool.roundTrips();
     return rttMs === null || lossEstimate > LOSS_WORTH_COPIES;
   }
 

@@ -109,7 +109,6 @@ export interface TransportLimits {
 export interface PeerStats {
   readonly peer: WitnessId;
   readonly connectionsUp: number;
-  readonly connectionsWanted: number;
   /** Smoothed, of the best address; null before the first acknowledgement. */
   readonly rttMs: number | null;
   /** Fraction of packets lost in each direction, 0 to 1, estimated from late acknowledgements. */
@@ -345,7 +344,7 @@ class GrpcTransport implements Transport {
     this.listener.updateWitnesses([...wanted.values()].flat());
     for (const [peer, addresses] of wanted) {
       const kept = this.links.get(peer);
-      if (kept !== undefined) kept.updateAddresses(addresses);
+      if (kept !== undefined) kept.pool.updateAddresses(addresses);
       else {
         this.addLink(peer, addresses);
         log.info({ peer, addresses: addresses.map(formatHostPort) }, `connecting to the new member ${peer}`);
@@ -498,9 +497,8 @@ function peerStats(link: PeerLink, inbound: Inbound, nowMs: number): PeerStats {
   const { superseded, overflow, stale } = link.queue.drops;
   return {
     peer: link.peer,
-    connectionsUp: link.connectionsUp(nowMs),
-    connectionsWanted: link.connectionsWanted,
-    ...link.roundTrips(),
+    connectionsUp: link.pool.up(nowMs),
+    ...link.pool.roundTrips(),
     lastHeardAgeMs: heard.length === 0 ? null : nowMs - Math.max(...heard),
     sent: link.sent.messages,
     received: sender?.received.messages ?? 0,
@@ -513,7 +511,7 @@ function peerStats(link: PeerLink, inbound: Inbound, nowMs: number): PeerStats {
       tooLarge: link.sent.tooLarge,
       duplicates: sender?.received.duplicates ?? 0,
     },
-    dials: link.dials,
+    dials: link.pool.dials,
     replaced: link.sent.replaced,
     refusedFrom: { ...sender?.received.refused },
     refusedBy: { ...link.sent.refused },
