@@ -39,7 +39,7 @@ import { boottimeClock } from "../runtime/sleep-clock.js";
 import { type Closer, closeAll, onStopSignal } from "../runtime/stop.js";
 import { reportTls, watchFiles } from "../runtime/tls.js";
 import { mergeWarnings } from "../schema/merge-warnings.js";
-import { formatPath, formatProblem } from "../schema/problem.js";
+import { type ConfigProblem, formatPath, formatProblem } from "../schema/problem.js";
 import { refuseForwarded } from "./admin/pipeline.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./config/local.js";
 import { listeningOf } from "./config/own-settings.js";
@@ -115,10 +115,10 @@ export async function runWitness(options: RunOptions): Promise<number> {
     output: 1,
     context: () => ({ term }),
   });
-  for (const problem of local.kind === "refused" ? local.errors : [])
-    log.error({ code: problem.code }, formatProblem(problem));
   const loaded =
-    local.kind === "refused" ? null : await load({ ...options, witness }, localFile, local.config, log);
+    local.kind === "refused"
+      ? refuseFile(local.errors, log)
+      : await load({ ...options, witness }, localFile, local.config, log);
   if (loaded === null) return EXIT_CONFIG;
   const closers: Closer[] = [];
   const onTerm = (now: number): void => {
@@ -161,22 +161,21 @@ async function load(
   if (agentFile === undefined) return { ...loaded, agent: null };
   const agent = await loadInChild("agent", agentFile);
   if (agent.kind === "accepted") return { ...loaded, agent: agent.config };
-  for (const problem of agent.errors) log.error({ code: problem.code }, formatProblem(problem));
+  return refuseFile(agent.errors, log);
+}
+
+/** Logs the errors of a file. */
+function refuseFile(errors: readonly ConfigProblem[], log: Log): null {
+  for (const problem of errors) log.error({ code: problem.code }, formatProblem(problem));
   return null;
 }
 
 /** Reads the configuration file. Returns null, and logs why, if it has errors. */
 async function loadOwn(configFile: string, witness: string, log: Log): Promise<Loaded["own"]> {
   const text = await readConfigText(configFile);
-  if (typeof text !== "string") {
-    log.error({ code: text.code }, formatProblem(text));
-    return null;
-  }
+  if (typeof text !== "string") return refuseFile([text], log);
   const cluster = await parseInChild("cluster", text, configFile);
-  if (cluster.kind === "refused") {
-    for (const problem of cluster.errors) log.error({ code: problem.code }, formatProblem(problem));
-    return null;
-  }
+  if (cluster.kind === "refused") return refuseFile(cluster.errors, log);
   for (const { warning, more } of mergeWarnings(cluster.warnings)) {
     const { code, path, message, remedy } = warning;
     log.warn({ code }, `${formatPath(path)}${more}: ${message}. ${remedy}`);

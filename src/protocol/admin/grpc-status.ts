@@ -98,3 +98,12 @@ function metadataText(metadata: Metadata | undefined, key: string): string | nul
   const value = metadata?.get(key)[0];
   return typeof value === "string" ? value : null;
 }
+
+/** The status for a bug. It tells the client nothing about the cause. */
+export function internalStatus(): GrpcStatus {
+  return {
+    code: status.INTERNAL,
+    details: "internal error; see the witness's log",
+    metadata: new Metadata(),
+  };
+}

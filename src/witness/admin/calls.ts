@@ -6,6 +6,7 @@
  * deadline. A write that ends without a response may have been committed, and the client is told so.
  */
 
+import type { EventEmitter } from "node:events";
 import {
   Metadata,
   type ServerDuplexStream,
@@ -13,7 +14,6 @@ import {
   type ServerUnaryCall,
   type ServerWritableStream,
   type sendUnaryData,
-  status,
 } from "@grpc/grpc-js";
 import {
   type AdminRequest,
@@ -40,7 +40,7 @@ import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
 import type { Caller } from "../../io/tls/logins.js";
 import { formatDate } from "../../io/tls/verify.js";
 import type { TakeBeat } from "../../protocol/admin/beat.js";
-import { type GrpcStatus, toGrpcStatus } from "../../protocol/admin/grpc-status.js";
+import { type GrpcStatus, internalStatus, toGrpcStatus } from "../../protocol/admin/grpc-status.js";
 import { historyAnswer } from "../../protocol/admin/history.js";
 import {
   type AdminMethodName,
@@ -219,12 +219,8 @@ export class AdminCalls {
   }
 
   private watch(call: ServerWritableStream<WireObject, WireObject>): void {
-    const query = readQuery(watchQuery, call.request);
-    const refusal = this.refusal(this.watches.size >= WATCHES_MAX) ?? (isRefusal(query) ? query : null);
-    if (refusal !== null || isRefusal(query)) {
-      call.emit("error", toGrpcStatus(refusal ?? STOPPING, readerOf(call.metadata)));
-      return;
-    }
+    const query = this.refusal(this.watches.size >= WATCHES_MAX) ?? readQuery(watchQuery, call.request);
+    if (isRefusal(query)) return refuseStream(call, query);
     call.sendMetadata(this.greeting);
     const peer = call.getPeer();
     let running: Watch | null = null;
@@ -243,10 +239,7 @@ export class AdminCalls {
 
   private backup(call: ServerWritableStream<WireObject, WireObject>): void {
     const refusal = this.refusal(this.active >= UNARY_CALLS_MAX);
-    if (refusal !== null) {
-      call.emit("error", toGrpcStatus(refusal, readerOf(call.metadata)));
-      return;
-    }
+    if (refusal !== null) return refuseStream(call, refusal);
     this.active += 1;
     call.sendMetadata(this.greeting);
     const gone = new AbortController();
@@ -259,10 +252,7 @@ export class AdminCalls {
 
   private exercise(call: ServerDuplexStream<WireObject, WireObject>): void {
     const refusal = this.refusal(this.exercises.size >= EXERCISES_MAX);
-    if (refusal !== null) {
-      call.emit("error", toGrpcStatus(refusal, readerOf(call.metadata)));
-      return;
-    }
+    if (refusal !== null) return refuseStream(call, refusal);
     if (call.cancelled) return;
     call.sendMetadata(this.greeting);
     const running: Exercise = serveExercise(call, this.backend, {
@@ -290,12 +280,12 @@ export class AdminCalls {
   /** Logs a bug. The client gets only a generic internal error. */
   private fault(error: unknown, method: string): GrpcStatus {
     this.log.error({ err: error, method }, `${method} failed at the admin port: ${String(error)}`);
-    return {
-      code: status.INTERNAL,
-      details: "internal error; see the witness's log",
-      metadata: new Metadata(),
-    };
+    return internalStatus();
   }
+}
+
+function refuseStream(call: EventEmitter & { readonly metadata: Metadata }, refusal: Refusal): void {
+  call.emit("error", toGrpcStatus(refusal, readerOf(call.metadata)));
 }
 
 /** How far the caller's clock may be ahead. Unit: ms. */

@@ -1,4 +1,5 @@
 /** Errors from starting the admin server, all of which come from its listening socket. */
+import { messageOf } from "../../runtime/failure.js";
 
 /** Stable codes; docs/reference/errors.md explains each. */
 export const ADMIN_SERVER_CODES = {
@@ -38,7 +39,7 @@ class AdminServerError extends Error {
 
 /** Classifies anything that `bindAsync` throws. grpc-js reports the system's error code only inside its message. */
 export function listenError(thrown: unknown, address: string): AdminServerError {
-  const text = thrown instanceof Error ? thrown.message : String(thrown);
+  const text = messageOf(thrown);
   const failed = `cannot listen on the admin address ${address}`;
   if (text.includes("EADDRINUSE")) {
     return new AdminServerError(

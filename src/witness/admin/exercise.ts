@@ -8,12 +8,13 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { Metadata, type ServerDuplexStream, status } from "@grpc/grpc-js";
+import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { type AdminResponse, type ExerciseRequest, type Refusal, refuse } from "../../core/model/admin.js";
-import { type GrpcStatus, toGrpcStatus } from "../../protocol/admin/grpc-status.js";
+import { type GrpcStatus, internalStatus, toGrpcStatus } from "../../protocol/admin/grpc-status.js";
 import { openRefusalCode } from "../../protocol/admin/open-sets.js";
 import { readerOf } from "../../protocol/admin/vocabulary.js";
 import type { Reader, WireObject } from "../../protocol/protobuf/codec.js";
+import type { StreamHooks } from "./watch.js";
 
 /** Maximum number of pending requests per stream. */
 const OUTSTANDING_MAX = 256;
@@ -23,14 +24,6 @@ const DATA_BYTES_MAX = 16 * 1024;
 /** Executes exercise requests. */
 export interface ExerciseBackend {
   request(request: ExerciseRequest, signal: AbortSignal): Promise<AdminResponse>;
-}
-
-/** Hooks of one exercise for its server. */
-export interface ExerciseHooks {
-  /** The stream has ended, whoever ended it; called once. */
-  onEnd(): void;
-  /** A bug. The stream was ended with INTERNAL. */
-  onFault(error: unknown): void;
 }
 
 /** A running exercise, which the server ends on shutdown. */
@@ -43,7 +36,7 @@ export interface Exercise {
 export function serveExercise(
   call: ServerDuplexStream<WireObject, WireObject>,
   backend: ExerciseBackend,
-  hooks: ExerciseHooks,
+  hooks: StreamHooks,
 ): Exercise {
   const reader = readerOf(call.metadata);
   const gone = new AbortController();
@@ -116,11 +109,7 @@ export function serveExercise(
       (response) => answer(tag, response),
       (error: unknown) => {
         hooks.onFault(error);
-        fail({
-          code: status.INTERNAL,
-          details: "internal error; see the witness's log",
-          metadata: new Metadata(),
-        });
+        fail(internalStatus());
       },
     );
   }

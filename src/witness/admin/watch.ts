@@ -7,12 +7,13 @@
  * position to resume from. No leaks: whichever side ends the stream, the subscription ends with it.
  */
 
-import { Metadata, type ServerWritableStream, status } from "@grpc/grpc-js";
+import type { ServerWritableStream } from "@grpc/grpc-js";
 import { type Refusal, refuse } from "../../core/model/admin.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import {
   type GrpcStatus,
+  internalStatus,
   RESUME_INDEX_KEY,
   RESUME_SEQ_KEY,
   toGrpcStatus,
@@ -32,11 +33,11 @@ export interface WatchSource {
   subscribe(listener: (event: PublishedEvent) => void): () => void;
 }
 
-/** Hooks of one watch for its server. */
-export interface WatchHooks {
+/** Hooks of one watch or exercise for its server. */
+export interface StreamHooks {
   /** The stream has ended, whoever ended it; called once. */
   onEnd(): void;
-  /** A bug: the event could not be encoded. The stream was ended with INTERNAL. */
+  /** A bug, such as an event that could not be encoded. The stream was ended with INTERNAL. */
   onFault(error: unknown): void;
 }
 
@@ -51,7 +52,7 @@ export function serveWatch(
   call: ServerWritableStream<WireObject, WireObject>,
   query: WatchQuery,
   source: WatchSource,
-  hooks: WatchHooks,
+  hooks: StreamHooks,
 ): Watch {
   const reader = readerOf(call.metadata);
   const history = source.history();
@@ -114,11 +115,7 @@ export function serveWatch(
       action();
     } catch (error) {
       hooks.onFault(error);
-      fail({
-        code: status.INTERNAL,
-        details: "internal error; see the witness's log",
-        metadata: new Metadata(),
-      });
+      fail(internalStatus());
     }
   }
 

@@ -172,18 +172,14 @@ function lostFence(before: Configured, old: Group, next: Group): Effect[] {
   ];
 }
 
+function stays(site: SiteId | null, text: string): Effect {
+  return { kind: "stays", from: site, to: site, interrupts: false, text };
+}
+
 function unmanaged(removed: Group | null): Effect[] {
   const { status, site = null } = removed?.state.ticket ?? {};
   if (status !== "held") return [];
-  return [
-    {
-      kind: "stays",
-      from: site,
-      to: site,
-      interrupts: false,
-      text: `is left as it is at ${site}, and no longer fails over`,
-    },
-  ];
+  return [stays(site, `is left as it is at ${site}, and no longer fails over`)];
 }
 
 /** A group that was removed comes back with its ticket, whatever has happened to the service since. */
@@ -214,36 +210,17 @@ function expected(next: Group, { moves, standing }: Forecast, anyway: Forecast, 
       .map((move) => effectOfMove(move, next.config, present));
   if (standing === null || next.config.mode === "observe") return [];
   if (site === null) {
+    if (standing.code !== "initial_waits")
+      return [stays(null, `gets no primary by itself: ${standing.message}`)];
     const where =
       next.config.data === undefined
         ? "its names point, which has not been looked up"
         : "its agents find the one writable database";
-    const text =
-      standing.code === "initial_waits"
-        ? `gets its first primary where ${where}`
-        : `gets no primary by itself: ${standing.message}`;
-    return [
-      {
-        kind: standing.code === "initial_waits" ? "first_primary" : "stays",
-        from: null,
-        to: null,
-        interrupts: false,
-        text,
-      },
-    ];
+    const text = `gets its first primary where ${where}`;
+    return [{ kind: "first_primary", from: null, to: null, interrupts: false, text }];
   }
   const isNews = anyway.moves.length > 0 || (standing.noteworthy && standing.code !== anyway.standing?.code);
-  return isNews
-    ? [
-        {
-          kind: "stays",
-          from: site,
-          to: site,
-          interrupts: false,
-          text: `stays at ${site}: ${standing.message}`,
-        },
-      ]
-    : [];
+  return isNews ? [stays(site, `stays at ${site}: ${standing.message}`)] : [];
 }
 
 /** Whether `move` is the same as `other`, no sooner and no less safe. */

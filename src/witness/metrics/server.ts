@@ -32,6 +32,7 @@ import { type Caller, Logins } from "../../io/tls/logins.js";
 import type { TakeBeat } from "../../protocol/admin/beat.js";
 import { beatQuery, isRefusal, readQuery } from "../../protocol/admin/requests.js";
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
+import { messageOf } from "../../runtime/failure.js";
 import { whyNotReady } from "../../text/witness-health.js";
 import type { DnsServerStats } from "../name-server/server.js";
 import { throttled } from "./throttle.js";
@@ -160,8 +161,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
     const port = await listener.listen({ host, port: wanted });
     return { port, close: () => listener.close() };
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    const message = `cannot listen on the metrics address ${host}:${wanted}: ${why}; correct "metrics" of this witness`;
+    const message = `cannot listen on the metrics address ${host}:${wanted}: ${messageOf(cause)}; correct "metrics" of this witness`;
     throw Object.assign(new Error(message, { cause }), { code: "metrics_listen" });
   }
 }

@@ -125,7 +125,7 @@ export class Preflights {
     subject: Subject,
   ): Promise<{ readonly findings: readonly Fault[]; readonly isComplete: boolean }> {
     const parts = this.#start(subject, Number.POSITIVE_INFINITY);
-    await Promise.all(parts.map(({ ended }) => ended));
+    await allEnded(parts);
     const last = this.#lastOf(subject);
     return {
       findings: parts.flatMap((part, at) => part.findings ?? last.get(at) ?? []),
@@ -140,9 +140,9 @@ export class Preflights {
     if (parts === undefined) {
       parts = this.#start(subject, maxAgeMs, mayWrite);
       this.#fresh.set(key, parts);
-      void Promise.all(parts.map(({ ended }) => ended)).then(() => this.#fresh.delete(key));
+      void allEnded(parts).then(() => this.#fresh.delete(key));
     }
-    await within(waitMs, parts);
+    await withDeadline(allEnded(parts), waitMs, null);
     return parts.flatMap((part, at) => part.findings ?? this.#lastOf(subject).get(at) ?? []);
   }
 
@@ -170,21 +170,18 @@ export class Preflights {
     };
     const last = this.#lastOf(subject);
     const parts = partsOf(check, this.#options.routesOnly === true).map(({ name, step, work }, at): Part => {
-      const fault = (code: string, what: string): Fault[] => [
-        { step, site: null, stops: "this_witness", code, message: `the check of ${name} ${what}` },
+      const fault = (stops: Fault["stops"], code: string, what: string): Fault[] => [
+        { step, site: null, stops, code, message: `the check of ${name} ${what}` },
       ];
       const run = async (): Promise<readonly Fault[] | null> => {
         try {
           const found = await withDeadline(work, CHECK_MS, "late" as const);
-          return found === "late" ? fault("preflight_timeout", "timed out") : found;
+          return found === "late" ? fault("this_witness", "preflight_timeout", "timed out") : found;
         } catch (error) {
           if (error instanceof Postponed) return null;
           this.#options.onBug?.(error);
           // A bug in a check says nothing about the switch.
-          return fault("internal", "ended with an internal error: please report it").map((one) => ({
-            ...one,
-            stops: "nobody",
-          }));
+          return fault("nobody", "internal", "ended with an internal error: please report it");
         }
       };
       const part: Part = {
@@ -204,7 +201,7 @@ export class Preflights {
       };
       return part;
     });
-    void Promise.all(parts.map(({ ended }) => ended)).then(() => this.#running.delete(controller));
+    void allEnded(parts).then(() => this.#running.delete(controller));
     return parts;
   }
 }
@@ -321,9 +318,8 @@ function withStableText(finding: Fault, before: readonly Fault[]): Fault {
   return { ...finding, message: same?.message ?? message };
 }
 
-/** Waits until all parts have ended, but no longer than `ms`. */
-async function within(ms: number, parts: readonly Part[]): Promise<void> {
-  await withDeadline(Promise.all(parts.map(({ ended }) => ended)), ms, null);
+function allEnded(parts: readonly Part[]): Promise<unknown> {
+  return Promise.all(parts.map(({ ended }) => ended));
 }
 
 /** The preflight check of `announce` webhooks: a connection without a request, as for a `webhook` route. */

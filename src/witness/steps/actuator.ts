@@ -30,6 +30,7 @@ import { JointUpdates } from "../../kinds/routes/rfc2136/joint-updates.js";
 import { routeDns } from "../../kinds/routes/rfc2136/update.js";
 import { verifyDns } from "../../kinds/routes/zone/verify.js";
 import { isPlannedMove, type StepContext } from "../../kinds/step-context.js";
+import { messageOf } from "../../runtime/failure.js";
 import { obstaclesOf } from "../preflight/planned-move.js";
 import { Preflights, type Urgency } from "../preflight/preflight.js";
 import { announceFailure, announceStep } from "./announce-step.js";
@@ -284,7 +285,7 @@ export class Actuator {
       tools.onBug(error);
       return unknown(
         "internal",
-        `the step ended with an internal error, and may have been carried out: ${error instanceof Error ? error.message : String(error)}`,
+        `the step ended with an internal error, and may have been carried out: ${messageOf(error)}`,
       );
     }
   }

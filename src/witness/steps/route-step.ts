@@ -9,6 +9,7 @@ import { SecretError } from "../../io/secrets/secret.js";
 import type { RouteTools } from "../../kinds/routes/driver.js";
 import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import { missingTarget, type StepContext, targetSite } from "../../kinds/step-context.js";
+import { messageOf } from "../../runtime/failure.js";
 
 /** Points all that the group has at the plan's target. Never rejects. */
 export async function routeStep(context: StepContext, tools: RouteTools): Promise<StepOutcome> {
@@ -33,12 +34,11 @@ export async function partOf(
       return { name, outcome: failed(error.code, `${name}: ${error.message}`, error.retriable) };
     // It is unknown whether this one took effect.
     onBug(error);
-    const what = error instanceof Error ? error.message : String(error);
     return {
       name,
       outcome: unknown(
         "internal",
-        `${name} ended with an internal error, and may have been carried out: ${what}`,
+        `${name} ended with an internal error, and may have been carried out: ${messageOf(error)}`,
       ),
     };
   }
