@@ -400,29 +400,20 @@ function monoMs(): number {
 
 function logEvent(log: Log, event: AgentEvent): void {
   if (event.kind === "warning") return log.warn({ code: event.code }, event.message);
+  const { group } = event;
+  const info = (fields: object, text: string): void => log.info(fields, `${group}: ${text}`);
   if (event.kind === "bypassed")
-    return log.info(
-      { group: event.group },
-      `${event.group}: the traffic of this host is left alone until it has a lease, or another site is primary`,
+    return info(
+      { group },
+      "the traffic of this host is left alone until it has a lease, or another site is primary",
     );
   if (event.kind === "bypass_ended")
-    return log.info(
-      { group: event.group },
-      `${event.group}: the gate is shut until this host has a lease: ${event.reason}`,
-    );
+    return info({ group }, `the gate is shut until this host has a lease: ${event.reason}`);
   if (event.kind === "services")
-    return log.info(
-      { event: "services", group: event.group },
-      `${event.group}: the services ${event.areRunning ? "run" : "are stopped"}`,
-    );
-  const { group, epoch, reason } = event;
-  const fields = { event: "gate", group, ...(epoch === null ? {} : { epoch }) };
-  log.info(
-    fields,
-    epoch === null
-      ? `${group}: this host no longer lets traffic in: ${reason}`
-      : `${group}: this host lets traffic in (epoch ${epoch})`,
-  );
+    return info({ event: "services", group }, `the services ${event.areRunning ? "run" : "are stopped"}`);
+  const { epoch, reason } = event;
+  if (epoch === null) info({ event: "gate", group }, `this host no longer lets traffic in: ${reason}`);
+  else info({ event: "gate", group, epoch }, `this host lets traffic in (epoch ${epoch})`);
 }
 
 /**

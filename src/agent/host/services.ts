@@ -18,18 +18,12 @@ const JUST_PAST_MS = 50;
 /** By group, for those that have services. */
 export function servicesOf(config: HostConfig): ReadonlyMap<string, HostedServices> {
   const resetMs = config.watchdog === null ? 0 : watchdogTimeoutMs(config.watchdog);
-  return new Map(
-    config.groups.flatMap(({ group, services }) =>
-      services === undefined
-        ? []
-        : [
-            [
-              group,
-              new HostedServices(services, new ServiceDeadline(config.cluster, group), resetMs),
-            ] as const,
-          ],
-    ),
-  );
+  const hosted = new Map<string, HostedServices>();
+  for (const { group, services } of config.groups) {
+    if (services === undefined) continue;
+    hosted.set(group, new HostedServices(services, new ServiceDeadline(config.cluster, group), resetMs));
+  }
+  return hosted;
 }
 
 export class HostedServices {
