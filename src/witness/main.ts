@@ -58,7 +58,7 @@ import { type Served, startServers } from "./servers.js";
 import { Actuator } from "./steps/actuator.js";
 import { openStorage } from "./storage/storage.js";
 import { tuneEngineForProbes } from "./v8-settings.js";
-import { type Drivers, WitnessWorld } from "./world.js";
+import { type Drivers, witnessWorld } from "./world.js";
 
 export interface RunOptions {
   /** The configuration file. It is optional if there is a local file and the data directory has a configuration. */
@@ -343,7 +343,7 @@ async function run(
   const notifications = new Notifications(self.id, log);
   closers.push(() => notifications.close());
   const drivers = { storage, transport, prober, actuator, notifications, tallies, log };
-  const world = new WitnessWorld(drivers);
+  const world = witnessWorld(drivers);
   const runtime: Runtime = new Runtime(witness, world, `${self.id}-${incarnation}`);
   connectOutputs(runtime, drivers, onTerm);
   closers.push(reconcileRoutes(runtime, actuator));

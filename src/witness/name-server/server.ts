@@ -146,11 +146,7 @@ class Listener implements DnsServer {
   readonly #rateLimit = new ResponseRateLimit();
   readonly #connections: Connections;
   readonly #byRcode: Record<string, number> = {};
-  #udpQueries = 0;
-  #tcpQueries = 0;
-  #dropped = 0;
-  #overload = 0;
-  #limited = 0;
+  readonly #counts = { udpQueries: 0, tcpQueries: 0, dropped: 0, overload: 0, limited: 0 };
   #problemAt = Number.NEGATIVE_INFINITY;
   #overloadAt = Number.NEGATIVE_INFINITY;
 
@@ -159,7 +155,7 @@ class Listener implements DnsServer {
     this.host = options.host;
     this.#connections = new Connections({
       answer: (question) => {
-        this.#tcpQueries++;
+        this.#counts.tcpQueries++;
         return this.#answer(question, "tcp");
       },
       work: this.#work,
@@ -198,11 +194,7 @@ class Listener implements DnsServer {
 
   stats(): DnsServerStats {
     return {
-      udpQueries: this.#udpQueries,
-      tcpQueries: this.#tcpQueries,
-      dropped: this.#dropped,
-      overload: this.#overload,
-      limited: this.#limited,
+      ...this.#counts,
       tcpOpen: this.#connections.open,
       tcpRefused: this.#connections.refused,
       byRcode: { ...this.#byRcode },
@@ -220,18 +212,18 @@ class Listener implements DnsServer {
   }
 
   #onPacket(packet: Buffer, peer: RemoteInfo): void {
-    this.#udpQueries++;
+    this.#counts.udpQueries++;
     // Port 0 is legal in UDP, says "no answer, please", and comes in forged packets; Node's send throws for it.
     if (peer.port === 0 || packet.length > QUESTION_BYTES_MAX) {
-      this.#dropped++;
+      this.#counts.dropped++;
       return;
     }
     if (
       this.#work.waiting >= UDP_WAITING_MAX ||
       (this.#udp?.getSendQueueSize() ?? 0) > UDP_UNSENT_BYTES_MAX
     ) {
-      this.#dropped++;
-      this.#overload++;
+      this.#counts.dropped++;
+      this.#counts.overload++;
       this.#reportOverload();
       return;
     }
@@ -247,7 +239,7 @@ class Listener implements DnsServer {
     if (now - this.#overloadAt < OVERLOAD_INTERVAL_MS) return;
     this.#overloadAt = now;
     this.#options.onProblem?.(
-      `dns: more queries are arriving than this witness can answer (${this.#udpQueries} so far over UDP, ${this.#overload} dropped), ` +
+      `dns: more queries are arriving than this witness can answer (${this.#counts.udpQueries} so far over UDP, ${this.#counts.overload} dropped), ` +
         "because elections and leases come first: find out who sends them, and let only your resolvers reach this port",
     );
   }
@@ -259,7 +251,7 @@ class Listener implements DnsServer {
       let reply = answerDns(packet, data, transport);
       if (reply !== null && transport === "udp") {
         const verdict = this.#rateLimit.classify(address, packet, reply.rcode);
-        if (verdict !== "send") this.#limited++;
+        if (verdict !== "send") this.#counts.limited++;
         if (verdict !== "send") reply = verdict === "cut" ? answerDns(packet, data, "cut") : null;
       }
       if (reply !== null && reply.problem !== null)
@@ -273,7 +265,7 @@ class Listener implements DnsServer {
 
   #count(reply: DnsReply | null): Buffer | null {
     if (reply === null) {
-      this.#dropped++;
+      this.#counts.dropped++;
       return null;
     }
     const name = rcodeName(reply.rcode);

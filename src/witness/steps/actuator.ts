@@ -14,6 +14,7 @@ import type { Look } from "../../core/model/observation.js";
 import type { Fault } from "../../core/model/readiness.js";
 import type { FormerRecords } from "../../core/model/records.js";
 import type { GroupState, Plan, Routed, StepKey, StepName, StepOutcome } from "../../core/model/state.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import { stepBindings } from "../../io/log/log.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { done, failed, unknown } from "../../io/outcome.js";
@@ -57,10 +58,7 @@ export interface StepOrder {
 }
 
 /** The part of a log that is used here. */
-export interface ActuatorLog {
-  info(fields: object, message: string): void;
-  warn(fields: object, message: string): void;
-}
+export type ActuatorLog = Pick<StructuredLog, "info" | "warn">;
 
 export interface ActuatorOptions {
   /** Name of this witness. */
