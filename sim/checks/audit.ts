@@ -17,38 +17,38 @@ const SEQS = 100_000;
 const NAME = "S7 AuditIsWhole";
 
 export class Audit {
-  private readonly records = new Map<string, AuditRecord>();
+  readonly #records = new Map<string, AuditRecord>();
   /** By incarnation: its first record and all of them. */
-  private readonly published = new Map<string, { readonly from: number; readonly seen: Set<number> }>();
+  readonly #published = new Map<string, { readonly from: number; readonly seen: Set<number> }>();
   /** The last history seen of each witness: histories are immutable. */
-  private readonly gathered = new Map<Process, readonly AuditRecord[]>();
-  private readonly lastOfIncarnation = new Map<string, number>();
+  readonly #gathered = new Map<Process, readonly AuditRecord[]>();
+  readonly #lastOfIncarnation = new Map<string, number>();
 
   constructor(world: World) {
     world.watch({
-      onState: (process) => this.gather(process),
+      onState: (process) => this.#gather(process),
       onDurable: (process, { snapshot }) => {
-        if (snapshot !== null) this.onSnapshot(process, snapshot.data.history);
+        if (snapshot !== null) this.#onSnapshot(process, snapshot.data.history);
       },
       onEffect: (process, effect) => {
         if (effect.kind === "publish" && effect.event.kind === "audit")
-          this.onPublished(process, effect.event.record);
+          this.#onPublished(process, effect.event.record);
       },
     });
   }
 
   /** All records, in the order of the log. */
   all(): AuditRecord[] {
-    return [...this.records.values()].sort((a, b) => a.index - b.index || a.seq - b.seq);
+    return [...this.#records.values()].sort((a, b) => a.index - b.index || a.seq - b.seq);
   }
 
   /** To be called at the end. */
   finish(): void {
     const all = this.all();
-    for (const [incarnation, { from, seen }] of this.published) {
+    for (const [incarnation, { from, seen }] of this.#published) {
       const missing = all.find(({ index, seq }) => {
         const order = index * SEQS + seq;
-        return order > from && order < (this.lastOfIncarnation.get(incarnation) ?? 0) && !seen.has(order);
+        return order > from && order < (this.#lastOfIncarnation.get(incarnation) ?? 0) && !seen.has(order);
       });
       if (missing !== undefined)
         throw new Violation(NAME, `${incarnation} never published ${missing.index}: ${missing.message}`);
@@ -64,33 +64,33 @@ export class Audit {
   }
 
   /** Records between the last published one and the start of a full history count as published. */
-  private onSnapshot({ id, incarnation }: Process, history: readonly AuditRecord[]): void {
-    const lived = this.published.get(`${id} ${incarnation}`);
+  #onSnapshot({ id, incarnation }: Process, history: readonly AuditRecord[]): void {
+    const lived = this.#published.get(`${id} ${incarnation}`);
     const [oldest] = history;
     if (lived === undefined || oldest === undefined || history.length < HISTORY_MAX) return;
-    const last = this.lastOfIncarnation.get(`${id} ${incarnation}`) ?? 0;
-    for (const { index, seq } of this.records.values()) {
+    const last = this.#lastOfIncarnation.get(`${id} ${incarnation}`) ?? 0;
+    for (const { index, seq } of this.#records.values()) {
       const order = index * SEQS + seq;
       if (order > last && order < oldest.index * SEQS + oldest.seq) lived.seen.add(order);
     }
   }
 
-  private gather(process: Process): void {
+  #gather(process: Process): void {
     const history = process.witness?.state.history;
-    const before = this.gathered.get(process);
+    const before = this.#gathered.get(process);
     if (history === undefined || history === before) return;
-    this.gathered.set(process, history);
+    this.#gathered.set(process, history);
     // Stop at the records that were already there last time.
     for (let i = history.length - 1; i >= 0 && history[i] !== before?.at(-1); i--) {
       const record = history[i];
-      if (record !== undefined) this.keep(process, record);
+      if (record !== undefined) this.#keep(process, record);
     }
   }
 
-  private keep(process: Process, record: AuditRecord): void {
+  #keep(process: Process, record: AuditRecord): void {
     const place = `${record.index}.${record.seq}`;
-    const known = this.records.get(place);
-    if (known === undefined) this.records.set(place, record);
+    const known = this.#records.get(place);
+    if (known === undefined) this.#records.set(place, record);
     else if (known !== record && JSON.stringify(known) !== JSON.stringify(record))
       throw new Violation(
         NAME,
@@ -98,16 +98,16 @@ export class Audit {
       );
   }
 
-  private onPublished(process: Process, record: AuditRecord): void {
-    this.keep(process, record);
+  #onPublished(process: Process, record: AuditRecord): void {
+    this.#keep(process, record);
     const incarnation = `${process.id} ${process.incarnation}`;
     const order = record.index * SEQS + record.seq;
-    const last = this.lastOfIncarnation.get(incarnation) ?? -1;
+    const last = this.#lastOfIncarnation.get(incarnation) ?? -1;
     if (order <= last)
       throw new Violation(NAME, `${process.id} publishes index ${record.index} again, or late`);
-    this.lastOfIncarnation.set(incarnation, order);
-    const lived = this.published.get(incarnation) ?? { from: order, seen: new Set() };
+    this.#lastOfIncarnation.set(incarnation, order);
+    const lived = this.#published.get(incarnation) ?? { from: order, seen: new Set() };
     lived.seen.add(order);
-    this.published.set(incarnation, lived);
+    this.#published.set(incarnation, lived);
   }
 }

@@ -16,31 +16,31 @@ const JUST_WOKE_MS = 1000;
 
 export class Orders {
   /** The furthest state that any witness has applied. */
-  private latest: State | null = null;
-  private readonly given = new Set<string>();
-  private readonly world: World;
+  #latest: State | null = null;
+  readonly #given = new Set<string>();
+  readonly #world: World;
   count = 0;
 
   constructor(world: World) {
-    this.world = world;
+    this.#world = world;
     world.watch({
-      onState: (process) => this.learn(process),
+      onState: (process) => this.#learn(process),
       onEffect: (process, effect) => {
-        if (effect.kind === "actuate") this.check(process, effect);
+        if (effect.kind === "actuate") this.#check(process, effect);
       },
     });
   }
 
-  private learn(process: Process): void {
+  #learn(process: Process): void {
     const state = process.witness?.state;
-    if (state !== undefined && state.appliedIndex > (this.latest?.appliedIndex ?? 0)) this.latest = state;
+    if (state !== undefined && state.appliedIndex > (this.#latest?.appliedIndex ?? 0)) this.#latest = state;
   }
 
-  private check(process: Process, { key, plan }: Extract<Effect, { kind: "actuate" }>): void {
+  #check(process: Process, { key, plan }: Extract<Effect, { kind: "actuate" }>): void {
     this.count++;
-    this.learn(process);
-    const hasJustWoken = process.clock.wokeAtMs > this.world.agenda.nowMs - JUST_WOKE_MS;
-    const state = hasJustWoken ? process.witness?.state : this.latest;
+    this.#learn(process);
+    const hasJustWoken = process.clock.wokeAtMs > this.#world.agenda.nowMs - JUST_WOKE_MS;
+    const state = hasJustWoken ? process.witness?.state : this.#latest;
     const name = `${key.group} epoch ${key.epoch} ${key.step} attempt ${key.attempt}`;
     const present = state?.groups[key.group]?.plan ?? null;
     const record = present === null ? null : currentStep(present);
@@ -54,7 +54,7 @@ export class Orders {
       record.by === process.id;
     if (!isCurrent)
       throw new Violation(NAME, `${process.id} orders ${name}, but the log is at ${JSON.stringify(record)}`);
-    if (this.given.has(name)) throw new Violation(NAME, `${process.id} orders ${name} a second time`);
-    this.given.add(name);
+    if (this.#given.has(name)) throw new Violation(NAME, `${process.id} orders ${name} a second time`);
+    this.#given.add(name);
   }
 }

@@ -44,53 +44,52 @@ const REJOIN_GRACE_MS = 5_000;
 type RunKind = "hook" | DataJob["kind"];
 
 export class AgentRuntime {
-  private readonly holder: Holder;
-  private readonly world: AgentWorld;
-  private readonly waiting: AgentInput[] = [];
+  readonly #holder: Holder;
+  readonly #world: AgentWorld;
+  readonly #waiting: AgentInput[] = [];
   /** Hooks and database jobs, by run. */
-  private readonly runs = new Map<number, { readonly kind: RunKind; readonly controller: AbortController }>();
-  private readonly writes: Extract<AgentEffect, { kind: "persist" }>[] = [];
-  private isWriting = false;
-  private clock: { readonly tickMs: number; readonly clocks: AgentClocks; tickedAtMonoMs: number } | null =
-    null;
-  private isRunning = false;
-  private isHalted = false;
+  readonly #runs = new Map<number, { readonly kind: RunKind; readonly controller: AbortController }>();
+  readonly #writes: Extract<AgentEffect, { kind: "persist" }>[] = [];
+  #isWriting = false;
+  #clock: { readonly tickMs: number; readonly clocks: AgentClocks; tickedAtMonoMs: number } | null = null;
+  #isRunning = false;
+  #isHalted = false;
   /** A handover waits for the runs. */
-  private isHandoverDue = false;
+  #isHandoverDue = false;
 
   constructor(holder: Holder, world: AgentWorld) {
-    this.holder = holder;
-    this.world = world;
+    this.#holder = holder;
+    this.#world = world;
   }
 
   /** Starts ticking, after `restored` was posted; the returned function ends it. */
   startClock(tickMs: number, clocks: AgentClocks): () => void {
-    this.clock = { tickMs, clocks, tickedAtMonoMs: Number.NEGATIVE_INFINITY };
+    this.#clock = { tickMs, clocks, tickedAtMonoMs: Number.NEGATIVE_INFINITY };
     const tick = (): void => this.post();
     tick();
     const timer = setInterval(tick, tickMs);
     return () => {
       clearInterval(timer);
-      this.clock = null;
+      this.#clock = null;
     };
   }
 
   /** Takes inputs; they are handled at once unless the holder is busy with another one. */
   post(...inputs: readonly AgentInput[]): void {
-    this.waiting.push(...inputs);
-    if (this.isRunning) return;
-    this.isRunning = true;
+    this.#waiting.push(...inputs);
+    if (this.#isRunning) return;
+    this.#isRunning = true;
     try {
-      for (let input = this.next(); input !== undefined && !this.isHalted; input = this.next())
-        for (const effect of this.holder.step(input)) this.perform(effect);
+      for (let input = this.#next(); input !== undefined && !this.#isHalted; input = this.#next())
+        for (const effect of this.#holder.step(input)) this.#perform(effect);
     } catch (thrown) {
-      this.halt(
+      this.#halt(
         EXIT_SOFTWARE,
         "this agent found a bug in itself and stopped, and its leases run out: restart it, and report this",
         thrown,
       );
     } finally {
-      this.isRunning = false;
+      this.#isRunning = false;
     }
   }
 
@@ -99,46 +98,46 @@ export class AgentRuntime {
    * have to start again, and could meet its own remains.
    */
   handOver(): boolean {
-    const isNow = this.runs.size === 0;
-    this.isHandoverDue = !isNow;
+    const isNow = this.#runs.size === 0;
+    this.#isHandoverDue = !isNow;
     if (isNow) this.post({ kind: "hand_over" });
-    for (const { kind, controller } of this.runs.values())
+    for (const { kind, controller } of this.#runs.values())
       if (kind === "rejoin") setTimeout(() => controller.abort(), REJOIN_GRACE_MS).unref();
     return isNow;
   }
 
   /** No write of the epochs is under way. */
   get isDurable(): boolean {
-    return !this.isWriting;
+    return !this.#isWriting;
   }
 
-  private next(): AgentInput | undefined {
-    const { clock } = this;
+  #next(): AgentInput | undefined {
+    const clock = this.#clock;
     const monoMs = clock?.clocks.monoMs() ?? 0;
-    if (clock === null || monoMs - clock.tickedAtMonoMs < clock.tickMs / 2) return this.waiting.shift();
+    if (clock === null || monoMs - clock.tickedAtMonoMs < clock.tickMs / 2) return this.#waiting.shift();
     clock.tickedAtMonoMs = monoMs;
     return { kind: "tick", monoMs, asleepMs: clock.clocks.asleepMs() };
   }
 
-  private perform(effect: AgentEffect): void {
-    const { world } = this;
+  #perform(effect: AgentEffect): void {
+    const world = this.#world;
     switch (effect.kind) {
       case "arm":
-        return this.carryOut(effect.op, world.host.arm(effect));
+        return this.#carryOut(effect.op, world.host.arm(effect));
       case "open":
-        return this.carryOut(effect.op, world.host.open(effect));
+        return this.#carryOut(effect.op, world.host.open(effect));
       case "close":
-        return this.carryOut(effect.op, world.host.close(effect));
+        return this.#carryOut(effect.op, world.host.close(effect));
       case "bypass":
-        return this.carryOut(effect.op, world.host.bypass(effect));
+        return this.#carryOut(effect.op, world.host.bypass(effect));
       case "deadline":
         return void world.host.runServices(effect);
       case "start":
       case "stop":
-        return this.carryOut(effect.op, world.host.runServices(effect));
+        return this.#carryOut(effect.op, world.host.runServices(effect));
       case "persist":
-        this.writes.push(effect);
-        void this.write();
+        this.#writes.push(effect);
+        void this.#write();
         return;
       case "report":
         return world.report(effect.report);
@@ -146,7 +145,7 @@ export class AgentRuntime {
         return world.send(effect.message, effect.address);
       case "hook": {
         const { run, hook } = effect;
-        return this.track(run, "hook", async (signal) => ({
+        return this.#track(run, "hook", async (signal) => ({
           kind: "hooked",
           run,
           outcome: await world.host.hook(hook, signal),
@@ -158,57 +157,57 @@ export class AgentRuntime {
         const { run, group, job } = effect;
         const database = world.databases?.get(group);
         assert(database !== undefined, "a job for a group without a database");
-        return this.track(run, job.kind, async (signal) => ({
+        return this.#track(run, job.kind, async (signal) => ({
           kind: "data_done",
           run,
           ...(await database.run(job, signal)),
         }));
       }
       case "cancel":
-        return this.runs.get(effect.run)?.controller.abort();
+        return this.#runs.get(effect.run)?.controller.abort();
       case "publish":
         return world.publish(effect.event);
       case "halt":
-        return this.halt(0, effect.reason, null, effect.note);
+        return this.#halt(0, effect.reason, null, effect.note);
     }
   }
 
-  private track(run: number, kind: RunKind, work: (signal: AbortSignal) => Promise<AgentInput>): void {
+  #track(run: number, kind: RunKind, work: (signal: AbortSignal) => Promise<AgentInput>): void {
     const controller = new AbortController();
-    this.runs.set(run, { kind, controller });
+    this.#runs.set(run, { kind, controller });
     void work(controller.signal).then((input) => {
-      this.runs.delete(run);
+      this.#runs.delete(run);
       this.post(input);
-      if (this.isHandoverDue) this.handOver();
+      if (this.#isHandoverDue) this.handOver();
     });
   }
 
-  private carryOut(op: number, work: Promise<string | null>): void {
+  #carryOut(op: number, work: Promise<string | null>): void {
     void work.then((failure) => this.post({ kind: "performed", op, failure }));
   }
 
   /** Writes only the newest state, which includes all earlier ones. */
-  private async write(): Promise<void> {
-    if (this.isWriting) return;
-    this.isWriting = true;
-    for (let newest = this.writes.at(-1); newest !== undefined; newest = this.writes.at(-1)) {
-      const count = this.writes.length;
+  async #write(): Promise<void> {
+    if (this.#isWriting) return;
+    this.#isWriting = true;
+    for (let newest = this.#writes.at(-1); newest !== undefined; newest = this.#writes.at(-1)) {
+      const count = this.#writes.length;
       try {
-        await this.world.persist(newest.memory);
+        await this.#world.persist(newest.memory);
       } catch (thrown) {
-        this.world.onDiskFailed(thrown);
+        this.#world.onDiskFailed(thrown);
         await new Promise((resolve) => setTimeout(resolve, DISK_RETRY_MS).unref());
         continue;
       }
-      for (const { write } of this.writes.splice(0, count)) this.post({ kind: "persisted", write });
+      for (const { write } of this.#writes.splice(0, count)) this.post({ kind: "persisted", write });
     }
-    this.isWriting = false;
+    this.#isWriting = false;
   }
 
-  private halt(code: number, reason: string, thrown: unknown, note?: HandoverNote): void {
-    if (this.isHalted) return;
-    this.isHalted = true;
-    for (const { kind, controller } of this.runs.values()) if (kind !== "stop") controller.abort();
-    this.world.halt(code, reason, thrown, note);
+  #halt(code: number, reason: string, thrown: unknown, note?: HandoverNote): void {
+    if (this.#isHalted) return;
+    this.#isHalted = true;
+    for (const { kind, controller } of this.#runs.values()) if (kind !== "stop") controller.abort();
+    this.#world.halt(code, reason, thrown, note);
   }
 }

@@ -34,17 +34,17 @@ export type Family =
 
 /** Counts by labels. */
 export class Tally {
-  private readonly counts = new Map<string, { readonly labels: Labels; value: number }>();
+  readonly #counts = new Map<string, { readonly labels: Labels; value: number }>();
 
   add(labels: Labels): void {
     const key = Object.values(labels).join("\n");
-    const known = this.counts.get(key);
-    if (known === undefined) this.counts.set(key, { labels, value: 1 });
+    const known = this.#counts.get(key);
+    if (known === undefined) this.#counts.set(key, { labels, value: 1 });
     else known.value += 1;
   }
 
   get samples(): readonly Sample[] {
-    return [...this.counts.values()];
+    return [...this.#counts.values()];
   }
 }
 

@@ -83,29 +83,28 @@ interface Client {
 export class Runtime {
   /** How late the clock's timer fired, which is how long this process was paused or busy. Unit: seconds. */
   readonly lateness = new Histogram(LATE_SECONDS);
-  private readonly witness: Witness;
-  private readonly world: World;
-  private readonly waiting: Input[] = [];
-  private readonly clients = new Map<string, Client>();
-  private readonly listeners = new Set<Listener>();
-  private readonly agentListeners = new Set<(reply: AgentReply) => void>();
-  private readonly requestPrefix: string;
-  private requestCount = 0;
-  private clock: { readonly tickMs: number; readonly monoMs: () => number; tickedAtMonoMs: number } | null =
-    null;
+  readonly #witness: Witness;
+  readonly #world: World;
+  readonly #waiting: Input[] = [];
+  readonly #clients = new Map<string, Client>();
+  readonly #listeners = new Set<Listener>();
+  readonly #agentListeners = new Set<(reply: AgentReply) => void>();
+  readonly #requestPrefix: string;
+  #requestCount = 0;
+  #clock: { readonly tickMs: number; readonly monoMs: () => number; tickedAtMonoMs: number } | null = null;
   /** This thread's total idle time and recent utilization, as last measured. */
-  private waited = { atMs: 0, idleMs: 0, busy: 0 };
-  private isStepping = false;
+  #waited = { atMs: 0, idleMs: 0, busy: 0 };
+  #isStepping = false;
   #isLeader = false;
   /** The queued inputs will be processed at the end of this turn of the event loop. */
-  private isRunDue = false;
-  private isHalted = false;
+  #isRunDue = false;
+  #isHalted = false;
 
   /** `requestPrefix` makes request ids unique across witnesses and their restarts. */
   constructor(witness: Witness, world: World, requestPrefix: string) {
-    this.witness = witness;
-    this.world = world;
-    this.requestPrefix = requestPrefix;
+    this.#witness = witness;
+    this.#world = world;
+    this.#requestPrefix = requestPrefix;
   }
 
   /**
@@ -113,26 +112,26 @@ export class Runtime {
    * monotonic clock, which keeps running while the machine is suspended.
    */
   startClock(tickMs: number, monoMs: () => number): () => void {
-    this.clock = { tickMs, monoMs, tickedAtMonoMs: Number.NEGATIVE_INFINITY };
+    this.#clock = { tickMs, monoMs, tickedAtMonoMs: Number.NEGATIVE_INFINITY };
     let beforeMs = monoMs();
     const tick = (): void => {
       const atMs = monoMs();
       this.lateness.observe(Math.max(0, atMs - beforeMs - tickMs) / 1000);
       beforeMs = atMs;
-      this.postTick(atMs);
+      this.#postTick(atMs);
     };
     tick();
     const stop = everyBeat(tickMs, tick);
     return () => {
       stop();
-      this.clock = null;
+      this.#clock = null;
     };
   }
 
   /** Submits an input, which is processed immediately unless the witness is busy with another one. */
   post(input: Input): void {
-    this.waiting.push(input);
-    this.run();
+    this.#waiting.push(input);
+    this.#run();
   }
 
   /**
@@ -141,48 +140,48 @@ export class Runtime {
    * a log entry.
    */
   postSoon(input: Input): void {
-    this.waiting.push(input);
-    if (this.isRunDue) return;
-    this.isRunDue = true;
+    this.#waiting.push(input);
+    if (this.#isRunDue) return;
+    this.#isRunDue = true;
     setImmediate(() => {
-      this.isRunDue = false;
-      this.run();
+      this.#isRunDue = false;
+      this.#run();
     });
   }
 
-  private run(): void {
-    if (this.isStepping) return;
-    this.isStepping = true;
+  #run(): void {
+    if (this.#isStepping) return;
+    this.#isStepping = true;
     try {
-      while (this.waiting.length > 0 && !this.isHalted) {
-        const late = this.waiting[0]?.kind === "tick" ? null : this.lateTick();
-        const inputs = this.waiting.splice(0, BATCH_MAX).map(withCleanText);
+      while (this.#waiting.length > 0 && !this.#isHalted) {
+        const late = this.#waiting[0]?.kind === "tick" ? null : this.#lateTick();
+        const inputs = this.#waiting.splice(0, BATCH_MAX).map(withCleanText);
         if (late !== null) inputs.unshift(late);
-        for (const effect of this.witness.step(...inputs)) this.perform(effect);
+        for (const effect of this.#witness.step(...inputs)) this.#perform(effect);
       }
     } catch (thrown) {
-      this.halt(
+      this.#halt(
         EXIT_SOFTWARE,
         "this witness found a bug in itself and stopped: restart it, and report this",
         thrown,
       );
     } finally {
-      this.isStepping = false;
+      this.#isStepping = false;
     }
   }
 
   /** Asks the witness; resolves with its answer. An aborted signal means that nobody wants the answer any more. */
   request(request: AdminRequest | ExerciseRequest, signal: AbortSignal): Promise<AdminResponse> {
-    if (request.kind === "status" && request.filter !== NO_GROUPS) return this.report(request, signal);
+    if (request.kind === "status" && request.filter !== NO_GROUPS) return this.#report(request, signal);
     // The listeners close a moment after the witness; a request in between never reaches it.
-    if (this.isHalted) return Promise.resolve(STOPPING);
-    const id = `${this.requestPrefix}-${++this.requestCount}`;
+    if (this.#isHalted) return Promise.resolve(STOPPING);
+    const id = `${this.#requestPrefix}-${++this.#requestCount}`;
     return new Promise((resolve) => {
       const onAbort = (): void => {
-        if (this.clients.delete(id)) this.post({ kind: "abandoned", id });
+        if (this.#clients.delete(id)) this.post({ kind: "abandoned", id });
       };
       signal.addEventListener("abort", onAbort, { once: true });
-      this.clients.set(id, {
+      this.#clients.set(id, {
         mayBeDecided: isWrite(request),
         resolve: (response) => {
           signal.removeEventListener("abort", onAbort);
@@ -197,36 +196,36 @@ export class Runtime {
    * Evaluating every group would make a step too long. So the step only confirms the read, and the report is made
    * afterwards, in slices, from a state that is at least as new.
    */
-  private async report(
+  async #report(
     request: Extract<AdminRequest, { kind: "status" }>,
     signal: AbortSignal,
   ): Promise<AdminResponse> {
     const confirmed = await this.request({ ...request, filter: NO_GROUPS }, signal);
     if (confirmed.kind !== "status") return confirmed;
-    const work = this.witness.statusInPieces(request.filter);
+    const work = this.#witness.statusInPieces(request.filter);
     return await reads.run({
-      next: () => (this.isHalted || signal.aborted ? { done: true, value: STOPPING } : work.next()),
+      next: () => (this.#isHalted || signal.aborted ? { done: true, value: STOPPING } : work.next()),
     });
   }
 
   /** What a request for this witness's own status would answer, without waiting for a step. */
   status(filter: StatusFilter): AdminResponse {
-    return this.isHalted ? STOPPING : this.witness.status(filter);
+    return this.#isHalted ? STOPPING : this.#witness.status(filter);
   }
 
   /** The audit records that the state keeps, oldest first. */
   history(): readonly AuditRecord[] {
-    return this.witness.state.history;
+    return this.#witness.state.history;
   }
 
   /** Until then there is no state to read. */
   get hasStarted(): boolean {
-    return this.clock !== null;
+    return this.#clock !== null;
   }
 
   /** The replicated state as it is applied here. */
   state(): State {
-    return this.witness.state;
+    return this.#witness.state;
   }
 
   /** Whether this witness leads, according to the last role that the core published. */
@@ -236,43 +235,43 @@ export class Runtime {
 
   /** Calls `listener` with every published event until the returned function is called. */
   subscribe(listener: Listener): () => void {
-    this.listeners.add(listener);
-    return () => void this.listeners.delete(listener);
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   /** Calls `listener` with every reply to an agent until the returned function is called. */
   onAgentReply(listener: (reply: AgentReply) => void): () => void {
-    this.agentListeners.add(listener);
-    return () => void this.agentListeners.delete(listener);
+    this.#agentListeners.add(listener);
+    return () => void this.#agentListeners.delete(listener);
   }
 
   /** The tick goes ahead of what is waiting, which may have been read long after the last one. */
-  private postTick(monoMs: number): void {
-    this.waiting.unshift(this.tick(monoMs));
-    this.run();
+  #postTick(monoMs: number): void {
+    this.#waiting.unshift(this.#tick(monoMs));
+    this.#run();
   }
 
-  private wakeAt(atMonoMs: number): void {
+  #wakeAt(atMonoMs: number): void {
     const onTimer = (): void => {
-      const { clock } = this;
+      const clock = this.#clock;
       if (clock === null || clock.tickedAtMonoMs >= atMonoMs) return;
       // A timer may fire a moment early.
-      if (clock.monoMs() < atMonoMs) this.wakeAt(atMonoMs);
-      else this.postTick(clock.monoMs());
+      if (clock.monoMs() < atMonoMs) this.#wakeAt(atMonoMs);
+      else this.#postTick(clock.monoMs());
     };
-    if (this.clock !== null) setTimeout(onTimer, Math.max(1, atMonoMs - this.clock.monoMs())).unref();
+    if (this.#clock !== null) setTimeout(onTimer, Math.max(1, atMonoMs - this.#clock.monoMs())).unref();
   }
 
-  private tick(monoMs: number): Input {
-    if (this.clock !== null) this.clock.tickedAtMonoMs = monoMs;
-    const [before, atMs, idleMs] = [this.waited, performance.now(), performance.nodeTiming.idleTime];
+  #tick(monoMs: number): Input {
+    if (this.#clock !== null) this.#clock.tickedAtMonoMs = monoMs;
+    const [before, atMs, idleMs] = [this.#waited, performance.now(), performance.nodeTiming.idleTime];
     const spanMs = atMs - before.atMs;
     // The moment between two close ticks says nothing about the load.
-    if (spanMs >= (this.clock?.tickMs ?? 0) / 2)
-      this.waited = { atMs, idleMs, busy: 1 - Math.min(1, (idleMs - before.idleMs) / Math.max(1, spanMs)) };
-    const { busy } = this.waited;
+    if (spanMs >= (this.#clock?.tickMs ?? 0) / 2)
+      this.#waited = { atMs, idleMs, busy: 1 - Math.min(1, (idleMs - before.idleMs) / Math.max(1, spanMs)) };
+    const { busy } = this.#waited;
     const wallMs = Date.now();
-    const { config } = this.witness;
+    const { config } = this.#witness;
     const open = config === null ? [] : openWindows(config, wallMs);
     const windows = open.length === 0 ? {} : { openWindows: open };
     return { kind: "tick", monoMs, awakeMs: Math.floor(atMs), wallMs, busy, ...windows };
@@ -282,47 +281,47 @@ export class Runtime {
    * After this process was paused, sockets may be read before the timer fires, but the witness must learn the time
    * first.
    */
-  private lateTick(): Input | null {
-    if (this.clock === null) return null;
-    const { tickMs, tickedAtMonoMs } = this.clock;
-    const monoMs = this.clock.monoMs();
-    return monoMs - tickedAtMonoMs >= tickMs ? this.tick(monoMs) : null;
+  #lateTick(): Input | null {
+    if (this.#clock === null) return null;
+    const { tickMs, tickedAtMonoMs } = this.#clock;
+    const monoMs = this.#clock.monoMs();
+    return monoMs - tickedAtMonoMs >= tickMs ? this.#tick(monoMs) : null;
   }
 
-  private perform(effect: Effect): void {
+  #perform(effect: Effect): void {
     switch (effect.kind) {
       case "persist":
-        void this.persist(effect);
+        void this.#persist(effect);
         return;
       case "adopt":
-        void this.world.adopt(effect).catch((thrown: unknown) => this.diskFailed(thrown));
+        void this.#world.adopt(effect).catch((thrown: unknown) => this.#diskFailed(thrown));
         return;
       case "compact":
-        void this.world.compact(effect).then(
+        void this.#world.compact(effect).then(
           (base) => this.post({ kind: "compacted", base }),
-          (thrown: unknown) => this.diskFailed(thrown),
+          (thrown: unknown) => this.#diskFailed(thrown),
         );
         return;
       case "check_disk":
-        void this.world.checkDisk().then((fault) => this.post({ kind: "disk_checked", fault }));
+        void this.#world.checkDisk().then((fault) => this.post({ kind: "disk_checked", fault }));
         return;
       case "peers":
-        return this.world.peers(effect);
+        return this.#world.peers(effect);
       case "send":
-        return this.world.send(effect);
+        return this.#world.send(effect);
       case "probe": {
         const { target, probe } = effect;
-        void this.world
+        void this.#world
           .probe(effect, () => this.postSoon({ kind: "probe_closed", target }))
           .then((result) => this.post({ kind: "probed", target, probe, result }));
         return;
       }
       case "look":
-        void this.world.look(effect).then((look) => this.post({ kind: "looked", look }));
+        void this.#world.look(effect).then((look) => this.post({ kind: "looked", look }));
         return;
       case "preflight": {
         const { group, epoch, configVersion } = effect;
-        void this.world.preflight(effect).then((faults) => {
+        void this.#world.preflight(effect).then((faults) => {
           if (faults === null) return;
           this.postSoon({ kind: "preflighted", result: { group: group.id, epoch, configVersion, faults } });
         });
@@ -330,73 +329,73 @@ export class Runtime {
       }
       case "actuate":
       case "update_records":
-        void this.world
+        void this.#world
           .actuate(effect)
           .then((outcome) => this.post({ kind: "actuated", key: effect.key, outcome }));
         return;
       case "cancel":
-        return this.world.cancel(effect);
+        return this.#world.cancel(effect);
       case "power_off":
-        void this.world
+        void this.#world
           .powerOff(effect)
           .then((outcome) => this.post({ kind: "powered_off", group: effect.group.id, outcome }));
         return;
       case "notify":
-        void this.world.notify(effect).then((result) => this.post({ kind: "notified", result }));
+        void this.#world.notify(effect).then((result) => this.post({ kind: "notified", result }));
         return;
       case "alarm":
-        void this.world
+        void this.#world
           .alarm(effect)
           .then((result) => this.post({ kind: "alarmed", alarm: effect.alarm, result }));
         return;
       case "reply": {
-        const client = this.clients.get(effect.id);
-        this.clients.delete(effect.id);
+        const client = this.#clients.get(effect.id);
+        this.#clients.delete(effect.id);
         return client?.resolve(effect.response);
       }
       case "agent_reply":
-        for (const listener of this.agentListeners) listener(effect.reply);
+        for (const listener of this.#agentListeners) listener(effect.reply);
         return;
       case "wake":
-        return this.wakeAt(effect.atMonoMs);
+        return this.#wakeAt(effect.atMonoMs);
       case "prompt_agent":
-        return this.world.promptAgent(effect.agent);
+        return this.#world.promptAgent(effect.agent);
       case "publish":
         if (effect.event.kind === "role") this.#isLeader = effect.event.role === "leader";
-        for (const listener of this.listeners) listener(effect.event);
+        for (const listener of this.#listeners) listener(effect.event);
         return;
       case "halt":
-        return this.halt(effect.code, effect.reason, null);
+        return this.#halt(effect.code, effect.reason, null);
     }
   }
 
-  private async persist(effect: Extract<Effect, { kind: "persist" }>): Promise<void> {
+  async #persist(effect: Extract<Effect, { kind: "persist" }>): Promise<void> {
     try {
-      await this.world.persist(effect);
+      await this.#world.persist(effect);
     } catch (thrown) {
-      return this.diskFailed(thrown);
+      return this.#diskFailed(thrown);
     }
-    if (this.isHalted) return;
+    if (this.#isHalted) return;
     for (const { to, message } of effect.release)
-      this.world.send({ kind: "send", to, message, urgent: true });
+      this.#world.send({ kind: "send", to, message, urgent: true });
     this.postSoon({ kind: "persisted", write: effect.write });
   }
 
-  private diskFailed(thrown: unknown): void {
-    this.halt(
+  #diskFailed(thrown: unknown): void {
+    this.#halt(
       EXIT_STORAGE,
       "the disk failed and nothing was acknowledged after that: check it, then start this witness again",
       thrown,
     );
   }
 
-  private halt(code: number, reason: string, thrown: unknown): void {
-    if (this.isHalted) return;
-    this.isHalted = true;
-    for (const [id, { mayBeDecided, resolve }] of this.clients) {
-      this.clients.delete(id);
+  #halt(code: number, reason: string, thrown: unknown): void {
+    if (this.#isHalted) return;
+    this.#isHalted = true;
+    for (const [id, { mayBeDecided, resolve }] of this.#clients) {
+      this.#clients.delete(id);
       resolve(mayBeDecided ? STOPPED_IN_WRITE : STOPPING);
     }
-    this.world.halt(code, reason, thrown);
+    this.#world.halt(code, reason, thrown);
   }
 }

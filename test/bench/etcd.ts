@@ -30,12 +30,12 @@ export function etcdVersion(): string {
 }
 
 export class Etcd {
-  private readonly directory: string;
-  private readonly members: readonly EtcdMember[];
+  readonly #directory: string;
+  readonly #members: readonly EtcdMember[];
 
   private constructor(directory: string, members: readonly EtcdMember[]) {
-    this.directory = directory;
-    this.members = members;
+    this.#directory = directory;
+    this.#members = members;
   }
 
   /** Starts three members with etcd's own default timings and durability, data below the temporary directory. */
@@ -74,7 +74,7 @@ export class Etcd {
       await etcd.leader();
       return etcd;
     } catch (error) {
-      process.stderr.write(await etcd.tails());
+      process.stderr.write(await etcd.#tails());
       await etcd.destroy();
       throw error;
     }
@@ -82,14 +82,14 @@ export class Etcd {
 
   /** Pids by member. */
   get pids(): Readonly<Record<string, number>> {
-    return Object.fromEntries(this.members.map(({ name, child }) => [name, child.pid ?? -1]));
+    return Object.fromEntries(this.#members.map(({ name, child }) => [name, child.pid ?? -1]));
   }
 
   /** The leading member's name and client address, once all agree. */
   leader(): Promise<{ name: string; address: string }> {
     return until("etcd has a leader", async () => {
       const seen = await Promise.all(
-        this.members.map(async ({ client }) => {
+        this.#members.map(async ({ client }) => {
           const answer = await fetch(`http://${client}/v3/maintenance/status`, {
             method: "POST",
             body: "{}",
@@ -99,25 +99,25 @@ export class Etcd {
       );
       const leader = seen[0]?.leader;
       if (leader === undefined || seen.some((one) => one.leader !== leader)) return null;
-      const member = this.members[seen.findIndex(({ header }) => header.member_id === leader)];
+      const member = this.#members[seen.findIndex(({ header }) => header.member_id === leader)];
       return member === undefined ? null : { name: member.name, address: member.client };
     });
   }
 
   /** Ends everything and removes the directory. */
   async destroy(): Promise<void> {
-    for (const { child } of this.members) {
+    for (const { child } of this.#members) {
       if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) continue;
       const exited = once(child, "exit");
       child.kill("SIGKILL");
       await exited;
     }
-    await rm(this.directory, { recursive: true, force: true });
+    await rm(this.#directory, { recursive: true, force: true });
   }
 
-  private async tails(): Promise<string> {
-    const texts = this.members.map(({ name }) =>
-      readFile(join(this.directory, `${name}.log`), "utf8").catch(() => ""),
+  async #tails(): Promise<string> {
+    const texts = this.#members.map(({ name }) =>
+      readFile(join(this.#directory, `${name}.log`), "utf8").catch(() => ""),
     );
     return `${(await Promise.all(texts)).map((text) => text.slice(-2000)).join("\n")}\n`;
   }

@@ -13,10 +13,10 @@ const TICKS_A_SECOND = 100;
 
 /** Client processes that stay from round to round, so that all but the first find warm code. */
 export class Clients {
-  private readonly children: readonly ChildProcess[];
+  readonly #children: readonly ChildProcess[];
 
   private constructor(children: readonly ChildProcess[]) {
-    this.children = children;
+    this.#children = children;
   }
 
   /** Starts `count` processes, each connected to `address`. */
@@ -41,7 +41,7 @@ export class Clients {
 
   /** Spreads the clients evenly over the processes; the results of those that had any. */
   run(order: LoadOrder): Promise<LoadResult[]> {
-    const used = this.children.slice(0, order.clients);
+    const used = this.#children.slice(0, order.clients);
     return Promise.all(
       used.map((child, i) => {
         const share = Math.floor((order.clients + i) / used.length);
@@ -53,7 +53,7 @@ export class Clients {
   }
 
   async end(): Promise<void> {
-    for (const child of this.children) {
+    for (const child of this.#children) {
       if (child.exitCode !== null || child.signalCode !== null) continue;
       const exited = once(child, "exit");
       child.kill("SIGKILL");

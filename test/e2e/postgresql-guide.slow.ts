@@ -41,7 +41,7 @@ systemctl enable --now postgresql@15-main`;
 
 class Operator {
   readonly on: Deployment;
-  private rows = 0;
+  #rows = 0;
 
   constructor(on: Deployment) {
     this.on = on;
@@ -64,17 +64,17 @@ class Operator {
       async () => (await this.sql(primary, "select pg_is_in_recovery()")) === "f",
       { everyMs: 500 },
     );
-    const insert = `insert into orders values (${++this.rows}) on conflict do nothing`;
+    const insert = `insert into orders values (${++this.#rows}) on conflict do nothing`;
     const line = `timeout 5 psql -h ${VIP} -U shop postgres -c '${insert}'`;
     await until("a client writes", () => this.on.systemd(primary).run(line), { everyMs: 500 });
-    assert.equal(await this.sql(primary, "select count(*) from orders"), String(this.rows));
+    assert.equal(await this.sql(primary, "select count(*) from orders"), String(this.#rows));
   }
 
   async settled(primary: HostName): Promise<void> {
     await this.writes(primary);
     const look = (): Promise<string> =>
       this.sql(primary === "a" ? "b" : "a", "select pg_is_in_recovery(), count(*) from orders");
-    await until("the standby has the same rows", async () => (await look()) === `t|${this.rows}`, {
+    await until("the standby has the same rows", async () => (await look()) === `t|${this.#rows}`, {
       everyMs: 500,
     });
     await this.on.report(

@@ -35,13 +35,13 @@ class Sites {
   readonly on: Deployment;
   primary: HostName = "b";
   overlaps = 0;
-  private readonly t: TestContext;
+  readonly #t: TestContext;
   /** When anything last ran at each host, and when nothing did. */
-  private readonly busyMs = { a: 0, b: 0 };
-  private readonly idleMs = { a: 0, b: 0 };
+  readonly #busyMs = { a: 0, b: 0 };
+  readonly #idleMs = { a: 0, b: 0 };
 
   constructor(t: TestContext, on: Deployment) {
-    this.t = t;
+    this.#t = t;
     this.on = on;
   }
 
@@ -51,8 +51,8 @@ class Sites {
 
   sample(): void {
     const isBusy = (host: HostName): boolean => {
-      const isAny = this.running(host).includes(true);
-      (isAny ? this.busyMs : this.idleMs)[host] = clockMs();
+      const isAny = this.#running(host).includes(true);
+      (isAny ? this.#busyMs : this.#idleMs)[host] = clockMs();
       return isAny;
     };
     // A move may fall between two reads, but not two moves between three.
@@ -60,7 +60,7 @@ class Sites {
   }
 
   async settled(): Promise<void> {
-    await until(`all runs at ${this.primary}`, () => this.running(this.primary).every(Boolean));
+    await until(`all runs at ${this.primary}`, () => this.#running(this.primary).every(Boolean));
     assert.equal(this.overlaps, 0);
     assert.equal((await this.on.ready()).group.ticket.site, this.primary);
     await this.on.report("the failsafe is available", ({ failsafe }) => failsafe?.state === "available");
@@ -68,15 +68,15 @@ class Sites {
 
   /** After `fault`, the services must move to the standby. */
   moves(name: string, fault: Action, repair?: Action): Promise<void> {
-    return act(this.t, name, async () => {
+    return act(this.#t, name, async () => {
       const { primary: from, standby: to, on } = this;
       const fromMs = clockMs();
       await fault(on.systemd(from), from);
       await on.served(to);
-      const [stopMs, gapMs] = [this.busyMs[from] - fromMs, this.idleMs[to] - this.busyMs[from]].map(
+      const [stopMs, gapMs] = [this.#busyMs[from] - fromMs, this.#idleMs[to] - this.#busyMs[from]].map(
         Math.round,
       );
-      this.t.diagnostic(`${name}: stopped after ${stopMs} ms, and began to start ${gapMs} ms later`);
+      this.#t.diagnostic(`${name}: stopped after ${stopMs} ms, and began to start ${gapMs} ms later`);
       this.primary = to;
       await repair?.(on.systemd(from), from);
       await this.settled();
@@ -85,12 +85,12 @@ class Sites {
 
   /** `event` must restart nothing, even after the deadline of that moment has passed. */
   stays(name: string, event: Action, repair?: Action): Promise<void> {
-    return act(this.t, name, async () => {
+    return act(this.#t, name, async () => {
       const host = this.on.systemd(this.primary);
       const before = await invocations(host);
       await event(host, this.primary);
       await always("all runs", LEASE_MS.long + STOP_MS, async () =>
-        this.running(this.primary).every(Boolean),
+        this.#running(this.primary).every(Boolean),
       );
       await repair?.(host, this.primary);
       await this.settled();
@@ -107,7 +107,7 @@ class Sites {
     return this.type("switchover", GROUP, "--to", this.standby, "--reason", "test", "--wait");
   }
 
-  private running(name: HostName): readonly boolean[] {
+  #running(name: HostName): readonly boolean[] {
     const host = this.on.systemd(name);
     return [host.isMounted(DISK), host.hasProcesses("worker.service"), host.hasProcesses("web.service")];
   }

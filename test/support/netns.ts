@@ -63,22 +63,22 @@ interface Fault {
 export class NetLab {
   readonly sites: number;
   readonly carriers: number;
-  private readonly addresses: number;
-  private readonly name: string;
+  readonly #addresses: number;
+  readonly #name: string;
   /** First /30 of this lab in the management network, or null when it has none. */
-  private readonly managementBlock: number | null;
-  private readonly children = new Set<ChildProcess>();
-  private faults: Fault[] = [];
-  private isDelayed = false;
-  private destroyed = false;
+  readonly #managementBlock: number | null;
+  readonly #children = new Set<ChildProcess>();
+  #faults: Fault[] = [];
+  #isDelayed = false;
+  #destroyed = false;
 
   private constructor(options: NetLabOptions) {
     this.sites = options.sites;
     this.carriers = options.carriers ?? 1;
-    this.addresses = options.addresses ?? 1;
+    this.#addresses = options.addresses ?? 1;
     labCount += 1;
-    this.name = `${PREFIX}${process.pid}-${labCount}`;
-    this.managementBlock = options.management === true ? freeManagementBlock(options.sites) : null;
+    this.#name = `${PREFIX}${process.pid}-${labCount}`;
+    this.#managementBlock = options.management === true ? freeManagementBlock(options.sites) : null;
   }
 
   /** Builds the namespaces. Whatever happens to this process (but SIGKILL), they are removed with it. */
@@ -87,7 +87,7 @@ export class NetLab {
     const lab = new NetLab(options);
     LABS.add(lab);
     try {
-      lab.build();
+      lab.#build();
     } catch (error) {
       lab.destroy();
       throw error;
@@ -97,7 +97,7 @@ export class NetLab {
 
   /** Name of the namespace of a site, for `ip netns exec`. */
   namespace(site: number): string {
-    return `${this.name}-s${site}`;
+    return `${this.#name}-s${site}`;
   }
 
   /** The site's address in a carrier; `extra` from 0 to `addresses - 1`. */
@@ -107,12 +107,12 @@ export class NetLab {
 
   /** The site's address on its management link. */
   managementAddress(site: number): string {
-    return this.managementHosts(site).inside;
+    return this.#managementHosts(site).inside;
   }
 
   /** The address of this process that every site reaches over its management link. */
   get managementHost(): string {
-    return this.managementHosts(1).outside;
+    return this.#managementHosts(1).outside;
   }
 
   /**
@@ -144,8 +144,8 @@ export class NetLab {
   /** Starts a process at a site. It is killed with the lab. */
   spawn(site: number, command: string, args: readonly string[], options: SpawnOptions = {}): ChildProcess {
     const child = spawn("ip", ["netns", "exec", this.namespace(site), command, ...args], options);
-    this.children.add(child);
-    child.once("exit", () => this.children.delete(child));
+    this.#children.add(child);
+    child.once("exit", () => this.#children.delete(child));
     return child;
   }
 
@@ -167,9 +167,9 @@ export class NetLab {
   /** From now on, each packet between two sites takes that long. Needs /dev/net/tun and perl. */
   async delay(ms: number): Promise<void> {
     const device = "delay0";
-    const words = ["netns", "exec", this.router, ...delayLineWords(device, ms)];
+    const words = ["netns", "exec", this.#router, ...delayLineWords(device, ms)];
     const line = spawn("ip", words, { stdio: ["pipe", "pipe", "pipe"] });
-    this.children.add(line);
+    this.#children.add(line);
     let said = "";
     line.stderr.on("data", (text) => (said += text));
     await Promise.race([
@@ -178,123 +178,123 @@ export class NetLab {
     ]);
     // Packets come back from the device with the sites' source addresses.
     const script = "for file in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $file; done";
-    ip(["netns", "exec", this.router, "sh", "-c", script]);
-    ipIn(this.router, ["link", "set", device, "up"]);
-    ipIn(this.router, ["route", "add", "default", "dev", device, "table", "200"]);
-    for (const site of this.everySite())
+    ip(["netns", "exec", this.#router, "sh", "-c", script]);
+    ipIn(this.#router, ["link", "set", device, "up"]);
+    ipIn(this.#router, ["route", "add", "default", "dev", device, "table", "200"]);
+    for (const site of this.#everySite())
       for (let carrier = 0; carrier < this.carriers; carrier++)
-        ipIn(this.router, ["rule", "add", "iif", `s${site}c${carrier}`, "lookup", "200"]);
-    this.isDelayed = true;
-    this.apply();
+        ipIn(this.#router, ["rule", "add", "iif", `s${site}c${carrier}`, "lookup", "200"]);
+    this.#isDelayed = true;
+    this.#apply();
   }
 
   /** Drops every packet from one site to another; the other direction goes on. */
   cut(from: number, to: number, carrier: number | null = null): void {
-    this.setFault({ from, to, carrier, lossPercent: 100 });
+    this.#setFault({ from, to, carrier, lossPercent: 100 });
   }
 
   /** Cuts both directions between two sites. */
   cutBoth(a: number, b: number, carrier: number | null = null): void {
-    this.faults.push(
+    this.#faults.push(
       { from: a, to: b, carrier, lossPercent: 100 },
       { from: b, to: a, carrier, lossPercent: 100 },
     );
-    this.apply();
+    this.#apply();
   }
 
   /** Cuts a site from all others, both ways. */
   isolate(site: number): void {
-    for (const other of this.everySite()) {
+    for (const other of this.#everySite()) {
       if (other === site) continue;
-      this.faults.push(
+      this.#faults.push(
         { from: site, to: other, carrier: null, lossPercent: 100 },
         { from: other, to: site, carrier: null, lossPercent: 100 },
       );
     }
-    this.apply();
+    this.#apply();
   }
 
   /** Loses that share of the packets from one site to another. */
   loss(from: number, to: number, lossPercent: number, carrier: number | null = null): void {
-    this.setFault({ from, to, carrier, lossPercent });
+    this.#setFault({ from, to, carrier, lossPercent });
   }
 
   /** Loses that share of the packets between all sites, each way. */
   lossEverywhere(lossPercent: number): void {
-    for (const from of this.everySite()) {
-      for (const to of this.everySite()) {
-        if (from !== to) this.faults.push({ from, to, carrier: null, lossPercent });
+    for (const from of this.#everySite()) {
+      for (const to of this.#everySite()) {
+        if (from !== to) this.#faults.push({ from, to, carrier: null, lossPercent });
       }
     }
-    this.apply();
+    this.#apply();
   }
 
   /** Cuts the lines between these pairs of sites, both ways, and ends every other fault in the same moment. */
   cutOnly(lines: readonly (readonly [number, number])[]): void {
-    this.faults = lines.flatMap(([a, b]) => [
+    this.#faults = lines.flatMap(([a, b]) => [
       { from: a, to: b, carrier: null, lossPercent: 100 },
       { from: b, to: a, carrier: null, lossPercent: 100 },
     ]);
-    this.apply();
+    this.#apply();
   }
 
   /** Ends every fault. */
   heal(): void {
-    this.faults = [];
-    this.apply();
+    this.#faults = [];
+    this.#apply();
   }
 
   /** Kills what runs here and removes the namespaces. */
   destroy(): void {
-    if (this.destroyed) return;
-    this.destroyed = true;
+    if (this.#destroyed) return;
+    this.#destroyed = true;
     LABS.delete(this);
-    for (const child of this.children) child.kill("SIGKILL");
-    for (const name of [this.router, ...this.everySite().map((site) => this.namespace(site))])
+    for (const child of this.#children) child.kill("SIGKILL");
+    for (const name of [this.#router, ...this.#everySite().map((site) => this.namespace(site))])
       removeNamespace(name);
   }
 
-  private get router(): string {
-    return `${this.name}-r`;
+  get #router(): string {
+    return `${this.#name}-r`;
   }
 
-  private everySite(): number[] {
+  #everySite(): number[] {
     return Array.from({ length: this.sites }, (_, i) => i + 1);
   }
 
-  private setFault(fault: Fault): void {
-    this.faults.push(fault);
-    this.apply();
+  #setFault(fault: Fault): void {
+    this.#faults.push(fault);
+    this.#apply();
   }
 
-  private build(): void {
-    ip(["netns", "add", this.router]);
-    ipIn(this.router, ["link", "set", "lo", "up"]);
-    setForwarding(this.router, "1");
-    for (const site of this.everySite()) {
+  #build(): void {
+    ip(["netns", "add", this.#router]);
+    ipIn(this.#router, ["link", "set", "lo", "up"]);
+    setForwarding(this.#router, "1");
+    for (const site of this.#everySite()) {
       const inside = this.namespace(site);
       ip(["netns", "add", inside]);
       // A new namespace takes over ip_forward from its parent; a site is no router.
       setForwarding(inside, "0");
       ipIn(inside, ["link", "set", "lo", "up"]);
-      for (let carrier = 0; carrier < this.carriers; carrier++) this.join(site, carrier);
-      if (this.managementBlock !== null) this.joinManagement(site);
+      for (let carrier = 0; carrier < this.carriers; carrier++) this.#join(site, carrier);
+      if (this.#managementBlock !== null) this.#joinManagement(site);
     }
-    this.apply();
+    this.#apply();
   }
 
-  private managementHosts(site: number): { network: string; outside: string; inside: string } {
-    if (this.managementBlock === null) throw new Error("this lab has no management links");
-    const base = (198 << 24) + (18 << 16) + 4 * (this.managementBlock + site - 1);
+  #managementHosts(site: number): { network: string; outside: string; inside: string } {
+    if (this.#managementBlock === null) throw new Error("this lab has no management links");
+    const base = (198 << 24) + (18 << 16) + 4 * (this.#managementBlock + site - 1);
     const text = (value: number): string => [24, 16, 8, 0].map((shift) => (value >>> shift) & 0xff).join(".");
     return { network: text(base), outside: text(base + 1), inside: text(base + 2) };
   }
 
   /** The outer end is deleted with its peer, that is with the namespace. */
-  private joinManagement(site: number): void {
+  #joinManagement(site: number): void {
     const inside = this.namespace(site);
-    const outer = `${this.name}s${site}`;
-    const hosts = this.managementHosts(site);
+    const outer = `${this.#name}s${site}`;
+    const hosts = this.#managementHosts(site);
     // A client that retries after the lab is gone must not follow the machine's default route.
     const guard = ["unreachable", `${hosts.network}/30`, "metric", "1000"];
     ip(["route", "replace", ...guard]);
@@ -308,15 +308,15 @@ export class NetLab {
     ipIn(inside, ["route", "replace", `${this.managementHost}/32`, "via", hosts.outside]);
   }
 
-  private join(site: number, carrier: number): void {
+  #join(site: number, carrier: number): void {
     const inside = this.namespace(site);
     const outer = `s${site}c${carrier}`;
     const inner = `c${carrier}`;
     const net = `10.${carrier}.${site}`;
-    ipIn(this.router, ["link", "add", outer, "type", "veth", "peer", "name", inner, "netns", inside]);
-    ipIn(this.router, ["addr", "add", `${net}.254/24`, "dev", outer]);
-    ipIn(this.router, ["link", "set", outer, "up"]);
-    for (let extra = 0; extra < this.addresses; extra++) {
+    ipIn(this.#router, ["link", "add", outer, "type", "veth", "peer", "name", inner, "netns", inside]);
+    ipIn(this.#router, ["addr", "add", `${net}.254/24`, "dev", outer]);
+    ipIn(this.#router, ["link", "set", outer, "up"]);
+    for (let extra = 0; extra < this.#addresses; extra++) {
       ipIn(inside, ["addr", "add", `${this.address(site, carrier, extra)}/24`, "dev", inner]);
     }
     ipIn(inside, ["link", "set", inner, "up"]);
@@ -324,13 +324,13 @@ export class NetLab {
   }
 
   /** One transaction replaces every rule, so that no packet meets half a fault. */
-  private apply(): void {
-    const rules = this.faults.flatMap(({ from, to, carrier, lossPercent }) => {
+  #apply(): void {
+    const rules = this.#faults.flatMap(({ from, to, carrier, lossPercent }) => {
       const carriers = carrier === null ? Array.from({ length: this.carriers }, (_, i) => i) : [carrier];
       const share = lossPercent >= 100 ? "" : `numgen random mod 1000 < ${Math.round(lossPercent * 10)} `;
       // A delayed packet is first forwarded to the delay line, so only its address tells where it goes.
       const towards = (c: number): string =>
-        this.isDelayed ? `ip daddr 10.${c}.${to}.0/24` : `oifname "s${to}c${c}"`;
+        this.#isDelayed ? `ip daddr 10.${c}.${to}.0/24` : `oifname "s${to}c${c}"`;
       return carriers.map((c) => `    iifname "s${from}c${c}" ${towards(c)} ${share}drop`);
     });
     const script = [
@@ -343,7 +343,7 @@ export class NetLab {
       "  }",
       "}",
     ].join("\n");
-    execFileSync("ip", ["netns", "exec", this.router, "nft", "-f", "-"], {
+    execFileSync("ip", ["netns", "exec", this.#router, "nft", "-f", "-"], {
       input: script,
       stdio: ["pipe", "pipe", "pipe"],
     });

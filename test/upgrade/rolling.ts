@@ -46,13 +46,13 @@ export class Rolling {
   readonly roots: Readonly<Record<Build, string>>;
   readonly builds = new Map<string, Build>(WITNESSES.map((id) => [id, "released"]));
 
-  private readonly tell: (line: string) => void;
+  readonly #tell: (line: string) => void;
 
   /** `current`: the root of this build. `tell` hears how long each restart took. */
   constructor(release: Released, current: string, tell: (line: string) => void) {
     this.release = release;
     this.roots = { released: installReleased(release).root, this: current };
-    this.tell = tell;
+    this.#tell = tell;
   }
 
   /** For `builtIn`. */
@@ -74,8 +74,8 @@ export class Rolling {
         await handOver(cluster, turn === "leader" ? next : WITNESSES.find((id) => id !== next));
       const fromMs = performance.now();
       await this.restart(cluster, next, to);
-      await this.expectLogVersion(cluster);
-      this.tell(`${next}, a ${turn}, runs ${to} after ${Math.round(performance.now() - fromMs)} ms`);
+      await this.#expectLogVersion(cluster);
+      this.#tell(`${next}, a ${turn}, runs ${to} after ${Math.round(performance.now() - fromMs)} ms`);
     }
   }
 
@@ -104,7 +104,7 @@ export class Rolling {
    * While somebody runs the released build the log holds nothing that this one brought, and a leader of this build
    * names who keeps it from that. When nobody does any more, it follows by itself.
    */
-  private async expectLogVersion(cluster: Cluster): Promise<void> {
+  async #expectLogVersion(cluster: Cluster): Promise<void> {
     const old = WITNESSES.filter((id) => this.builds.get(id) === "released");
     if (old.length === WITNESSES.length) return;
     if (old.length === 0) return untilLogVersion(cluster, LOG_VERSION);

@@ -93,46 +93,46 @@ const STOP_PATIENCE_MS = 3_000;
 const OVERDUE_REPEATS = 4;
 
 export class Holder {
-  private readonly options: HolderOptions;
-  private readonly context = new HolderContext();
-  private readonly pace = new AgentPace();
-  private groups: readonly HeldGroup[] = [];
-  private exchange: PanelExchange;
-  private terms: LeaseTerms = LEASE_DEFAULTS.wan;
-  private found: Readonly<Record<string, string>>;
-  private monoMs = 0;
-  private startedAtMonoMs = 0;
-  private asleepMs: number | null = null;
-  private seq = 0;
-  private writes = 0;
+  readonly #options: HolderOptions;
+  readonly #context = new HolderContext();
+  readonly #pace = new AgentPace();
+  #groups: readonly HeldGroup[] = [];
+  #exchange: PanelExchange;
+  #terms: LeaseTerms = LEASE_DEFAULTS.wan;
+  #found: Readonly<Record<string, string>>;
+  #monoMs = 0;
+  #startedAtMonoMs = 0;
+  #asleepMs: number | null = null;
+  #seq = 0;
+  #writes = 0;
   /** What each write under way will have made durable. */
-  private readonly writing = new Map<number, Memory>();
+  readonly #writing = new Map<number, Memory>();
   /** The highest log index seen in a reply. */
-  private heardIndex: LogIndex = logIndex(0);
-  private repliedAtMonoMs = Number.NEGATIVE_INFINITY;
-  private reportedAtMonoMs = Number.NEGATIVE_INFINITY;
-  private stoppingUntilMonoMs: number | null = null;
+  #heardIndex: LogIndex = logIndex(0);
+  #repliedAtMonoMs = Number.NEGATIVE_INFINITY;
+  #reportedAtMonoMs = Number.NEGATIVE_INFINITY;
+  #stoppingUntilMonoMs: number | null = null;
   /** The time at which a handover stops waiting for its last renewal; null: none was asked for. */
-  private handingOverUntilMonoMs: number | null = null;
-  private isHalted = false;
+  #handingOverUntilMonoMs: number | null = null;
+  #isHalted = false;
 
   constructor(options: HolderOptions) {
-    this.options = options;
-    this.found = options.found ?? {};
-    this.exchange = new PanelExchange(options, this.context, [], 0);
+    this.#options = options;
+    this.#found = options.found ?? {};
+    this.#exchange = new PanelExchange(options, this.#context, [], 0);
   }
 
-  private heldGroup(id: string, restored: Restored, note?: PromisesNote): HeldGroup {
-    const { site, incarnation } = this.options;
+  #heldGroup(id: string, restored: Restored, note?: PromisesNote): HeldGroup {
+    const { site, incarnation } = this.#options;
     const memory = lookup(restored.memory, id) ?? NOTHING;
-    const untilMonoMs = lookup(restored.deadlines ?? {}, id) ?? this.monoMs;
+    const untilMonoMs = lookup(restored.deadlines ?? {}, id) ?? this.#monoMs;
     const writableUntil = lookup(restored.databases ?? {}, id);
     const database =
       writableUntil === undefined
         ? undefined
-        : new Database({ group: id, site, incarnation }, writableUntil, this.context);
-    const orders = new Orders(id, this.context, () => database?.hookFacts(this.monoMs));
-    const gate = new Gate(id, memory.own, this.context, () => database?.blocksClients === true);
+        : new Database({ group: id, site, incarnation }, writableUntil, this.#context);
+    const orders = new Orders(id, this.#context, () => database?.hookFacts(this.#monoMs));
+    const gate = new Gate(id, memory.own, this.#context, () => database?.blocksClients === true);
     const nothing = {
       isRefusing: false,
       isMisplaced: false,
@@ -141,80 +141,80 @@ export class Holder {
       ended: null,
       faults: [],
     };
-    const watches = new Watches(lookup(this.options.watches ?? {}, id) ?? []);
+    const watches = new Watches(lookup(this.#options.watches ?? {}, id) ?? []);
     // The incarnation is random, so it also serves as a new token.
-    const promises = new Promises(id, this.options.incarnation, this.monoMs, note);
-    const needMs = lookup(this.options.services ?? {}, id);
-    const services = needMs === undefined ? undefined : new Services(id, needMs, untilMonoMs, this.context);
+    const promises = new Promises(id, this.#options.incarnation, this.#monoMs, note);
+    const needMs = lookup(this.#options.services ?? {}, id);
+    const services = needMs === undefined ? undefined : new Services(id, needMs, untilMonoMs, this.#context);
     return { id, gate, promises, orders, watches, services, database, memory, durable: memory, ...nothing };
   }
 
   /** The status of each group, for display. */
   get standing(): readonly GateStatus[] {
-    return this.groups.map(({ id, gate, memory }) => ({
+    return this.#groups.map(({ id, gate, memory }) => ({
       group: id,
-      serving: gate.serving(this.monoMs),
+      serving: gate.serving(this.#monoMs),
       seen: memory.seen,
-      trouble: gate.trouble(this.monoMs),
+      trouble: gate.trouble(this.#monoMs),
     }));
   }
 
   /** Processes one input and returns the effects to perform, in order. */
   step(input: AgentInput): AgentEffect[] {
-    if (this.isHalted) return [];
-    this.onInput(input);
-    this.advance();
-    return this.context.takeEffects();
+    if (this.#isHalted) return [];
+    this.#onInput(input);
+    this.#advance();
+    return this.#context.takeEffects();
   }
 
-  private onInput(input: AgentInput): void {
-    const { monoMs } = this;
+  #onInput(input: AgentInput): void {
+    const monoMs = this.#monoMs;
     switch (input.kind) {
       case "restored":
-        return this.onRestored(input);
+        return this.#onRestored(input);
       case "tick":
-        return this.onTick(input.monoMs, input.asleepMs);
+        return this.#onTick(input.monoMs, input.asleepMs);
       case "reply":
-        return this.onReply(input.reply);
+        return this.#onReply(input.reply);
       case "message":
-        if (this.stoppingUntilMonoMs === null)
-          this.exchange.onMessage(input.message, input.isDirect, this.heardIndex, monoMs);
+        if (this.#stoppingUntilMonoMs === null)
+          this.#exchange.onMessage(input.message, input.isDirect, this.#heardIndex, monoMs);
         return;
       case "reconnected":
       case "prompted":
-        this.context.isReportDue = true;
+        this.#context.isReportDue = true;
         return;
       case "performed":
-        for (const { gate } of this.groups) gate.onPerformed(input.op, input.failure, monoMs);
-        for (const { services } of this.groups) services?.onPerformed(input.op, input.failure, monoMs);
+        for (const { gate } of this.#groups) gate.onPerformed(input.op, input.failure, monoMs);
+        for (const { services } of this.#groups) services?.onPerformed(input.op, input.failure, monoMs);
         return;
       case "persisted":
-        return this.onPersisted(input.write);
+        return this.#onPersisted(input.write);
       case "hooked":
-        for (const { orders } of this.groups)
-          if (orders.onHooked(input.run, input.outcome)) this.context.isReportDue = true;
+        for (const { orders } of this.#groups)
+          if (orders.onHooked(input.run, input.outcome)) this.#context.isReportDue = true;
         return;
       case "data_read":
-        return this.groups.find(({ id }) => id === input.group)?.database?.onRead(input.facts, monoMs);
+        return this.#groups.find(({ id }) => id === input.group)?.database?.onRead(input.facts, monoMs);
       case "data_done":
-        for (const { database } of this.groups)
+        for (const { database } of this.#groups)
           database?.onDone(input.run, input.outcome, input.facts, monoMs);
         return;
       case "found":
-        this.found = input.found;
+        this.#found = input.found;
         return;
       case "checked":
-        return this.onChecked(input.group, input.faults);
+        return this.#onChecked(input.group, input.faults);
       case "watched":
-        return this.groups
+        return this.#groups
           .find(({ id }) => id === input.group)
           ?.watches.onWatched(input.watch, input.absent, monoMs);
       case "stop":
-        this.stoppingUntilMonoMs ??= monoMs + STOP_PATIENCE_MS;
-        return this.closeAll("the agent was asked to stop");
+        this.#stoppingUntilMonoMs ??= monoMs + STOP_PATIENCE_MS;
+        return this.#closeAll("the agent was asked to stop");
       case "hand_over":
-        if (this.handingOverUntilMonoMs === null) for (const { gate } of this.groups) gate.renewNow();
-        this.handingOverUntilMonoMs ??= monoMs + this.terms.renewEveryMs;
+        if (this.#handingOverUntilMonoMs === null) for (const { gate } of this.#groups) gate.renewNow();
+        this.#handingOverUntilMonoMs ??= monoMs + this.#terms.renewEveryMs;
         return;
       default:
         assertNever(input, "agent input");
@@ -222,38 +222,38 @@ export class Holder {
   }
 
   /** Adopts the doors that are open, closes every other gate, and continues from the predecessor's note. */
-  private onRestored(restored: Restored): void {
+  #onRestored(restored: Restored): void {
     const { monoMs, doors = {}, note } = restored;
-    assert(this.groups.length === 0, "restored twice");
-    this.monoMs = monoMs;
-    this.startedAtMonoMs = monoMs;
-    this.heardIndex = note?.heardIndex ?? this.heardIndex;
-    this.terms = note?.terms ?? this.terms;
+    assert(this.#groups.length === 0, "restored twice");
+    this.#monoMs = monoMs;
+    this.#startedAtMonoMs = monoMs;
+    this.#heardIndex = note?.heardIndex ?? this.#heardIndex;
+    this.#terms = note?.terms ?? this.#terms;
     const noted = new Map(note?.groups.map((one) => [one.group, one]));
-    this.groups = this.options.groups.map((id) => this.heldGroup(id, restored, noted.get(id)?.promises));
-    this.exchange = new PanelExchange(this.options, this.context, this.groups, monoMs);
-    for (const group of this.groups) {
+    this.#groups = this.#options.groups.map((id) => this.#heldGroup(id, restored, noted.get(id)?.promises));
+    this.#exchange = new PanelExchange(this.#options, this.#context, this.#groups, monoMs);
+    for (const group of this.#groups) {
       const door = lookup(doors, group.id);
       const { own } = group.memory;
       if (restored.bypassed?.includes(group.id)) group.gate.bypass();
       else if (door === undefined || own === NONE) group.gate.close("a new incarnation of the agent begins");
       else group.gate.adopt(door, own, monoMs);
       const reply = noted.get(group.id)?.reply ?? null;
-      if (reply !== null) this.onGroupReply(group, this.placed(group, fromNote(reply)));
+      if (reply !== null) this.#onGroupReply(group, this.#placed(group, fromNote(reply)));
     }
   }
 
-  private onTick(monoMs: number, asleepMs: number): void {
-    const suspendedMs = asleepMs - (this.asleepMs ?? asleepMs);
-    this.asleepMs = asleepMs;
-    this.monoMs = monoMs;
-    for (const { services } of this.groups) services?.onTick(monoMs, suspendedMs > SUSPEND_MAX_MS);
+  #onTick(monoMs: number, asleepMs: number): void {
+    const suspendedMs = asleepMs - (this.#asleepMs ?? asleepMs);
+    this.#asleepMs = asleepMs;
+    this.#monoMs = monoMs;
+    for (const { services } of this.#groups) services?.onTick(monoMs, suspendedMs > SUSPEND_MAX_MS);
     if (suspendedMs <= SUSPEND_MAX_MS) return;
-    this.closeAll(`the machine slept for ${Math.round(suspendedMs)} ms`);
+    this.#closeAll(`the machine slept for ${Math.round(suspendedMs)} ms`);
   }
 
-  private onChecked(id: string, faults: readonly HostFault[]): void {
-    const group = this.groups.find((one) => one.id === id);
+  #onChecked(id: string, faults: readonly HostFault[]): void {
+    const group = this.#groups.find((one) => one.id === id);
     if (group === undefined) return;
     const more =
       faults.length > FAULTS_MAX ? ` (one of ${faults.length} faults: see \`pointsman agent check\`)` : "";
@@ -263,55 +263,55 @@ export class Holder {
       .map((fault, at) => ({ ...fault, message: cutFaultText(fault.message + (at === 0 ? more : "")) }));
   }
 
-  private closeAll(reason: string): void {
-    for (const { gate } of this.groups) gate.dropLeases(reason);
+  #closeAll(reason: string): void {
+    for (const { gate } of this.#groups) gate.dropLeases(reason);
   }
 
   /** A reply to another incarnation, or from an older state than the last one, is dropped. */
-  private onReply(reply: AgentReply): void {
-    const { agent, incarnation } = this.options;
-    if (reply.agent !== agent || reply.incarnation !== incarnation || reply.index < this.heardIndex) return;
-    this.heardIndex = reply.index;
-    this.repliedAtMonoMs = this.monoMs;
-    this.terms = reply.terms;
-    if (this.stoppingUntilMonoMs !== null) return;
+  #onReply(reply: AgentReply): void {
+    const { agent, incarnation } = this.#options;
+    if (reply.agent !== agent || reply.incarnation !== incarnation || reply.index < this.#heardIndex) return;
+    this.#heardIndex = reply.index;
+    this.#repliedAtMonoMs = this.#monoMs;
+    this.#terms = reply.terms;
+    if (this.#stoppingUntilMonoMs !== null) return;
     const replies = new Map(reply.groups.map((each) => [each.group, each]));
-    for (const group of this.groups) {
+    for (const group of this.#groups) {
       const groupReply = replies.get(group.id);
-      if (groupReply !== undefined) this.onGroupReply(group, this.placed(group, groupReply));
+      if (groupReply !== undefined) this.#onGroupReply(group, this.#placed(group, groupReply));
     }
-    this.exchange.onReplies(reply.groups, this.monoMs);
+    this.#exchange.onReplies(reply.groups, this.#monoMs);
   }
 
   /**
    * A new configuration may assign this agent to another site although its host has not moved, and the witnesses check
    * its site only when it connects. This host never holds another site's ticket.
    */
-  private placed(group: HeldGroup, reply: AgentGroupReply): AgentGroupReply {
-    const { agent, site } = this.options;
+  #placed(group: HeldGroup, reply: AgentGroupReply): AgentGroupReply {
+    const { agent, site } = this.#options;
     const isMisplaced = reply.held !== null && reply.primary !== site;
     if (isMisplaced && !group.isMisplaced) {
       const message = `the configuration lists ${agent} at site ${reply.primary} for ${group.id}, and its own file says ${site}: this host does not serve the group until one of the two is corrected`;
-      this.context.warn("wrong_site", message);
+      this.#context.warn("wrong_site", message);
     }
     group.isMisplaced = isMisplaced;
     return isMisplaced ? { ...reply, held: null, orders: [] } : reply;
   }
 
-  private onGroupReply(group: HeldGroup, reply: AgentGroupReply): void {
+  #onGroupReply(group: HeldGroup, reply: AgentGroupReply): void {
     const { renewed: _, orders, ...kept } = reply;
     group.reply = kept;
-    group.database?.onReply(kept, this.monoMs);
-    if (group.promises.onReply(reply, this.monoMs)) this.context.isReportDue = true;
+    group.database?.onReply(kept, this.#monoMs);
+    if (group.promises.onReply(reply, this.#monoMs)) this.#context.isReportDue = true;
     const { gate } = group;
-    const isBypassed = isBypassedAfter(reply, this.options.site, group.memory, gate.isBypassed);
+    const isBypassed = isBypassedAfter(reply, this.#options.site, group.memory, gate.isBypassed);
     if (isBypassed && !gate.isBypassed) gate.bypass();
     if (gate.isBypassed && !isBypassed) gate.close("the cluster manages the group");
     if (isBypassed && group.memory.ungated !== true)
-      this.context.publish({ kind: "bypassed", group: group.id });
+      this.#context.publish({ kind: "bypassed", group: group.id });
     const { seen, own } = group.memory;
     const isPast = reply.held !== null && reply.held < seen;
-    if (isPast !== group.isRefusing) this.refuse(group, isPast ? reply.held : null);
+    if (isPast !== group.isRefusing) this.#refuse(group, isPast ? reply.held : null);
     // Persist early, so that the write is done when the grant arrives. The ticket's holder gets no such notice.
     const coming = reply.held === null ? (reply.coming ?? NONE) : NONE;
     // An ended epoch stays ended, even if the witnesses are restored to an earlier state.
@@ -323,8 +323,8 @@ export class Holder {
       own: epoch(Math.max(own, mine)),
     };
     // A planned move waits for the report that names its epoch.
-    if (coming > seen) this.context.isReportDue = true;
-    group.ended = group.gate.onReply(reply, isPast ? null : reply.held, this.monoMs) ?? group.ended;
+    if (coming > seen) this.#context.isReportDue = true;
+    group.ended = group.gate.onReply(reply, isPast ? null : reply.held, this.#monoMs) ?? group.ended;
     group.ordered = orders.filter(({ key }) => key.epoch >= group.memory.seen);
   }
 
@@ -332,7 +332,7 @@ export class Holder {
    * Hooks wait until the epoch is on disk and the gate is closed. A host that becomes primary again has nothing to
    * undo; any other host undoes its last epoch before it does anything for the next one.
    */
-  private runHooks(group: HeldGroup): void {
+  #runHooks(group: HeldGroup): void {
     const { gate, orders, services, database, memory, durable } = group;
     if (group.ordered[0]?.key.step === "promote") group.ended = null;
     const { ended } = group;
@@ -352,9 +352,9 @@ export class Holder {
   }
 
   /** The database is promoted before the hook runs, and drained after it. */
-  private runDatabase({ database, gate, orders, ordered: [order], memory }: HeldGroup): void {
+  #runDatabase({ database, gate, orders, ordered: [order], memory }: HeldGroup): void {
     if (database === undefined) return;
-    const { monoMs } = this;
+    const monoMs = this.#monoMs;
     const hasHookRun = orders.outcomes.some(
       ({ key, outcome }) => key.epoch === order?.key.epoch && outcome.kind === "done",
     );
@@ -367,10 +367,10 @@ export class Holder {
     gate.openGranted(monoMs);
   }
 
-  private runServices({ services, database, gate, orders, reply, memory }: HeldGroup): void {
+  #runServices({ services, database, gate, orders, reply, memory }: HeldGroup): void {
     if (services === undefined) return;
-    const { monoMs } = this;
-    const isElsewhere = reply !== null && !isBeforeTicket(reply) && reply.primary !== this.options.site;
+    const monoMs = this.#monoMs;
+    const isElsewhere = reply !== null && !isBeforeTicket(reply) && reply.primary !== this.#options.site;
     services.update(monoMs, {
       leaseEndMonoMs: gate.leaseEnd(monoMs),
       stopMs: reply === null ? null : (reply.stopMs ?? 0),
@@ -382,119 +382,122 @@ export class Holder {
   }
 
   /** A bypass lasts only with the leader's consent, which is remembered. */
-  private noteBypass(group: HeldGroup): void {
+  #noteBypass(group: HeldGroup): void {
     const { gate } = group;
     group.memory = withBypass(group.memory, gate.isBypassed, group.reply);
     if (
       gate.isBypassed &&
       group.memory.ungated !== true &&
-      this.monoMs - this.startedAtMonoMs >= FIRST_WORD_MS
+      this.#monoMs - this.#startedAtMonoMs >= FIRST_WORD_MS
     )
       gate.close("no leader has answered since the agent started");
   }
 
   /** An epoch that is over and undone need not be remembered after a restart. */
-  private forget(group: HeldGroup): void {
+  #forget(group: HeldGroup): void {
     const { gate, orders, memory, ended } = group;
     const isUndone = ended === null && gate.isOver(memory.own) && !orders.isDemoting;
     if (memory.own !== NONE && isUndone) group.memory = { ...memory, own: NONE };
   }
 
   /** The witnesses say that this host holds an outdated epoch: their state was restored from a backup. */
-  private refuse(group: HeldGroup, past: Epoch | null): void {
+  #refuse(group: HeldGroup, past: Epoch | null): void {
     group.isRefusing = past !== null;
-    this.context.isReportDue = true;
+    this.#context.isReportDue = true;
     if (past === null) return;
     const message = `the witnesses say that epoch ${past} of ${group.id} is held here, and this host has seen ${group.memory.seen}: their state is out of date; \`pointsman status\` says how to continue`;
-    this.context.warn("stale_epoch", message);
+    this.#context.warn("stale_epoch", message);
   }
 
-  private onPersisted(write: number): void {
-    const written = this.writing.get(write);
-    this.writing.delete(write);
-    for (const group of this.groups) group.durable = written?.[group.id] ?? group.durable;
+  #onPersisted(write: number): void {
+    const written = this.#writing.get(write);
+    this.#writing.delete(write);
+    for (const group of this.#groups) group.durable = written?.[group.id] ?? group.durable;
   }
 
   /** Does what is due after every input. */
-  private advance(): void {
-    const { monoMs, terms } = this;
-    if (this.stoppingUntilMonoMs !== null) return this.stop(this.stoppingUntilMonoMs);
-    for (const group of this.groups) {
-      this.forget(group);
-      this.noteBypass(group);
+  #advance(): void {
+    const monoMs = this.#monoMs;
+    const terms = this.#terms;
+    if (this.#stoppingUntilMonoMs !== null) return this.#stop(this.#stoppingUntilMonoMs);
+    for (const group of this.#groups) {
+      this.#forget(group);
+      this.#noteBypass(group);
     }
-    this.persist();
-    this.renewTogether();
-    for (const group of this.groups) {
+    this.#persist();
+    this.#renewTogether();
+    for (const group of this.#groups) {
       group.gate.tick(monoMs, terms, group.durable.own);
-      this.runHooks(group);
-      this.runDatabase(group);
-      this.runServices(group);
+      this.#runHooks(group);
+      this.#runDatabase(group);
+      this.#runServices(group);
       const isServing = group.gate.serving(monoMs) !== null && group.services?.isStarted !== false;
-      if (group.watches.judge(monoMs, isServing)) this.context.isReportDue = true;
+      if (group.watches.judge(monoMs, isServing)) this.#context.isReportDue = true;
     }
-    const isOverdue = this.groups.some(({ gate }) => gate.isOverdue(monoMs, terms));
+    const isOverdue = this.#groups.some(({ gate }) => gate.isOverdue(monoMs, terms));
     const everyMs = terms.renewEveryMs / (isOverdue ? OVERDUE_REPEATS : 1);
-    const { isReportDue, hasRenewal } = this.context;
-    const isDue = isReportDue || (hasRenewal && !this.groups.some(({ gate }) => gate.isArming));
+    const { isReportDue, hasRenewal } = this.#context;
+    const isDue = isReportDue || (hasRenewal && !this.#groups.some(({ gate }) => gate.isArming));
     if (
-      monoMs - this.reportedAtMonoMs >= everyMs ||
-      (isDue && this.pace.take(this.groups.length, terms, monoMs))
+      monoMs - this.#reportedAtMonoMs >= everyMs ||
+      (isDue && this.#pace.take(this.#groups.length, terms, monoMs))
     ) {
-      this.report();
-      this.exchange.ask(monoMs, monoMs - this.repliedAtMonoMs > terms.leaseMs);
+      this.#report();
+      this.#exchange.ask(monoMs, monoMs - this.#repliedAtMonoMs > terms.leaseMs);
     }
-    this.exchange.open(monoMs);
+    this.#exchange.open(monoMs);
     // A lease on promises moves the deadlines too.
-    for (const group of this.groups) {
-      this.runDatabase(group);
-      this.runServices(group);
+    for (const group of this.#groups) {
+      this.#runDatabase(group);
+      this.#runServices(group);
     }
-    if (this.handingOverUntilMonoMs !== null) this.handOver(this.handingOverUntilMonoMs);
+    if (this.#handingOverUntilMonoMs !== null) this.#handOver(this.#handingOverUntilMonoMs);
   }
 
   /** A lease that is due takes along those that are half due, so that all soon share one report and one reply. */
-  private renewTogether(): void {
-    const { groups, monoMs, terms } = this;
+  #renewTogether(): void {
+    const groups = this.#groups;
+    const monoMs = this.#monoMs;
+    const terms = this.#terms;
     if (!groups.some(({ gate }) => gate.unrenewedMs(monoMs) >= terms.renewEveryMs)) return;
     for (const { gate } of groups) if (gate.unrenewedMs(monoMs) >= terms.renewEveryMs / 2) gate.renewNow();
   }
 
-  private persist(): void {
-    const last = [...this.writing.values()].at(-1);
+  #persist(): void {
+    const last = [...this.#writing.values()].at(-1);
     const isWritten = ({ id, memory, durable }: HeldGroup): boolean => {
       const { seen, own, ungated, peers } = last?.[id] ?? durable;
       return (
         seen === memory.seen && own === memory.own && ungated === memory.ungated && peers === memory.peers
       );
     };
-    if (this.groups.every(isWritten)) return;
-    const write = ++this.writes;
-    const memory = Object.fromEntries(this.groups.map((group) => [group.id, group.memory]));
-    this.writing.set(write, memory);
-    this.context.emit({ kind: "persist", write, memory });
+    if (this.#groups.every(isWritten)) return;
+    const write = ++this.#writes;
+    const memory = Object.fromEntries(this.#groups.map((group) => [group.id, group.memory]));
+    this.#writing.set(write, memory);
+    this.#context.emit({ kind: "persist", write, memory });
   }
 
-  private report(): void {
-    this.context.isReportDue = false;
-    this.context.hasRenewal = false;
-    this.reportedAtMonoMs = this.monoMs;
-    const { agent, incarnation, address, host } = this.options;
-    const failsafe = this.exchange.reports(this.terms, this.monoMs);
+  #report(): void {
+    this.#context.isReportDue = false;
+    this.#context.hasRenewal = false;
+    this.#reportedAtMonoMs = this.#monoMs;
+    const { agent, incarnation, address, host } = this.#options;
+    const failsafe = this.#exchange.reports(this.#terms, this.#monoMs);
     const report: AgentReport = {
       agent,
       incarnation,
-      seq: ++this.seq,
-      groups: this.groups.map((group) => this.claim(group)),
+      seq: ++this.#seq,
+      groups: this.#groups.map((group) => this.#claim(group)),
       ...(failsafe.length === 0 ? {} : { failsafe }),
       ...(address === undefined ? {} : { address }),
       ...(host === undefined ? {} : { host }),
-      heardIndex: this.heardIndex,
+      heardIndex: this.#heardIndex,
     };
-    this.context.emit({ kind: "report", report });
+    this.#context.emit({ kind: "report", report });
   }
 
-  private claim({
+  #claim({
     id,
     gate,
     orders,
@@ -516,25 +519,25 @@ export class Holder {
     // After the first epoch, anything left by an earlier incarnation is Pointsman's own.
     // Beside running services, `found` says that they have never had a lease. That must not depend on the disk.
     const isFound = services?.isStopped === false ? services.isOpenEnded : seen === NONE;
-    const found = isFound ? lookup(this.found, id) : undefined;
+    const found = isFound ? lookup(this.#found, id) : undefined;
     const outcomes =
       services === undefined || promotion === undefined ? orders.outcomes : services.outcomesOf(promotion);
-    const onDisk = [durable, ...[...this.writing.values()].map((memory) => memory[id])];
+    const onDisk = [durable, ...[...this.#writing.values()].map((memory) => memory[id])];
     const isUngated = !gate.isInEffect || onDisk.some((one) => one?.ungated === true);
     return {
       ...(isUngated && { ungated: true }),
       ...(found === undefined ? {} : { found }),
       ...(faults.length === 0 ? {} : { faults }),
       ...services?.claim,
-      ...database?.claim(this.monoMs),
+      ...database?.claim(this.#monoMs),
       group: id,
       seen,
       renew: gate.ask,
-      serving: gate.serving(this.monoMs),
+      serving: gate.serving(this.#monoMs),
       released: isStopped({ services, database }) ? gate.released : NONE,
       trouble: isRefusing
         ? `it has seen epoch ${seen}, later than the ticket's`
-        : (gate.trouble(this.monoMs) ??
+        : (gate.trouble(this.#monoMs) ??
           // A failed promotion is the plan's to report, and must not keep the site from another attempt.
           (reply?.serve === true ? services?.trouble : null) ??
           database?.trouble ??
@@ -543,37 +546,39 @@ export class Holder {
     };
   }
 
-  private handOver(untilMonoMs: number): void {
-    const { heardIndex, terms, monoMs } = this;
-    if (monoMs < untilMonoMs && !this.groups.every(({ gate }) => gate.isRenewed)) return;
+  #handOver(untilMonoMs: number): void {
+    const heardIndex = this.#heardIndex;
+    const terms = this.#terms;
+    const monoMs = this.#monoMs;
+    if (monoMs < untilMonoMs && !this.#groups.every(({ gate }) => gate.isRenewed)) return;
     // The witnesses count the successor's silence from here.
-    this.report();
-    this.isHalted = true;
-    const groups = this.groups.map(({ id, reply, promises }) => ({
+    this.#report();
+    this.#isHalted = true;
+    const groups = this.#groups.map(({ id, reply, promises }) => ({
       group: id,
       reply: reply === null ? null : forNote(reply),
       promises: promises.note(monoMs),
     }));
     const note: HandoverNote = { heardIndex, terms, groups };
-    this.context.emit({
+    this.#context.emit({
       kind: "halt",
       reason: "handed over; open gates stay open until their leases expire",
       note,
     });
   }
 
-  private stop(untilMonoMs: number): void {
-    const isShut = this.groups.every(({ gate }) => gate.isShut || gate.isBypassed);
-    if (!isShut && this.monoMs < untilMonoMs) return;
-    this.report();
-    this.isHalted = true;
-    const rest = this.groups.some(({ gate }) => gate.isBypassed)
+  #stop(untilMonoMs: number): void {
+    const isShut = this.#groups.every(({ gate }) => gate.isShut || gate.isBypassed);
+    if (!isShut && this.#monoMs < untilMonoMs) return;
+    this.#report();
+    this.#isHalted = true;
+    const rest = this.#groups.some(({ gate }) => gate.isBypassed)
       ? ", except those that never took effect"
       : "";
     const reason = isShut
       ? `stopped; all gates are shut${rest}`
       : "stopped; any gate that could not be shut closes when its lease expires";
-    this.context.emit({ kind: "halt", reason });
+    this.#context.emit({ kind: "halt", reason });
   }
 }
 

@@ -11,13 +11,13 @@ export function isShortOf({ role, position, history }: DataFacts, confirmed: num
 
 export class Confirmations {
   /** As known at the last two readings. Readings can overlap, so only the first is surely older than the next one. */
-  private positions: readonly [number, number] = [0, 0];
+  #positions: readonly [number, number] = [0, 0];
   /** Another server has confirmed in its name, or it has lost what it had. */
   areDisputed = false;
 
   onRead(facts: DataFacts, confirmed: number): void {
-    const [earlier, last] = this.positions;
-    this.positions = [last, confirmed];
+    const [earlier, last] = this.#positions;
+    this.#positions = [last, confirmed];
     if (facts.role === "unknown") return;
     this.areDisputed = facts.role === "standby" && isShortOf(facts, Math.min(earlier, confirmed));
   }

@@ -20,66 +20,66 @@ interface Failure {
 }
 
 export class DataJobs {
-  private readonly group: string;
-  private readonly context: HolderContext;
-  private current: { readonly run: number; readonly job: DataJob; isCancelled: boolean } | null = null;
-  private readonly failures = new Map<Kind, Failure>();
+  readonly #group: string;
+  readonly #context: HolderContext;
+  #current: { readonly run: number; readonly job: DataJob; isCancelled: boolean } | null = null;
+  readonly #failures = new Map<Kind, Failure>();
 
   constructor(group: string, context: HolderContext) {
-    this.group = group;
-    this.context = context;
+    this.#group = group;
+    this.#context = context;
   }
 
   get running(): DataJob | undefined {
-    return this.current?.job;
+    return this.#current?.job;
   }
 
   get isCancelled(): boolean {
-    return this.current?.isCancelled === true;
+    return this.#current?.isCancelled === true;
   }
 
   /** The running job, if it has that number. */
   jobOf(run: number): DataJob | undefined {
-    return this.current?.run === run ? this.current.job : undefined;
+    return this.#current?.run === run ? this.#current.job : undefined;
   }
 
   /** Why the last job of that kind failed. */
   failureOf(kind: Kind): string | undefined {
-    return this.failures.get(kind)?.message;
+    return this.#failures.get(kind)?.message;
   }
 
   forget(...kinds: readonly Kind[]): void {
-    for (const kind of kinds) this.failures.delete(kind);
+    for (const kind of kinds) this.#failures.delete(kind);
   }
 
   /** No backoff delays a job of that kind. */
   mayTry(kind: Kind, monoMs: number): boolean {
-    const failure = this.failures.get(kind);
+    const failure = this.#failures.get(kind);
     return failure === undefined || monoMs - failure.atMonoMs >= failure.backoffMs;
   }
 
   start(job: DataJob): void {
-    const run = this.context.nextRun();
-    this.current = { run, job, isCancelled: false };
-    this.context.emit({ kind: "data_job", run, group: this.group, job });
+    const run = this.#context.nextRun();
+    this.#current = { run, job, isCancelled: false };
+    this.#context.emit({ kind: "data_job", run, group: this.#group, job });
   }
 
   /** The job still counts as running until it has ended. */
   cancel(): void {
-    if (this.current?.isCancelled !== false) return;
-    this.current.isCancelled = true;
-    this.context.emit({ kind: "cancel", run: this.current.run });
+    if (this.#current?.isCancelled !== false) return;
+    this.#current.isCancelled = true;
+    this.#context.emit({ kind: "cancel", run: this.#current.run });
   }
 
   end({ kind }: DataJob, outcome: StepOutcome, atMonoMs: number): void {
     const { isCancelled } = this;
-    this.current = null;
-    this.context.isReportDue = true;
+    this.#current = null;
+    this.#context.isReportDue = true;
     if (outcome.kind === "done" || isCancelled) return this.forget(kind);
-    const last = this.failures.get(kind);
+    const last = this.#failures.get(kind);
     const maxMs = BACKOFF_MAX_MS[kind === "rejoin" ? kind : "usual"];
     const backoffMs = last === undefined ? BACKOFF_MS : Math.min(maxMs, 2 * last.backoffMs);
-    this.failures.set(kind, { message: cutFaultText(outcome.message), backoffMs, atMonoMs });
+    this.#failures.set(kind, { message: cutFaultText(outcome.message), backoffMs, atMonoMs });
   }
 }
 

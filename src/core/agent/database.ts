@@ -67,107 +67,110 @@ const NEW_LEADER: StepOutcome = {
 };
 
 export class Database {
-  private readonly self: Identity;
-  private readonly context: HolderContext;
-  private readonly jobs: DataJobs;
-  private readonly synced: SyncedSites;
-  private readonly check: PromotionCheck;
-  private readonly upstream: Upstream;
-  private readonly confirmations = new Confirmations();
-  private readonly last = new LastReading();
-  private reply: NotedReply | null = null;
-  private facts = UNREAD;
-  private readings = 0;
+  readonly #self: Identity;
+  readonly #context: HolderContext;
+  readonly #jobs: DataJobs;
+  readonly #synced: SyncedSites;
+  readonly #check: PromotionCheck;
+  readonly #upstream: Upstream;
+  readonly #confirmations = new Confirmations();
+  readonly #last = new LastReading();
+  #reply: NotedReply | null = null;
+  #facts = UNREAD;
+  #readings = 0;
   /** When the last reading arrived. */
-  private readAtMonoMs: number | null = null;
+  #readAtMonoMs: number | null = null;
   /** Null unless it is a primary. */
-  private followers: Followers | null = null;
-  private untilMonoMs: number;
+  #followers: Followers | null = null;
+  #untilMonoMs: number;
   /** It may be writable, or about to be. */
-  private needsStop: boolean;
+  #needsStop: boolean;
   /** A `promote` job has succeeded, and it has not been seen read-only since, or has remained a spare. */
-  private isPromoted = false;
+  #isPromoted = false;
   /** Its last answer since it was seen stopped; null once it is promoted, or has been silent for long. */
-  private restartingAtMonoMs: number | null = null;
+  #restartingAtMonoMs: number | null = null;
   /** Another server leads this site. */
-  private isSpare = false;
+  #isSpare = false;
   /** The last epoch during which it was a spare. */
-  private spareIn: Epoch | null = null;
+  #spareIn: Epoch | null = null;
   /** Since when it has not been running; `isByOthers`: no job stopped it. */
-  private stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
+  #stopped: { readonly atMonoMs: number; isByOthers: boolean } | null = null;
   /** The attempt for which the latest `promote` or `drain` job ran; its outcome is null until it has ended. */
-  private step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
-  private verified: DataClaim["verified"];
+  #step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
+  #verified: DataClaim["verified"];
 
   constructor(self: Identity, untilMonoMs: number, context: HolderContext) {
-    this.self = self;
-    this.context = context;
-    this.untilMonoMs = untilMonoMs;
-    this.needsStop = untilMonoMs !== UNMANAGED;
-    this.jobs = new DataJobs(self.group, context);
-    this.synced = new SyncedSites(self.site, self.incarnation);
-    this.check = new PromotionCheck(self.group, self.site, untilMonoMs === UNMANAGED);
-    this.upstream = new Upstream(self.site);
+    this.#self = self;
+    this.#context = context;
+    this.#untilMonoMs = untilMonoMs;
+    this.#needsStop = untilMonoMs !== UNMANAGED;
+    this.#jobs = new DataJobs(self.group, context);
+    this.#synced = new SyncedSites(self.site, self.incarnation);
+    this.#check = new PromotionCheck(self.group, self.site, untilMonoMs === UNMANAGED);
+    this.#upstream = new Upstream(self.site);
   }
 
-  private get known(): Known {
-    const { facts, data, spareIn } = this;
-    const isSuccessor = facts.member === "leaderless" || (spareIn !== null && spareIn === this.reply?.held);
-    return { facts, data, reading: this.reading(this.readAtMonoMs ?? 0), isSuccessor };
+  get #known(): Known {
+    const facts = this.#facts;
+    const data = this.#data;
+    const spareIn = this.#spareIn;
+    const isSuccessor = facts.member === "leaderless" || (spareIn !== null && spareIn === this.#reply?.held);
+    return { facts, data, reading: this.reading(this.#readAtMonoMs ?? 0), isSuccessor };
   }
 
   /** A spare's `promote` only allows an election. */
-  private get isComplete(): boolean {
-    return this.isSpare || this.check.passes(this.known);
+  get #isComplete(): boolean {
+    return this.#isSpare || this.#check.passes(this.#known);
   }
 
-  private get data(): DataReply | undefined {
-    return this.reply?.data;
+  get #data(): DataReply | undefined {
+    return this.#reply?.data;
   }
 
-  private get isSource(): boolean {
-    return this.data?.source?.site === this.self.site;
+  get #isSource(): boolean {
+    return this.#data?.source?.site === this.#self.site;
   }
 
   /** A server starts read-only, so one that does not answer yet is not taken for the primary. */
-  private get mayBeWriting(): boolean {
-    return this.facts !== UNREAD && mayBeWritable(this.facts) && this.restartingAtMonoMs === null;
+  get #mayBeWriting(): boolean {
+    return this.#facts !== UNREAD && mayBeWritable(this.#facts) && this.#restartingAtMonoMs === null;
   }
 
   get isFenced(): boolean {
-    return !this.needsStop;
+    return !this.#needsStop;
   }
 
   /** Clients would find it read-only. One that the agent merely cannot read is not kept from them. */
   get blocksClients(): boolean {
-    const { facts } = this;
-    if (this.data?.source === undefined) return false;
-    if (facts.role === "primary" && !this.isComplete) return true;
-    const isWritable = this.isSpare ? this.isPromoted : this.mayBeWriting && facts.holdsCommits !== true;
-    return !isWritable || !this.isSource || this.jobs.running?.kind === "stop";
+    const facts = this.#facts;
+    if (this.#data?.source === undefined) return false;
+    if (facts.role === "primary" && !this.#isComplete) return true;
+    const isWritable = this.#isSpare ? this.#isPromoted : this.#mayBeWriting && facts.holdsCommits !== true;
+    return !isWritable || !this.#isSource || this.#jobs.running?.kind === "stop";
   }
 
   /** Its part of a promotion is done. */
   get isReady(): boolean {
-    return this.data === undefined || (this.isPromoted && this.isSource && !this.blocksClients);
+    return this.#data === undefined || (this.#isPromoted && this.#isSource && !this.blocksClients);
   }
 
   /** It should be writable, and cannot be made so. */
   get trouble(): string | null {
-    if (this.reply?.held == null || !this.reply.serve || !this.blocksClients) return null;
-    const { jobs, check, self } = this;
-    if (check.behind !== undefined) return describeBehind(check.behind, self.group, self.site);
+    if (this.#reply?.held == null || !this.#reply.serve || !this.blocksClients) return null;
+    const jobs = this.#jobs;
+    if (this.#check.behind !== undefined)
+      return describeBehind(this.#check.behind, this.#self.group, this.#self.site);
     const failure = jobs.failureOf("inspect") ?? jobs.failureOf("promote") ?? jobs.failureOf("sync");
     return failure === undefined ? null : `the database cannot be made writable: ${failure}`;
   }
 
   get faults(): readonly HostFault[] {
-    const { group, site } = this.self;
-    const { diverged, impostors = [] } = this.facts;
+    const { group, site } = this.#self;
+    const { diverged, impostors = [] } = this.#facts;
     const found = (code: string, message: string): readonly HostFault[] => [
       { code, message: cutFaultText(message), blocks: false },
     ];
-    if (this.reply !== null && this.data === undefined)
+    if (this.#reply !== null && this.#data === undefined)
       return found(
         "data_missing",
         `its database is not managed: add \`data: { loss: ... }\` to group ${group} in the witnesses' configuration`,
@@ -176,7 +179,7 @@ export class Database {
     if (impostors.length > 0)
       return impostors.flatMap((one) => found(STANDBY_IMPOSTOR, describeImpostor(one)));
     return (["stop", "rejoin", "sync", "start"] as const).flatMap((kind) => {
-      const failure = this.jobs.failureOf(kind);
+      const failure = this.#jobs.failureOf(kind);
       return failure === undefined
         ? []
         : found("data_job_failed", `the database's ${kind} failed: ${failure}`);
@@ -184,14 +187,15 @@ export class Database {
   }
 
   reading(monoMs: number): SourceReading | undefined {
-    return this.last.of(this.data?.source, monoMs);
+    return this.#last.of(this.#data?.source, monoMs);
   }
 
   claim(monoMs: number): Pick<AgentGroupReport, "data" | "stopFailure"> {
-    const { facts, verified, jobs } = this;
-    const [reading, request] = [this.reading(monoMs), this.synced.request];
-    const [rejoinFailure, stopFailure] = [jobs.failureOf("rejoin"), jobs.failureOf("stop")];
-    const [behind, source] = [this.check.behind, this.data?.source];
+    const facts = this.#facts;
+    const verified = this.#verified;
+    const [reading, request] = [this.reading(monoMs), this.#synced.request];
+    const [rejoinFailure, stopFailure] = [this.#jobs.failureOf("rejoin"), this.#jobs.failureOf("stop")];
+    const [behind, source] = [this.#check.behind, this.#data?.source];
     return {
       data: {
         facts,
@@ -200,7 +204,7 @@ export class Database {
         ...(rejoinFailure && { rejoinFailure }),
         ...(behind &&
           source && { behind: { branches: behind.branches, why: behind.why, epoch: source.epoch } }),
-        ...(this.confirmations.areDisputed && { disputes: true }),
+        ...(this.#confirmations.areDisputed && { disputes: true }),
         ...(verified && { verified }),
       },
       ...(stopFailure && { stopFailure }),
@@ -209,14 +213,14 @@ export class Database {
 
   hookFacts(monoMs: number): NonNullable<HookOrder["data"]> {
     const { position = null, ageMs = null } = this.reading(monoMs) ?? {};
-    return { position, ageMs, synced: this.data?.source?.synced ?? [] };
+    return { position, ageMs, synced: this.#data?.source?.synced ?? [] };
   }
 
   /** The outcome of the whole step, given that of the hook and the services; none until all parts have ended. */
   outcomesOf(key: StepKey | undefined, others: readonly OrderOutcome[]): readonly OrderOutcome[] {
     const [other] = others;
-    if (key === undefined || !this.hasPartIn(key) || (other && other.outcome.kind !== "done")) return others;
-    const outcome = isSameAttempt(this.step?.key, key) ? this.step?.outcome : null;
+    if (key === undefined || !this.#hasPartIn(key) || (other && other.outcome.kind !== "done")) return others;
+    const outcome = isSameAttempt(this.#step?.key, key) ? this.#step?.outcome : null;
     if (outcome == null) return [];
     if (outcome.kind !== "done") return [{ key, outcome }];
     if (other === undefined) return [];
@@ -226,148 +230,150 @@ export class Database {
   }
 
   /** A database that never became the source has acknowledged nothing, so there is nothing to drain. */
-  private hasPartIn({ step }: StepKey): boolean {
-    const { data } = this;
+  #hasPartIn({ step }: StepKey): boolean {
+    const data = this.#data;
     if (data === undefined) return false;
-    return step === "promote" || this.isSource || (data.source === undefined && mayBeWritable(this.facts));
+    return step === "promote" || this.#isSource || (data.source === undefined && mayBeWritable(this.#facts));
   }
 
   onReply(reply: NotedReply, monoMs: number): void {
-    const [before, after] = [this.data, reply.data];
-    if (before?.rejoin?.index !== after?.rejoin?.index || this.reply?.over !== reply.over)
-      this.jobs.forget("rejoin");
+    const [before, after] = [this.#data, reply.data];
+    if (before?.rejoin?.index !== after?.rejoin?.index || this.#reply?.over !== reply.over)
+      this.#jobs.forget("rejoin");
     if (before?.source?.epoch !== after?.source?.epoch) {
-      this.check.reset();
-      this.jobs.forget("inspect");
+      this.#check.reset();
+      this.#jobs.forget("inspect");
       // Accepting a restore is the operator's word that the server may start.
-      if (this.stopped !== null && after?.expected?.abandons !== undefined && this.isSource)
-        this.stopped.isByOthers = false;
+      if (this.#stopped !== null && after?.expected?.abandons !== undefined && this.#isSource)
+        this.#stopped.isByOthers = false;
     }
-    this.reply = reply;
+    this.#reply = reply;
     this.hear(after?.reading, monoMs);
   }
 
   hear(reading: SourceReading | undefined, monoMs: number): void {
-    this.last.hear(reading, this.data?.source, monoMs);
+    this.#last.hear(reading, this.#data?.source, monoMs);
   }
 
   onRead(facts: DataFacts, monoMs: number): void {
     const { role, member, following, timeline, position } = facts;
-    const before = this.facts;
+    const before = this.#facts;
     // It may have waited for a paused process, while the database went on writing.
-    const ageMs = Math.max(0, monoMs - (this.readAtMonoMs ?? monoMs) - READ_PAUSE_MS);
-    this.readAtMonoMs = monoMs;
-    this.facts = facts;
-    if (before === UNREAD) this.upstream.triedAtMonoMs = monoMs;
+    const ageMs = Math.max(0, monoMs - (this.#readAtMonoMs ?? monoMs) - READ_PAUSE_MS);
+    this.#readAtMonoMs = monoMs;
+    this.#facts = facts;
+    if (before === UNREAD) this.#upstream.triedAtMonoMs = monoMs;
     if (role !== before.role || following !== before.following || member !== before.member)
-      this.context.isReportDue = true;
-    const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.self.site);
-    this.confirmations.onRead(facts, confirmed?.position ?? 0);
-    this.noteRestart(role, monoMs);
+      this.#context.isReportDue = true;
+    const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.#self.site);
+    this.#confirmations.onRead(facts, confirmed?.position ?? 0);
+    this.#noteRestart(role, monoMs);
     if (role === "unknown") return;
     // A site's leader gives up by itself if its promotion takes long, as while the witnesses wait for a standby.
-    const isUnjudged = this.followers === null && this.check.behind === undefined;
-    const hasGivenUp = member === "leader" && (this.reply === null || this.isSource) && isUnjudged;
-    const isByOthers = before !== UNREAD && this.jobs.running === undefined && !hasGivenUp;
+    const isUnjudged = this.#followers === null && this.#check.behind === undefined;
+    const hasGivenUp = member === "leader" && (this.#reply === null || this.#isSource) && isUnjudged;
+    const isByOthers = before !== UNREAD && this.#jobs.running === undefined && !hasGivenUp;
     const isRunning = role === "primary" || role === "standby";
-    this.stopped = isRunning ? null : (this.stopped ?? { atMonoMs: monoMs, isByOthers });
-    if (isRunning) this.jobs.forget("start");
+    this.#stopped = isRunning ? null : (this.#stopped ?? { atMonoMs: monoMs, isByOthers });
+    if (isRunning) this.#jobs.forget("start");
     if (following !== undefined) {
-      this.upstream.onFollowing(following, monoMs);
-      if (following === this.data?.source?.site) this.jobs.forget("rejoin");
+      this.#upstream.onFollowing(following, monoMs);
+      if (following === this.#data?.source?.site) this.#jobs.forget("rejoin");
     }
-    const wasSpare = this.isSpare;
-    this.isSpare = member === "spare" && role !== "primary";
-    if (this.isSpare !== wasSpare) this.endPrimary();
-    if (this.isSpare) return this.jobs.forget("start", "rejoin");
+    const wasSpare = this.#isSpare;
+    this.#isSpare = member === "spare" && role !== "primary";
+    if (this.#isSpare !== wasSpare) this.#endPrimary();
+    if (this.#isSpare) return this.#jobs.forget("start", "rejoin");
     if (role !== "primary") {
-      this.last.onReadOnly(monoMs - ageMs);
-      return this.endPrimary();
+      this.#last.onReadOnly(monoMs - ageMs);
+      return this.#endPrimary();
     }
-    if (this.check.hasShrunk(facts)) this.endPrimary();
-    this.upstream.onPrimary();
-    if (this.untilMonoMs !== UNMANAGED) this.needsStop = true;
-    this.followers ??= new Followers(monoMs);
-    this.followers.onRead(facts, monoMs);
-    const source = this.data?.source;
+    if (this.#check.hasShrunk(facts)) this.#endPrimary();
+    this.#upstream.onPrimary();
+    if (this.#untilMonoMs !== UNMANAGED) this.#needsStop = true;
+    this.#followers ??= new Followers(monoMs);
+    this.#followers.onRead(facts, monoMs);
+    const source = this.#data?.source;
     // The reading of an older copy would replace the very one that shows it to be older.
-    if (source?.site !== this.self.site || !this.check.onPrimary(this.known)) return;
+    if (source?.site !== this.#self.site || !this.#check.onPrimary(this.#known)) return;
     const history = facts.history && { branches: newestOf(facts.history) };
-    const stamp = { epoch: source.epoch, incarnation: this.self.incarnation, seq: ++this.readings };
+    const stamp = { epoch: source.epoch, incarnation: this.#self.incarnation, seq: ++this.#readings };
     this.hear(
-      { ...stamp, ...history, timeline, position, followers: this.followers.confirmed, ageMs, unreadMs: 0 },
+      { ...stamp, ...history, timeline, position, followers: this.#followers.confirmed, ageMs, unreadMs: 0 },
       monoMs,
     );
   }
 
-  private noteRestart(role: DataFacts["role"], monoMs: number): void {
-    const isRestarting = role === "stopped" || monoMs - (this.restartingAtMonoMs ?? PAST) < PATIENCE_MS;
-    if (!isRestarting || role === "primary" || this.jobs.running?.kind === "promote")
-      this.restartingAtMonoMs = null;
-    else if (role !== "unknown") this.restartingAtMonoMs = monoMs;
+  #noteRestart(role: DataFacts["role"], monoMs: number): void {
+    const isRestarting = role === "stopped" || monoMs - (this.#restartingAtMonoMs ?? PAST) < PATIENCE_MS;
+    if (!isRestarting || role === "primary" || this.#jobs.running?.kind === "promote")
+      this.#restartingAtMonoMs = null;
+    else if (role !== "unknown") this.#restartingAtMonoMs = monoMs;
   }
 
-  private endPrimary(): void {
+  #endPrimary(): void {
     // A plan that is still waiting for the promotion needs another one.
-    if (this.step?.key.step === "promote" && this.step.outcome?.kind === "done") this.step = null;
-    this.isPromoted = false;
-    this.followers = null;
-    this.synced.reset();
-    this.check.onReadOnly();
+    if (this.#step?.key.step === "promote" && this.#step.outcome?.kind === "done") this.#step = null;
+    this.#isPromoted = false;
+    this.#followers = null;
+    this.#synced.reset();
+    this.#check.onReadOnly();
   }
 
   onDone(run: number, reported: StepOutcome, facts: DataFacts, monoMs: number): void {
-    const job = this.jobs.jobOf(run);
+    const job = this.#jobs.jobOf(run);
     if (job === undefined) return;
     this.onRead(facts, monoMs);
-    const outcome = this.check.judge(job, checkedOutcome(job, reported, facts), this.known);
+    const outcome = this.#check.judge(job, checkedOutcome(job, reported, facts), this.#known);
     // The operator may now be putting the newer files back.
-    if (this.check.behind !== undefined && this.stopped !== null) this.stopped.isByOthers = true;
-    const { isCancelled } = this.jobs;
-    this.jobs.end(job, outcome, monoMs);
-    if (this.step?.key.step === job.kind) this.step.outcome ??= outcome;
+    if (this.#check.behind !== undefined && this.#stopped !== null) this.#stopped.isByOthers = true;
+    const { isCancelled } = this.#jobs;
+    this.#jobs.end(job, outcome, monoMs);
+    if (this.#step?.key.step === job.kind) this.#step.outcome ??= outcome;
     // This job was the check before the attempt's promotion.
-    else if (this.step?.outcome === null)
-      this.step = outcome.kind === "done" ? null : { ...this.step, outcome };
-    const epoch = this.reply?.held ?? null;
-    if (job.kind === "verify" && epoch !== null && !isCancelled) this.verified = { epoch, outcome };
-    if (job.kind === "rejoin") this.upstream.triedAtMonoMs = monoMs;
+    else if (this.#step?.outcome === null)
+      this.#step = outcome.kind === "done" ? null : { ...this.#step, outcome };
+    const epoch = this.#reply?.held ?? null;
+    if (job.kind === "verify" && epoch !== null && !isCancelled) this.#verified = { epoch, outcome };
+    if (job.kind === "rejoin") this.#upstream.triedAtMonoMs = monoMs;
     if (outcome.kind !== "done") return;
-    if (job.kind === "promote") this.isPromoted = true;
-    if (job.kind === "promote" && !this.isSpare) this.check.onPromoted();
-    if (job.kind === "sync") this.synced.onSyncDone(facts);
-    if (job.kind === "stop") this.needsStop = false;
-    if (job.kind === "rejoin") this.upstream.onFollowing(job.from, monoMs);
-    if (job.kind === "release") this.setDeadline(UNMANAGED);
+    if (job.kind === "promote") this.#isPromoted = true;
+    if (job.kind === "promote" && !this.#isSpare) this.#check.onPromoted();
+    if (job.kind === "sync") this.#synced.onSyncDone(facts);
+    if (job.kind === "stop") this.#needsStop = false;
+    if (job.kind === "rejoin") this.#upstream.onFollowing(job.from, monoMs);
+    if (job.kind === "release") this.#setDeadline(UNMANAGED);
   }
 
   /** Does what is due after every input. */
   update(monoMs: number, standing: DataStanding): void {
-    const { jobs } = this;
-    if (this.isSpare) this.spareIn = standing.own;
+    const jobs = this.#jobs;
+    if (this.#isSpare) this.#spareIn = standing.own;
     if (jobs.running?.kind === "stop") return;
-    if (this.check.needsStop || this.isStopDue(monoMs, standing)) return this.stop(monoMs);
-    if (jobs.failureOf("inspect") !== undefined && this.isComplete) {
-      this.check.behind = undefined;
+    if (this.#check.needsStop || this.#isStopDue(monoMs, standing)) return this.#stop(monoMs);
+    if (jobs.failureOf("inspect") !== undefined && this.#isComplete) {
+      this.#check.behind = undefined;
       jobs.forget("inspect");
     }
-    this.followLease(monoMs, standing);
+    this.#followLease(monoMs, standing);
     if (jobs.running !== undefined) {
-      if (this.isObsolete(jobs.running, standing)) jobs.cancel();
+      if (this.#isObsolete(jobs.running, standing)) jobs.cancel();
       return;
     }
-    if (this.facts === UNREAD || this.obey(standing)) return;
-    const job = this.wanted(monoMs, standing).find(({ kind }) => jobs.mayTry(kind, monoMs));
-    if (job?.kind === "inspect") this.check.onBegun(this.known);
-    if (job?.kind === "sync") this.synced.onSyncBegun();
+    if (this.#facts === UNREAD || this.#obey(standing)) return;
+    const job = this.#wanted(monoMs, standing).find(({ kind }) => jobs.mayTry(kind, monoMs));
+    if (job?.kind === "inspect") this.#check.onBegun(this.#known);
+    if (job?.kind === "sync") this.#synced.onSyncBegun();
     // The group may get its `data` back before this job has ended.
-    if (job?.kind === "release") this.endPrimary();
+    if (job?.kind === "release") this.#endPrimary();
     if (job !== undefined) jobs.start(job);
   }
 
-  private isStopDue(monoMs: number, { leaseEndMonoMs, own }: DataStanding): boolean {
-    const { reply, data, untilMonoMs } = this;
-    const isElsewhere = reply !== null && reply.primary !== this.self.site;
+  #isStopDue(monoMs: number, { leaseEndMonoMs, own }: DataStanding): boolean {
+    const reply = this.#reply;
+    const data = this.#data;
+    const untilMonoMs = this.#untilMonoMs;
+    const isElsewhere = reply !== null && reply.primary !== this.#self.site;
     // In a group that has only just got its `data`, the ticket may be where the data is not.
     if (untilMonoMs === UNMANAGED)
       return (
@@ -377,136 +383,139 @@ export class Database {
         (data.source !== undefined || !reply.serve)
       );
     if (untilMonoMs === PAST)
-      return this.needsStop && leaseEndMonoMs === null && this.jobs.mayTry("stop", monoMs);
+      return this.#needsStop && leaseEndMonoMs === null && this.#jobs.mayTry("stop", monoMs);
     // A deposed leader may not know of this host's epoch. In doubt the deadline decides.
     return monoMs >= untilMonoMs || (isElsewhere && reply.over >= own);
   }
 
-  private stop(monoMs: number): void {
-    const graceMs = Math.max(0, Math.min(GRACE_MS, this.untilMonoMs - monoMs));
-    this.untilMonoMs = PAST;
-    this.needsStop = true;
-    if (this.stopped !== null) this.stopped.isByOthers = false;
-    if (this.step?.outcome === null) this.step = null;
-    this.endPrimary();
-    this.jobs.forget("promote", "sync", "verify");
-    this.jobs.start({ kind: "stop", graceMs });
+  #stop(monoMs: number): void {
+    const graceMs = Math.max(0, Math.min(GRACE_MS, this.#untilMonoMs - monoMs));
+    this.#untilMonoMs = PAST;
+    this.#needsStop = true;
+    if (this.#stopped !== null) this.#stopped.isByOthers = false;
+    if (this.#step?.outcome === null) this.#step = null;
+    this.#endPrimary();
+    this.#jobs.forget("promote", "sync", "verify");
+    this.#jobs.start({ kind: "stop", graceMs });
   }
 
-  private followLease(monoMs: number, { leaseEndMonoMs, order }: DataStanding): void {
-    const { data, facts, followers } = this;
-    const held = this.reply?.held ?? null;
+  #followLease(monoMs: number, { leaseEndMonoMs, order }: DataStanding): void {
+    const data = this.#data;
+    const facts = this.#facts;
+    const followers = this.#followers;
+    const held = this.#reply?.held ?? null;
     if (leaseEndMonoMs === null || held === null) return;
     const isOrdered = data !== undefined && order?.key.step === "promote";
     // The host must not stop a database in the middle of its rebuild.
-    const mayPromote = (isOrdered || this.mayResume) && this.jobs.running?.kind !== "rejoin";
-    if (this.needsStop || mayPromote) this.setDeadline(leaseEndMonoMs);
-    if (this.isSource && !this.isSpare && this.mayBeWriting) this.last.onUnread(monoMs);
-    if (data === undefined || followers === null || !this.isPromoted || facts.role !== "primary") return;
-    if (this.synced.update(held, data, facts, followers)) this.context.isReportDue = true;
+    const mayPromote = (isOrdered || this.#mayResume) && this.#jobs.running?.kind !== "rejoin";
+    if (this.#needsStop || mayPromote) this.#setDeadline(leaseEndMonoMs);
+    if (this.#isSource && !this.#isSpare && this.#mayBeWriting) this.#last.onUnread(monoMs);
+    if (data === undefined || followers === null || !this.#isPromoted || facts.role !== "primary") return;
+    if (this.#synced.update(held, data, facts, followers)) this.#context.isReportDue = true;
   }
 
-  private setDeadline(untilMonoMs: number): void {
-    if (untilMonoMs === this.untilMonoMs) return;
-    this.untilMonoMs = untilMonoMs;
-    this.needsStop = untilMonoMs !== UNMANAGED;
-    this.jobs.forget("stop");
-    this.context.emit({ kind: "data_deadline", group: this.self.group, untilMonoMs });
+  #setDeadline(untilMonoMs: number): void {
+    if (untilMonoMs === this.#untilMonoMs) return;
+    this.#untilMonoMs = untilMonoMs;
+    this.#needsStop = untilMonoMs !== UNMANAGED;
+    this.#jobs.forget("stop");
+    this.#context.emit({ kind: "data_deadline", group: this.#self.group, untilMonoMs });
   }
 
   /** Given a lease, it should be writable without a plan's order. */
-  private get mayResume(): boolean {
-    const { data } = this;
-    if (data === undefined || data.isLeaving || this.reply?.serve !== true) return false;
-    return data.source === undefined ? this.facts.role === "primary" : this.isSource;
+  get #mayResume(): boolean {
+    const data = this.#data;
+    if (data === undefined || data.isLeaving || this.#reply?.serve !== true) return false;
+    return data.source === undefined ? this.#facts.role === "primary" : this.#isSource;
   }
 
-  private isObsolete(job: DataJob, { own, order }: DataStanding): boolean {
-    if (job.kind === "rejoin") return job.from !== this.upstream.wanted(this.reply, own);
+  #isObsolete(job: DataJob, { own, order }: DataStanding): boolean {
+    if (job.kind === "rejoin") return job.from !== this.#upstream.wanted(this.#reply, own);
     if (job.kind === "drain") return order?.key.step !== "drain";
-    if (job.kind === "verify") return this.isAnyLost(this.facts.waitsFor);
-    return job.kind === "sync" && this.isAnyLost(job.sites);
+    if (job.kind === "verify") return this.#isAnyLost(this.#facts.waitsFor);
+    return job.kind === "sync" && this.#isAnyLost(job.sites);
   }
 
   /** A job that waits for such a site would hold up the `sync` that ends the wait. */
-  private isAnyLost(sites: readonly SiteId[] = []): boolean {
-    return sites.some((site) => this.followers?.isLost(site) !== false);
+  #isAnyLost(sites: readonly SiteId[] = []): boolean {
+    return sites.some((site) => this.#followers?.isLost(site) !== false);
   }
 
   /** Starts the job for an attempt that has had none yet. */
-  private obey({ order, leaseEndMonoMs }: DataStanding): boolean {
-    if (order === undefined || !this.hasPartIn(order.key) || isSameAttempt(this.step?.key, order.key))
+  #obey({ order, leaseEndMonoMs }: DataStanding): boolean {
+    if (order === undefined || !this.#hasPartIn(order.key) || isSameAttempt(this.#step?.key, order.key))
       return false;
     const { key, to } = order;
     if (key.step === "promote" && leaseEndMonoMs === null) return false;
     // The drain and the witnesses have judged another server's log, and this one may have less.
-    if (key.step === "promote" && !this.isSource && this.spareIn === key.epoch) {
-      if (this.facts.member === "leader") this.step = { key, outcome: NEW_LEADER };
+    if (key.step === "promote" && !this.#isSource && this.#spareIn === key.epoch) {
+      if (this.#facts.member === "leader") this.#step = { key, outcome: NEW_LEADER };
       return false;
     }
     // Only the leader knows where the site's log ends.
-    if (key.step === "drain" && (this.facts.member ?? "leader") !== "leader") return false;
-    const job = key.step === "drain" ? ({ kind: "drain", to } as const) : this.towardsPromotion();
+    if (key.step === "drain" && (this.#facts.member ?? "leader") !== "leader") return false;
+    const job = key.step === "drain" ? ({ kind: "drain", to } as const) : this.#towardsPromotion();
     if (job === null) return false;
-    this.step = { key, outcome: null };
-    if (job.kind !== key.step) this.check.onBegun(this.known);
-    this.jobs.start(job.kind === "promote" ? { ...job, isOrdered: true } : job);
+    this.#step = { key, outcome: null };
+    if (job.kind !== key.step) this.#check.onBegun(this.#known);
+    this.#jobs.start(job.kind === "promote" ? { ...job, isOrdered: true } : job);
     return true;
   }
 
   /** The promotion, or the check that it needs first; null: it has to wait. */
-  private towardsPromotion(): DataJob | null {
-    if (!this.isComplete) return this.check.jobFor(this.known);
-    const abandons = this.check.abandons(this.known);
-    const synced = this.synced.required(this.data?.source);
-    return { kind: "promote", holdCommits: !this.isSource, synced, ...(abandons && { abandons }) };
+  #towardsPromotion(): DataJob | null {
+    if (!this.#isComplete) return this.#check.jobFor(this.#known);
+    const abandons = this.#check.abandons(this.#known);
+    const synced = this.#synced.required(this.#data?.source);
+    return { kind: "promote", holdCommits: !this.#isSource, synced, ...(abandons && { abandons }) };
   }
 
   /** The jobs that it needs, the most urgent first. */
-  private wanted(monoMs: number, { leaseEndMonoMs, serving, own }: DataStanding): readonly DataJob[] {
-    const { data, facts, stopped } = this;
-    if (this.untilMonoMs === UNMANAGED) return [];
+  #wanted(monoMs: number, { leaseEndMonoMs, serving, own }: DataStanding): readonly DataJob[] {
+    const data = this.#data;
+    const facts = this.#facts;
+    const stopped = this.#stopped;
+    if (this.#untilMonoMs === UNMANAGED) return [];
     if (data === undefined) {
       // Only a lease shows that the reply is current. An outdated one does no harm to a standby that streams.
       const isSafe =
-        leaseEndMonoMs === null ? facts.following !== undefined : facts.role === "primary" || this.isSpare;
-      return this.reply !== null && isSafe ? [{ kind: "release" }] : [];
+        leaseEndMonoMs === null ? facts.following !== undefined : facts.role === "primary" || this.#isSpare;
+      return this.#reply !== null && isSafe ? [{ kind: "release" }] : [];
     }
     const isRecent = stopped !== null && monoMs - stopped.atMonoMs < PATIENCE_MS;
     if (stopped?.isByOthers === true && (isRecent || data.isOnHold)) return [];
-    if (leaseEndMonoMs !== null && this.isPromoted) return this.wantedAsPrimary(data, serving);
-    if (leaseEndMonoMs !== null && this.mayResume) {
-      const job = this.towardsPromotion();
-      return job !== null && this.jobs.mayTry("promote", monoMs) ? [job] : [];
+    if (leaseEndMonoMs !== null && this.#isPromoted) return this.#wantedAsPrimary(data, serving);
+    if (leaseEndMonoMs !== null && this.#mayResume) {
+      const job = this.#towardsPromotion();
+      return job !== null && this.#jobs.mayTry("promote", monoMs) ? [job] : [];
     }
-    if (this.isSpare) return [];
+    if (this.#isSpare) return [];
     // The directory may have been replaced again, or a standby lost.
-    if (this.check.behind !== undefined && this.jobs.mayTry("inspect", monoMs))
-      return [this.check.inspection(this.known)];
-    const from = this.upstream.wanted(this.reply, own);
+    if (this.#check.behind !== undefined && this.#jobs.mayTry("inspect", monoMs))
+      return [this.#check.inspection(this.#known)];
+    const from = this.#upstream.wanted(this.#reply, own);
     // Its site is no candidate while it is stopped, even if no other has the data. Clients must not find it read-only.
-    if (from === null || !this.upstream.isSourceRead(this.reading(monoMs), monoMs))
+    if (from === null || !this.#upstream.isSourceRead(this.reading(monoMs), monoMs))
       return facts.role === "stopped" && !isRecent && serving === null ? [{ kind: "start" }] : [];
-    if (this.upstream.isFollowing(from, monoMs) || this.needsStop || data.source === undefined) return [];
+    if (this.#upstream.isFollowing(from, monoMs) || this.#needsStop || data.source === undefined) return [];
     return [{ kind: "rejoin", from, epoch: data.source.epoch, discard: data.rejoin?.discard ?? null }];
   }
 
-  private wantedAsPrimary(
-    { isSynchronous, isLeaving }: DataReply,
-    serving: Epoch | null,
-  ): readonly DataJob[] {
-    const { facts, followers, verified } = this;
+  #wantedAsPrimary({ isSynchronous, isLeaving }: DataReply, serving: Epoch | null): readonly DataJob[] {
+    const facts = this.#facts;
+    const followers = this.#followers;
+    const verified = this.#verified;
     if (followers === null || facts.role !== "primary") return [];
     // Adding a site can take long, so it waits for the jobs that a plan needs, unless that plan is stuck.
-    const isTried = verified?.epoch === this.reply?.held;
+    const isTried = verified?.epoch === this.#reply?.held;
     const isFree = isTried || (serving === null && followers.watchedMs > PATIENCE_MS);
     const mayWait = isSynchronous && facts.whyAsynchronous === undefined;
-    const sites = this.synced.due(facts, followers, mayWait && isFree && !isLeaving);
+    const sites = this.#synced.due(facts, followers, mayWait && isFree && !isLeaving);
     const isVerifyDue =
-      serving === this.reply?.held && this.isReady && !(isTried && verified?.outcome.kind === "done");
+      serving === this.#reply?.held && this.isReady && !(isTried && verified?.outcome.kind === "done");
     return [
       ...(sites === null ? [] : [{ kind: "sync", sites } as const]),
-      ...(isVerifyDue && !this.isAnyLost(facts.waitsFor) ? [{ kind: "verify" } as const] : []),
+      ...(isVerifyDue && !this.#isAnyLost(facts.waitsFor) ? [{ kind: "verify" } as const] : []),
     ];
   }
 }

@@ -20,27 +20,27 @@ interface Progress extends Follower {
 }
 
 export class Followers {
-  private readonly sites = new Map<SiteId, Progress>();
+  readonly #sites = new Map<SiteId, Progress>();
   /** By site: what has been confirmed in its name, by any server, since commits began to wait for it. */
-  private awaited = new Map<SiteId, number>();
+  #awaited = new Map<SiteId, number>();
   /** By site: when another server last streamed under its name. */
-  private readonly impersonated = new Map<SiteId, number>();
-  private readonly sinceMonoMs: number;
-  private readAtMonoMs: number;
+  readonly #impersonated = new Map<SiteId, number>();
+  readonly #sinceMonoMs: number;
+  #readAtMonoMs: number;
 
   constructor(monoMs: number) {
-    this.sinceMonoMs = monoMs;
-    this.readAtMonoMs = monoMs;
+    this.#sinceMonoMs = monoMs;
+    this.#readAtMonoMs = monoMs;
   }
 
   onRead(primary: DataFacts, monoMs: number): void {
-    this.readAtMonoMs = monoMs;
+    this.#readAtMonoMs = monoMs;
     const present = { position: primary.position, atMonoMs: monoMs };
     for (const { site, position } of primary.followers ?? []) {
-      const last = this.sites.get(site);
+      const last = this.#sites.get(site);
       const goal = last === undefined || position >= primary.position ? present : last.goal;
       const hasReached = position >= goal.position;
-      this.sites.set(site, {
+      this.#sites.set(site, {
         site,
         position,
         listedAtMonoMs: monoMs,
@@ -50,49 +50,51 @@ export class Followers {
         completeToMonoMs: hasReached ? goal.atMonoMs : (last?.completeToMonoMs ?? Number.NEGATIVE_INFINITY),
       });
     }
-    for (const { site, listedAtMonoMs } of this.sites.values())
-      if (monoMs - listedAtMonoMs > ABSENT_MS) this.sites.delete(site);
+    for (const { site, listedAtMonoMs } of this.#sites.values())
+      if (monoMs - listedAtMonoMs > ABSENT_MS) this.#sites.delete(site);
     const { followers = [], impostors = [], waitsFor = [] } = primary;
-    this.awaited = new Map(waitsFor.map((site) => [site, this.awaited.get(site) ?? 0]));
+    this.#awaited = new Map(waitsFor.map((site) => [site, this.#awaited.get(site) ?? 0]));
     for (const { site, position } of [...followers, ...impostors])
-      if (position > (this.awaited.get(site) ?? position)) this.awaited.set(site, position);
-    for (const { site } of impostors) this.impersonated.set(site, monoMs);
+      if (position > (this.#awaited.get(site) ?? position)) this.#awaited.set(site, position);
+    for (const { site } of impostors) this.#impersonated.set(site, monoMs);
   }
 
   /** As `streaming`, with everything that has released a commit in a site's name. */
   get confirmed(): readonly Follower[] {
-    const awaited = [...this.awaited].flatMap(([site, position]) => (position > 0 ? { site, position } : []));
-    return [...this.streaming.filter(({ site }) => !this.awaited.get(site)), ...awaited];
+    const awaited = [...this.#awaited].flatMap(([site, position]) =>
+      position > 0 ? { site, position } : [],
+    );
+    return [...this.streaming.filter(({ site }) => !this.#awaited.get(site)), ...awaited];
   }
 
   /** For how long the database has been read as a primary. */
   get watchedMs(): number {
-    return this.readAtMonoMs - this.sinceMonoMs;
+    return this.#readAtMonoMs - this.#sinceMonoMs;
   }
 
   get streaming(): readonly Follower[] {
-    return [...this.sites.values()].map(({ site, position }) => ({ site, position }));
+    return [...this.#sites.values()].map(({ site, position }) => ({ site, position }));
   }
 
   /** Commits that wait for it would hang, or be released by another server. */
   isLost(site: SiteId): boolean {
-    if (this.isImpersonated(site)) return true;
-    const last = this.sites.get(site);
+    if (this.#isImpersonated(site)) return true;
+    const last = this.#sites.get(site);
     return last === undefined
       ? this.watchedMs > ABSENT_MS
-      : this.readAtMonoMs - last.movedAtMonoMs > STALLED_MS;
+      : this.#readAtMonoMs - last.movedAtMonoMs > STALLED_MS;
   }
 
   /** Commits could begin to wait for it without a long pause. */
   isClose(site: SiteId): boolean {
-    if (this.isImpersonated(site)) return false;
-    const last = this.sites.get(site);
+    if (this.#isImpersonated(site)) return false;
+    const last = this.#sites.get(site);
     return (
-      last?.listedAtMonoMs === this.readAtMonoMs && this.readAtMonoMs - last.completeToMonoMs <= CLOSE_MS
+      last?.listedAtMonoMs === this.#readAtMonoMs && this.#readAtMonoMs - last.completeToMonoMs <= CLOSE_MS
     );
   }
 
-  private isImpersonated(site: SiteId): boolean {
-    return this.readAtMonoMs - (this.impersonated.get(site) ?? Number.NEGATIVE_INFINITY) <= STALLED_MS;
+  #isImpersonated(site: SiteId): boolean {
+    return this.#readAtMonoMs - (this.#impersonated.get(site) ?? Number.NEGATIVE_INFINITY) <= STALLED_MS;
   }
 }

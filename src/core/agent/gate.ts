@@ -54,112 +54,125 @@ const SUCCESSES = 3;
 
 export class Gate {
   readonly group: string;
-  private readonly context: HolderContext;
+  readonly #context: HolderContext;
   /** The lease that holds the gate open. */
-  private open: Lease | null = null;
+  #open: Lease | null = null;
   /** Granted and not open: it waits for the promotion, or for the kernel. */
-  private granted: Lease | null = null;
+  #granted: Lease | null = null;
   /** The lease that is being acquired. */
-  private asking: Lease | null = null;
-  private held: Epoch | null = null;
-  private over: Epoch = NONE;
-  private serve = false;
+  #asking: Lease | null = null;
+  #held: Epoch | null = null;
+  #over: Epoch = NONE;
+  #serve = false;
   /** Initially true: an earlier incarnation may have left the gate open. */
-  private mayBeOpen = true;
+  #mayBeOpen = true;
   /** The `close` that has not been answered. */
-  private closing: number | null = null;
+  #closing: number | null = null;
   /** `ending`: the kernel has yet to confirm an `open` or a `close`. */
-  private bypassed: "yes" | "ending" | "no" = "no";
+  #bypassed: "yes" | "ending" | "no" = "no";
   /** The last `bypass`. */
-  private bypassing: number | null = null;
-  private failure: Failure | null = null;
+  #bypassing: number | null = null;
+  #failure: Failure | null = null;
   /** Leases up to this ask are renewed at once. An adopted one has the number 0. */
-  private dueAsk = 0;
+  #dueAsk = 0;
   /**
    * The last epoch that this host served under, or may have before a restart; 0 once the leader said that it is over.
    */
-  private served: Epoch;
+  #served: Epoch;
   /** What is behind the gate is not ready for clients. */
-  private readonly isBlocked: () => boolean;
+  readonly #isBlocked: () => boolean;
 
   constructor(group: string, served: Epoch, context: HolderContext, isBlocked: () => boolean) {
-    this.isBlocked = isBlocked;
+    this.#isBlocked = isBlocked;
     this.group = group;
-    this.served = served;
-    this.context = context;
+    this.#served = served;
+    this.#context = context;
   }
 
   /** Takes over the door that an earlier process left open under that epoch. The next lease uses the other slot. */
   adopt({ slot, leftMs }: OpenDoor, epoch: Epoch, monoMs: number): void {
-    this.open = { slot, ask: 0, epoch, leaseMs: 0, sinceMonoMs: monoMs, forMs: leftMs, stage: "open", op: 0 };
+    this.#open = {
+      slot,
+      ask: 0,
+      epoch,
+      leaseMs: 0,
+      sinceMonoMs: monoMs,
+      forMs: leftMs,
+      stage: "open",
+      op: 0,
+    };
     const reason = "taken over from the previous process";
-    this.context.publish({ kind: "gate", group: this.group, epoch, reason });
+    this.#context.publish({ kind: "gate", group: this.group, epoch, reason });
   }
 
   /** Lets all traffic pass until a lease opens a door, or the gate is closed. */
   bypass(): void {
-    this.bypassed = "yes";
-    this.mayBeOpen = true;
-    this.closing = null;
-    this.bypassing = this.context.nextOp();
-    this.context.emit({ kind: "bypass", op: this.bypassing, group: this.group });
+    this.#bypassed = "yes";
+    this.#mayBeOpen = true;
+    this.#closing = null;
+    this.#bypassing = this.#context.nextOp();
+    this.#context.emit({ kind: "bypass", op: this.#bypassing, group: this.group });
   }
 
   get isBypassed(): boolean {
-    return this.bypassed === "yes";
+    return this.#bypassed === "yes";
   }
 
   /** The kernel lets nothing pass without a lease. */
   get isInEffect(): boolean {
-    return this.bypassed === "no";
+    return this.#bypassed === "no";
   }
 
   /** Renews the open lease now: with the others, or so that a successor has a whole lease to start in. */
   renewNow(): void {
-    this.dueAsk = (this.granted ?? this.open)?.ask ?? 0;
+    this.#dueAsk = (this.#granted ?? this.#open)?.ask ?? 0;
   }
 
   /** The age of the open lease; 0 if there is none, or its renewal has begun. Unit: ms. */
   unrenewedMs(monoMs: number): number {
-    const { open, granted, asking } = this;
+    const open = this.#open;
+    const granted = this.#granted;
+    const asking = this.#asking;
     return open === null || granted !== null || asking !== null ? 0 : monoMs - open.sinceMonoMs;
   }
 
   /** The timer for a renewal is being started. */
   get isArming(): boolean {
-    return this.open !== null && this.asking?.stage === "arming";
+    return this.#open !== null && this.#asking?.stage === "arming";
   }
 
   /** The gate is shut, or has been renewed since `renewNow`. */
   get isRenewed(): boolean {
-    return this.open === null || this.open.ask > this.dueAsk;
+    return this.#open === null || this.#open.ask > this.#dueAsk;
   }
 
   /** The gate is open, and its renewal has had no answer for half the interval between renewals. */
   isOverdue(monoMs: number, { renewEveryMs }: LeaseTerms): boolean {
-    const { asking } = this;
-    return this.open !== null && asking?.stage === "asked" && monoMs - asking.sinceMonoMs >= renewEveryMs / 2;
+    const asking = this.#asking;
+    return (
+      this.#open !== null && asking?.stage === "asked" && monoMs - asking.sinceMonoMs >= renewEveryMs / 2
+    );
   }
 
   /** Whether the leader last said that this host holds the ticket under that epoch. */
   isHeld(epoch: Epoch): boolean {
-    return this.held === epoch;
+    return this.#held === epoch;
   }
 
   /** The epoch under which traffic is let in; null: none is, as far as is known here. */
   serving(monoMs: number): Epoch | null {
-    return this.open !== null && monoMs < endOf(this.open) ? this.open.epoch : null;
+    return this.#open !== null && monoMs < endOf(this.#open) ? this.#open.epoch : null;
   }
 
   /** When this process's running lease of the held epoch ends, whether or not its door is open; null: it has none. */
   leaseEnd(monoMs: number): number | null {
-    const lease = this.granted ?? this.open;
-    return lease?.epoch === this.held && lease.ask > 0 && monoMs < endOf(lease) ? endOf(lease) : null;
+    const lease = this.#granted ?? this.#open;
+    return lease?.epoch === this.#held && lease.ask > 0 && monoMs < endOf(lease) ? endOf(lease) : null;
   }
 
   /** The lease that the next report asks for. */
   get ask(): LeaseRequest | null {
-    const { asking } = this;
+    const asking = this.#asking;
     return asking?.stage === "asked"
       ? { ask: asking.ask, epoch: asking.epoch, leaseMs: asking.leaseMs }
       : null;
@@ -167,12 +180,12 @@ export class Gate {
 
   /** The epoch up to which nothing is open or ever will be. */
   get released(): Epoch {
-    return this.mayBeOpen ? NONE : this.over;
+    return this.#mayBeOpen ? NONE : this.#over;
   }
 
   /** Why no lease can be held here; null if nothing has failed recently. */
   trouble(monoMs: number): string | null {
-    const { failure } = this;
+    const failure = this.#failure;
     const isTrouble = failure !== null && failure.count >= FAILURES && monoMs - failure.atMonoMs < TROUBLE_MS;
     return isTrouble ? failure.text : null;
   }
@@ -182,177 +195,180 @@ export class Gate {
    * served under if it has now ended, otherwise null.
    */
   onReply(reply: AgentGroupReply, held: Epoch | null, monoMs: number): Epoch | null {
-    this.held = held;
-    this.serve = reply.serve;
-    if (reply.over > this.over) {
-      this.over = reply.over;
-      this.context.isReportDue = true;
+    this.#held = held;
+    this.#serve = reply.serve;
+    if (reply.over > this.#over) {
+      this.#over = reply.over;
+      this.#context.isReportDue = true;
     }
-    if (held === null) return this.shutWhenLost();
-    if (reply.renewed === this.ask?.ask) this.grant();
+    if (held === null) return this.#shutWhenLost();
+    if (reply.renewed === this.ask?.ask) this.#grant();
     this.openGranted(monoMs);
     return null;
   }
 
   /** The whole panel has promised for the pending ask. That replaces the leader's grant, and nothing else it said. */
   onPromised(monoMs: number): void {
-    this.grant();
+    this.#grant();
     this.openGranted(monoMs);
   }
 
-  private grant(): void {
-    const { asking } = this;
+  #grant(): void {
+    const asking = this.#asking;
     if (asking === null) return;
     asking.stage = "granted";
-    this.asking = null;
-    this.granted = asking;
+    this.#asking = null;
+    this.#granted = asking;
   }
 
   /** The host is being promoted for that epoch, so losing it will require a demotion. */
   onPromoting(epoch: Epoch): void {
-    this.served = epoch;
+    this.#served = epoch;
   }
 
   /** That epoch is over, and nothing under it waits to be undone. */
   isOver(epoch: Epoch): boolean {
-    return epoch <= this.over && this.served === NONE;
+    return epoch <= this.#over && this.#served === NONE;
   }
 
   /** The ticket is not held here: close whatever may be open, and ignore replies to earlier requests. */
-  private shutWhenLost(): Epoch | null {
-    const { over, served } = this;
+  #shutWhenLost(): Epoch | null {
+    const over = this.#over;
+    const served = this.#served;
     const isOver = served > NONE && served <= over;
-    const hasAny = this.open !== null || this.granted !== null || this.asking !== null;
+    const hasAny = this.#open !== null || this.#granted !== null || this.#asking !== null;
     if (hasAny) this.dropLeases(isOver ? `epoch ${served} is over` : "the ticket is not held here");
     if (!isOver) return null;
-    this.served = NONE;
+    this.#served = NONE;
     return served;
   }
 
   /** An open gate stays open, even under a new epoch; a new holder waits until it is promoted. */
   openGranted(monoMs: number): void {
-    const { granted, group } = this;
-    if (granted?.stage !== "granted" || (!this.serve && this.open === null)) return;
+    const granted = this.#granted;
+    const { group } = this;
+    if (granted?.stage !== "granted" || (!this.#serve && this.#open === null)) return;
     if (monoMs >= endOf(granted)) return;
-    if (this.open === null && this.isBlocked()) return;
+    if (this.#open === null && this.#isBlocked()) return;
     const { slot, epoch } = granted;
     granted.stage = "opening";
-    granted.op = this.context.nextOp();
-    this.mayBeOpen = true;
-    if (this.isBypassed) this.bypassed = "ending";
-    this.served = epoch;
-    const fresh = this.open === null;
-    this.context.emit({ kind: "open", op: granted.op, group, slot, epoch, fresh });
+    granted.op = this.#context.nextOp();
+    this.#mayBeOpen = true;
+    if (this.isBypassed) this.#bypassed = "ending";
+    this.#served = epoch;
+    const fresh = this.#open === null;
+    this.#context.emit({ kind: "open", op: granted.op, group, slot, epoch, fresh });
   }
 
   /** Like `close`, but a bypass stays, as it depends on no lease. */
   dropLeases(reason: string): void {
     if (!this.isBypassed) return this.close(reason);
-    this.granted = null;
-    this.asking = null;
+    this.#granted = null;
+    this.#asking = null;
   }
 
   /** Shuts the gate and forgets every lease. */
   close(reason: string): void {
     // True even if the lease has just expired, because the opening was published.
-    const wasOpen = this.open !== null;
+    const wasOpen = this.#open !== null;
     if (this.isBypassed) {
-      this.bypassed = "ending";
-      this.context.publish({ kind: "bypass_ended", group: this.group, reason });
+      this.#bypassed = "ending";
+      this.#context.publish({ kind: "bypass_ended", group: this.group, reason });
     }
-    this.open = null;
-    this.granted = null;
-    this.asking = null;
-    this.closing = this.context.nextOp();
-    this.context.emit({ kind: "close", op: this.closing, group: this.group, reason });
-    if (wasOpen) this.context.publish({ kind: "gate", group: this.group, epoch: null, reason });
+    this.#open = null;
+    this.#granted = null;
+    this.#asking = null;
+    this.#closing = this.#context.nextOp();
+    this.#context.emit({ kind: "close", op: this.#closing, group: this.group, reason });
+    if (wasOpen) this.#context.publish({ kind: "gate", group: this.group, epoch: null, reason });
   }
 
   /** Nothing is open here, and the kernel has confirmed it. */
   get isShut(): boolean {
-    return !this.mayBeOpen;
+    return !this.#mayBeOpen;
   }
 
   /** A kernel operation has ended. Operations superseded by a `close` are ignored. */
   onPerformed(op: number, failure: string | null, monoMs: number): void {
-    const { asking, granted } = this;
-    if (op === this.bypassing && failure !== null && this.isBypassed) {
-      this.bypassing = null;
-      this.fail("bypass", failure, monoMs);
+    const asking = this.#asking;
+    const granted = this.#granted;
+    if (op === this.#bypassing && failure !== null && this.isBypassed) {
+      this.#bypassing = null;
+      this.#fail("bypass", failure, monoMs);
     }
-    const isMine = op === this.closing || op === asking?.op || op === granted?.op;
+    const isMine = op === this.#closing || op === asking?.op || op === granted?.op;
     if (!isMine) return;
-    const verb = op === this.closing ? "close" : op === asking?.op ? "arm" : "open";
-    if (failure !== null) this.fail(verb, failure, monoMs);
-    else if (this.failure?.verb === verb) this.failure = afterSuccess(this.failure);
-    if (op === this.closing) {
-      this.closing = null;
-      this.mayBeOpen = failure !== null;
-      if (failure === null) this.bypassed = "no";
-      this.context.isReportDue = true;
+    const verb = op === this.#closing ? "close" : op === asking?.op ? "arm" : "open";
+    if (failure !== null) this.#fail(verb, failure, monoMs);
+    else if (this.#failure?.verb === verb) this.#failure = afterSuccess(this.#failure);
+    if (op === this.#closing) {
+      this.#closing = null;
+      this.#mayBeOpen = failure !== null;
+      if (failure === null) this.#bypassed = "no";
+      this.#context.isReportDue = true;
     } else if (asking?.stage === "arming" && asking.op === op) {
       if (failure === null) asking.stage = "asked";
-      else this.asking = null;
-      if (failure === null && this.open?.epoch === asking.epoch) this.context.hasRenewal = true;
-      else this.context.isReportDue = true;
+      else this.#asking = null;
+      if (failure === null && this.#open?.epoch === asking.epoch) this.#context.hasRenewal = true;
+      else this.#context.isReportDue = true;
     } else if (granted?.stage === "opening" && granted.op === op) {
-      if (failure === null) this.opened(granted);
+      if (failure === null) this.#opened(granted);
       else this.close("it could not be opened");
     }
   }
 
-  private opened(lease: Lease): void {
-    const isNew = this.open?.epoch !== lease.epoch;
+  #opened(lease: Lease): void {
+    const isNew = this.#open?.epoch !== lease.epoch;
     lease.stage = "open";
-    this.bypassed = "no";
-    this.open = lease;
-    this.granted = null;
+    this.#bypassed = "no";
+    this.#open = lease;
+    this.#granted = null;
     if (!isNew) return;
     const reason = `epoch ${lease.epoch}`;
-    this.context.publish({ kind: "gate", group: this.group, epoch: lease.epoch, reason });
-    this.context.isReportDue = true;
+    this.#context.publish({ kind: "gate", group: this.group, epoch: lease.epoch, reason });
+    this.#context.isReportDue = true;
   }
 
-  private fail(verb: Failure["verb"], text: string, atMonoMs: number): void {
-    const last = this.failure;
+  #fail(verb: Failure["verb"], text: string, atMonoMs: number): void {
+    const last = this.#failure;
     if (last?.text !== text || atMonoMs - last.atMonoMs >= TROUBLE_MS)
-      this.context.warn("gate_failed", `the gate of ${this.group}: ${text}`);
-    this.failure = { verb, text, atMonoMs, count: last?.verb === verb ? last.count + 1 : 1, worked: 0 };
+      this.#context.warn("gate_failed", `the gate of ${this.group}: ${text}`);
+    this.#failure = { verb, text, atMonoMs, count: last?.verb === verb ? last.count + 1 : 1, worked: 0 };
   }
 
   /** Does what is due: closes an expired gate, retries what failed, and requests the next lease. */
   tick(monoMs: number, terms: LeaseTerms, durable: Epoch): void {
-    if (this.granted?.stage === "granted" && monoMs >= endOf(this.granted)) this.granted = null;
-    if (this.open !== null && monoMs >= endOf(this.open))
+    if (this.#granted?.stage === "granted" && monoMs >= endOf(this.#granted)) this.#granted = null;
+    if (this.#open !== null && monoMs >= endOf(this.#open))
       this.close("the lease ran out, and no leader renewed it");
-    if (this.closing !== null) return;
-    const { failure } = this;
+    if (this.#closing !== null) return;
+    const failure = this.#failure;
     if (failure !== null && monoMs - failure.atMonoMs < terms.renewEveryMs) return;
-    if (this.isBypassed && this.bypassing === null) this.bypass();
-    const isOpenOrOpening = this.open !== null || this.granted !== null || this.isBypassed;
-    if (this.mayBeOpen && !isOpenOrOpening)
+    if (this.isBypassed && this.#bypassing === null) this.bypass();
+    const isOpenOrOpening = this.#open !== null || this.#granted !== null || this.isBypassed;
+    if (this.#mayBeOpen && !isOpenOrOpening)
       return this.close("shut as a precaution, because the gate may have been open");
-    if (this.held !== null && durable >= this.held) this.renew(this.held, durable, monoMs, terms);
+    if (this.#held !== null && durable >= this.#held) this.#renew(this.#held, durable, monoMs, terms);
   }
 
-  private renew(held: Epoch, durable: Epoch, monoMs: number, terms: LeaseTerms): void {
-    const { asking } = this;
-    const newest = this.granted ?? this.open;
-    if (this.granted?.stage === "opening" || asking?.stage === "arming") return;
+  #renew(held: Epoch, durable: Epoch, monoMs: number, terms: LeaseTerms): void {
+    const asking = this.#asking;
+    const newest = this.#granted ?? this.#open;
+    if (this.#granted?.stage === "opening" || asking?.stage === "arming") return;
     if (asking !== null) {
       // A late reply is still valid for the rest of the lease, and a new request would be answered just as late.
       if (monoMs < endOf(asking) && asking.epoch === held) return;
-    } else if (newest?.epoch === held && newest.ask > this.dueAsk) {
+    } else if (newest?.epoch === held && newest.ask > this.#dueAsk) {
       if (monoMs - newest.sinceMonoMs < terms.renewEveryMs) return;
     }
     assert(held <= durable, () => `epoch ${held} of ${this.group} is asked for, and ${durable} is on disk`);
     const forMs = holderTimerMs(terms);
     // An open slot stays open; a granted lease that is not yet open is replaced only if it is in the other slot.
     const slot: Slot = newest === null ? (asking?.slot ?? 0) : newest.slot === 0 ? 1 : 0;
-    const [op, ask] = [this.context.nextOp(), this.context.nextRequest()];
+    const [op, ask] = [this.#context.nextOp(), this.#context.nextRequest()];
     const { leaseMs } = terms;
-    this.asking = { slot, ask, epoch: held, leaseMs, sinceMonoMs: monoMs, forMs, stage: "arming", op };
-    this.context.emit({ kind: "arm", op, group: this.group, slot, forMs });
+    this.#asking = { slot, ask, epoch: held, leaseMs, sinceMonoMs: monoMs, forMs, stage: "arming", op };
+    this.#context.emit({ kind: "arm", op, group: this.group, slot, forMs });
   }
 }
 

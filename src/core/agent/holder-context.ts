@@ -6,26 +6,26 @@ export class HolderContext {
   isReportDue = true;
   /** It is due once no gate is being armed, so that renewals share it. */
   hasRenewal = false;
-  private effects: AgentEffect[] = [];
-  private ops = 0;
-  private requests = 0;
-  private runs = 0;
+  #effects: AgentEffect[] = [];
+  #ops = 0;
+  #requests = 0;
+  #runs = 0;
 
   /** Numbers for kernel operations, lease requests and hook runs: one counter each, shared by all groups. */
   nextOp(): number {
-    return ++this.ops;
+    return ++this.#ops;
   }
 
   nextRequest(): number {
-    return ++this.requests;
+    return ++this.#requests;
   }
 
   nextRun(): number {
-    return ++this.runs;
+    return ++this.#runs;
   }
 
   emit(effect: AgentEffect): void {
-    this.effects.push(effect);
+    this.#effects.push(effect);
   }
 
   publish(event: AgentEvent): void {
@@ -38,8 +38,8 @@ export class HolderContext {
 
   /** Returns the effects that were added, and begins a new list. */
   takeEffects(): AgentEffect[] {
-    const { effects } = this;
-    this.effects = [];
+    const effects = this.#effects;
+    this.#effects = [];
     return effects;
   }
 }

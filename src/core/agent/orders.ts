@@ -21,34 +21,34 @@ interface Run {
 }
 
 export class Orders {
-  private readonly group: string;
-  private readonly context: HolderContext;
-  private running: Run | null = null;
+  readonly #group: string;
+  readonly #context: HolderContext;
+  #running: Run | null = null;
   /** The running hook, even if nobody waits for it any more. Only one runs at a time, as hooks undo each other. */
-  private hook: number | null = null;
+  #hook: number | null = null;
   /** That hook undoes a promotion. */
-  private isUndoing = false;
-  private ended: OrderOutcome | null = null;
-  private readonly dataFacts: () => HookOrder["data"];
+  #isUndoing = false;
+  #ended: OrderOutcome | null = null;
+  readonly #dataFacts: () => HookOrder["data"];
 
   constructor(group: string, context: HolderContext, dataFacts: () => HookOrder["data"]) {
-    this.dataFacts = dataFacts;
-    this.group = group;
-    this.context = context;
+    this.#dataFacts = dataFacts;
+    this.#group = group;
+    this.#context = context;
   }
 
   /** A hook of the group runs on this host. */
   get isBusy(): boolean {
-    return this.hook !== null;
+    return this.#hook !== null;
   }
 
   get isDemoting(): boolean {
-    return this.isBusy && this.isUndoing;
+    return this.isBusy && this.#isUndoing;
   }
 
   /** The outcome of the order that the leader is still repeating. */
   get outcomes(): readonly OrderOutcome[] {
-    return this.ended === null ? [] : [this.ended];
+    return this.#ended === null ? [] : [this.#ended];
   }
 
   /** That outcome, if it is the success of a `promote` hook. */
@@ -63,38 +63,38 @@ export class Orders {
   onOrders(orders: readonly Order[]): Epoch | null {
     const order = orders[0];
     if (order === undefined) {
-      if (this.running !== null) this.context.emit({ kind: "cancel", run: this.running.run });
-      this.running = null;
-      this.ended = null;
+      if (this.#running !== null) this.#context.emit({ kind: "cancel", run: this.#running.run });
+      this.#running = null;
+      this.#ended = null;
       return null;
     }
-    if (this.ended !== null && isOfStep(this.ended.key, order.key)) {
+    if (this.#ended !== null && isOfStep(this.#ended.key, order.key)) {
       // A new leader orders a step that has already ended: reuse a success, retry a failure.
-      if (this.ended.outcome.kind === "done") this.ended = { ...this.ended, key: order.key };
-      if (this.ended.key.attempt === order.key.attempt) return null;
+      if (this.#ended.outcome.kind === "done") this.#ended = { ...this.#ended, key: order.key };
+      if (this.#ended.key.attempt === order.key.attempt) return null;
     }
-    if (this.running !== null && isOfStep(this.running.key, order.key)) {
-      this.running.key = order.key;
+    if (this.#running !== null && isOfStep(this.#running.key, order.key)) {
+      this.#running.key = order.key;
       return null;
     }
-    if (this.running !== null) this.context.emit({ kind: "cancel", run: this.running.run });
-    this.running = null;
-    this.ended = null;
-    if (this.hook !== null) {
+    if (this.#running !== null) this.#context.emit({ kind: "cancel", run: this.#running.run });
+    this.#running = null;
+    this.#ended = null;
+    if (this.#hook !== null) {
       // A host that becomes primary again has nothing to undo, and its site is waiting for it.
-      if (this.isUndoing && order.key.step === "promote") {
-        this.isUndoing = false;
-        this.context.emit({ kind: "cancel", run: this.hook });
+      if (this.#isUndoing && order.key.step === "promote") {
+        this.#isUndoing = false;
+        this.#context.emit({ kind: "cancel", run: this.#hook });
       }
       return null;
     }
     const { key, plan, from, to, reason, deadlineMs } = order;
     const name = key.step === "drain" ? "drain" : "promote";
     const about = { kind: plan, from, to, reason };
-    this.running = { run: this.context.nextRun(), key };
-    this.run(this.running.run, {
+    this.#running = { run: this.#context.nextRun(), key };
+    this.#run(this.#running.run, {
       name,
-      group: this.group,
+      group: this.#group,
       epoch: key.epoch,
       attempt: key.attempt,
       plan: about,
@@ -105,8 +105,8 @@ export class Orders {
 
   /** The epoch under which this host served is over, and its gate is shut. */
   demote(epoch: Epoch): void {
-    const { group } = this;
-    this.run(this.context.nextRun(), {
+    const group = this.#group;
+    this.#run(this.#context.nextRun(), {
       name: "demote",
       group,
       epoch,
@@ -118,24 +118,24 @@ export class Orders {
 
   /** A hook has ended. Returns true if the leader is waiting for its outcome. */
   onHooked(run: number, outcome: StepOutcome): boolean {
-    if (this.hook === run) {
-      this.hook = null;
-      if (this.isUndoing && outcome.kind !== "done") {
-        const message = `the demote hook of ${this.group} did not succeed, and is not run again: ${outcome.message}. Stop or demote the service on this host by hand`;
-        this.context.warn("demote_failed", message);
+    if (this.#hook === run) {
+      this.#hook = null;
+      if (this.#isUndoing && outcome.kind !== "done") {
+        const message = `the demote hook of ${this.#group} did not succeed, and is not run again: ${outcome.message}. Stop or demote the service on this host by hand`;
+        this.#context.warn("demote_failed", message);
       }
     }
-    if (this.running?.run !== run) return false;
-    this.ended = { key: this.running.key, outcome };
-    this.running = null;
+    if (this.#running?.run !== run) return false;
+    this.#ended = { key: this.#running.key, outcome };
+    this.#running = null;
     return true;
   }
 
-  private run(run: number, hook: HookOrder): void {
-    this.hook = run;
-    this.isUndoing = hook.name === "demote";
-    const data = this.dataFacts();
-    this.context.emit({ kind: "hook", run, hook: { ...hook, ...(data && { data }) } });
+  #run(run: number, hook: HookOrder): void {
+    this.#hook = run;
+    this.#isUndoing = hook.name === "demote";
+    const data = this.#dataFacts();
+    this.#context.emit({ kind: "hook", run, hook: { ...hook, ...(data && { data }) } });
   }
 }
 

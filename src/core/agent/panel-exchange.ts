@@ -36,85 +36,85 @@ interface Batch {
 }
 
 export class PanelExchange {
-  private readonly self: Identity;
-  private readonly context: HolderContext;
-  private readonly groups: ReadonlyMap<string, PanelGroup>;
-  private readonly startedAtMonoMs: number;
+  readonly #self: Identity;
+  readonly #context: HolderContext;
+  readonly #groups: ReadonlyMap<string, PanelGroup>;
+  readonly #startedAtMonoMs: number;
   /** Groups that were removed from the agent's file. Their former panels end only when it reports their floors. */
-  private strays = new Map<string, Promises>();
+  #strays = new Map<string, Promises>();
   /** By holder: the last message that was answered. */
-  private readonly answered = new Map<string, Pick<PanelMessage, "incarnation" | "seq">>();
+  readonly #answered = new Map<string, Pick<PanelMessage, "incarnation" | "seq">>();
   /** The numbers of the lease requests in the last report. */
-  private reported: ReadonlySet<number | undefined> = new Set();
-  private seq = 0;
+  #reported: ReadonlySet<number | undefined> = new Set();
+  #seq = 0;
 
   constructor(self: Identity, context: HolderContext, groups: readonly PanelGroup[], monoMs: number) {
-    this.self = self;
-    this.context = context;
-    this.groups = new Map(groups.map((group) => [group.id, group]));
-    this.startedAtMonoMs = monoMs;
+    this.#self = self;
+    this.#context = context;
+    this.#groups = new Map(groups.map((group) => [group.id, group]));
+    this.#startedAtMonoMs = monoMs;
   }
 
   /** Takes the floors of the groups that the leader names and the agent's file does not. */
   onReplies(replies: readonly AgentGroupReply[], monoMs: number): void {
-    const before = this.strays;
-    this.strays = new Map();
+    const before = this.#strays;
+    this.#strays = new Map();
     for (const reply of replies) {
-      if (this.groups.has(reply.group) || reply.floor === undefined) continue;
-      const promises = before.get(reply.group) ?? new Promises(reply.group, null, this.startedAtMonoMs);
-      this.strays.set(reply.group, promises);
-      if (promises.onReply(reply, monoMs)) this.context.isReportDue = true;
+      if (this.#groups.has(reply.group) || reply.floor === undefined) continue;
+      const promises = before.get(reply.group) ?? new Promises(reply.group, null, this.#startedAtMonoMs);
+      this.#strays.set(reply.group, promises);
+      if (promises.onReply(reply, monoMs)) this.#context.isReportDue = true;
     }
   }
 
   /** `heardIndex`: the newest state that a reply was based on. */
   onMessage(message: PanelMessage, isDirect: boolean, heardIndex: LogIndex, monoMs: number): void {
-    if (message.to !== this.self.agent) return;
-    if (message.kind === "ask") return this.answer(message, heardIndex, monoMs);
-    if (message.incarnation !== this.self.incarnation) return;
-    this.endBypasses(message.from, message.bypassed ?? []);
+    if (message.to !== this.#self.agent) return;
+    if (message.kind === "ask") return this.#answer(message, heardIndex, monoMs);
+    if (message.incarnation !== this.#self.incarnation) return;
+    this.#endBypasses(message.from, message.bypassed ?? []);
     for (const promise of message.asks) {
-      const group = this.groups.get(promise.group);
+      const group = this.#groups.get(promise.group);
       group?.promises.onPromise(message.from, promise, group.gate.ask?.ask ?? null, isDirect, monoMs);
     }
   }
 
-  private endBypasses(from: string, groups: readonly string[]): void {
+  #endBypasses(from: string, groups: readonly string[]): void {
     for (const group of groups) {
-      const gate = this.groups.get(group)?.gate;
+      const gate = this.#groups.get(group)?.gate;
       if (gate?.isBypassed === true) gate.close(`agent ${from} knows that the cluster manages the group`);
     }
   }
 
-  private answer(
+  #answer(
     { from, to, incarnation, seq, asks: asked, bypassed = [] }: PanelMessage,
     heardIndex: LogIndex,
     monoMs: number,
   ): void {
-    const last = this.answered.get(from);
+    const last = this.#answered.get(from);
     if (last?.incarnation === incarnation && seq <= last.seq) return;
-    for (const { group, reading } of asked) this.groups.get(group)?.database?.hear(reading, monoMs);
+    for (const { group, reading } of asked) this.#groups.get(group)?.database?.hear(reading, monoMs);
     // Only the holder of another site's ticket asks for a promise.
-    this.endBypasses(
+    this.#endBypasses(
       from,
       asked.map(({ group }) => group),
     );
     const managed = bypassed.filter((id) => {
-      const group = this.groups.get(id);
-      return group !== undefined && endsOthersBypass(this.self.site, group.memory, group.reply);
+      const group = this.#groups.get(id);
+      return group !== undefined && endsOthersBypass(this.#self.site, group.memory, group.reply);
     });
     const asks = asked.filter((ask) => {
-      const promises = this.groups.get(ask.group)?.promises;
+      const promises = this.#groups.get(ask.group)?.promises;
       if (promises === undefined) return false;
       const rises = compareFloors(ask.panel, promises.floor) > 0;
       // A reply would have named that panel, so it belongs to a cluster that has since been replaced.
       if (rises && ask.panel.index <= heardIndex) return false;
       const isGiven = promises.give(ask, monoMs);
-      if (isGiven && rises) this.context.isReportDue = true;
+      if (isGiven && rises) this.#context.isReportDue = true;
       return isGiven;
     });
     if (asks.length + managed.length === 0) return;
-    this.answered.set(from, { incarnation, seq });
+    this.#answered.set(from, { incarnation, seq });
     const message: PanelMessage = {
       kind: "promise",
       from: to,
@@ -124,7 +124,7 @@ export class PanelExchange {
       asks,
       ...(managed.length > 0 && { bypassed: managed }),
     };
-    this.context.emit({ kind: "send", message, address: null });
+    this.#context.emit({ kind: "send", message, address: null });
   }
 
   /**
@@ -132,7 +132,7 @@ export class PanelExchange {
    * answers (`isAlone`), it also asks the other sites whether its bypassed gates may stay so.
    */
   ask(monoMs: number, isAlone: boolean): void {
-    this.reported = new Set([...this.groups.values()].map(({ gate }) => gate.ask?.ask));
+    this.#reported = new Set([...this.#groups.values()].map(({ gate }) => gate.ask?.ask));
     const byMember = new Map<string, Batch>();
     const batchFor = ({ agent, address }: PeerAgent): Batch => {
       const batch = byMember.get(agent) ?? { address: null, asks: [], bypassed: [] };
@@ -140,43 +140,43 @@ export class PanelExchange {
       byMember.set(agent, batch);
       return batch;
     };
-    for (const { id, gate, promises, database, memory } of this.groups.values()) {
+    for (const { id, gate, promises, database, memory } of this.#groups.values()) {
       for (const { member, ask } of gate.ask === null ? [] : promises.asksFor(gate.ask.ask, monoMs)) {
         const reading = database?.reading(monoMs);
         batchFor(member).asks.push({ ...ask, ...(reading && { reading }) });
       }
       if (isAlone && gate.isBypassed) for (const peer of memory.peers ?? []) batchFor(peer).bypassed.push(id);
     }
-    const { agent: from, incarnation } = this.self;
+    const { agent: from, incarnation } = this.#self;
     for (const [to, { address, asks, bypassed }] of byMember) {
       const message: PanelMessage = {
         kind: "ask",
         from,
         to,
         incarnation,
-        seq: ++this.seq,
+        seq: ++this.#seq,
         asks,
         ...(bypassed.length > 0 && { bypassed }),
       };
-      this.context.emit({ kind: "send", message, address });
+      this.#context.emit({ kind: "send", message, address });
     }
   }
 
   /** Opens the gates whose panels have promised. */
   open(monoMs: number): void {
-    for (const { gate, promises } of this.groups.values()) {
+    for (const { gate, promises } of this.#groups.values()) {
       // The leader must also hear of an ask that needs no promise.
-      const ask = this.reported.has(gate.ask?.ask) ? gate.ask : null;
+      const ask = this.#reported.has(gate.ask?.ask) ? gate.ask : null;
       if (ask !== null && gate.isHeld(ask.epoch) && promises.use(ask.ask, monoMs)) gate.onPromised(monoMs);
     }
   }
 
   reports(terms: LeaseTerms, monoMs: number): readonly FailsafeReport[] {
     return [
-      ...[...this.groups.values()].map(({ gate, promises }) =>
+      ...[...this.#groups.values()].map(({ gate, promises }) =>
         promises.report(gate.serving(monoMs) !== null, terms, monoMs),
       ),
-      ...[...this.strays.values()].map((promises) => promises.report(false, terms, monoMs)),
+      ...[...this.#strays.values()].map((promises) => promises.report(false, terms, monoMs)),
     ];
   }
 }

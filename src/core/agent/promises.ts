@@ -31,71 +31,72 @@ interface Contact {
 const NEVER = Number.NEGATIVE_INFINITY;
 
 export class Promises {
-  private readonly group: string;
-  private readonly token: number | null;
+  readonly #group: string;
+  readonly #token: number | null;
   floor: Floor;
-  private isConfirmed: boolean;
+  #isConfirmed: boolean;
   /** The panel of the last reply; null: it had none. */
-  private panel: { readonly number: Floor; readonly members: readonly PanelMember[] } | null = null;
+  #panel: { readonly number: Floor; readonly members: readonly PanelMember[] } | null = null;
   /** When a promise was last given or used: below the floor, and at it. A start counts as one. */
-  private belowAtMonoMs: number;
-  private lastAtMonoMs: number;
+  #belowAtMonoMs: number;
+  #lastAtMonoMs: number;
   /** The members that have promised for the ask with that number, under the current floor. */
-  private collected = { ask: 0, from: new Set<string>() };
-  private lastGrant: { readonly ask: number; readonly atMonoMs: number };
-  private readonly contacts = new Map<string, Contact>();
+  #collected = { ask: 0, from: new Set<string>() };
+  #lastGrant: { readonly ask: number; readonly atMonoMs: number };
+  readonly #contacts = new Map<string, Contact>();
 
   /** `token`: null if the group is not in the agent's file. `note`: what the previous process handed over. */
   constructor(group: string, token: number | null, monoMs: number, note?: PromisesNote) {
-    this.group = group;
-    this.token = note?.token ?? token;
+    this.#group = group;
+    this.#token = note?.token ?? token;
     this.floor = note?.floor ?? NO_FLOOR;
-    this.isConfirmed = note?.isConfirmed ?? false;
-    this.belowAtMonoMs = monoMs;
-    this.lastAtMonoMs = monoMs;
-    this.lastGrant = { ask: 0, atMonoMs: monoMs - (note?.sinceGrantMs ?? 0) };
+    this.#isConfirmed = note?.isConfirmed ?? false;
+    this.#belowAtMonoMs = monoMs;
+    this.#lastAtMonoMs = monoMs;
+    this.#lastGrant = { ask: 0, atMonoMs: monoMs - (note?.sinceGrantMs ?? 0) };
   }
 
   /** Takes floor, panel and grant from the leader's reply. Returns true if the floor rose. */
   onReply({ floor = NO_FLOOR, panel, renewed }: AgentGroupReply, monoMs: number): boolean {
-    this.panel = panel === undefined ? null : { number: floor, members: panel };
+    this.#panel = panel === undefined ? null : { number: floor, members: panel };
     if (renewed !== null) {
-      this.isConfirmed = true;
-      if (renewed !== this.lastGrant.ask) this.lastGrant = { ask: renewed, atMonoMs: monoMs };
+      this.#isConfirmed = true;
+      if (renewed !== this.#lastGrant.ask) this.#lastGrant = { ask: renewed, atMonoMs: monoMs };
     }
-    return this.raise(floor);
+    return this.#raise(floor);
   }
 
-  private raise(floor: Floor): boolean {
+  #raise(floor: Floor): boolean {
     if (compareFloors(floor, this.floor) <= 0) return false;
     this.floor = floor;
-    this.belowAtMonoMs = this.lastAtMonoMs;
-    this.collected = { ask: 0, from: new Set() };
+    this.#belowAtMonoMs = this.#lastAtMonoMs;
+    this.#collected = { ask: 0, from: new Set() };
     return true;
   }
 
   /** As a member: whether to promise for that ask. */
   give({ panel, token }: PanelAsk, monoMs: number): boolean {
-    if (token !== this.token || compareFloors(panel, this.floor) < 0) return false;
-    this.raise(panel);
-    this.lastAtMonoMs = monoMs;
+    if (token !== this.#token || compareFloors(panel, this.floor) < 0) return false;
+    this.#raise(panel);
+    this.#lastAtMonoMs = monoMs;
     return true;
   }
 
   /** The panel that this holder may use; null: none. */
-  private get members(): readonly PanelMember[] | null {
-    const { panel } = this;
-    if (panel === null || !this.isConfirmed) return null;
+  get #members(): readonly PanelMember[] | null {
+    const panel = this.#panel;
+    if (panel === null || !this.#isConfirmed) return null;
     return compareFloors(panel.number, this.floor) < 0 ? null : panel.members;
   }
 
   /** As a holder: what to ask each member that has not yet promised for that ask. */
   asksFor(ask: number, monoMs: number): readonly { readonly member: PanelMember; readonly ask: PanelAsk }[] {
-    const { group, panel } = this;
-    const missing = (this.members ?? []).filter(({ agent }) => !this.hasPromised(agent, ask));
+    const group = this.#group;
+    const panel = this.#panel;
+    const missing = (this.#members ?? []).filter(({ agent }) => !this.#hasPromised(agent, ask));
     return missing.map((member) => {
-      if (!this.contacts.has(member.agent))
-        this.contacts.set(member.agent, {
+      if (!this.#contacts.has(member.agent))
+        this.#contacts.set(member.agent, {
           askedAtMonoMs: monoMs,
           answeredAtMonoMs: NEVER,
           directAtMonoMs: NEVER,
@@ -112,46 +113,50 @@ export class Promises {
     isDirect: boolean,
     monoMs: number,
   ): void {
-    const isListed = this.members?.some(({ agent, token }) => agent === from && token === promise.token);
+    const isListed = this.#members?.some(({ agent, token }) => agent === from && token === promise.token);
     if (isListed !== true || compareFloors(promise.panel, this.floor) < 0) return;
-    const contact = this.contacts.get(from);
+    const contact = this.#contacts.get(from);
     if (contact !== undefined) contact.answeredAtMonoMs = monoMs;
     if (contact !== undefined && isDirect) contact.directAtMonoMs = monoMs;
     if (promise.ask !== pending) return;
-    if (this.collected.ask !== pending) this.collected = { ask: pending, from: new Set() };
-    this.collected.from.add(from);
+    if (this.#collected.ask !== pending) this.#collected = { ask: pending, from: new Set() };
+    this.#collected.from.add(from);
   }
 
-  private hasPromised(agent: string, ask: number): boolean {
-    return this.collected.ask === ask && this.collected.from.has(agent);
+  #hasPromised(agent: string, ask: number): boolean {
+    return this.#collected.ask === ask && this.#collected.from.has(agent);
   }
 
   /** Whether the panel's promises replace the leader's answer to that ask. If so, they count as used. */
   use(ask: number, monoMs: number): boolean {
-    const isComplete = this.members?.every(({ agent }) => this.hasPromised(agent, ask)) === true;
-    if (isComplete) this.lastAtMonoMs = monoMs;
+    const isComplete = this.#members?.every(({ agent }) => this.#hasPromised(agent, ask)) === true;
+    if (isComplete) this.#lastAtMonoMs = monoMs;
     return isComplete;
   }
 
   report(isServing: boolean, terms: LeaseTerms, monoMs: number): FailsafeReport {
-    const { group, floor, token } = this;
-    const { members } = this;
-    for (const agent of this.contacts.keys())
-      if (!members?.some((member) => member.agent === agent)) this.contacts.delete(agent);
+    const group = this.#group;
+    const token = this.#token;
+    const { floor } = this;
+    const members = this.#members;
+    for (const agent of this.#contacts.keys())
+      if (!members?.some((member) => member.agent === agent)) this.#contacts.delete(agent);
     const isRecent = (atMonoMs: number): boolean => monoMs - atMonoMs < holderTimerMs(terms);
-    const answers = [...this.contacts].flatMap(([agent, contact]): MemberAnswer[] => {
+    const answers = [...this.#contacts].flatMap(([agent, contact]): MemberAnswer[] => {
       if (isRecent(contact.directAtMonoMs)) return [{ agent, path: "direct" }];
       if (isRecent(contact.answeredAtMonoMs)) return [{ agent, path: "relayed" }];
       return isRecent(contact.askedAtMonoMs) ? [] : [{ agent, path: "none" }];
     });
     // A promise is stamped with the last tick, which may be a little earlier.
-    const quietMs = Math.max(0, monoMs - this.belowAtMonoMs - TICK_MAX_MS);
-    const isInUse = isServing && members !== null && !isRecent(this.lastGrant.atMonoMs);
+    const quietMs = Math.max(0, monoMs - this.#belowAtMonoMs - TICK_MAX_MS);
+    const isInUse = isServing && members !== null && !isRecent(this.#lastGrant.atMonoMs);
     return { group, floor, quietMs, token, isInUse, answers };
   }
 
   note(monoMs: number): PromisesNote {
-    const { token, floor, isConfirmed } = this;
-    return { token, floor, isConfirmed, sinceGrantMs: monoMs - this.lastGrant.atMonoMs };
+    const token = this.#token;
+    const isConfirmed = this.#isConfirmed;
+    const { floor } = this;
+    return { token, floor, isConfirmed, sinceGrantMs: monoMs - this.#lastGrant.atMonoMs };
   }
 }

@@ -30,75 +30,77 @@ export interface Known {
 }
 
 export class PromotionCheck {
-  private readonly group: string;
-  private readonly site: SiteId;
+  readonly #group: string;
+  readonly #site: SiteId;
   /** It has passed, and has not been seen read-only since. */
-  private hasPassed = false;
+  #hasPassed = false;
   /** Its directory may have been replaced since an agent last promoted it. */
-  private wasDown: boolean;
+  #wasDown: boolean;
   /** This process has seen it as the primary, so its own last reading is as good as a standby's. */
-  private hasWatched = false;
+  #hasWatched = false;
   /** From its last reading since it passed. */
-  private branches: readonly Branch[] = [];
+  #branches: readonly Branch[] = [];
   /** What was known when the running job began; null: that job is not for this test. */
-  private asked: Known | null = null;
+  #asked: Known | null = null;
   behind: Behind | undefined;
   /** It is writable, and must not be. */
   needsStop = false;
 
   constructor(group: string, site: SiteId, wasDown: boolean) {
-    this.group = group;
-    this.site = site;
-    this.wasDown = wasDown;
+    this.#group = group;
+    this.#site = site;
+    this.#wasDown = wasDown;
   }
 
   /** Earlier results no longer apply. */
   reset(): void {
     this.behind = undefined;
-    this.asked = null;
-    this.hasWatched = false;
+    this.#asked = null;
+    this.#hasWatched = false;
   }
 
   onReadOnly(): void {
-    this.hasPassed = false;
+    this.#hasPassed = false;
     this.needsStop = false;
-    this.wasDown = true;
-    this.branches = [];
+    this.#wasDown = true;
+    this.#branches = [];
   }
 
   onPromoted(): void {
-    this.hasPassed = true;
+    this.#hasPassed = true;
   }
 
   /** A quick restore may fit between two readings. */
   hasShrunk({ history }: DataFacts): boolean {
-    return history !== undefined && shortfall(history.branches, this.branches) > 0;
+    return history !== undefined && shortfall(history.branches, this.#branches) > 0;
   }
 
   /** Takes a reading of the writable source; returns whether others may rely on it. */
   onPrimary(known: Known): boolean {
-    this.hasPassed = this.passes(known);
-    if (!this.hasPassed) return false;
-    this.hasWatched = true;
-    if (known.facts.history !== undefined) this.branches = newestOf(known.facts.history);
+    this.#hasPassed = this.passes(known);
+    if (!this.#hasPassed) return false;
+    this.#hasWatched = true;
+    if (known.facts.history !== undefined) this.#branches = newestOf(known.facts.history);
     return true;
   }
 
   passes(known: Known): boolean {
-    if (this.hasPassed) return true;
-    if (!this.isSource(known)) return this.hasConfirmed(known);
+    if (this.#hasPassed) return true;
+    if (!this.#isSource(known)) return this.#hasConfirmed(known);
     const { reached, elsewhere, doubt } = expectedOf(known);
     // Only the job compares fingerprints. A successor has been a standby, and its election must not wait for a job.
-    const mayBeRewritten = this.wasDown && (this.hasWatched || !known.isSuccessor);
+    const mayBeRewritten = this.#wasDown && (this.#hasWatched || !known.isSuccessor);
     if (mayBeRewritten && reached.some(({ fingerprint }) => fingerprint !== undefined)) return false;
     const own = known.facts.history?.branches ?? [];
-    return doubt === undefined && !this.isPending(known) && shortfall(own, longest(reached, elsewhere)) === 0;
+    return (
+      doubt === undefined && !this.#isPending(known) && shortfall(own, longest(reached, elsewhere)) === 0
+    );
   }
 
   /** The job whose reading decides; null: it is too early. */
   jobFor(known: Known): DataJob | null {
-    if (!this.isSource(known)) return { kind: "start" };
-    return this.isPending(known) ? null : this.inspection(known);
+    if (!this.#isSource(known)) return { kind: "start" };
+    return this.#isPending(known) ? null : this.inspection(known);
   }
 
   inspection(known: Known): DataJob {
@@ -106,13 +108,13 @@ export class PromotionCheck {
   }
 
   onBegun(known: Known): void {
-    this.asked = known;
+    this.#asked = known;
   }
 
   /** The outcome of a job that has just ended: a failure, if it was for this test and the database has not passed. */
   judge(job: DataJob, outcome: StepOutcome, now: Known): StepOutcome {
-    const { asked, group, site } = this;
-    this.asked = null;
+    const asked = this.#asked;
+    this.#asked = null;
     if (asked === null || job.kind === "stop") return outcome;
     const failure = (message: string, retriable: boolean): StepOutcome => ({
       ...outcome,
@@ -122,44 +124,46 @@ export class PromotionCheck {
       retriable,
     });
     if (job.kind === "start") {
-      if (outcome.kind !== "done" || this.hasConfirmed(now)) return outcome;
-      const remedy = `bring the former primary back, or accept the loss with ${forceCommand(group, site)}`;
+      if (outcome.kind !== "done" || this.#hasConfirmed(now)) return outcome;
+      const remedy = `bring the former primary back, or accept the loss with ${forceCommand(this.#group, this.#site)}`;
       // It may still be replaying its log.
       return failure(`the standby does not show all that was confirmed in its name: ${remedy}`, true);
     }
     const { role, history } = now.facts;
     if (outcome.kind !== "done" || history === undefined) {
-      this.needsStop = role === "primary" && this.wasDown && !this.hasPassed;
+      this.needsStop = role === "primary" && this.#wasDown && !this.#hasPassed;
       return outcome.kind === "done" ? failure("its history is not known", true) : outcome;
     }
     // The standbys of a running primary may have overtaken this reading.
     this.behind = judgeHistory(history, expectedOf(role === "primary" ? asked : now));
-    this.hasPassed = this.behind === undefined;
-    this.needsStop = role === "primary" && !this.hasPassed;
-    return this.behind === undefined ? outcome : failure(describeBehind(this.behind, group, site), false);
+    this.#hasPassed = this.behind === undefined;
+    this.needsStop = role === "primary" && !this.#hasPassed;
+    return this.behind === undefined
+      ? outcome
+      : failure(describeBehind(this.behind, this.#group, this.#site), false);
   }
 
   /** What the source gives up if it is promoted now. */
   abandons(known: Known): readonly Branch[] | undefined {
-    if (!this.isSource(known) || known.facts.member === "spare") return undefined;
+    if (!this.#isSource(known) || known.facts.member === "spare") return undefined;
     const { reached, abandons } = expectedOf(known);
     const { role, history } = known.facts;
     const isShort = role !== "primary" && shortfall(history?.branches ?? [], reached) > 0;
     return abandons ?? (isShort ? reached : undefined);
   }
 
-  private isSource({ data }: Known): boolean {
-    return data?.source?.site === this.site;
+  #isSource({ data }: Known): boolean {
+    return data?.source?.site === this.#site;
   }
 
-  private isPending({ data, facts }: Known): boolean {
-    const hasKeptRunning = facts.role === "primary" && !this.wasDown;
-    const knowsEnough = this.hasWatched && data?.source?.token !== 0;
+  #isPending({ data, facts }: Known): boolean {
+    const hasKeptRunning = facts.role === "primary" && !this.#wasDown;
+    const knowsEnough = this.#hasWatched && data?.source?.token !== 0;
     return data?.expected?.isPending === true && !knowsEnough && !hasKeptRunning;
   }
 
-  private hasConfirmed({ data, facts }: Known): boolean {
-    const confirmed = data?.expected?.confirmed.find(({ site }) => site === this.site);
+  #hasConfirmed({ data, facts }: Known): boolean {
+    const confirmed = data?.expected?.confirmed.find(({ site }) => site === this.#site);
     return !isShortOf(facts, confirmed?.position ?? 0);
   }
 }

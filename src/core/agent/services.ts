@@ -30,59 +30,60 @@ export interface Standing {
 const PAST = Number.NEGATIVE_INFINITY;
 
 export class Services {
-  private readonly group: string;
-  private readonly context: HolderContext;
+  readonly #group: string;
+  readonly #context: HolderContext;
   /** The longest that they take to stop. */
-  private readonly needMs: number;
+  readonly #needMs: number;
   /** `unknown`: any of them may be running. */
-  private stage: "unknown" | "starting" | "started" | "stopping" | "stopped" = "unknown";
-  private untilMonoMs: number;
+  #stage: "unknown" | "starting" | "started" | "stopping" | "stopped" = "unknown";
+  #untilMonoMs: number;
   /** The deadline that was replaced since the last tick. A paused process may have replaced it too late. */
-  private replacedMonoMs = Number.POSITIVE_INFINITY;
+  #replacedMonoMs = Number.POSITIVE_INFINITY;
   /** The latest start or stop. */
-  private op = 0;
+  #op = 0;
   /** The attempt to promote for which they were last started. */
-  private attempt = "";
-  private failure: {
+  #attempt = "";
+  #failure: {
     readonly verb: "start" | "stop";
     readonly text: string;
     readonly atMonoMs: number;
   } | null = null;
   /** Why they must not be started here. */
-  private fault: HostFault | null = null;
+  #fault: HostFault | null = null;
 
   constructor(group: string, needMs: number, untilMonoMs: number, context: HolderContext) {
-    this.group = group;
-    this.needMs = needMs;
-    this.untilMonoMs = untilMonoMs;
-    this.context = context;
+    this.#group = group;
+    this.#needMs = needMs;
+    this.#untilMonoMs = untilMonoMs;
+    this.#context = context;
   }
 
   get isStarted(): boolean {
-    return this.stage === "started";
+    return this.#stage === "started";
   }
 
   get isStopped(): boolean {
-    return this.stage === "stopped";
+    return this.#stage === "stopped";
   }
 
   /** The host would let a hook start them. */
   get mayRun(): boolean {
-    return this.untilMonoMs > PAST;
+    return this.#untilMonoMs > PAST;
   }
 
   /** They were found running, and have never had a lease. */
   get isOpenEnded(): boolean {
-    return this.untilMonoMs === Number.POSITIVE_INFINITY;
+    return this.#untilMonoMs === Number.POSITIVE_INFINITY;
   }
 
   /** They should be running, and could not be started. */
   get trouble(): string | null {
-    return this.failure?.verb === "start" ? this.failure.text : null;
+    return this.#failure?.verb === "start" ? this.#failure.text : null;
   }
 
   get faults(): readonly HostFault[] {
-    const { fault, failure } = this;
+    const fault = this.#fault;
+    const failure = this.#failure;
     const stuck =
       failure?.verb === "stop" ? [{ code: "stop_failed", message: failure.text, blocks: false }] : [];
     return fault === null ? stuck : [fault, ...stuck];
@@ -90,91 +91,92 @@ export class Services {
 
   get claim(): Pick<AgentGroupReport, "running" | "stopFailure"> {
     if (this.isStopped) return { running: false };
-    return { running: true, ...(this.failure?.verb === "stop" ? { stopFailure: this.failure.text } : {}) };
+    return { running: true, ...(this.#failure?.verb === "stop" ? { stopFailure: this.#failure.text } : {}) };
   }
 
   /** The outcome of the whole promotion, of which the hook was the first part; none until the start has ended. */
   outcomesOf({ key, outcome }: OrderOutcome): readonly OrderOutcome[] {
     if (this.isStarted)
       return [{ key, outcome: { ...outcome, message: `${outcome.message}; its services run` } }];
-    const message = this.stage === "starting" ? null : this.trouble;
+    const message = this.#stage === "starting" ? null : this.trouble;
     if (message === null) return [];
     return [{ key, outcome: { ...outcome, kind: "failed", code: "start_failed", message, retriable: true } }];
   }
 
   /** If the host may have stopped them unnoticed, they are started again. */
   onTick(monoMs: number, hasSlept: boolean): void {
-    const hasBegun = this.stage === "starting" || this.isStarted;
-    if (hasBegun && (hasSlept || monoMs >= this.replacedMonoMs)) this.stage = "unknown";
-    this.replacedMonoMs = Number.POSITIVE_INFINITY;
+    const hasBegun = this.#stage === "starting" || this.isStarted;
+    if (hasBegun && (hasSlept || monoMs >= this.#replacedMonoMs)) this.#stage = "unknown";
+    this.#replacedMonoMs = Number.POSITIVE_INFINITY;
   }
 
   onPerformed(op: number, failure: string | null, monoMs: number): void {
-    if (op !== this.op) return;
-    if (this.stage === "starting") this.end("start", failure, monoMs);
-    else if (this.stage === "stopping") this.end("stop", failure, monoMs);
+    if (op !== this.#op) return;
+    if (this.#stage === "starting") this.#end("start", failure, monoMs);
+    else if (this.#stage === "stopping") this.#end("stop", failure, monoMs);
   }
 
   /** Does what is due after every input. */
   update(monoMs: number, { leaseEndMonoMs, stopMs, isOver, mayServe, promotion }: Standing): void {
-    this.fault = stopMs === null ? null : shortStopFault(this.needMs, stopMs);
-    if (this.stage === "stopping") return;
-    if (this.mayRun && (isOver || monoMs >= this.untilMonoMs)) return this.stop();
+    this.#fault = stopMs === null ? null : shortStopFault(this.#needMs, stopMs);
+    if (this.#stage === "stopping") return;
+    if (this.mayRun && (isOver || monoMs >= this.#untilMonoMs)) return this.#stop();
     if (leaseEndMonoMs === null) {
-      if (!this.mayRun && !this.isStopped && this.mayRepeat("stop", monoMs)) this.stop();
+      if (!this.mayRun && !this.isStopped && this.#mayRepeat("stop", monoMs)) this.#stop();
       return;
     }
-    this.setDeadline(leaseEndMonoMs + Math.max(0, (stopMs ?? 0) - this.needMs));
+    this.#setDeadline(leaseEndMonoMs + Math.max(0, (stopMs ?? 0) - this.#needMs));
     const attempt =
-      promotion === undefined ? this.attempt : `${promotion.key.epoch} ${promotion.key.attempt}`;
+      promotion === undefined ? this.#attempt : `${promotion.key.epoch} ${promotion.key.attempt}`;
     const isDue =
-      this.stage === "unknown" && (mayServe || promotion !== undefined) && this.mayRepeat("start", monoMs);
-    if (isDue || attempt !== this.attempt) this.start();
-    this.attempt = attempt;
+      this.#stage === "unknown" && (mayServe || promotion !== undefined) && this.#mayRepeat("start", monoMs);
+    if (isDue || attempt !== this.#attempt) this.#start();
+    this.#attempt = attempt;
   }
 
-  private mayRepeat(verb: "start" | "stop", monoMs: number): boolean {
-    return this.failure?.verb !== verb || monoMs - this.failure.atMonoMs >= SERVICES_RETRY_MS;
+  #mayRepeat(verb: "start" | "stop", monoMs: number): boolean {
+    return this.#failure?.verb !== verb || monoMs - this.#failure.atMonoMs >= SERVICES_RETRY_MS;
   }
 
-  private setDeadline(untilMonoMs: number): void {
-    if (untilMonoMs === this.untilMonoMs) return;
-    if (this.mayRun) this.replacedMonoMs = Math.min(this.replacedMonoMs, this.untilMonoMs);
+  #setDeadline(untilMonoMs: number): void {
+    if (untilMonoMs === this.#untilMonoMs) return;
+    if (this.mayRun) this.#replacedMonoMs = Math.min(this.#replacedMonoMs, this.#untilMonoMs);
     else {
-      this.stage = "unknown";
-      this.failure = null;
+      this.#stage = "unknown";
+      this.#failure = null;
     }
-    this.untilMonoMs = untilMonoMs;
-    this.context.emit({ kind: "deadline", group: this.group, untilMonoMs });
+    this.#untilMonoMs = untilMonoMs;
+    this.#context.emit({ kind: "deadline", group: this.#group, untilMonoMs });
   }
 
-  private start(): void {
-    this.stage = "starting";
-    this.op = this.context.nextOp();
-    this.context.emit({
+  #start(): void {
+    this.#stage = "starting";
+    this.#op = this.#context.nextOp();
+    this.#context.emit({
       kind: "start",
-      op: this.op,
-      group: this.group,
-      refusal: this.fault?.message ?? null,
+      op: this.#op,
+      group: this.#group,
+      refusal: this.#fault?.message ?? null,
     });
   }
 
-  private stop(): void {
-    if (this.failure?.verb === "start") this.failure = null;
-    this.stage = "stopping";
-    this.untilMonoMs = PAST;
-    this.op = this.context.nextOp();
-    this.context.emit({ kind: "stop", op: this.op, group: this.group });
+  #stop(): void {
+    if (this.#failure?.verb === "start") this.#failure = null;
+    this.#stage = "stopping";
+    this.#untilMonoMs = PAST;
+    this.#op = this.#context.nextOp();
+    this.#context.emit({ kind: "stop", op: this.#op, group: this.#group });
   }
 
-  private end(verb: "start" | "stop", failure: string | null, atMonoMs: number): void {
-    const { group, context } = this;
+  #end(verb: "start" | "stop", failure: string | null, atMonoMs: number): void {
+    const group = this.#group;
+    const context = this.#context;
     const text = failure === null ? null : cutFaultText(failure);
     if (text === null) context.publish({ kind: "services", group, areRunning: verb === "start" });
-    else if (text !== this.failure?.text)
+    else if (text !== this.#failure?.text)
       context.warn(verb === "start" ? "start_failed" : "stop_failed", `${group}: ${text}`);
-    this.failure = text === null ? null : { verb, text, atMonoMs };
-    this.stage = text !== null ? "unknown" : verb === "start" ? "started" : "stopped";
+    this.#failure = text === null ? null : { verb, text, atMonoMs };
+    this.#stage = text !== null ? "unknown" : verb === "start" ? "started" : "stopped";
     context.isReportDue = true;
   }
 }

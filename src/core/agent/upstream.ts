@@ -9,38 +9,38 @@ export const PATIENCE_MS = 3000;
 const FRESH_MS = 1000;
 
 export class Upstream {
-  private readonly site: SiteId;
-  private followed: { readonly site: SiteId; readonly atMonoMs: number } | null = null;
+  readonly #site: SiteId;
+  #followed: { readonly site: SiteId; readonly atMonoMs: number } | null = null;
   /** When the last rejoin ended, or else when the database was first read. */
   triedAtMonoMs = 0;
 
   constructor(site: SiteId) {
-    this.site = site;
+    this.#site = site;
   }
 
   onFollowing(site: SiteId, atMonoMs: number): void {
-    this.followed = { site, atMonoMs };
+    this.#followed = { site, atMonoMs };
   }
 
   onPrimary(): void {
-    this.followed = null;
+    this.#followed = null;
   }
 
   /** The site that the database should follow now; null: none. `own`: the last epoch that this host has held. */
   wanted(reply: NotedReply | null, own: Epoch): SiteId | null {
-    if (reply === null || reply.primary === this.site || reply.primary !== reply.data?.source?.site)
+    if (reply === null || reply.primary === this.#site || reply.primary !== reply.data?.source?.site)
       return null;
     // A deposed leader may name a source that this host has since replaced.
     return Math.max(reply.over + 1, reply.coming ?? 0) >= own ? reply.primary : null;
   }
 
   isFollowing(site: SiteId, monoMs: number): boolean {
-    return this.followed?.site === site && monoMs - this.followed.atMonoMs < PATIENCE_MS;
+    return this.#followed?.site === site && monoMs - this.#followed.atMonoMs < PATIENCE_MS;
   }
 
   /** A source without new readings may be an older copy that has started writable. */
   isSourceRead(reading: SourceReading | undefined, monoMs: number): boolean {
-    const followedAtMonoMs = this.followed?.atMonoMs ?? Number.NEGATIVE_INFINITY;
+    const followedAtMonoMs = this.#followed?.atMonoMs ?? Number.NEGATIVE_INFINITY;
     const sinceMonoMs = Math.max(this.triedAtMonoMs, followedAtMonoMs + FRESH_MS);
     return reading !== undefined && monoMs - reading.ageMs >= Math.min(sinceMonoMs, monoMs - FRESH_MS);
   }

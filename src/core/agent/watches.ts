@@ -18,30 +18,30 @@ const START_MS = 3000;
 export class Watches {
   /** Why the group cannot be served here, as last evaluated; null if every process is running. */
   trouble: string | null = null;
-  private readonly rules: readonly WatchRule[];
+  readonly #rules: readonly WatchRule[];
   /** By the index of the rule. */
-  private readonly absent = new Map<number, { readonly why: string; readonly sinceMonoMs: number }>();
-  private servingSinceMonoMs: number | null = null;
+  readonly #absent = new Map<number, { readonly why: string; readonly sinceMonoMs: number }>();
+  #servingSinceMonoMs: number | null = null;
 
   constructor(rules: readonly WatchRule[]) {
-    this.rules = rules;
+    this.#rules = rules;
   }
 
   /** `why`: the reason that the process is considered absent; null if it is running. */
   onWatched(watch: number, why: string | null, monoMs: number): void {
-    if (why === null) this.absent.delete(watch);
-    else this.absent.set(watch, { why, sinceMonoMs: this.absent.get(watch)?.sinceMonoMs ?? monoMs });
+    if (why === null) this.#absent.delete(watch);
+    else this.#absent.set(watch, { why, sinceMonoMs: this.#absent.get(watch)?.sinceMonoMs ?? monoMs });
   }
 
   /** True when `trouble` has changed. */
   judge(monoMs: number, isServing: boolean): boolean {
-    this.servingSinceMonoMs = isServing ? (this.servingSinceMonoMs ?? monoMs) : null;
+    this.#servingSinceMonoMs = isServing ? (this.#servingSinceMonoMs ?? monoMs) : null;
     const before = this.trouble;
     this.trouble = null;
-    for (const [watch, { why, sinceMonoMs }] of this.absent) {
-      const rule = this.rules[watch];
+    for (const [watch, { why, sinceMonoMs }] of this.#absent) {
+      const rule = this.#rules[watch];
       if (rule === undefined || monoMs - sinceMonoMs < rule.confirmMs) continue;
-      const servingMs = monoMs - (this.servingSinceMonoMs ?? monoMs);
+      const servingMs = monoMs - (this.#servingSinceMonoMs ?? monoMs);
       if (!rule.isOnlyAtPrimary || servingMs >= Math.max(START_MS, rule.confirmMs))
         this.trouble ??= cutFaultText(why);
     }

@@ -66,16 +66,16 @@ const GAP_FACTOR = 3;
 const GAP_HALF_LIFE_MS = 600_000;
 
 export class AgentWatch {
-  private readonly heard = new Map<string, Heard>();
+  readonly #heard = new Map<string, Heard>();
   /** Under which epoch an agent lets traffic in or last did, and since when; by agent and group. */
-  private readonly served = new Map<string, Served>();
+  readonly #served = new Map<string, Served>();
   /** Since when an agent has let nothing in although a leader says that it may, by agent and group. */
-  private readonly shut = new Map<string, number>();
+  readonly #shut = new Map<string, number>();
   /** By configured agent: why this witness refused it, unless it has reported since. */
   readonly refusals = new Map<string, string>();
   /** Since when this witness has been listening without interruption. */
-  private sinceMonoMs: number | null = null;
-  private watched: {
+  #sinceMonoMs: number | null = null;
+  #watched: {
     readonly config: ClusterConfig;
     readonly terms: LeaseTerms;
     readonly agents: readonly Watched[];
@@ -83,90 +83,87 @@ export class AgentWatch {
     readonly places: ReadonlyMap<TargetKey, number>;
   } | null = null;
   /** By target: when the agent's last healthy report arrived. */
-  private readonly healthyMs = new Map<TargetKey, number>();
-  private lastFailsafes: Hearing["agents"] = {};
+  readonly #healthyMs = new Map<TargetKey, number>();
+  #lastFailsafes: Hearing["agents"] = {};
   /** This witness's latest opinion of every configured agent. */
   observations: readonly Observation[] = [];
 
   /** This witness has started or was paused, so it may have missed reports. */
   restart(monoMs: number): void {
-    this.sinceMonoMs = monoMs;
+    this.#sinceMonoMs = monoMs;
     this.onNewLeader();
   }
 
   /** No lease could be renewed for a while: agents get another full lease period to let traffic in. */
   onNewLeader(): void {
-    this.shut.clear();
+    this.#shut.clear();
   }
 
   /** An agent has reported directly to this witness. */
   onReport(report: AgentReport, monoMs: number): void {
     this.refusals.delete(report.agent);
-    const last = this.heard.get(report.agent)?.report;
+    const last = this.#heard.get(report.agent)?.report;
     // An agent reports over several connections, so reports may arrive out of order.
     if (last?.incarnation === report.incarnation && report.seq < last.seq) return;
     const claims = new Map(report.groups.map((claim) => [claim.group, claim]));
-    this.heard.set(report.agent, { atMonoMs: monoMs, ...this.gapsAfter(report, monoMs), report, claims });
+    this.#heard.set(report.agent, { atMonoMs: monoMs, ...this.#gapsAfter(report, monoMs), report, claims });
     for (const { group, serving } of report.groups)
-      this.onServing(placeOf(report.agent, group), serving, monoMs);
+      this.#onServing(placeOf(report.agent, group), serving, monoMs);
   }
 
   /** A restart, this witness's own stall, and an outage with its reconnections say nothing about packet loss. */
-  private gapsAfter(
-    { agent, incarnation }: AgentReport,
-    monoMs: number,
-  ): Pick<Heard, "gapMs" | "backAtMonoMs"> {
-    const heard = this.heard.get(agent);
-    if (heard === undefined || this.watched === null) return { gapMs: 0, backAtMonoMs: monoMs };
-    const leaseMs = grantorWaitMs(this.watched.terms);
+  #gapsAfter({ agent, incarnation }: AgentReport, monoMs: number): Pick<Heard, "gapMs" | "backAtMonoMs"> {
+    const heard = this.#heard.get(agent);
+    if (heard === undefined || this.#watched === null) return { gapMs: 0, backAtMonoMs: monoMs };
+    const leaseMs = grantorWaitMs(this.#watched.terms);
     const gapMs = monoMs - heard.atMonoMs;
     const fadedMs = heard.gapMs * 0.5 ** (gapMs / GAP_HALF_LIFE_MS);
     const isBack =
       gapMs > leaseMs ||
       heard.report.incarnation !== incarnation ||
-      heard.atMonoMs < (this.sinceMonoMs ?? monoMs);
+      heard.atMonoMs < (this.#sinceMonoMs ?? monoMs);
     if (isBack) return { gapMs: fadedMs, backAtMonoMs: monoMs };
     const { backAtMonoMs } = heard;
     return { gapMs: Math.max(fadedMs, heard.atMonoMs - backAtMonoMs < leaseMs ? 0 : gapMs), backAtMonoMs };
   }
 
-  private onServing(place: string, epoch: Epoch | null, monoMs: number): void {
-    const last = this.served.get(place);
+  #onServing(place: string, epoch: Epoch | null, monoMs: number): void {
+    const last = this.#served.get(place);
     if (epoch === null) {
-      if (last?.isSteady === false) this.served.delete(place);
+      if (last?.isSteady === false) this.#served.delete(place);
       return;
     }
-    this.shut.delete(place);
+    this.#shut.delete(place);
     const sinceMonoMs = last?.epoch === epoch ? last.sinceMonoMs : monoMs;
-    const steadyMs = STEADY_LEASES * (this.watched?.terms.leaseMs ?? Number.POSITIVE_INFINITY);
+    const steadyMs = STEADY_LEASES * (this.#watched?.terms.leaseMs ?? Number.POSITIVE_INFINITY);
     const isSteady = (last?.epoch === epoch && last.isSteady) || monoMs - sinceMonoMs > steadyMs;
-    this.served.set(place, { epoch, sinceMonoMs, isSteady });
+    this.#served.set(place, { epoch, sinceMonoMs, isSteady });
   }
 
   /** The leader's reply to an agent passed through this witness. `isMoving`: that group has a running plan. */
   onReply({ agent, groups }: AgentReply, isMoving: (group: string) => boolean, monoMs: number): void {
     for (const { group, held, serve } of groups) {
       const place = placeOf(agent, group);
-      const served = this.served.get(place);
+      const served = this.#served.get(place);
       const mayServe = served?.isSteady === true && held === served.epoch && serve && !isMoving(group);
-      if (!mayServe || this.claimOf(agent, group)?.serving !== null) this.shut.delete(place);
-      else if (!this.shut.has(place)) this.shut.set(place, monoMs);
+      if (!mayServe || this.claimOf(agent, group)?.serving !== null) this.#shut.delete(place);
+      else if (!this.#shut.has(place)) this.#shut.set(place, monoMs);
     }
   }
 
   /** The agent's latest report on the group. */
   claimOf(agent: string, group: string): AgentGroupReport | undefined {
-    return this.heard.get(agent)?.claims.get(group);
+    return this.#heard.get(agent)?.claims.get(group);
   }
 
   /** This witness's latest opinion of one configured agent. */
   observationOf(target: TargetKey): Observation | undefined {
-    return this.observations[this.watched?.places.get(target) ?? -1];
+    return this.observations[this.#watched?.places.get(target) ?? -1];
   }
 
   /** Every agent that has ever reported here, sorted by name. */
   contacts(monoMs: number): readonly AgentHeard[] {
-    return [...this.heard.values()]
+    return [...this.#heard.values()]
       .map(({ atMonoMs, report }) => ({
         agent: report.agent,
         ageMs: Math.max(0, Math.round(monoMs - atMonoMs)),
@@ -184,38 +181,38 @@ export class AgentWatch {
 
   /** What the configured agents that are not silent say about the failsafe. Computed only for a reader. */
   failsafes(monoMs: number): Hearing["agents"] {
-    if (this.watched === null) return this.lastFailsafes;
-    const { agents, terms } = this.watched;
+    if (this.#watched === null) return this.#lastFailsafes;
+    const { agents, terms } = this.#watched;
     const byGroup = new Map<string, AgentFailsafe[]>();
     for (const { agent, group } of agents) {
-      const heard = this.heard.get(agent);
+      const heard = this.#heard.get(agent);
       if (heard === undefined || monoMs - heard.atMonoMs > grantorWaitMs(terms) + terms.renewEveryMs)
         continue;
       byGroup.set(group, [...(byGroup.get(group) ?? []), failsafeIn(heard, group)]);
     }
     const lists = [...byGroup].map(([group, list]) => {
-      const last = lookup(this.lastFailsafes, group);
+      const last = lookup(this.#lastFailsafes, group);
       return [
         group,
         last !== undefined && JSON.stringify(last) === JSON.stringify(list) ? last : list,
       ] as const;
     });
-    this.lastFailsafes = Object.fromEntries(lists);
-    return this.lastFailsafes;
+    this.#lastFailsafes = Object.fromEntries(lists);
+    return this.#lastFailsafes;
   }
 
   /** Re-evaluates every configured agent; returns true if an opinion has changed. */
   judge(config: ClusterConfig, monoMs: number): boolean {
-    this.sinceMonoMs ??= monoMs;
-    if (this.watched?.config === config && this.watched.agents.length === 0) return false;
+    this.#sinceMonoMs ??= monoMs;
+    if (this.#watched?.config === config && this.#watched.agents.length === 0) return false;
     const terms = leaseTerms(config.timings);
     // The last report that could have brought a lease, and one more that may be lost.
     const patienceMs = grantorWaitMs(terms) + terms.renewEveryMs;
     const before = this.observations;
-    this.observations = this.agentsOf(config, terms, monoMs).map(
+    this.observations = this.#agentsOf(config, terms, monoMs).map(
       (watched): Observation => ({
         target: watched.target,
-        ...this.opinionOf(watched, monoMs, patienceMs, terms),
+        ...this.#opinionOf(watched, monoMs, patienceMs, terms),
       }),
     );
     return (
@@ -231,18 +228,18 @@ export class AgentWatch {
   timesOf(target: TargetKey): HeardTimes | undefined {
     const opinion = this.observationOf(target)?.opinion;
     if (opinion === undefined) return undefined;
-    const answeredMs = this.healthyMs.get(target) ?? null;
-    const dueMs = (answeredMs ?? 0) + (this.watched?.terms.renewEveryMs ?? 0);
+    const answeredMs = this.#healthyMs.get(target) ?? null;
+    const dueMs = (answeredMs ?? 0) + (this.#watched?.terms.renewEveryMs ?? 0);
     const isDown = opinion === "down";
     return { isDown, answeredMs, failingSinceMs: isDown ? dueMs : null };
   }
 
   /** Every configured agent, once for each group that it serves. */
-  private agentsOf(config: ClusterConfig, terms: LeaseTerms, monoMs: number): readonly Watched[] {
-    if (this.watched?.config !== config) {
+  #agentsOf(config: ClusterConfig, terms: LeaseTerms, monoMs: number): readonly Watched[] {
+    if (this.#watched?.config !== config) {
       // An agent keeps its old reporting interval until it learns of new terms.
-      const isSame = JSON.stringify(this.watched?.terms) === JSON.stringify(terms);
-      const since = new Map(isSame ? this.watched?.agents.map((one) => [one.target, one.sinceMonoMs]) : []);
+      const isSame = JSON.stringify(this.#watched?.terms) === JSON.stringify(terms);
+      const since = new Map(isSame ? this.#watched?.agents.map((one) => [one.target, one.sinceMonoMs]) : []);
       const agents = config.groups.flatMap((group) =>
         group.sites.flatMap(({ site, targets }) =>
           agentsAt(group, site).map((agent) => {
@@ -253,19 +250,19 @@ export class AgentWatch {
         ),
       );
       const places = new Map(agents.map(({ target }, place) => [target, place]));
-      this.watched = { config, terms, agents, places };
+      this.#watched = { config, terms, agents, places };
     }
-    return this.watched.agents;
+    return this.#watched.agents;
   }
 
-  private opinionOf(
+  #opinionOf(
     { agent, group, target, sinceMonoMs, isQuick }: Watched,
     monoMs: number,
     patienceMs: number,
     terms: LeaseTerms,
   ): { readonly opinion: Opinion; readonly evidence: Evidence } {
-    const heard = this.heard.get(agent);
-    const silentMs = monoMs - Math.max(heard?.atMonoMs ?? 0, this.sinceMonoMs ?? monoMs, sinceMonoMs);
+    const heard = this.#heard.get(agent);
+    const silentMs = monoMs - Math.max(heard?.atMonoMs ?? 0, this.#sinceMonoMs ?? monoMs, sinceMonoMs);
     if (silentMs > (isQuick && heard !== undefined ? quickSilenceLimitMs(heard, terms) : patienceMs)) {
       const text =
         heard === undefined
@@ -281,12 +278,12 @@ export class AgentWatch {
     }
     if (claim.trouble !== null) return { opinion: "down", evidence: evidence("definite", claim.trouble) };
     // Measured up to its last report: what it has done since is unknown here.
-    const shutMs = heard.atMonoMs - (this.shut.get(placeOf(agent, group)) ?? monoMs);
+    const shutMs = heard.atMonoMs - (this.#shut.get(placeOf(agent, group)) ?? monoMs);
     if (shutMs > patienceMs + terms.renewEveryMs) {
       const text = `agent ${agent} is reporting, but has let no traffic in for ${formatMs(shutMs)} although its site holds the ticket: its host is too slow, or does not hear the leader`;
       return { opinion: "down", evidence: evidence("definite", text) };
     }
-    this.healthyMs.set(target, heard.atMonoMs);
+    this.#healthyMs.set(target, heard.atMonoMs);
     return REPORTS;
   }
 }

@@ -70,46 +70,46 @@ const groupsWithData = memoize(({ groups }: ClusterConfig) =>
 );
 
 export class DataWatch {
-  private readonly around: Surroundings;
+  readonly #around: Surroundings;
   /** When this witness's probes of the target began to fail; null: they pass. */
-  private readonly failingSinceMs: (target: TargetKey) => number | null;
+  readonly #failingSinceMs: (target: TargetKey) => number | null;
   /** By agent and group. */
-  private readonly heard = new Map<string, Heard>();
-  private readonly readings = new Map<string, LastReading>();
-  private observations = new Map<TargetKey, Observation>();
-  private sinceMonoMs: number | null = null;
+  readonly #heard = new Map<string, Heard>();
+  readonly #readings = new Map<string, LastReading>();
+  #observations = new Map<TargetKey, Observation>();
+  #sinceMonoMs: number | null = null;
 
-  constructor(around: Surroundings, failingSinceMs: DataWatch["failingSinceMs"]) {
-    this.around = around;
-    this.failingSinceMs = failingSinceMs;
+  constructor(around: Surroundings, failingSinceMs: (target: TargetKey) => number | null) {
+    this.#around = around;
+    this.#failingSinceMs = failingSinceMs;
   }
 
   /** Those that have `data`. */
   get groups(): readonly GroupConfig[] {
-    const { config } = this.around.state;
+    const { config } = this.#around.state;
     return config === null ? [] : groupsWithData(config);
   }
 
-  private get terms(): LeaseTerms {
-    const { config } = this.around.state;
+  get #terms(): LeaseTerms {
+    const { config } = this.#around.state;
     return config === null ? LEASE_DEFAULTS.wan : leaseTerms(config.timings);
   }
 
   /** A report has arrived, directly or not. */
   onReport({ agent, incarnation, seq, groups }: AgentReport): void {
-    const { state, monoMs } = this.around;
+    const { state, monoMs } = this.#around;
     for (const group of this.groups) {
       const site = group.sites.find((at) => agentsAt(group, at.site).includes(agent))?.site;
-      const last = this.heard.get(`${agent} ${group.id}`);
+      const last = this.#heard.get(`${agent} ${group.id}`);
       if (site === undefined || (last?.incarnation === incarnation && seq <= last.seq)) continue;
       const { data, serving = null, seen = asEpoch(0) } = groups.find((one) => one.group === group.id) ?? {};
       const answeredAtMonoMs = data?.facts.role === "unknown" ? (last?.answeredAtMonoMs ?? monoMs) : monoMs;
       // One slow answer, or an agent that has just restarted, changes no opinion.
-      const isBrief = data?.facts.role === "unknown" && monoMs - answeredAtMonoMs < this.terms.leaseMs;
+      const isBrief = data?.facts.role === "unknown" && monoMs - answeredAtMonoMs < this.#terms.leaseMs;
       const isReadOnly = data !== undefined && !mayBeWritable(data.facts);
       const source = lookup(state.groups, group.id)?.source;
       const isFollowing = source !== undefined && data?.facts.following === source.site;
-      this.heard.set(`${agent} ${group.id}`, {
+      this.#heard.set(`${agent} ${group.id}`, {
         agent,
         incarnation,
         seq,
@@ -123,53 +123,53 @@ export class DataWatch {
         answeredAtMonoMs,
         readOnlySinceMonoMs: isReadOnly ? (last?.readOnlySinceMonoMs ?? monoMs) : null,
       });
-      const reading = this.readings.get(group.id) ?? new LastReading();
-      this.readings.set(group.id, reading);
+      const reading = this.#readings.get(group.id) ?? new LastReading();
+      this.#readings.set(group.id, reading);
       reading.hear(data?.reading, source, monoMs);
-      if (site === source?.site && serving !== null && this.managers(group, site).length === 0)
+      if (site === source?.site && serving !== null && this.#managers(group, site).length === 0)
         reading.onUnread(monoMs);
     }
   }
 
   /** The reports of the site's agents that have a database. */
-  private managers(group: GroupConfig, site: SiteId): readonly (Heard & Member)[] {
+  #managers(group: GroupConfig, site: SiteId): readonly (Heard & Member)[] {
     return agentsAt(group, site)
-      .flatMap((agent) => this.heard.get(`${agent} ${group.id}`) ?? [])
+      .flatMap((agent) => this.#heard.get(`${agent} ${group.id}`) ?? [])
       .flatMap((heard) => (heard.claim === undefined ? [] : { ...heard, facts: heard.claim.facts }));
   }
 
   /** The readings of the site's servers whose agents are reporting. */
   currentFactsAt(group: GroupConfig, site: SiteId): readonly Member["facts"][] {
-    return this.managers(group, site)
-      .filter(({ atMonoMs }) => this.around.monoMs - atMonoMs <= this.terms.leaseMs)
+    return this.#managers(group, site)
+      .filter(({ atMonoMs }) => this.#around.monoMs - atMonoMs <= this.#terms.leaseMs)
       .map(({ facts }) => facts);
   }
 
   /** Those of a site's agents whose drain or promotion a plan waits for. */
   awaited(group: GroupConfig, site: SiteId, agents: readonly string[]): readonly string[] {
-    const managers = this.managers(group, site);
-    const speaker = speakerOf(managers, this.terms.leaseMs)?.agent;
+    const managers = this.#managers(group, site);
+    const speaker = speakerOf(managers, this.#terms.leaseMs)?.agent;
     if (speaker === undefined || !agents.includes(speaker) || areRivals(managers)) return agents;
     if (needsOneAgent(group, site)) return [speaker];
     return agents.filter((agent) => agent === speaker || !managers.some((one) => one.agent === agent));
   }
 
   claimAt(group: GroupConfig, site: SiteId): DataClaim | undefined {
-    const heard = this.heardOf(group, site);
+    const heard = this.#heardOf(group, site);
     return "claim" in heard ? heard.claim : undefined;
   }
 
-  private heardOf(group: GroupConfig, site: SiteId): HeardData | Fitness {
-    const { monoMs } = this.around;
-    const managers = this.managers(group, site);
-    const first = speakerOf(managers, this.terms.leaseMs);
+  #heardOf(group: GroupConfig, site: SiteId): HeardData | Fitness {
+    const { monoMs } = this.#around;
+    const managers = this.#managers(group, site);
+    const first = speakerOf(managers, this.#terms.leaseMs);
     if (areRivals(managers))
       return { opinion: "down", text: `two agents at ${site} have a \`database\`: keep one` };
     const isUnread =
-      first?.claim?.facts.role === "unknown" && monoMs - first.answeredAtMonoMs < this.terms.leaseMs;
+      first?.claim?.facts.role === "unknown" && monoMs - first.answeredAtMonoMs < this.#terms.leaseMs;
     if (first?.claim !== undefined && !isUnread) {
       const { claim, seen, followed } = first;
-      const source = lookup(this.around.state.groups, group.id)?.source;
+      const source = lookup(this.#around.state.groups, group.id)?.source;
       return {
         claim,
         ageMs: Math.round(monoMs - first.atMonoMs),
@@ -178,7 +178,7 @@ export class DataWatch {
         followed: followed !== undefined && followed.epoch === source?.epoch ? followed.branches : [],
       };
     }
-    return !isUnread && agentsAt(group, site).every((agent) => this.heard.has(`${agent} ${group.id}`))
+    return !isUnread && agentsAt(group, site).every((agent) => this.#heard.has(`${agent} ${group.id}`))
       ? {
           opinion: "down",
           text: `no agent at ${site} has a \`database\` for ${group.id}: add it to the agent's file`,
@@ -187,68 +187,68 @@ export class DataWatch {
   }
 
   readingOf(group: string): SourceReading | undefined {
-    const { state, monoMs } = this.around;
-    return this.readings.get(group)?.of(lookup(state.groups, group)?.source, monoMs);
+    const { state, monoMs } = this.#around;
+    return this.#readings.get(group)?.of(lookup(state.groups, group)?.source, monoMs);
   }
 
   /** The parts of a reply to the group's agents that are not in the log. */
   forAgents(id: string): Pick<DataReply, "reading" | "expected"> {
     const group = this.groups.find((one) => one.id === id);
-    const evidence = group === undefined ? null : this.evidenceOn(group);
+    const evidence = group === undefined ? null : this.#evidenceOn(group);
     if (evidence?.state.source === undefined) return {};
     const { reading } = evidence;
-    return { ...(reading && { reading }), expected: this.expected(evidence) };
+    return { ...(reading && { reading }), expected: this.#expected(evidence) };
   }
 
-  private expected(evidence: DataEvidence): Expected {
+  #expected(evidence: DataEvidence): Expected {
     return expectedOf(evidence, (site) => fitnessOf(evidence, site).opinion === "up");
   }
 
-  private evidenceOn(group: GroupConfig): DataEvidence | null {
-    const state = lookup(this.around.state.groups, group.id);
+  #evidenceOn(group: GroupConfig): DataEvidence | null {
+    const state = lookup(this.#around.state.groups, group.id);
     if (state === undefined || group.data === undefined) return null;
     const reading = this.readingOf(group.id);
-    const readAtMonoMs = this.around.monoMs - (reading?.ageMs ?? 0);
+    const readAtMonoMs = this.#around.monoMs - (reading?.ageMs ?? 0);
     const at = group.sites.find(({ site }) => site === state.source?.site);
     // A database that hangs cannot be read, but then its checks show when it failed.
     const workedMs = (at?.targets ?? []).filter(isRequiredOfPrimary).flatMap(({ id, intervalMs }) => {
-      const sinceMs = at === undefined ? null : this.failingSinceMs(targetKey(group.id, at.site, id));
+      const sinceMs = at === undefined ? null : this.#failingSinceMs(targetKey(group.id, at.site, id));
       return sinceMs === null ? [] : [sinceMs - intervalMs - readAtMonoMs];
     });
     return {
       group,
       limits: group.data,
       state,
-      sites: new Map(group.sites.map(({ site }) => [site, this.heardOf(group, site)])),
+      sites: new Map(group.sites.map(({ site }) => [site, this.#heardOf(group, site)])),
       reading,
       unreadMs: Math.min(reading?.unreadMs ?? 0, ...workedMs),
-      slackMs: Math.max(SLACK_MIN_MS, 2 * this.terms.renewEveryMs),
-      leaseMs: this.terms.leaseMs,
-      awakeMs: this.around.monoMs - (this.sinceMonoMs ?? this.around.monoMs),
+      slackMs: Math.max(SLACK_MIN_MS, 2 * this.#terms.renewEveryMs),
+      leaseMs: this.#terms.leaseMs,
+      awakeMs: this.#around.monoMs - (this.#sinceMonoMs ?? this.#around.monoMs),
     };
   }
 
   /** Re-evaluates every site; returns true if an opinion has changed. */
   judge(): boolean {
-    this.sinceMonoMs ??= this.around.monoMs;
-    const before = this.observations;
+    this.#sinceMonoMs ??= this.#around.monoMs;
+    const before = this.#observations;
     if (before.size === 0 && this.groups.length === 0) return false;
     const all = this.groups.flatMap((group) => {
-      const evidence = this.evidenceOn(group);
-      return evidence === null ? [] : group.sites.map(({ site }) => this.observe(evidence, site));
+      const evidence = this.#evidenceOn(group);
+      return evidence === null ? [] : group.sites.map(({ site }) => this.#observe(evidence, site));
     });
-    this.observations = new Map(all.map((one) => [one.target, one]));
+    this.#observations = new Map(all.map((one) => [one.target, one]));
     return all.some((one) => !isSameOpinion(before.get(one.target), one));
   }
 
-  private observe(evidence: DataEvidence, site: SiteId): Observation {
-    const { self, state, monoMs } = this.around;
+  #observe(evidence: DataEvidence, site: SiteId): Observation {
+    const { self, state, monoMs } = this.#around;
     const target = targetKey(evidence.group.id, site, DATA_TARGET);
     const epoch = evidence.state.source?.epoch ?? 0;
     const logged = lookup(state.witnesses, self)?.observations[target];
     // Before its restart, this witness may have heard a later reading than any that is still passed on.
     const isSecondHand =
-      monoMs - (evidence.reading?.ageMs ?? Number.POSITIVE_INFINITY) < (this.sinceMonoMs ?? monoMs);
+      monoMs - (evidence.reading?.ageMs ?? Number.POSITIVE_INFINITY) < (this.#sinceMonoMs ?? monoMs);
     const wasUnfit = epoch > 0 && logged?.opinion === "down" && logged.evidence.epoch === epoch;
     const { opinion, text }: Fitness =
       wasUnfit && isSecondHand && !hasAllWrites(evidence.state, site)
@@ -263,7 +263,7 @@ export class DataWatch {
   }
 
   observationOf(target: TargetKey): Observation | undefined {
-    return this.observations.get(target);
+    return this.#observations.get(target);
   }
 
   /**
@@ -273,7 +273,7 @@ export class DataWatch {
     group: GroupConfig,
     plan: Plan,
   ): { readonly loss: DataLoss; readonly excess: string | null } | null {
-    const evidence = this.evidenceOn(group);
+    const evidence = this.#evidenceOn(group);
     const source = evidence?.state.source;
     if (evidence === null || source === undefined || source.site === plan.to) return null;
     const outcomeOf = (name: string) => plan.steps.find(({ step }) => step === name)?.outcome;
@@ -287,18 +287,18 @@ export class DataWatch {
         loss: { behindBytes: 0, unseenMs: 0 },
         excess: isSynced ? whyShortOfConfirmed(evidence, plan.to) : null,
       };
-    const { monoMs } = this.around;
+    const { monoMs } = this.#around;
     const { reading } = evidence;
     // Only an agent that has released the ticket is known not to have started its database again.
     const isReleased = outcomeOf("fence")?.code === "released" && plan.from === source.site;
-    const ends = this.managers(group, source.site).map((one) => one.readOnlySinceMonoMs ?? monoMs);
+    const ends = this.#managers(group, source.site).map((one) => one.readOnlySinceMonoMs ?? monoMs);
     const endMonoMs = isReleased && ends.length > 0 ? Math.max(...ends) : monoMs;
     const writtenMs = (reading?.ageMs ?? 0) - (monoMs - endMonoMs);
     // One renewal allows for the reading's time in transit.
     const unseenMs =
       reading === undefined
         ? null
-        : Math.ceil((writtenMs < 0 ? reading.ageMs : writtenMs) + this.terms.renewEveryMs);
+        : Math.ceil((writtenMs < 0 ? reading.ageMs : writtenMs) + this.#terms.renewEveryMs);
     const isChecked = plan.acceptsLoss !== true && plan.kind !== "rollback" && plan.from !== null;
     return {
       loss: { behindBytes: behindBytes(evidence, plan.to), unseenMs },
@@ -308,11 +308,11 @@ export class DataWatch {
 
   /** For people. Undefined: the group has no `data`. */
   statusOf(group: GroupConfig): DataStatus | undefined {
-    const evidence = this.evidenceOn(group);
+    const evidence = this.#evidenceOn(group);
     if (evidence === null) return undefined;
     const sites = group.sites.map(({ site }) => {
       const { claim, ageMs = null } = heardAt(evidence, site) ?? {};
-      const seen = this.observe(evidence, site);
+      const seen = this.#observe(evidence, site);
       return {
         site,
         facts: claim?.facts ?? null,
@@ -325,7 +325,7 @@ export class DataWatch {
     });
     const behind = behindOf(evidence);
     if (behind === undefined) return { ...evidence.limits, sites };
-    const { reached, elsewhere } = this.expected(evidence);
+    const { reached, elsewhere } = this.#expected(evidence);
     return { ...evidence.limits, sites, behind: { ...behind, abandons: longest(reached, elsewhere) } };
   }
 }

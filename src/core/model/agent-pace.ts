@@ -13,14 +13,14 @@ export const GAP_PER_GROUP_MS = 1;
 
 export class AgentPace {
   /** When a whole burst is available again. */
-  private restedAtMonoMs = Number.NEGATIVE_INFINITY;
+  #restedAtMonoMs = Number.NEGATIVE_INFINITY;
 
   /** Whether a message of so many groups may be sent now; if so, it is counted. */
   take(groups: number, { renewEveryMs }: LeaseTerms, monoMs: number): boolean {
     if (groups <= FEW_GROUPS) return true;
     const gapMs = Math.min(groups * GAP_PER_GROUP_MS, renewEveryMs / 2);
-    if (this.restedAtMonoMs - monoMs >= BURST * gapMs) return false;
-    this.restedAtMonoMs = Math.max(this.restedAtMonoMs, monoMs) + gapMs;
+    if (this.#restedAtMonoMs - monoMs >= BURST * gapMs) return false;
+    this.#restedAtMonoMs = Math.max(this.#restedAtMonoMs, monoMs) + gapMs;
     return true;
   }
 }

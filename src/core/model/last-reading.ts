@@ -5,13 +5,13 @@ import type { DataSource, SourceReading } from "./data.js";
 const TRANSIT_MS = 10_000;
 
 export class LastReading {
-  private kept: { readonly reading: SourceReading; readonly atMonoMs: number } | null = null;
+  #kept: { readonly reading: SourceReading; readonly atMonoMs: number } | null = null;
   /** When the source was last seen read-only, and for how long it had gone unread before. */
-  private readOnly = { atMonoMs: Number.NEGATIVE_INFINITY, unreadMs: 0 };
+  #readOnly = { atMonoMs: Number.NEGATIVE_INFINITY, unreadMs: 0 };
 
   /** With its present age; undefined if none is of that source. */
   of(source: DataSource | undefined, monoMs: number): SourceReading | undefined {
-    const { kept } = this;
+    const kept = this.#kept;
     if (kept === null || kept.reading.epoch !== source?.epoch) return undefined;
     return { ...kept.reading, ageMs: Math.max(0, Math.round(monoMs - kept.atMonoMs)) };
   }
@@ -19,11 +19,12 @@ export class LastReading {
   hear(reading: SourceReading | undefined, source: DataSource | undefined, monoMs: number): void {
     if (reading === undefined || reading.epoch !== source?.epoch) return;
     const known = this.of(source, monoMs);
-    if (known?.incarnation === reading.incarnation && known.seq === reading.seq) this.widen(reading.unreadMs);
+    if (known?.incarnation === reading.incarnation && known.seq === reading.seq)
+      this.#widen(reading.unreadMs);
     else if (known === undefined || isNewer(reading, known)) {
       // A reading without a history must not erase the last known one.
       const branches = reading.branches ?? known?.branches;
-      this.kept = {
+      this.#kept = {
         reading: { ...reading, ...(branches && { branches }) },
         atMonoMs: monoMs - reading.ageMs,
       };
@@ -32,21 +33,22 @@ export class LastReading {
 
   /** Otherwise one unanswered reading during a restart would count all the downtime as time spent writing. */
   onReadOnly(atMonoMs: number): void {
-    this.readOnly = { atMonoMs, unreadMs: this.kept?.reading.unreadMs ?? 0 };
+    this.#readOnly = { atMonoMs, unreadMs: this.#kept?.reading.unreadMs ?? 0 };
   }
 
   /** The source has a lease, and may be writing now. */
   onUnread(monoMs: number): void {
-    const { kept, readOnly } = this;
+    const kept = this.#kept;
+    const readOnly = this.#readOnly;
     if (kept === null) return;
     const sinceMonoMs = Math.max(kept.atMonoMs, readOnly.atMonoMs - readOnly.unreadMs);
-    this.widen(Math.round(monoMs - sinceMonoMs));
+    this.#widen(Math.round(monoMs - sinceMonoMs));
   }
 
-  private widen(unreadMs: number): void {
-    const { kept } = this;
+  #widen(unreadMs: number): void {
+    const kept = this.#kept;
     if (kept !== null && unreadMs > kept.reading.unreadMs)
-      this.kept = { ...kept, reading: { ...kept.reading, unreadMs } };
+      this.#kept = { ...kept, reading: { ...kept.reading, unreadMs } };
   }
 }
 

@@ -78,30 +78,31 @@ export function decodeState(parts: Iterable<Uint8Array>): State | { readonly err
 
 /** Decodes parts as they come, so that the work is spread like the encoding. */
 export class StateDecoder {
-  private head: State | null = null;
-  private readonly history: AuditRecord[] = [];
-  private readonly moves = new Map<string, readonly string[]>();
-  private position = 0;
+  #head: State | null = null;
+  readonly #history: AuditRecord[] = [];
+  readonly #moves = new Map<string, readonly string[]>();
+  #position = 0;
 
   /** Takes the next part; null, or what is wrong with it. */
   push(bytes: Uint8Array): string | null {
-    this.position++;
+    this.#position++;
     const value = unpart(bytes);
     if (typeof value === "object" && value !== null && "error" in value && typeof value.error === "string")
-      return `part ${this.position} of the state: ${value.error}`;
-    if (this.head === null) {
+      return `part ${this.#position} of the state: ${value.error}`;
+    if (this.#head === null) {
       if (!isHead(value)) return "part 1 of the state lacks its place in the log, its members or its groups";
-      this.head = value;
-    } else if (isListOfObjects(value)) for (const record of value as AuditRecord[]) this.history.push(record);
-    else if (isMovesPart(value)) for (const [id, ...moves] of value.moves) this.moves.set(id, moves);
-    else return `part ${this.position} of the state is not a run of audit records or of moves`;
+      this.#head = value;
+    } else if (isListOfObjects(value))
+      for (const record of value as AuditRecord[]) this.#history.push(record);
+    else if (isMovesPart(value)) for (const [id, ...moves] of value.moves) this.#moves.set(id, moves);
+    else return `part ${this.#position} of the state is not a run of audit records or of moves`;
     return null;
   }
 
   /** The state of all parts, after the last one. */
   finish(): State | { readonly error: string } {
-    if (this.head === null) return { error: "the state has no parts" };
-    return { ...withMoves(this.head, (id) => this.moves.get(id) ?? []), history: this.history };
+    if (this.#head === null) return { error: "the state has no parts" };
+    return { ...withMoves(this.#head, (id) => this.#moves.get(id) ?? []), history: this.#history };
   }
 }
 

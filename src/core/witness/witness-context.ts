@@ -67,7 +67,7 @@ export class WitnessContext {
   openWindows?: readonly string[] | undefined;
   /** This witness was asked to stop, and hands over first. */
   isStopping = false;
-  private effects: Effect[] = [];
+  #effects: Effect[] = [];
 
   constructor(options: WitnessOptions) {
     this.options = options;
@@ -114,7 +114,7 @@ export class WitnessContext {
 
   /** Adds effects, after all that were added before. */
   emit(...effects: readonly Effect[]): void {
-    this.effects.push(...effects);
+    this.#effects.push(...effects);
   }
 
   send(to: WitnessId, message: PeerMessage): void {
@@ -142,8 +142,8 @@ export class WitnessContext {
 
   /** Returns the effects that were added, and begins a new list. */
   takeEffects(): Effect[] {
-    const { effects } = this;
-    this.effects = [];
+    const effects = this.#effects;
+    this.#effects = [];
     return effects;
   }
 

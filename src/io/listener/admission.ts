@@ -50,76 +50,76 @@ export interface AdmissionOptions {
 }
 
 export class Admission {
-  private readonly options: AdmissionOptions;
+  readonly #options: AdmissionOptions;
   /** When each connection began to wait; oldest first, as in every collection here. Unit: ms. */
-  private readonly waiting = new Map<Connection, number>();
-  private readonly unauthenticated = new Map<Connection, number>();
+  readonly #waiting = new Map<Connection, number>();
+  readonly #unauthenticated = new Map<Connection, number>();
   /** Unauthenticated connections in reserved slots. */
-  private readonly reserved = new Map<Connection, number>();
-  private readonly accepted = new Set<Connection>();
-  private readonly bucket = new TokenBucket(UNAUTHENTICATED_RATE);
+  readonly #reserved = new Map<Connection, number>();
+  readonly #accepted = new Set<Connection>();
+  readonly #bucket = new TokenBucket(UNAUTHENTICATED_RATE);
   /** Sources for which slots are reserved. */
-  private readonly known = new Map<string, TokenBucket>();
-  private listed: ReadonlySet<string> = new Set();
+  readonly #known = new Map<string, TokenBucket>();
+  #listed: ReadonlySet<string> = new Set();
   /** When a connection from each source was last admitted; the least recently served source is next. Unit: ms. */
-  private readonly served = new Map<string, number>();
+  readonly #served = new Map<string, number>();
 
   constructor(options: AdmissionOptions) {
-    this.options = options;
+    this.#options = options;
   }
 
   /** True while a connection waits or is not identified: then `sweep` has to be called every 50 ms or so. */
   get isBusy(): boolean {
-    return this.waiting.size + this.unauthenticated.size + this.reserved.size > 0;
+    return this.#waiting.size + this.#unauthenticated.size + this.#reserved.size > 0;
   }
 
   /** Reserves slots for these sources, even if they have never connected. */
   reserve(sources: ReadonlySet<string>): void {
-    this.listed = sources;
+    this.#listed = sources;
   }
 
   /** Takes a new connection: it is admitted now or later, or closed. */
   arrive(connection: Connection, nowMs: number): void {
-    if (this.takeReservedSlot(connection, nowMs)) return;
-    this.waiting.set(connection, nowMs);
-    if (this.waiting.size > CONNECTIONS_WAITING_MAX) this.drop(oldestOfMost(this.waiting.keys()), "full");
+    if (this.#takeReservedSlot(connection, nowMs)) return;
+    this.#waiting.set(connection, nowMs);
+    if (this.#waiting.size > CONNECTIONS_WAITING_MAX) this.#drop(oldestOfMost(this.#waiting.keys()), "full");
     this.sweep(nowMs);
   }
 
   /** The connection has identified itself. */
   identified(connection: Connection, nowMs: number): void {
-    if (!this.unauthenticated.delete(connection) && !this.reserved.delete(connection)) return;
-    this.accepted.add(connection);
-    if (this.options.remembers) this.remember(connection.source);
+    if (!this.#unauthenticated.delete(connection) && !this.#reserved.delete(connection)) return;
+    this.#accepted.add(connection);
+    if (this.#options.remembers) this.#remember(connection.source);
     // Others behind the same address may have come at the same moment.
-    this.fillReservedSlots(nowMs, connection.source);
+    this.#fillReservedSlots(nowMs, connection.source);
   }
 
   /** The connection is closed. */
   leave(connection: Connection): void {
-    for (const place of [this.waiting, this.unauthenticated, this.reserved, this.accepted])
+    for (const place of [this.#waiting, this.#unauthenticated, this.#reserved, this.#accepted])
       place.delete(connection);
   }
 
   /** Closes connections that exceeded a limit, and admits waiting ones. */
   sweep(nowMs: number): void {
-    for (const place of [this.unauthenticated, this.reserved])
+    for (const place of [this.#unauthenticated, this.#reserved])
       for (const [connection, sinceMs] of place)
-        if (connection.bytes > UNAUTHENTICATED_BYTES_MAX) this.drop(connection, "flood");
-        else if (nowMs - sinceMs > this.options.authTimeoutMs) this.drop(connection, "silent");
-    for (const [connection, sinceMs] of this.waiting)
-      if (nowMs - sinceMs > CONNECTION_WAIT_MS) this.drop(connection, "full");
-    for (const [source, atMs] of this.served)
-      if (nowMs - atMs > CONNECTION_WAIT_MS) this.served.delete(source);
-    this.fillReservedSlots(nowMs);
-    while (this.waiting.size > 0 && this.bucket.waitMs(nowMs) === 0) {
-      const next = this.next(nowMs);
+        if (connection.bytes > UNAUTHENTICATED_BYTES_MAX) this.#drop(connection, "flood");
+        else if (nowMs - sinceMs > this.#options.authTimeoutMs) this.#drop(connection, "silent");
+    for (const [connection, sinceMs] of this.#waiting)
+      if (nowMs - sinceMs > CONNECTION_WAIT_MS) this.#drop(connection, "full");
+    for (const [source, atMs] of this.#served)
+      if (nowMs - atMs > CONNECTION_WAIT_MS) this.#served.delete(source);
+    this.#fillReservedSlots(nowMs);
+    while (this.#waiting.size > 0 && this.#bucket.waitMs(nowMs) === 0) {
+      const next = this.#next(nowMs);
       if (next === null) return;
-      this.bucket.take(nowMs);
-      this.waiting.delete(next.connection);
-      this.drop(next.evicts, "crowded");
-      this.served.set(next.connection.source, nowMs);
-      this.admit(next.connection, this.unauthenticated, nowMs);
+      this.#bucket.take(nowMs);
+      this.#waiting.delete(next.connection);
+      this.#drop(next.evicts, "crowded");
+      this.#served.set(next.connection.source, nowMs);
+      this.#admit(next.connection, this.#unauthenticated, nowMs);
     }
   }
 
@@ -127,65 +127,63 @@ export class Admission {
    * The connection to admit next, and the one it evicts if all slots are taken. It is the newest from the least
    * recently served source: its client is still waiting, while that of an old one has often given up.
    */
-  private next(
-    nowMs: number,
-  ): { readonly connection: Connection; readonly evicts: Connection | null } | null {
+  #next(nowMs: number): { readonly connection: Connection; readonly evicts: Connection | null } | null {
     const places = new Map<string, Connection[]>();
-    for (const one of this.unauthenticated.keys())
+    for (const one of this.#unauthenticated.keys())
       places.set(one.source, [...(places.get(one.source) ?? []), one]);
-    const [oldest] = this.unauthenticated.keys();
-    const isFull = this.unauthenticated.size >= UNAUTHENTICATED_MAX;
+    const [oldest] = this.#unauthenticated.keys();
+    const isFull = this.#unauthenticated.size >= UNAUTHENTICATED_MAX;
     let best: { connection: Connection; evicts: Connection | null; servedMs: number } | null = null;
-    for (const connection of this.waiting.keys()) {
-      const servedMs = this.served.get(connection.source) ?? Number.NEGATIVE_INFINITY;
+    for (const connection of this.#waiting.keys()) {
+      const servedMs = this.#served.get(connection.source) ?? Number.NEGATIVE_INFINITY;
       if (best !== null && servedMs > best.servedMs) continue;
       const same = places.get(connection.source) ?? [];
       const evicts = same.length >= UNAUTHENTICATED_PER_SOURCE_MAX ? same[0] : isFull ? oldest : null;
-      if (evicts === null || isEvictable(this.unauthenticated, evicts, nowMs))
+      if (evicts === null || isEvictable(this.#unauthenticated, evicts, nowMs))
         best = { connection, evicts, servedMs };
     }
     return best;
   }
 
-  private remember(source: string): void {
+  #remember(source: string): void {
     if (source === LOOPBACK) return;
-    const bucket = this.known.get(source) ?? new TokenBucket(RESERVED_RATE);
-    this.known.delete(source);
-    this.known.set(source, bucket);
-    const [oldest] = this.known.keys();
-    if (this.known.size > KNOWN_SOURCES_MAX && oldest !== undefined) this.known.delete(oldest);
+    const bucket = this.#known.get(source) ?? new TokenBucket(RESERVED_RATE);
+    this.#known.delete(source);
+    this.#known.set(source, bucket);
+    const [oldest] = this.#known.keys();
+    if (this.#known.size > KNOWN_SOURCES_MAX && oldest !== undefined) this.#known.delete(oldest);
   }
 
   /** Admits waiting connections for which a reserved slot is now available. */
-  private fillReservedSlots(nowMs: number, only?: string): void {
-    for (const connection of this.waiting.keys())
-      if ((only ?? connection.source) === connection.source && this.takeReservedSlot(connection, nowMs))
-        this.waiting.delete(connection);
+  #fillReservedSlots(nowMs: number, only?: string): void {
+    for (const connection of this.#waiting.keys())
+      if ((only ?? connection.source) === connection.source && this.#takeReservedSlot(connection, nowMs))
+        this.#waiting.delete(connection);
   }
 
   /** Admits a connection at once if it comes from this machine or from a known source. */
-  private takeReservedSlot(connection: Connection, nowMs: number): boolean {
+  #takeReservedSlot(connection: Connection, nowMs: number): boolean {
     const { source } = connection;
-    if (this.listed.has(source) && !this.known.has(source)) this.remember(source);
-    const bucket = this.known.get(source);
+    if (this.#listed.has(source) && !this.#known.has(source)) this.#remember(source);
+    const bucket = this.#known.get(source);
     if (source !== LOOPBACK && bucket === undefined) return false;
-    const others = [...this.reserved.keys()].filter((one) => one.source === source);
+    const others = [...this.#reserved.keys()].filter((one) => one.source === source);
     const evicts = others.length < RESERVED_SLOTS ? null : others[0];
-    if (evicts !== null && !isEvictable(this.reserved, evicts, nowMs)) return false;
+    if (evicts !== null && !isEvictable(this.#reserved, evicts, nowMs)) return false;
     if (bucket?.take(nowMs) === false) return false;
-    this.drop(evicts, "crowded");
-    this.admit(connection, this.reserved, nowMs);
+    this.#drop(evicts, "crowded");
+    this.#admit(connection, this.#reserved, nowMs);
     return true;
   }
 
-  private admit(connection: Connection, place: Map<Connection, number>, nowMs: number): void {
-    const inside = [...this.unauthenticated.keys(), ...this.reserved.keys(), ...this.accepted];
-    if (inside.length >= this.options.connectionsMax) this.drop(oldestOfMost(inside), "full");
+  #admit(connection: Connection, place: Map<Connection, number>, nowMs: number): void {
+    const inside = [...this.#unauthenticated.keys(), ...this.#reserved.keys(), ...this.#accepted];
+    if (inside.length >= this.#options.connectionsMax) this.#drop(oldestOfMost(inside), "full");
     place.set(connection, nowMs);
     connection.admit();
   }
 
-  private drop(connection: Connection | null, reason: Reason): void {
+  #drop(connection: Connection | null, reason: Reason): void {
     if (connection === null) return;
     this.leave(connection);
     connection.close(reason);

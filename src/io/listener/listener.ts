@@ -32,36 +32,36 @@ const SWEEP_MS = 50;
 const PAUSED_MS = 150;
 
 export class TcpListener {
-  private readonly options: TcpListenerOptions;
-  private readonly admission: Admission;
+  readonly #options: TcpListenerOptions;
+  readonly #admission: Admission;
   readonly refusals: Refusals;
-  private readonly acceptor: TlsAcceptor | null;
-  private readonly servers: Server[] = [];
-  private readonly connections = new Map<string, AcceptedConnection>();
+  readonly #acceptor: TlsAcceptor | null;
+  readonly #servers: Server[] = [];
+  readonly #connections = new Map<string, AcceptedConnection>();
   /** Runs while a connection waits or is not identified. */
-  private timer: NodeJS.Timeout | null = null;
-  private sweptMs = 0;
+  #timer: NodeJS.Timeout | null = null;
+  #sweptMs = 0;
 
   constructor(options: TcpListenerOptions) {
-    this.options = options;
-    this.admission = new Admission(options);
+    this.#options = options;
+    this.#admission = new Admission(options);
     this.refusals = new Refusals(options.port, options.log, options.nowMs);
-    this.acceptor =
+    this.#acceptor =
       options.tls === undefined
         ? null
-        : new TlsAcceptor(options.tls, (socket, proof) => this.serve(socket, proof));
+        : new TlsAcceptor(options.tls, (socket, proof) => this.#serve(socket, proof));
   }
 
   /** Listens on one more address; resolves with its port. Rejects with the operating system's error. */
   listen({ host, port }: { readonly host: string; readonly port: number }): Promise<number> {
     return new Promise((resolve, reject) => {
-      const server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.accept(socket));
+      const server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.#accept(socket));
       server.once("error", reject);
       server.listen({ host, port, exclusive: true }, () => {
         server.off("error", reject);
         // Running out of file descriptors is no reason to die: the next connection may succeed.
         server.on("error", () => {});
-        this.servers.push(server);
+        this.#servers.push(server);
         const address = server.address();
         resolve(typeof address === "object" && address !== null ? address.port : port);
       });
@@ -70,28 +70,28 @@ export class TcpListener {
 
   /** The connection from that `address:port` has identified itself. */
   identified(remote: string): void {
-    const connection = this.connections.get(remote);
-    if (connection !== undefined) this.admission.identified(connection, this.options.nowMs());
+    const connection = this.#connections.get(remote);
+    if (connection !== undefined) this.#admission.identified(connection, this.#options.nowMs());
   }
 
   /** What the connection from that `address:port` has presented; null: there is none. */
   proofOf(remote: string): Proof | null {
-    return this.connections.get(remote)?.proof ?? null;
+    return this.#connections.get(remote)?.proof ?? null;
   }
 
   /** Closes the connection from that `address:port`. */
   drop(remote: string): void {
-    this.connections.get(remote)?.close("unread");
+    this.#connections.get(remote)?.close("unread");
   }
 
   /** Reserves slots for these addresses. */
   reserve(addresses: readonly string[]): void {
-    this.admission.reserve(new Set(addresses.map(sourceOf)));
+    this.#admission.reserve(new Set(addresses.map(sourceOf)));
   }
 
   /** Stops listening; existing connections stay open. */
   stop(): Promise<void> {
-    const servers = this.servers.splice(0);
+    const servers = this.#servers.splice(0);
     return Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve)))).then(
       () => {},
     );
@@ -100,56 +100,57 @@ export class TcpListener {
   /** Stops listening and ends every connection. */
   async close(): Promise<void> {
     const stopped = this.stop();
-    for (const { socket } of this.connections.values()) socket.destroy();
-    if (this.timer !== null) clearInterval(this.timer);
+    for (const { socket } of this.#connections.values()) socket.destroy();
+    if (this.#timer !== null) clearInterval(this.#timer);
     await stopped;
   }
 
-  private accept(socket: Socket): void {
+  #accept(socket: Socket): void {
     socket.on("error", () => {});
     const { remoteAddress, remotePort } = socket;
     // It is gone already.
     if (remoteAddress === undefined) return void socket.destroy();
     const remote = `${remoteAddress}:${remotePort}`;
     // One address and port can reach two addresses of ours at once; the second must not pass for the first.
-    if (this.acceptor !== null && this.connections.has(remote)) return void socket.destroy();
+    if (this.#acceptor !== null && this.#connections.has(remote)) return void socket.destroy();
     const connection = new AcceptedConnection(
       socket,
       sourceOf(remoteAddress),
-      () => (this.acceptor === null ? this.serve(socket, { kind: "plain" }) : this.acceptor.accept(socket)),
+      () =>
+        this.#acceptor === null ? this.#serve(socket, { kind: "plain" }) : this.#acceptor.accept(socket),
       (reason) => this.refusals.add(remoteAddress, reason),
     );
-    this.connections.set(remote, connection);
+    this.#connections.set(remote, connection);
     socket.once("close", () => {
-      this.admission.leave(connection);
-      if (this.connections.get(remote) === connection) this.connections.delete(remote);
+      this.#admission.leave(connection);
+      if (this.#connections.get(remote) === connection) this.#connections.delete(remote);
     });
-    this.admission.arrive(connection, this.options.nowMs());
-    if (this.timer !== null) return;
-    this.sweptMs = this.options.nowMs();
-    this.timer = setInterval(() => this.sweep(), SWEEP_MS).unref();
+    this.#admission.arrive(connection, this.#options.nowMs());
+    if (this.#timer !== null) return;
+    this.#sweptMs = this.#options.nowMs();
+    this.#timer = setInterval(() => this.#sweep(), SWEEP_MS).unref();
   }
 
-  private serve(socket: Socket, proof: Proof): void {
-    const connection = this.connections.get(`${socket.remoteAddress}:${socket.remotePort}`);
+  #serve(socket: Socket, proof: Proof): void {
+    const connection = this.#connections.get(`${socket.remoteAddress}:${socket.remotePort}`);
     if (connection === undefined || socket.destroyed) return void socket.destroy();
     connection.socket = socket;
     connection.proof = proof;
-    this.options.serve(socket, proof);
+    this.#options.serve(socket, proof);
     // node:http2 picks up buffered data in its next tick; a socket that flows before that loses it.
     process.nextTick(() => socket.resume());
   }
 
-  private sweep(): void {
-    const nowMs = this.options.nowMs();
-    const isLate = nowMs - this.sweptMs > SWEEP_MS + PAUSED_MS;
-    this.sweptMs = nowMs;
+  #sweep(): void {
+    const nowMs = this.#options.nowMs();
+    const isLate = nowMs - this.#sweptMs > SWEEP_MS + PAUSED_MS;
+    this.#sweptMs = nowMs;
     // Data that arrived while this process was paused is read before any connection counts as silent.
     if (isLate) return;
-    this.admission.sweep(nowMs);
-    if (this.admission.isBusy || this.timer === null) return;
-    clearInterval(this.timer);
-    this.timer = null;
+    this.#admission.sweep(nowMs);
+    if (this.#admission.isBusy || this.#timer === null) return;
+    clearInterval(this.#timer);
+    this.#timer = null;
   }
 }
 
@@ -158,29 +159,29 @@ class AcceptedConnection implements Connection {
   socket: Socket;
   proof: Proof | null = null;
   readonly source: string;
-  private readonly tcp: Socket;
-  private readonly onAdmitted: () => void;
-  private readonly onRefused: (reason: Reason) => void;
+  readonly #tcp: Socket;
+  readonly #onAdmitted: () => void;
+  readonly #onRefused: (reason: Reason) => void;
 
   constructor(socket: Socket, source: string, onAdmitted: () => void, onRefused: (reason: Reason) => void) {
     this.socket = socket;
-    this.tcp = socket;
+    this.#tcp = socket;
     this.source = source;
-    this.onAdmitted = onAdmitted;
-    this.onRefused = onRefused;
+    this.#onAdmitted = onAdmitted;
+    this.#onRefused = onRefused;
   }
 
   get bytes(): number {
-    return this.tcp.bytesRead;
+    return this.#tcp.bytesRead;
   }
 
   admit(): void {
-    if (!this.socket.destroyed) this.onAdmitted();
+    if (!this.socket.destroyed) this.#onAdmitted();
   }
 
   close(reason: Reason): void {
     if (this.socket.destroyed) return;
-    this.onRefused(reason);
+    this.#onRefused(reason);
     this.socket.destroy();
   }
 }

@@ -40,45 +40,45 @@ export function countRefused(port: string, connections: number): void {
 
 /** Logs one line a minute for each source, and for few sources. */
 export class SourceLog {
-  private readonly log: ListenerLog;
-  private readonly nowMs: () => number;
-  private readonly onSuppressed: (count: number) => void;
-  private readonly named = new Set<string>();
-  private suppressed = 0;
-  private sinceMs = Number.NEGATIVE_INFINITY;
+  readonly #log: ListenerLog;
+  readonly #nowMs: () => number;
+  readonly #onSuppressed: (count: number) => void;
+  readonly #named = new Set<string>();
+  #suppressed = 0;
+  #sinceMs = Number.NEGATIVE_INFINITY;
 
   /** `onSuppressed` receives the number of lines suppressed in the last minute. */
   constructor(log: ListenerLog, nowMs: () => number, onSuppressed: (count: number) => void) {
-    this.log = log;
-    this.nowMs = nowMs;
-    this.onSuppressed = onSuppressed;
+    this.#log = log;
+    this.#nowMs = nowMs;
+    this.#onSuppressed = onSuppressed;
   }
 
   /** `address`: the IP address that the line is about. */
   write(address: string, level: keyof ListenerLog, fields: object, message: string): void {
-    const nowMs = this.nowMs();
-    if (nowMs - this.sinceMs >= QUIET_MS) {
-      if (this.suppressed > 0) this.onSuppressed(this.suppressed);
-      this.named.clear();
-      this.suppressed = 0;
-      this.sinceMs = nowMs;
+    const nowMs = this.#nowMs();
+    if (nowMs - this.#sinceMs >= QUIET_MS) {
+      if (this.#suppressed > 0) this.#onSuppressed(this.#suppressed);
+      this.#named.clear();
+      this.#suppressed = 0;
+      this.#sinceMs = nowMs;
     }
     const source = sourceOf(address);
-    if (this.named.has(source) || this.named.size >= NAMED_MAX) this.suppressed += 1;
+    if (this.#named.has(source) || this.#named.size >= NAMED_MAX) this.#suppressed += 1;
     else {
-      this.named.add(source);
-      this.log[level](fields, message);
+      this.#named.add(source);
+      this.#log[level](fields, message);
     }
   }
 }
 
 export class Refusals {
-  private readonly port: string;
-  private readonly log: SourceLog;
+  readonly #port: string;
+  readonly #log: SourceLog;
 
   constructor(port: string, log: ListenerLog, nowMs: () => number) {
-    this.port = port;
-    this.log = new SourceLog(log, nowMs, (connections) =>
+    this.#port = port;
+    this.#log = new SourceLog(log, nowMs, (connections) =>
       log.warn(
         { code: "stranger", port, connections },
         `${connections} more connections to the ${port} port were closed since the last such message`,
@@ -88,7 +88,7 @@ export class Refusals {
 
   /** The listener's own rules closed a connection from that IP address. */
   add(remote: string, reason: Reason): void {
-    const who = CLIENTS[this.port] ?? "few clients need this port";
+    const who = CLIENTS[this.#port] ?? "few clients need this port";
     this.tell(
       remote,
       "stranger",
@@ -99,11 +99,11 @@ export class Refusals {
 
   /** Counts and logs a connection that was closed for any reason. */
   tell(remote: string, code: string, reason: string, why: string): void {
-    const { port } = this;
+    const port = this.#port;
     countRefused(port, 1);
     // An idle connection of a legitimate client ends like this too.
     const level = reason === "silent" ? "info" : "warn";
-    this.log.write(
+    this.#log.write(
       remote,
       level,
       { code, port, remote, reason },

@@ -27,8 +27,8 @@ export class MessageReader {
   /** The largest message accepted; may be changed between messages. Unit: bytes. */
   limit: number;
   /** The message that has begun to arrive, or the prefix of one, and how much of it is here. */
-  private begun: Buffer | null = null;
-  private begunBytes = 0;
+  #begun: Buffer | null = null;
+  #begunBytes = 0;
 
   constructor(limit: number) {
     this.limit = limit;
@@ -39,8 +39,8 @@ export class MessageReader {
     let at = 0;
     while (this.flaw === null && at < piece.length) {
       const left = piece.length - at;
-      if (this.begun === null && left >= PREFIX) {
-        const length = this.lengthAt(piece, at);
+      if (this.#begun === null && left >= PREFIX) {
+        const length = this.#lengthAt(piece, at);
         if (length === null) return;
         if (left >= PREFIX + length) {
           take(piece.subarray(at + PREFIX, at + PREFIX + length));
@@ -48,34 +48,34 @@ export class MessageReader {
           continue;
         }
       }
-      at = this.keep(piece, at, take);
+      at = this.#keep(piece, at, take);
     }
   }
 
   /** Appends to the incomplete message; returns the offset up to which the chunk was consumed. */
-  private keep(piece: Buffer, from: number, take: (message: Buffer) => void): number {
-    this.begun ??= Buffer.allocUnsafeSlow(PREFIX);
-    const at = from + piece.copy(this.begun, this.begunBytes, from);
-    this.begunBytes += at - from;
-    if (this.begunBytes < this.begun.length) return at;
-    const { begun } = this;
+  #keep(piece: Buffer, from: number, take: (message: Buffer) => void): number {
+    this.#begun ??= Buffer.allocUnsafeSlow(PREFIX);
+    const at = from + piece.copy(this.#begun, this.#begunBytes, from);
+    this.#begunBytes += at - from;
+    if (this.#begunBytes < this.#begun.length) return at;
+    const begun = this.#begun;
     if (begun.length === PREFIX) {
-      const length = this.lengthAt(begun, 0);
+      const length = this.#lengthAt(begun, 0);
       if (length === null) return at;
       if (length > 0) {
-        this.begun = Buffer.allocUnsafeSlow(PREFIX + length);
-        begun.copy(this.begun);
+        this.#begun = Buffer.allocUnsafeSlow(PREFIX + length);
+        begun.copy(this.#begun);
         return at;
       }
     }
-    this.begun = null;
-    this.begunBytes = 0;
+    this.#begun = null;
+    this.#begunBytes = 0;
     take(begun.subarray(PREFIX));
     return at;
   }
 
   /** The length in a prefix; null when the prefix is invalid. */
-  private lengthAt(bytes: Buffer, at: number): number | null {
+  #lengthAt(bytes: Buffer, at: number): number | null {
     const length = bytes.readUInt32BE(at + 1);
     if (bytes[at] !== 0) this.flaw = "compressed";
     else if (length > this.limit) this.flaw = "too_large";

@@ -41,21 +41,22 @@ export type WireObject = Readonly<Record<string, unknown>>;
 /** An invalid field. The message starts with the field's path, using the names in the proto file. */
 export class FieldError extends Error {
   override readonly name = "FieldError";
-  private readonly problem: string;
-  private path = "";
+  readonly #problem: string;
+  #path = "";
 
   /** `problem` follows the name of the field: "is 7: give at most 5". */
   constructor(problem: string) {
     super(problem);
-    this.problem = problem;
+    this.#problem = problem;
   }
 
   /** Prepends the enclosing field name or list index to the error's path. */
   within(place: string | number): this {
     const name =
       typeof place === "number" ? `[${place}]` : place.replace(/[A-Z]/g, (big) => `_${big.toLowerCase()}`);
-    this.path = this.path === "" || this.path.startsWith("[") ? name + this.path : `${name}.${this.path}`;
-    this.message = `${this.path} ${this.problem}`;
+    this.#path =
+      this.#path === "" || this.#path.startsWith("[") ? name + this.#path : `${name}.${this.#path}`;
+    this.message = `${this.#path} ${this.#problem}`;
     return this;
   }
 }

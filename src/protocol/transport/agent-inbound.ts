@@ -88,11 +88,11 @@ interface Relayed extends Pick<PanelMessage, "incarnation" | "seq"> {
 /** All streams of agents to this witness. */
 export class AgentInbound {
   readonly options: AgentInboundOptions;
-  private readonly known = new Map<string, KnownAgent>();
+  readonly #known = new Map<string, KnownAgent>();
   /** Callbacks of unanswered orders, by agent and order ID. */
-  private readonly asked = new Map<string, (answer: BalancerAnswer) => void>();
+  readonly #asked = new Map<string, (answer: BalancerAnswer) => void>();
   /** Starts at a random value, so that a response meant for an earlier process of this witness matches no order. */
-  private orderCount = randomInt(2 ** 47);
+  #orderCount = randomInt(2 ** 47);
 
   constructor(options: AgentInboundOptions) {
     this.options = options;
@@ -105,13 +105,13 @@ export class AgentInbound {
 
   /** Sends a reply to the incarnation that it is for, if it has a stream here. */
   reply(reply: AgentReply): void {
-    for (const stream of this.known.get(reply.agent)?.streams ?? [])
+    for (const stream of this.#known.get(reply.agent)?.streams ?? [])
       if (stream.incarnation === reply.incarnation) stream.reply(reply);
   }
 
   /** Asks for a report over one stream only: each copy would cause a report, and the next is due soon anyway. */
   prompt(agent: string): void {
-    this.known
+    this.#known
       .get(agent)
       ?.streams.findLast(({ isAlive, incarnation }) => isAlive && incarnation !== 0)
       ?.prompt();
@@ -120,18 +120,18 @@ export class AgentInbound {
   /** Sends the order repeatedly over every stream of the agent, until it responds or goes silent. */
   readonly ask: AskBalancer = (agent, order, { timeoutMs, signal }) =>
     new Promise((resolve) => {
-      const id = ++this.orderCount;
+      const id = ++this.#orderCount;
       let isSent = false;
       const end = (answer: BalancerAnswer | null = null): void => {
         clearTimeout(timer);
         clearInterval(again);
         signal.removeEventListener("abort", giveUp);
-        this.asked.delete(`${agent} ${id}`);
+        this.#asked.delete(`${agent} ${id}`);
         resolve({ answer, isSent });
       };
       const giveUp = (): void => end();
       const send = (): void => {
-        const streams = this.known.get(agent)?.streams.filter(({ isAlive }) => isAlive) ?? [];
+        const streams = this.#known.get(agent)?.streams.filter(({ isAlive }) => isAlive) ?? [];
         if (streams.length === 0 || signal.aborted) return end();
         isSent = true;
         for (const stream of streams) stream.order({ ...order, id });
@@ -139,12 +139,12 @@ export class AgentInbound {
       const timer = setTimeout(giveUp, timeoutMs);
       const again = setInterval(send, RESEND_MS);
       signal.addEventListener("abort", giveUp);
-      this.asked.set(`${agent} ${id}`, end);
+      this.#asked.set(`${agent} ${id}`, end);
       send();
     });
 
   onAnswer(agent: string, { id, ...answer }: Numbered<BalancerAnswer>): void {
-    this.asked.get(`${agent} ${id}`)?.(answer);
+    this.#asked.get(`${agent} ${id}`)?.(answer);
   }
 
   /** Why a hello is refused; null: it is accepted. */
@@ -163,7 +163,7 @@ export class AgentInbound {
       return { reason: "wrong_witness", what };
     }
     const site = siteOf(hello.agent);
-    if (site === null && this.hasRoomFor(hello)) return null;
+    if (site === null && this.#hasRoomFor(hello)) return null;
     if (site === null)
       return { reason: "unknown_agent", what: `the configuration names no agent ${quoted(hello.agent)}` };
     if (site === hello.site || site === ANY_SITE) return null;
@@ -180,9 +180,9 @@ export class AgentInbound {
   }
 
   /** Incarnation 0 is `agent check`, which asks whether the agent is configured. */
-  private hasRoomFor({ agent, incarnation }: AgentHello): boolean {
+  #hasRoomFor({ agent, incarnation }: AgentHello): boolean {
     if (incarnation === 0 || !PLAIN_NAME.test(agent)) return false;
-    const others = [...this.known].filter(
+    const others = [...this.#known].filter(
       ([name, { streams }]) => name !== agent && streams.some((one) => one.isUnlisted),
     );
     return others.length < UNLISTED_AGENTS_MAX;
@@ -190,13 +190,13 @@ export class AgentInbound {
 
   /** Registers a stream whose agent has identified itself. */
   join(agent: string, stream: InboundAgentStream): void {
-    const found: KnownAgent = this.known.get(agent) ?? {
+    const found: KnownAgent = this.#known.get(agent) ?? {
       streams: [],
       incarnation: stream.incarnation,
       seq: 0,
       relayed: new Map(),
     };
-    this.known.set(agent, found);
+    this.#known.set(agent, found);
     found.streams.push(stream);
     const { streamsPerAgent } = this.options;
     // Keep the newest, which are the ones that the agent is using.
@@ -206,19 +206,19 @@ export class AgentInbound {
 
   /** A stream has ended. */
   leave(agent: string, stream: InboundAgentStream): void {
-    const found = this.known.get(agent);
+    const found = this.#known.get(agent);
     if (found === undefined) return;
     const at = found.streams.indexOf(stream);
     if (at >= 0) found.streams.splice(at, 1);
     // Forget an agent that is no longer configured.
-    if (found.streams.length === 0 && this.options.siteOf(agent) === null) this.known.delete(agent);
+    if (found.streams.length === 0 && this.options.siteOf(agent) === null) this.#known.delete(agent);
   }
 
   /** Passes a message on to its receiver, if it is new and the receiver is connected. */
   relay(message: PanelMessage): void {
     const { kind, from, to, incarnation, seq } = message;
-    const streams = this.known.get(to)?.streams ?? [];
-    const relayed = this.known.get(from)?.relayed;
+    const streams = this.#known.get(to)?.streams ?? [];
+    const relayed = this.#known.get(from)?.relayed;
     if (relayed === undefined || streams.length === 0) return;
     const last = relayed.get(`${kind} ${to}`);
     if (last?.incarnation === incarnation && seq <= last.seq) return;
@@ -230,7 +230,7 @@ export class AgentInbound {
 
   /** Passes a report on if it is new. */
   onReport(report: AgentReport): void {
-    const found = this.known.get(report.agent);
+    const found = this.#known.get(report.agent);
     if (found === undefined || (found.incarnation === report.incarnation && report.seq <= found.seq)) return;
     found.incarnation = report.incarnation;
     found.seq = report.seq;
@@ -239,204 +239,204 @@ export class AgentInbound {
 }
 
 class InboundAgentStream {
-  private readonly inbound: AgentInbound;
-  private readonly stream: ByteStream;
-  private readonly remote: string;
-  private readonly gauge = new LatenessGauge();
-  private hello: AgentHello | null = null;
+  readonly #inbound: AgentInbound;
+  readonly #stream: ByteStream;
+  readonly #remote: string;
+  readonly #gauge = new LatenessGauge();
+  #hello: AgentHello | null = null;
   /** The configuration has not listed the agent since its hello. */
   isUnlisted = false;
-  private frames = 0;
-  private heardAtMs = 0;
+  #frames = 0;
+  #heardAtMs = 0;
   /** The newest reply that is waiting for room in the stream. */
-  private waiting: AgentReply | null = null;
+  #waiting: AgentReply | null = null;
   /** The same for the messages of other agents, by kind and sender. */
-  private readonly waitingMessages = new Map<string, PanelMessage>();
-  private toldMembers: State["members"] | null = null;
-  private ended = false;
+  readonly #waitingMessages = new Map<string, PanelMessage>();
+  #toldMembers: State["members"] | null = null;
+  #ended = false;
   /** Since when every report has been late; null: the last one was on time. */
-  private staleSinceMs: number | null = null;
+  #staleSinceMs: number | null = null;
 
   constructor(inbound: AgentInbound, stream: ByteStream) {
-    this.inbound = inbound;
-    this.stream = stream;
-    this.remote = stream.remote;
+    this.#inbound = inbound;
+    this.#stream = stream;
+    this.#remote = stream.remote;
   }
 
   /** The agent's incarnation; 0 before the hello. */
   get incarnation(): number {
-    return this.hello?.incarnation ?? 0;
+    return this.#hello?.incarnation ?? 0;
   }
 
   /** The caller's IP address. */
-  private get address(): string {
-    return this.remote.replace(/^::ffff:|:\w+$/g, "");
+  get #address(): string {
+    return this.#remote.replace(/^::ffff:|:\w+$/g, "");
   }
 
   get isAlive(): boolean {
-    return this.inbound.options.nowMs() - this.heardAtMs < SILENT_MS;
+    return this.#inbound.options.nowMs() - this.#heardAtMs < SILENT_MS;
   }
 
   /** Dropped if the stream is full: orders are repeated. */
   order(order: Numbered<BalancerOrder>): void {
-    if (!this.ended && !this.stream.isFull) this.write({ order });
+    if (!this.#ended && !this.#stream.isFull) this.#write({ order });
   }
 
   prompt(): void {
-    if (!this.ended && !this.stream.isFull) this.write({ reportNow: true });
+    if (!this.#ended && !this.#stream.isFull) this.#write({ reportNow: true });
   }
 
   start(): void {
-    this.stream.listen({
-      onMessage: (bytes) => this.onFrame(bytes),
-      onDrain: () => this.onDrain(),
-      onEnd: () => this.end(),
+    this.#stream.listen({
+      onMessage: (bytes) => this.#onFrame(bytes),
+      onDrain: () => this.#onDrain(),
+      onEnd: () => this.#end(),
     });
   }
 
   /** Sends a reply, or keeps it until the stream has room. */
   reply(reply: AgentReply): void {
-    if (this.ended) return;
-    if (this.stream.isFull) this.waiting = reply;
-    else this.write({ reply });
+    if (this.#ended) return;
+    if (this.#stream.isFull) this.#waiting = reply;
+    else this.#write({ reply });
   }
 
   /** Sends another agent's message, or keeps it until the stream has room. */
   relay(panelMessage: PanelMessage): void {
-    if (this.ended) return;
-    if (this.stream.isFull)
-      this.waitingMessages.set(`${panelMessage.kind} ${panelMessage.from}`, panelMessage);
-    else this.write({ panelMessage });
+    if (this.#ended) return;
+    if (this.#stream.isFull)
+      this.#waitingMessages.set(`${panelMessage.kind} ${panelMessage.from}`, panelMessage);
+    else this.#write({ panelMessage });
   }
 
   /** Ends the stream and tells the agent why. */
   refuse(reason: RefusalReason, what: string): void {
-    if (this.ended) return;
+    if (this.#ended) return;
     const remedy = REFUSAL_REASONS[reason];
-    const agent = this.hello?.agent;
-    const fields = { agent, remote: this.remote, reason };
-    this.inbound.options.quiet.warn(`refuse agent ${agent} ${reason}`, fields, `${what}: ${remedy}`);
-    this.end(refusalStatus(reason, what));
+    const agent = this.#hello?.agent;
+    const fields = { agent, remote: this.#remote, reason };
+    this.#inbound.options.quiet.warn(`refuse agent ${agent} ${reason}`, fields, `${what}: ${remedy}`);
+    this.#end(refusalStatus(reason, what));
   }
 
-  private onFrame(bytes: Buffer): void {
-    if (this.ended) return;
-    const nowMs = this.inbound.options.nowMs();
-    this.frames += 1;
-    this.heardAtMs = nowMs;
+  #onFrame(bytes: Buffer): void {
+    if (this.#ended) return;
+    const nowMs = this.#inbound.options.nowMs();
+    this.#frames += 1;
+    this.#heardAtMs = nowMs;
     const frame = decodeAgentFrame(bytes);
     if (frame.kind === "refused") {
-      this.refuse(this.hello === null ? "bad_hello" : "malformed", frame.reason);
+      this.refuse(this.#hello === null ? "bad_hello" : "malformed", frame.reason);
       return;
     }
-    const latenessMs = this.gauge.latenessMs(frame.value.sentMs, nowMs);
-    if (this.isUnlisted) this.checkListing();
-    if (this.ended) return;
-    if (this.hello === null) this.onHello(frame.value);
-    else if (frame.value.body.kind === "report") this.onReport(frame.value.body.report, latenessMs, nowMs);
+    const latenessMs = this.#gauge.latenessMs(frame.value.sentMs, nowMs);
+    if (this.isUnlisted) this.#checkListing();
+    if (this.#ended) return;
+    if (this.#hello === null) this.#onHello(frame.value);
+    else if (frame.value.body.kind === "report") this.#onReport(frame.value.body.report, latenessMs, nowMs);
     else if (frame.value.body.kind === "answer")
-      this.inbound.onAnswer(this.hello.agent, frame.value.body.answer);
-    else if (frame.value.body.kind === "panel_message") this.onMessage(frame.value.body.message, latenessMs);
-    if (this.ended) return;
-    this.inbound.options.onAlive(this.remote);
-    if (this.stream.isFull) return;
-    this.write({ ...(this.frames === 1 && this.greeting()), ...this.newMembers() });
+      this.#inbound.onAnswer(this.#hello.agent, frame.value.body.answer);
+    else if (frame.value.body.kind === "panel_message") this.#onMessage(frame.value.body.message, latenessMs);
+    if (this.#ended) return;
+    this.#inbound.options.onAlive(this.#remote);
+    if (this.#stream.isFull) return;
+    this.#write({ ...(this.#frames === 1 && this.#greeting()), ...this.#newMembers() });
   }
 
   /** Every frame also acknowledges those received so far. */
-  private write(content: Partial<WitnessFrame>): void {
-    this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, ...content }));
+  #write(content: Partial<WitnessFrame>): void {
+    this.#stream.write(encodeWitnessFrame({ frames: this.#frames, heldMs: 0, reply: null, ...content }));
   }
 
-  private newMembers(): Pick<WitnessFrame, "members"> {
-    const state = this.inbound.options.members?.();
-    if (!state || state.members.length === 0 || state.members === this.toldMembers) return {};
-    this.toldMembers = state.members;
+  #newMembers(): Pick<WitnessFrame, "members"> {
+    const state = this.#inbound.options.members?.();
+    if (!state || state.members.length === 0 || state.members === this.#toldMembers) return {};
+    this.#toldMembers = state.members;
     const witnesses = state.members.map(({ witness, peers }) => ({ witness, addresses: peers }));
     return { members: { index: state.appliedIndex, witnesses } };
   }
 
-  private greeting(): Pick<WitnessFrame, "tlsRequired" | "stops" | "unlisted"> {
-    const { tlsRequired, stopsOf } = this.inbound.options;
-    const stops = (this.hello?.incarnation === 0 && stopsOf?.(this.hello.agent)) || [];
+  #greeting(): Pick<WitnessFrame, "tlsRequired" | "stops" | "unlisted"> {
+    const { tlsRequired, stopsOf } = this.#inbound.options;
+    const stops = (this.#hello?.incarnation === 0 && stopsOf?.(this.#hello.agent)) || [];
     return { tlsRequired, stops, ...(this.isUnlisted && { unlisted: true }) };
   }
 
   /** An agent that has been added meanwhile must be at the site that lists it. */
-  private checkListing(): void {
-    const { hello, inbound } = this;
-    if (hello === null || inbound.options.siteOf(hello.agent) === null) return;
+  #checkListing(): void {
+    const hello = this.#hello;
+    if (hello === null || this.#inbound.options.siteOf(hello.agent) === null) return;
     this.isUnlisted = false;
-    const refusal = inbound.validateHello(hello);
+    const refusal = this.#inbound.validateHello(hello);
     if (refusal !== null) this.refuse(refusal.reason, refusal.what);
   }
 
-  private onHello({ body }: AgentFrame): void {
+  #onHello({ body }: AgentFrame): void {
     if (body.kind !== "hello") {
       this.refuse("bad_hello", "the first frame is not a hello");
       return;
     }
     const refusal =
-      this.inbound.options.authorize(this.remote, `agent/${body.hello.agent}`, body.hello.trusts) ??
-      this.inbound.validateHello(body.hello);
+      this.#inbound.options.authorize(this.#remote, `agent/${body.hello.agent}`, body.hello.trusts) ??
+      this.#inbound.validateHello(body.hello);
     const { agent } = body.hello;
-    const { siteOf, quiet } = this.inbound.options;
+    const { siteOf, quiet } = this.#inbound.options;
     const isListed = siteOf(agent) !== null;
     if (refusal !== null) {
       const { reason, what } = refusal;
-      this.inbound.onRefused(agent, this.address, reason);
+      this.#inbound.onRefused(agent, this.#address, reason);
       this.refuse(reason, what);
       return;
     }
-    this.hello = body.hello;
+    this.#hello = body.hello;
     this.isUnlisted = !isListed;
-    this.inbound.join(agent, this);
+    this.#inbound.join(agent, this);
     if (isListed) return;
-    const fields = { agent, remote: this.remote, reason: "unknown_agent" };
+    const fields = { agent, remote: this.#remote, reason: "unknown_agent" };
     quiet.warn("unlisted agent", fields, `agent ${agent} gets no lease: ${REFUSAL_REASONS.unknown_agent}`);
   }
 
-  private onReport(report: AgentReport, latenessMs: number, nowMs: number): void {
-    const { agent, incarnation } = this.hello ?? {};
+  #onReport(report: AgentReport, latenessMs: number, nowMs: number): void {
+    const { agent, incarnation } = this.#hello ?? {};
     if (report.agent !== agent || report.incarnation !== incarnation) {
       this.refuse("malformed", "a report names a different agent than the hello");
       return;
     }
-    if (latenessMs > this.inbound.options.staleMs) {
-      this.onStale(latenessMs, nowMs);
+    if (latenessMs > this.#inbound.options.staleMs) {
+      this.#onStale(latenessMs, nowMs);
       return;
     }
-    this.staleSinceMs = null;
-    this.inbound.onReport({ ...report, remote: this.address });
+    this.#staleSinceMs = null;
+    this.#inbound.onReport({ ...report, remote: this.#address });
   }
 
-  private onMessage(message: PanelMessage, latenessMs: number): void {
-    if (message.from !== this.hello?.agent)
+  #onMessage(message: PanelMessage, latenessMs: number): void {
+    if (message.from !== this.#hello?.agent)
       this.refuse("malformed", "a message names a different sender than the hello");
-    else if (!this.isUnlisted && latenessMs <= this.inbound.options.staleMs) this.inbound.relay(message);
+    else if (!this.isUnlisted && latenessMs <= this.#inbound.options.staleMs) this.#inbound.relay(message);
   }
 
   /** After its machine was paused, an agent stays late relative to the stream's clock offset, so it must reconnect. */
-  private onStale(latenessMs: number, nowMs: number): void {
-    this.staleSinceMs ??= nowMs;
-    const sinceMs = nowMs - this.staleSinceMs;
-    if (sinceMs > this.inbound.options.staleMs)
+  #onStale(latenessMs: number, nowMs: number): void {
+    this.#staleSinceMs ??= nowMs;
+    const sinceMs = nowMs - this.#staleSinceMs;
+    if (sinceMs > this.#inbound.options.staleMs)
       this.refuse("stale", `${Math.round(latenessMs)} ms late for ${Math.round(sinceMs)} ms`);
   }
 
-  private onDrain(): void {
-    const { waiting } = this;
-    this.waiting = null;
+  #onDrain(): void {
+    const waiting = this.#waiting;
+    this.#waiting = null;
     if (waiting !== null) this.reply(waiting);
-    const messages = [...this.waitingMessages.values()];
-    this.waitingMessages.clear();
+    const messages = [...this.#waitingMessages.values()];
+    this.#waitingMessages.clear();
     for (const message of messages) this.relay(message);
   }
 
-  private end(status?: StreamStatus): void {
-    if (this.ended) return;
-    this.ended = true;
-    if (this.hello !== null) this.inbound.leave(this.hello.agent, this);
-    this.stream.end(status);
+  #end(status?: StreamStatus): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    if (this.#hello !== null) this.#inbound.leave(this.#hello.agent, this);
+    this.#stream.end(status);
   }
 }

@@ -68,23 +68,23 @@ export const REPORT = "report";
 const FRESH_MS = 900;
 
 export class AgentLink {
-  private readonly context: LinkContext;
-  private readonly options: AgentLinkOptions;
-  private readonly pool: ConnectionPool;
-  private readonly openedMs: number;
-  private readonly newest = new Map<string, Newest>();
-  private lastAckMs: number | null = null;
-  private trouble: string | null = null;
+  readonly #context: LinkContext;
+  readonly #options: AgentLinkOptions;
+  readonly #pool: ConnectionPool;
+  readonly #openedMs: number;
+  readonly #newest = new Map<string, Newest>();
+  #lastAckMs: number | null = null;
+  #trouble: string | null = null;
   /** Null until the first state change is logged. */
-  private wasUp: boolean | null = null;
+  #wasUp: boolean | null = null;
 
   constructor(context: LinkContext, options: AgentLinkOptions) {
     const { self, nowMs, lookup, onReconnected } = context;
-    this.context = context;
-    this.options = options;
-    this.openedMs = nowMs();
+    this.#context = context;
+    this.#options = options;
+    this.#openedMs = nowMs();
     const hello = { ...self, protocol: AGENT_PROTOCOL, to: options.peer };
-    this.pool = new ConnectionPool(
+    this.#pool = new ConnectionPool(
       {
         method: {
           ...options.method,
@@ -109,11 +109,11 @@ export class AgentLink {
         nowMs,
         ping: (atMs) => encodeAgentFrame({ sentMs: atMs, body: { kind: "ping" } }),
         onAck: () => {
-          this.lastAckMs = nowMs();
+          this.#lastAckMs = nowMs();
         },
         onReconnected,
-        onWritable: () => this.flush(),
-        onLost: (_, path, end) => this.onLost(formatHostPort(path.address), end),
+        onWritable: () => this.#flush(),
+        onLost: (_, path, end) => this.#onLost(formatHostPort(path.address), end),
       },
       options.addresses,
     );
@@ -121,57 +121,57 @@ export class AgentLink {
 
   /** Sends the frame in place of any that still waits under that key. */
   send(key: string, frame: Buffer): void {
-    this.newest.set(key, { frame, madeMs: this.context.nowMs(), sentOn: new WeakSet(), isSent: false });
-    this.flush();
+    this.#newest.set(key, { frame, madeMs: this.#context.nowMs(), sentOn: new WeakSet(), isSent: false });
+    this.#flush();
   }
 
   /** Sends the frame over the connections that have room now. */
   sendOnce(frame: Buffer): void {
-    for (const connection of this.pool.connections())
+    for (const connection of this.#pool.connections())
       if (connection.canTake(frame.length)) connection.write(frame, null);
   }
 
   sweep(nowMs: number): void {
-    for (const [key, { madeMs, isSent }] of this.newest)
-      if (nowMs - madeMs > FRESH_MS && (isSent || key !== REPORT)) this.newest.delete(key);
-    this.pool.sweep(nowMs);
-    this.logReachability(nowMs);
+    for (const [key, { madeMs, isSent }] of this.#newest)
+      if (nowMs - madeMs > FRESH_MS && (isSent || key !== REPORT)) this.#newest.delete(key);
+    this.#pool.sweep(nowMs);
+    this.#logReachability(nowMs);
   }
 
   contact(nowMs: number): LinkContact {
-    return { isUp: this.isUp(nowMs), rttMs: this.pool.roundTrips().rttMs, trouble: this.trouble };
+    return { isUp: this.#isUp(nowMs), rttMs: this.#pool.roundTrips().rttMs, trouble: this.#trouble };
   }
 
   close(reason: string): void {
-    this.pool.close(reason);
+    this.#pool.close(reason);
   }
 
   /** True if one connection has delivered the newest report, or the peer is unreachable. */
   isSettled(nowMs: number): boolean {
-    const report = this.newest.get(REPORT);
+    const report = this.#newest.get(REPORT);
     const hasDelivered = (one: Connection): boolean =>
       (report?.sentOn.has(one) ?? true) && one.unacknowledged().length === 0;
-    return !this.isUp(nowMs) || this.pool.connections().some(hasDelivered);
+    return !this.#isUp(nowMs) || this.#pool.connections().some(hasDelivered);
   }
 
-  private flush(): void {
-    for (const connection of this.pool.connections())
-      for (const [key, one] of [...this.newest]) {
+  #flush(): void {
+    for (const connection of this.#pool.connections())
+      for (const [key, one] of [...this.#newest]) {
         if (one.sentOn.has(connection) || !connection.canTake(one.frame.length)) continue;
         connection.write(one.frame, null);
         one.sentOn.add(connection);
         one.isSent = true;
         // To the end of the line, so that large reports cannot keep a slow connection to themselves.
-        this.newest.delete(key);
-        this.newest.set(key, one);
+        this.#newest.delete(key);
+        this.#newest.set(key, one);
       }
   }
 
-  private onLost(address: string, end: ConnectionEnd): void {
-    const { quiet, log } = this.context;
-    const { kind, peer } = this.options;
+  #onLost(address: string, end: ConnectionEnd): void {
+    const { quiet, log } = this.#context;
+    const { kind, peer } = this.#options;
     if (end.kind === "refused") {
-      this.trouble = `${address}: ${end.details}`;
+      this.#trouble = `${address}: ${end.details}`;
       const reason = refusalReason(end.details) ?? "other";
       quiet.warn(
         `refused ${kind} ${peer} ${reason}`,
@@ -180,31 +180,31 @@ export class AgentLink {
       );
       return;
     }
-    if (end.kind !== "spared") this.trouble = `${address}: ${end.reason}`;
+    if (end.kind !== "spared") this.#trouble = `${address}: ${end.reason}`;
     log.debug({ peer, address }, `connection ended: ${end.reason}`);
   }
 
-  private isUp(nowMs: number): boolean {
-    return this.lastAckMs !== null && nowMs - this.lastAckMs <= AGENT_TIMING.silentMs;
+  #isUp(nowMs: number): boolean {
+    return this.#lastAckMs !== null && nowMs - this.#lastAckMs <= AGENT_TIMING.silentMs;
   }
 
   /** Logs one line when the peer has long been silent, even if it never responded, and one when it returns. */
-  private logReachability(nowMs: number): void {
-    const isUp = this.isUp(nowMs);
-    const silentMs = Math.round(nowMs - (this.lastAckMs ?? this.openedMs));
-    if (isUp === this.wasUp || (!isUp && silentMs <= AGENT_TIMING.silentMs)) return;
-    const { log } = this.context;
-    const { kind, peer, onBack } = this.options;
+  #logReachability(nowMs: number): void {
+    const isUp = this.#isUp(nowMs);
+    const silentMs = Math.round(nowMs - (this.#lastAckMs ?? this.#openedMs));
+    if (isUp === this.#wasUp || (!isUp && silentMs <= AGENT_TIMING.silentMs)) return;
+    const { log } = this.#context;
+    const { kind, peer, onBack } = this.#options;
     const how = kind === "agent" ? " directly" : "";
     if (isUp) {
-      this.trouble = null;
+      this.#trouble = null;
       log.info({ peer }, `${kind} ${peer} is reachable${how}`);
-      if (this.wasUp === false) onBack?.();
+      if (this.#wasUp === false) onBack?.();
     } else
       log.warn(
-        { peer, silentMs, trouble: this.trouble },
-        `${kind} ${peer} is unreachable${how}: ${this.trouble ?? "no answer"}`,
+        { peer, silentMs, trouble: this.#trouble },
+        `${kind} ${peer} is unreachable${how}: ${this.#trouble ?? "no answer"}`,
       );
-    this.wasUp = isUp;
+    this.#wasUp = isUp;
   }
 }

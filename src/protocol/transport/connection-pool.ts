@@ -31,22 +31,22 @@ export interface ConnectionPoolOptions {
 export class ConnectionPool {
   /** Connections dialled so far. */
   dials = 0;
-  private readonly options: ConnectionPoolOptions;
+  readonly #options: ConnectionPoolOptions;
   /** One for each path. */
-  private readonly slots: { readonly path: Path; readonly slot: Slot }[] = [];
+  readonly #slots: { readonly path: Path; readonly slot: Slot }[] = [];
   /** The extra connection, which goes to whichever address works best. */
-  private readonly extra: Slot;
-  private lastDialMs = Number.NEGATIVE_INFINITY;
+  readonly #extra: Slot;
+  #lastDialMs = Number.NEGATIVE_INFINITY;
   /** When the peer was last heard, or else when the pool was made. */
-  private heardMs: number;
+  #heardMs: number;
   /** No connection works. */
-  private isDown = true;
+  #isDown = true;
 
   constructor(options: ConnectionPoolOptions, addresses: readonly HostPort[]) {
-    this.options = options;
-    this.heardMs = options.nowMs();
-    this.extra = new Slot(
-      this.slotHost((failures) => this.pickPath(failures)),
+    this.#options = options;
+    this.#heardMs = options.nowMs();
+    this.#extra = new Slot(
+      this.#slotHost((failures) => this.#pickPath(failures)),
       true,
     );
     this.updateAddresses(addresses);
@@ -55,18 +55,18 @@ export class ConnectionPool {
   /** Closes connections to removed addresses, dials new addresses, and keeps the rest. */
   updateAddresses(addresses: readonly HostPort[]): void {
     const wanted = new Map(addresses.map((address) => [formatHostPort(address), address]));
-    for (const gone of this.slots.filter(({ path }) => !wanted.has(formatHostPort(path.address)))) {
-      this.slots.splice(this.slots.indexOf(gone), 1);
+    for (const gone of this.#slots.filter(({ path }) => !wanted.has(formatHostPort(path.address)))) {
+      this.#slots.splice(this.#slots.indexOf(gone), 1);
       gone.slot.close(GONE);
-      this.extra.leave(gone.path);
+      this.#extra.leave(gone.path);
     }
-    for (const { path } of this.slots) wanted.delete(formatHostPort(path.address));
+    for (const { path } of this.#slots) wanted.delete(formatHostPort(path.address));
     for (const address of wanted.values()) {
       const path = { address, roundTrips: new RoundTrips() };
-      this.slots.push({
+      this.#slots.push({
         path,
         slot: new Slot(
-          this.slotHost(() => path),
+          this.#slotHost(() => path),
           false,
         ),
       });
@@ -75,50 +75,50 @@ export class ConnectionPool {
 
   /** Replaces stalled connections, dials missing ones and pings idle ones. */
   sweep(nowMs: number): void {
-    this.isDown ||= this.up(nowMs) === 0;
-    for (const slot of this.allSlots()) slot.sweep(nowMs);
+    this.#isDown ||= this.up(nowMs) === 0;
+    for (const slot of this.#allSlots()) slot.sweep(nowMs);
     for (const connection of this.connections()) {
-      const isQuiet = nowMs - connection.lastWriteMs >= this.options.timing.pingMs;
-      if (isQuiet && connection.canTake(16)) connection.write(this.options.ping(nowMs), null);
+      const isQuiet = nowMs - connection.lastWriteMs >= this.#options.timing.pingMs;
+      if (isQuiet && connection.canTake(16)) connection.write(this.#options.ping(nowMs), null);
     }
   }
 
   /** The connections that may be written to, if they have room. */
   connections(): Connection[] {
-    return this.allSlots().flatMap((slot) => slot.connections());
+    return this.#allSlots().flatMap((slot) => slot.connections());
   }
 
   /** The number of healthy connections. */
   up(nowMs: number): number {
-    return this.allSlots().filter((slot) => slot.isHealthy(nowMs)).length;
+    return this.#allSlots().filter((slot) => slot.isHealthy(nowMs)).length;
   }
 
   /** The best path's figures: its smoothed round trip in ms and its loss. */
   roundTrips(): { rttMs: number | null; lossEstimate: number } {
-    const known = this.slots.map(({ path }) => path.roundTrips).filter((trips) => trips.rttMs !== null);
+    const known = this.#slots.map(({ path }) => path.roundTrips).filter((trips) => trips.rttMs !== null);
     const best = known.sort((a, b) => (a.rttMs ?? 0) - (b.rttMs ?? 0))[0];
     return { rttMs: best?.rttMs ?? null, lossEstimate: best?.lossEstimate ?? 0 };
   }
 
   /** Closes every connection permanently. */
   close(reason: string): void {
-    for (const slot of this.allSlots()) slot.close(reason);
+    for (const slot of this.#allSlots()) slot.close(reason);
   }
 
-  private allSlots(): Slot[] {
-    return [...this.slots.map(({ slot }) => slot), this.extra];
+  #allSlots(): Slot[] {
+    return [...this.#slots.map(({ slot }) => slot), this.#extra];
   }
 
-  private slotHost(pickPath: SlotHost["pickPath"]): SlotHost {
-    const { timing, nowMs, method, hello, lookup, secure, onWritable } = this.options;
-    const isHurried = (now: number): boolean => this.isDown && now - this.heardMs < timing.hurryForMs;
+  #slotHost(pickPath: SlotHost["pickPath"]): SlotHost {
+    const { timing, nowMs, method, hello, lookup, secure, onWritable } = this.#options;
+    const isHurried = (now: number): boolean => this.#isDown && now - this.#heardMs < timing.hurryForMs;
     return {
       timing,
       isHurried,
       pickPath,
-      mayDial: (now) => now - this.lastDialMs >= timing.dialMs / (this.slots.length + 1),
+      mayDial: (now) => now - this.#lastDialMs >= timing.dialMs / (this.#slots.length + 1),
       open: (path, isRetry, onAck, onClosed) => {
-        if (!isRetry) this.lastDialMs = nowMs();
+        if (!isRetry) this.#lastDialMs = nowMs();
         this.dials += 1;
         // On a slow path, an attempt must still last a round trip before newer ones replace it.
         const repeatMs = Math.max(timing.hurryMs, (path.roundTrips.floorMs ?? 0) / 2);
@@ -133,31 +133,31 @@ export class ConnectionPool {
           roundTrips: path.roundTrips,
           nowMs,
           onAck: () => {
-            this.options.onAck();
+            this.#options.onAck();
             onAck();
-            this.onHeard(nowMs());
+            this.#onHeard(nowMs());
           },
           onWritable,
           onClosed,
         });
       },
-      onLost: (connection, path, end) => this.options.onLost(connection, path, end),
+      onLost: (connection, path, end) => this.#options.onLost(connection, path, end),
     };
   }
 
-  private onHeard(nowMs: number): void {
-    this.heardMs = nowMs;
-    if (!this.isDown || this.up(nowMs) === 0) return;
-    this.isDown = false;
-    this.options.onReconnected?.();
+  #onHeard(nowMs: number): void {
+    this.#heardMs = nowMs;
+    if (!this.#isDown || this.up(nowMs) === 0) return;
+    this.#isDown = false;
+    this.#options.onReconnected?.();
   }
 
   /** The path for the extra connection: the best working one, or else round-robin. */
-  private pickPath(failures: number): Path | null {
-    const nowMs = this.options.nowMs();
-    const working = this.slots
+  #pickPath(failures: number): Path | null {
+    const nowMs = this.#options.nowMs();
+    const working = this.#slots
       .flatMap(({ path, slot }) => (slot.isHealthy(nowMs) ? [path] : []))
       .sort((a, b) => (a.roundTrips.rttMs ?? 0) - (b.roundTrips.rttMs ?? 0))[0];
-    return working ?? this.slots[failures % this.slots.length]?.path ?? null;
+    return working ?? this.#slots[failures % this.#slots.length]?.path ?? null;
   }
 }

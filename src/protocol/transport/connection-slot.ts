@@ -43,131 +43,131 @@ interface SlotEntry {
 }
 
 export class Slot {
-  private readonly host: SlotHost;
-  private readonly patient: boolean;
-  private active: SlotEntry | null = null;
-  private candidate: SlotEntry | null = null;
+  readonly #host: SlotHost;
+  readonly #patient: boolean;
+  #active: SlotEntry | null = null;
+  #candidate: SlotEntry | null = null;
   /** How long a stage of the candidate's dial may take. Unit: ms. */
-  private candidateMs = 0;
+  #candidateMs = 0;
   /** Consecutive dials that got no acknowledgement. */
-  private failures = 0;
-  private notBeforeMs = 0;
+  #failures = 0;
+  #notBeforeMs = 0;
   /** When the last dial began, if it ended before TCP was up: repeating such a dial costs the peer nothing. */
-  private unansweredAtMs = Number.POSITIVE_INFINITY;
+  #unansweredAtMs = Number.POSITIVE_INFINITY;
 
   /** `patient`: every fourth failing dial of this slot gets a long timeout, in case the path is unexpectedly slow. */
   constructor(host: SlotHost, patient: boolean) {
-    this.host = host;
-    this.patient = patient;
+    this.#host = host;
+    this.#patient = patient;
   }
 
   /** The connections that may be written to: the active one, and a candidate whose TCP is up. */
   connections(): Connection[] {
-    return [this.active, this.candidate].flatMap((entry) => (entry === null ? [] : [entry.connection]));
+    return [this.#active, this.#candidate].flatMap((entry) => (entry === null ? [] : [entry.connection]));
   }
 
   /** True when the active connection works. */
   isHealthy(nowMs: number): boolean {
-    return this.active !== null && this.waitedMs(this.active, nowMs) <= this.stallMs(this.active.path);
+    return this.#active !== null && this.#waitedMs(this.#active, nowMs) <= this.#stallMs(this.#active.path);
   }
 
   /** Checks the connections, and replaces them as needed. */
   sweep(nowMs: number): void {
-    this.active?.connection.checkPeer();
-    if (this.isHealthy(nowMs) && this.active?.connection.isOutdated !== true) {
+    this.#active?.connection.checkPeer();
+    if (this.isHealthy(nowMs) && this.#active?.connection.isOutdated !== true) {
       // The stalled connection recovered first, so the dial is no longer needed.
-      this.candidate?.connection.close("no longer needed", "spared");
-      this.failures = 0;
+      this.#candidate?.connection.close("no longer needed", "spared");
+      this.#failures = 0;
       return;
     }
-    const active = this.active;
+    const active = this.#active;
     if (
       active !== null &&
-      this.waitedMs(active, nowMs) > this.host.timing.abandonMs + this.stallMs(active.path)
+      this.#waitedMs(active, nowMs) > this.#host.timing.abandonMs + this.#stallMs(active.path)
     ) {
       active.connection.close("no acknowledgement for too long");
     }
-    if (this.candidate !== null && nowMs > this.candidate.connection.stageMs + this.candidateMs) {
-      this.candidate.connection.close("no acknowledgement in time");
+    if (this.#candidate !== null && nowMs > this.#candidate.connection.stageMs + this.#candidateMs) {
+      this.#candidate.connection.close("no acknowledgement in time");
     }
-    if (this.candidate !== null) return;
-    if (nowMs >= this.unansweredAtMs + this.host.timing.hurryMs && this.host.isHurried(nowMs))
-      this.dial(true);
-    else if (nowMs >= this.notBeforeMs && this.host.mayDial(nowMs)) this.dial(false);
+    if (this.#candidate !== null) return;
+    if (nowMs >= this.#unansweredAtMs + this.#host.timing.hurryMs && this.#host.isHurried(nowMs))
+      this.#dial(true);
+    else if (nowMs >= this.#notBeforeMs && this.#host.mayDial(nowMs)) this.#dial(false);
   }
 
   /** The peer no longer has that address: closes connections to it, and allows the next dial at once. */
   leave(path: Path): void {
-    for (const entry of [this.candidate, this.active])
+    for (const entry of [this.#candidate, this.#active])
       if (entry?.path === path) entry.connection.close(GONE, "spared");
-    this.failures = 0;
-    this.notBeforeMs = 0;
+    this.#failures = 0;
+    this.#notBeforeMs = 0;
   }
 
   /** Closes the slot permanently. */
   close(reason: string): void {
-    this.candidate?.connection.close(reason, "spared");
-    this.active?.connection.close(reason, "spared");
-    this.notBeforeMs = Number.POSITIVE_INFINITY;
-    this.unansweredAtMs = Number.POSITIVE_INFINITY;
+    this.#candidate?.connection.close(reason, "spared");
+    this.#active?.connection.close(reason, "spared");
+    this.#notBeforeMs = Number.POSITIVE_INFINITY;
+    this.#unansweredAtMs = Number.POSITIVE_INFINITY;
   }
 
-  private dial(isRetry: boolean): void {
-    const { timing } = this.host;
-    const path = this.host.pickPath(this.failures);
+  #dial(isRetry: boolean): void {
+    const { timing } = this.#host;
+    const path = this.#host.pickPath(this.#failures);
     if (path === null) return;
-    this.unansweredAtMs = Number.POSITIVE_INFINITY;
-    const isPatient = this.patient && this.failures % 4 === 3;
+    this.#unansweredAtMs = Number.POSITIVE_INFINITY;
+    const isPatient = this.#patient && this.#failures % 4 === 3;
     // TCP's handshake and the hello with its acknowledgement are two round trips.
     const expectedMs = 3 * (path.roundTrips.floorMs ?? 0);
-    this.candidateMs = expectedMs + (isPatient ? timing.patientDialMs : timing.dialMs);
+    this.#candidateMs = expectedMs + (isPatient ? timing.patientDialMs : timing.dialMs);
     const entry: SlotEntry = {
       path,
-      connection: this.host.open(
+      connection: this.#host.open(
         path,
         isRetry,
-        () => this.onAck(entry),
-        (end) => this.onClosed(entry, end),
+        () => this.#onAck(entry),
+        (end) => this.#onClosed(entry, end),
       ),
     };
-    this.candidate = entry;
+    this.#candidate = entry;
   }
 
-  private onAck(entry: SlotEntry): void {
-    if (entry !== this.candidate) return;
-    const stalled = this.active;
-    this.candidate = null;
-    this.active = entry;
-    this.failures = 0;
+  #onAck(entry: SlotEntry): void {
+    if (entry !== this.#candidate) return;
+    const stalled = this.#active;
+    this.#candidate = null;
+    this.#active = entry;
+    this.#failures = 0;
     stalled?.connection.close("replaced", "spared");
   }
 
-  private onClosed(entry: SlotEntry, end: ConnectionEnd): void {
+  #onClosed(entry: SlotEntry, end: ConnectionEnd): void {
     const nowMs = entry.connection.closedAtMs;
-    if (entry === this.candidate) {
-      this.candidate = null;
-      this.failures += 1;
-      const { redialMinMs, redialMaxMs, refusedRedialMs } = this.host.timing;
-      const pauseMs = clamp(redialMinMs * 2 ** Math.min(this.failures - 1, 10), redialMinMs, redialMaxMs);
+    if (entry === this.#candidate) {
+      this.#candidate = null;
+      this.#failures += 1;
+      const { redialMinMs, redialMaxMs, refusedRedialMs } = this.#host.timing;
+      const pauseMs = clamp(redialMinMs * 2 ** Math.min(this.#failures - 1, 10), redialMinMs, redialMaxMs);
       // Measured from the start of the dial, so one that used its whole deadline is retried at once.
-      this.notBeforeMs = entry.connection.dialledAtMs + pauseMs;
-      if (!entry.connection.wasAnswered) this.unansweredAtMs = entry.connection.dialledAtMs;
+      this.#notBeforeMs = entry.connection.dialledAtMs + pauseMs;
+      if (!entry.connection.wasAnswered) this.#unansweredAtMs = entry.connection.dialledAtMs;
       const isRefused = end.kind === "refused" || end.kind === "distrusted";
       // With other credentials the next dial may succeed at once.
-      if (isRefused && !entry.connection.isOutdated) this.notBeforeMs = nowMs + refusedRedialMs;
-    } else if (entry === this.active) {
-      this.active = null;
-      if (end.kind === "refused") this.notBeforeMs = nowMs + this.host.timing.redialMaxMs;
+      if (isRefused && !entry.connection.isOutdated) this.#notBeforeMs = nowMs + refusedRedialMs;
+    } else if (entry === this.#active) {
+      this.#active = null;
+      if (end.kind === "refused") this.#notBeforeMs = nowMs + this.#host.timing.redialMaxMs;
     }
-    this.host.onLost(entry.connection, entry.path, end);
+    this.#host.onLost(entry.connection, entry.path, end);
   }
 
-  private waitedMs(entry: SlotEntry, nowMs: number): number {
+  #waitedMs(entry: SlotEntry, nowMs: number): number {
     return entry.connection.waitedMs(nowMs);
   }
 
   /** Without an acknowledgement for longer than this, a connection on that path is stalled. */
-  private stallMs(path: Path): number {
-    return this.host.timing.stallMs + 3 * (path.roundTrips.floorMs ?? 0);
+  #stallMs(path: Path): number {
+    return this.#host.timing.stallMs + 3 * (path.roundTrips.floorMs ?? 0);
   }
 }

@@ -35,21 +35,21 @@ interface Member {
 const UNUSED_MS = 60_000;
 
 export class DirectPath {
-  private readonly context: LinkContext;
-  private readonly options: DirectOptions;
-  private readonly members = new Map<string, Member>();
-  private port: DirectPort | null = null;
-  private isClosed = false;
+  readonly #context: LinkContext;
+  readonly #options: DirectOptions;
+  readonly #members = new Map<string, Member>();
+  #port: DirectPort | null = null;
+  #isClosed = false;
 
   constructor(context: LinkContext, options: DirectOptions) {
-    this.context = context;
-    this.options = options;
+    this.#context = context;
+    this.#options = options;
     const { listen } = options;
     if (listen === null) return;
     // Loaded in the background: after a restart, the first ask is what the running lease waits for.
     Promise.all([import("./direct-port.js"), options.mayListen])
       .then(([{ DirectPort }]) => {
-        if (!this.isClosed) this.port = new DirectPort(context, { ...options, listen });
+        if (!this.#isClosed) this.#port = new DirectPort(context, { ...options, listen });
       })
       .catch((thrown: unknown) =>
         context.log.error({ code: "internal", err: thrown }, `cannot listen for agents: ${String(thrown)}`),
@@ -58,32 +58,32 @@ export class DirectPath {
 
   /** `frame`: the message, encoded as an `AgentFrame`. `address`: where its receiver listens; null: nowhere. */
   send(message: PanelMessage, frame: Buffer, address: string | null): void {
-    if (message.kind === "promise") return this.port?.send(message);
-    if (this.members.get(message.to)?.address !== address) this.replace(message.to, address);
-    const member = this.members.get(message.to);
+    if (message.kind === "promise") return this.#port?.send(message);
+    if (this.#members.get(message.to)?.address !== address) this.#replace(message.to, address);
+    const member = this.#members.get(message.to);
     if (member === undefined) return;
-    member.askedMs = this.context.nowMs();
+    member.askedMs = this.#context.nowMs();
     member.link.send(message.kind, frame);
   }
 
   sweep(nowMs: number): void {
-    for (const [agent, { link, askedMs }] of this.members)
-      if (nowMs - askedMs > UNUSED_MS) this.replace(agent, null);
+    for (const [agent, { link, askedMs }] of this.#members)
+      if (nowMs - askedMs > UNUSED_MS) this.#replace(agent, null);
       else link.sweep(nowMs);
-    this.port?.sweep(nowMs);
+    this.#port?.sweep(nowMs);
   }
 
   close(): void {
-    this.isClosed = true;
-    for (const agent of this.members.keys()) this.replace(agent, null);
-    this.port?.close();
+    this.#isClosed = true;
+    for (const agent of this.#members.keys()) this.#replace(agent, null);
+    this.#port?.close();
   }
 
-  private replace(agent: string, address: string | null): void {
-    const { context, options } = this;
-    this.members.get(agent)?.link.close("the link to this agent is no longer needed");
-    this.members.delete(agent);
-    if (address === null || this.isClosed) return;
+  #replace(agent: string, address: string | null): void {
+    const context = this.#context;
+    this.#members.get(agent)?.link.close("the link to this agent is no longer needed");
+    this.#members.delete(agent);
+    if (address === null || this.#isClosed) return;
     const found = splitHostPort(address);
     if (typeof found === "string")
       return context.quiet.warn(
@@ -91,10 +91,10 @@ export class DirectPath {
         { code: "TRANSPORT_ADDRESS_INVALID", peer: agent },
         `the address ${JSON.stringify(address)} of agent ${agent} ${found}: correct \`listen\` in its file`,
       );
-    const link = linkToAgent(context, agent, found, options.tls, ({ panelMessage: message }) => {
-      if (message?.kind === "promise" && message.from === agent) options.onMessage(message);
+    const link = linkToAgent(context, agent, found, this.#options.tls, ({ panelMessage: message }) => {
+      if (message?.kind === "promise" && message.from === agent) this.#options.onMessage(message);
     });
-    this.members.set(agent, { address, link, askedMs: context.nowMs() });
+    this.#members.set(agent, { address, link, askedMs: context.nowMs() });
     link.sweep(context.nowMs());
   }
 }

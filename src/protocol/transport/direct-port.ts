@@ -49,22 +49,22 @@ const HANDOVER_MS = 3_000;
 const REBIND_MS = 1_000;
 
 export class DirectPort {
-  private readonly context: LinkContext;
-  private readonly options: PortOptions;
-  private readonly listener: Listener;
-  private readonly holders = new Map<string, Holder>();
-  private readonly openedMs: number;
+  readonly #context: LinkContext;
+  readonly #options: PortOptions;
+  readonly #listener: Listener;
+  readonly #holders = new Map<string, Holder>();
+  readonly #openedMs: number;
   /** When to bind; infinite while an attempt runs, and once one has succeeded. */
-  private bindAtMs = 0;
-  private checked: Credentials | null = null;
-  private isClosed = false;
+  #bindAtMs = 0;
+  #checked: Credentials | null = null;
+  #isClosed = false;
 
   constructor(context: LinkContext, options: PortOptions) {
     const { nowMs, log, lookup } = context;
-    this.context = context;
-    this.options = options;
-    this.openedMs = nowMs();
-    this.listener = new Listener({
+    this.#context = context;
+    this.#options = options;
+    this.#openedMs = nowMs();
+    this.#listener = new Listener({
       port: "listen",
       connectionsMax: DIRECT_CONNECTIONS_MAX,
       tls: options.tls,
@@ -73,112 +73,112 @@ export class DirectPort {
       nowMs,
       log,
       lookup,
-      methods: { [DIRECT_STREAM_PATH]: (stream) => this.accept(stream) },
+      methods: { [DIRECT_STREAM_PATH]: (stream) => this.#accept(stream) },
     });
-    this.sweep(this.openedMs);
+    this.sweep(this.#openedMs);
   }
 
   /** Sends over each stream of the receiver that has room. A holder that gets no promise asks again. */
   send(panelMessage: PanelMessage): void {
-    for (const { stream, frames } of this.holders.get(panelMessage.to)?.callers ?? [])
+    for (const { stream, frames } of this.#holders.get(panelMessage.to)?.callers ?? [])
       if (!stream.isFull) stream.write(encodeWitnessFrame({ frames, heldMs: 0, reply: null, panelMessage }));
   }
 
   sweep(nowMs: number): void {
-    if (nowMs >= this.bindAtMs) void this.bind();
-    this.listener.sweep(nowMs);
-    const current = this.options.tls?.files.current ?? null;
-    if (current === this.checked) return;
-    this.checked = current;
+    if (nowMs >= this.#bindAtMs) void this.#bind();
+    this.#listener.sweep(nowMs);
+    const current = this.#options.tls?.files.current ?? null;
+    if (current === this.#checked) return;
+    this.#checked = current;
     const warning = current === null ? null : clientOnlyWarning(current);
-    if (warning !== null) this.context.log.warn({ code: "tls_files" }, warning);
+    if (warning !== null) this.#context.log.warn({ code: "tls_files" }, warning);
   }
 
   close(): void {
-    this.isClosed = true;
-    void this.listener.close();
+    this.#isClosed = true;
+    void this.#listener.close();
   }
 
-  private async bind(): Promise<void> {
-    const { nowMs, log, quiet } = this.context;
-    const address = formatHostPort(this.options.listen);
-    this.bindAtMs = Number.POSITIVE_INFINITY;
+  async #bind(): Promise<void> {
+    const { nowMs, log, quiet } = this.#context;
+    const address = formatHostPort(this.#options.listen);
+    this.#bindAtMs = Number.POSITIVE_INFINITY;
     try {
-      await this.listener.open([this.options.listen]);
-      if (this.isClosed) this.close();
+      await this.#listener.open([this.#options.listen]);
+      if (this.#isClosed) this.close();
       else log.info({ address }, `listening for other agents on ${address}`);
     } catch (thrown) {
       const { code, cause } = thrown as TransportError;
-      const isEarly = nowMs() - this.openedMs < HANDOVER_MS;
-      this.bindAtMs = isEarly ? 0 : nowMs() + REBIND_MS;
+      const isEarly = nowMs() - this.#openedMs < HANDOVER_MS;
+      this.#bindAtMs = isEarly ? 0 : nowMs() + REBIND_MS;
       if (isEarly) return;
       const meanwhile = "Until that works, other agents reach this one only through witnesses";
       quiet.warn("listen", { code, address }, `${directListenProblem(address, cause)}. ${meanwhile}`);
     }
   }
 
-  private accept(stream: ByteStream): void {
+  #accept(stream: ByteStream): void {
     const caller: Caller = { stream, holder: null, frames: 0 };
-    stream.listen({ onMessage: (bytes) => this.onFrame(caller, bytes), onEnd: () => this.end(caller) });
+    stream.listen({ onMessage: (bytes) => this.#onFrame(caller, bytes), onEnd: () => this.#end(caller) });
   }
 
-  private onFrame(caller: Caller, bytes: Buffer): void {
+  #onFrame(caller: Caller, bytes: Buffer): void {
     const { stream, holder } = caller;
     caller.frames += 1;
     // Not even decoded, because this thread also renews leases. The next acknowledgement covers it.
-    if (holder?.bucket.take(this.context.nowMs()) === false) return;
+    if (holder?.bucket.take(this.#context.nowMs()) === false) return;
     const frame = decodeAgentFrame(bytes);
     if (frame.kind === "refused")
-      return this.refuse(caller, holder === null ? "bad_hello" : "malformed", frame.reason);
+      return this.#refuse(caller, holder === null ? "bad_hello" : "malformed", frame.reason);
     const { body } = frame.value;
     if (holder === null) {
-      if (body.kind !== "hello") return this.refuse(caller, "bad_hello", "the first frame is not a hello");
+      if (body.kind !== "hello") return this.#refuse(caller, "bad_hello", "the first frame is not a hello");
       const refusal =
-        this.listener.authorize(stream.remote, `agent/${body.hello.agent}`) ?? this.refusalOf(body.hello);
-      if (refusal !== null) return this.refuse(caller, refusal.reason, refusal.what);
-      this.join(caller, body.hello.agent);
+        this.#listener.authorize(stream.remote, `agent/${body.hello.agent}`) ?? this.#refusalOf(body.hello);
+      if (refusal !== null) return this.#refuse(caller, refusal.reason, refusal.what);
+      this.#join(caller, body.hello.agent);
     } else if (body.kind === "panel_message") {
       if (body.message.kind !== "ask" || body.message.from !== holder.agent)
-        return this.refuse(caller, "malformed", "a message is not a request of the agent in the hello");
-      this.options.onMessage(body.message);
+        return this.#refuse(caller, "malformed", "a message is not a request of the agent in the hello");
+      this.#options.onMessage(body.message);
     }
-    this.listener.onAlive(stream.remote);
+    this.#listener.onAlive(stream.remote);
     if (!stream.isFull) stream.write(encodeWitnessFrame({ frames: caller.frames, heldMs: 0, reply: null }));
   }
 
-  private refusalOf(hello: AgentHello): { readonly reason: RefusalReason; readonly what: string } | null {
-    const { cluster, agent } = this.context.self;
+  #refusalOf(hello: AgentHello): { readonly reason: RefusalReason; readonly what: string } | null {
+    const { cluster, agent } = this.#context.self;
     const what = `this is agent ${agent} of cluster ${cluster}`;
     if (hello.protocol > AGENT_PROTOCOL)
       return { reason: "malformed", what: `${what}, which does not know protocol ${hello.protocol}` };
     return hello.cluster === cluster && hello.to === agent ? null : { reason: "wrong_agent", what };
   }
 
-  private join(caller: Caller, agent: string): void {
-    const holder: Holder = this.holders.get(agent) ?? {
+  #join(caller: Caller, agent: string): void {
+    const holder: Holder = this.#holders.get(agent) ?? {
       agent,
       callers: new Set(),
       bucket: new TokenBucket(AGENT_MESSAGE_RATE),
     };
-    this.holders.set(agent, holder);
+    this.#holders.set(agent, holder);
     holder.callers.add(caller);
     caller.holder = holder;
     const [oldest] = holder.callers;
     if (oldest !== undefined && holder.callers.size > DIRECT_STREAMS_MAX)
-      this.refuse(oldest, "too_many_streams", `more than ${DIRECT_STREAMS_MAX} streams of one agent`);
+      this.#refuse(oldest, "too_many_streams", `more than ${DIRECT_STREAMS_MAX} streams of one agent`);
   }
 
-  private refuse(caller: Caller, reason: RefusalReason, what: string): void {
+  #refuse(caller: Caller, reason: RefusalReason, what: string): void {
     const { remote } = caller.stream;
     const why = `${what}; ${REFUSAL_REASONS[reason]}`;
-    this.context.quiet.warn(`refuse ${reason}`, { remote, reason }, `refused ${remote}: ${why}`);
-    this.end(caller, { code: GRPC_STATUS.failedPrecondition, details: `${reason}: ${why}` });
+    this.#context.quiet.warn(`refuse ${reason}`, { remote, reason }, `refused ${remote}: ${why}`);
+    this.#end(caller, { code: GRPC_STATUS.failedPrecondition, details: `${reason}: ${why}` });
   }
 
-  private end(caller: Caller, status?: StreamStatus): void {
+  #end(caller: Caller, status?: StreamStatus): void {
     const { holder, stream } = caller;
     if (holder?.callers.delete(caller) === true && holder.callers.size === 0)
-      this.holders.delete(holder.agent);
+      this.#holders.delete(holder.agent);
     stream.end(status);
   }
 }

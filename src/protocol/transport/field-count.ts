@@ -70,48 +70,48 @@ export function hasTooManyFields(bytes: Uint8Array, type: WireType = FRAME): boo
 }
 
 class Walk {
-  private readonly bytes: Uint8Array;
-  private at = 0;
-  private fieldsLeft = FRAME_FIELDS_MAX;
+  readonly #bytes: Uint8Array;
+  #at = 0;
+  #fieldsLeft = FRAME_FIELDS_MAX;
 
   constructor(bytes: Uint8Array) {
-    this.bytes = bytes;
+    this.#bytes = bytes;
   }
 
   /** Counts the fields from here to `end`. */
   isWithin(shape: Shape, end: number): boolean {
-    while (this.at < end) {
-      const tag = this.varint();
+    while (this.#at < end) {
+      const tag = this.#varint();
       const field = shape[Math.floor(tag / 8)];
       const wire = tag & 7;
-      if (--this.fieldsLeft < 0 || tag < 8 || tag > 0xffff_ffff) return false;
+      if (--this.#fieldsLeft < 0 || tag < 8 || tag > 0xffff_ffff) return false;
       if (field !== undefined && field.wire !== wire) return false;
       if (wire === 0) {
-        const from = this.at;
-        if (this.varint(10) < 0) return false;
-        const length = this.at - from;
+        const from = this.#at;
+        if (this.#varint(10) < 0) return false;
+        const length = this.#at - from;
         if (field?.isShort === true && length > 5 && length < 10) return false;
-      } else if (wire === 1) this.at += 8;
-      else if (wire === 5) this.at += 4;
+      } else if (wire === 1) this.#at += 8;
+      else if (wire === 5) this.#at += 4;
       else if (wire === 2) {
-        const length = this.varint();
-        const next = this.at + length;
+        const length = this.#varint();
+        const next = this.#at + length;
         if (length < 0 || next > end) return false;
-        if (field?.isPacked === true) this.fieldsLeft -= length;
+        if (field?.isPacked === true) this.#fieldsLeft -= length;
         if (field?.inner && !this.isWithin(field.inner, next)) return false;
-        this.at = next;
+        this.#at = next;
       } else return false;
     }
-    return this.at === end && this.fieldsLeft >= 0;
+    return this.#at === end && this.#fieldsLeft >= 0;
   }
 
   /** The next varint; -1 if it is longer than `most` bytes. Tags and lengths take at most five. */
-  private varint(most = 5): number {
+  #varint(most = 5): number {
     let value = 0;
     let unit = 1;
     for (let count = 0; count < most; count++) {
       // Reading past the end yields zeros; the caller detects the overrun.
-      const byte = this.bytes[this.at++] ?? 0;
+      const byte = this.#bytes[this.#at++] ?? 0;
       value += (byte & 0x7f) * unit;
       if (byte < 0x80) return value;
       unit *= 128;

@@ -16,35 +16,35 @@ const DRIFT = 0.02;
 
 /** Remembers the last `WINDOW` sequence numbers of one sender incarnation. */
 export class SeenWindow {
-  private readonly ring = new Float64Array(WINDOW);
-  private highest = 0;
+  readonly #ring = new Float64Array(WINDOW);
+  #highest = 0;
 
   /** True when `admit` would refuse it. */
   knows(seq: number): boolean {
-    return seq <= this.highest - WINDOW || this.ring[seq % WINDOW] === seq;
+    return seq <= this.#highest - WINDOW || this.#ring[seq % WINDOW] === seq;
   }
 
   /** True the first time `seq` (from 1) is seen; false for duplicates and for numbers older than the window. */
   admit(seq: number): boolean {
     if (this.knows(seq)) return false;
-    this.ring[seq % WINDOW] = seq;
-    this.highest = Math.max(this.highest, seq);
+    this.#ring[seq % WINDOW] = seq;
+    this.#highest = Math.max(this.#highest, seq);
     return true;
   }
 }
 
 /** Measures how late the frames of one connection are. */
 export class LatenessGauge {
-  private floorMs = Number.POSITIVE_INFINITY;
-  private floorAtMs = 0;
+  #floorMs = Number.POSITIVE_INFINITY;
+  #floorAtMs = 0;
 
   /** A frame's delay beyond that of the fastest one. Both times are in ms, each on its own side's monotonic clock. */
   latenessMs(sentMs: number, receivedMs: number): number {
     const delayMs = receivedMs - sentMs;
-    const risenMs = this.floorMs + DRIFT * (receivedMs - this.floorAtMs);
+    const risenMs = this.#floorMs + DRIFT * (receivedMs - this.#floorAtMs);
     if (delayMs <= risenMs) {
-      this.floorMs = delayMs;
-      this.floorAtMs = receivedMs;
+      this.#floorMs = delayMs;
+      this.#floorAtMs = receivedMs;
       return 0;
     }
     return delayMs - risenMs;

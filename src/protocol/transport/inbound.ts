@@ -64,19 +64,19 @@ class Sender {
   readonly id: WitnessId;
   /** Open streams, oldest first. */
   readonly streams: InboundStream[] = [];
-  private readonly seen = new Map<number, SeenWindow>();
+  readonly #seen = new Map<number, SeenWindow>();
 
   constructor(id: WitnessId) {
     this.id = id;
   }
 
   window(incarnation: number): SeenWindow {
-    const window = this.seen.get(incarnation) ?? new SeenWindow();
-    this.seen.delete(incarnation);
-    this.seen.set(incarnation, window);
-    for (const oldest of this.seen.keys()) {
-      if (this.seen.size <= INCARNATIONS_KEPT) break;
-      this.seen.delete(oldest);
+    const window = this.#seen.get(incarnation) ?? new SeenWindow();
+    this.#seen.delete(incarnation);
+    this.#seen.set(incarnation, window);
+    for (const oldest of this.#seen.keys()) {
+      if (this.#seen.size <= INCARNATIONS_KEPT) break;
+      this.#seen.delete(oldest);
     }
     return window;
   }
@@ -84,7 +84,7 @@ class Sender {
 
 /** All inbound streams of a transport. */
 export class Inbound {
-  private readonly known = new Map<string, Sender>();
+  readonly #known = new Map<string, Sender>();
   /** Streams that were refused before their sender was known, by reason. */
   readonly unidentifiedRefusals: Partial<Record<RefusalReason, number>> = {};
   readonly options: InboundOptions;
@@ -96,16 +96,16 @@ export class Inbound {
 
   /** By witness id: who may send. */
   get senders(): ReadonlyMap<string, Sender> {
-    return this.known;
+    return this.#known;
   }
 
   /** Ends the streams of removed peers, and keeps the state of the others. */
   updatePeers(peers: readonly WitnessId[]): void {
-    for (const id of peers) if (!this.known.has(id)) this.known.set(id, new Sender(id));
-    for (const { id, streams } of [...this.known.values()]) {
+    for (const id of peers) if (!this.#known.has(id)) this.#known.set(id, new Sender(id));
+    for (const { id, streams } of [...this.#known.values()]) {
       if (peers.includes(id)) continue;
-      this.known.delete(id);
-      for (const stream of [...streams]) stream.refuse("unknown_peer", this.noPeer(id));
+      this.#known.delete(id);
+      for (const stream of [...streams]) stream.refuse("unknown_peer", this.#noPeer(id));
     }
   }
 
@@ -133,107 +133,107 @@ export class Inbound {
       const what = `this is witness ${quoted(self)}, the stream is for ${quoted(hello.to)}`;
       return { reason: "wrong_witness", what };
     }
-    return this.known.get(hello.from) ?? { reason: "unknown_peer", what: this.noPeer(hello.from) };
+    return this.#known.get(hello.from) ?? { reason: "unknown_peer", what: this.#noPeer(hello.from) };
   }
 
-  private noPeer(id: string): string {
+  #noPeer(id: string): string {
     return `${quoted(id)} is not a peer of ${quoted(this.options.self)}`;
   }
 }
 
 class InboundStream {
-  private readonly inbound: Inbound;
-  private readonly stream: ByteStream;
-  private readonly remote: string;
-  private readonly gauge = new LatenessGauge();
-  private sender: Sender | null = null;
-  private origin: Origin | null = null;
-  private window: SeenWindow | null = null;
-  private frames = 0;
-  private lastFrameMs = 0;
-  private lastAckMs = Number.NEGATIVE_INFINITY;
-  private ackTimer: NodeJS.Timeout | null = null;
+  readonly #inbound: Inbound;
+  readonly #stream: ByteStream;
+  readonly #remote: string;
+  readonly #gauge = new LatenessGauge();
+  #sender: Sender | null = null;
+  #origin: Origin | null = null;
+  #window: SeenWindow | null = null;
+  #frames = 0;
+  #lastFrameMs = 0;
+  #lastAckMs = Number.NEGATIVE_INFINITY;
+  #ackTimer: NodeJS.Timeout | null = null;
   /** Since when every message on this stream was stale; null while some are fresh. */
-  private staleSinceMs: number | null = null;
-  private ended = false;
+  #staleSinceMs: number | null = null;
+  #ended = false;
 
   constructor(inbound: Inbound, stream: ByteStream) {
-    this.inbound = inbound;
-    this.stream = stream;
-    this.remote = stream.remote;
+    this.#inbound = inbound;
+    this.#stream = stream;
+    this.#remote = stream.remote;
   }
 
   start(): void {
-    this.stream.listen({ onMessage: (bytes) => this.onFrame(bytes), onEnd: () => this.end() });
+    this.#stream.listen({ onMessage: (bytes) => this.#onFrame(bytes), onEnd: () => this.#end() });
   }
 
   /** Ends the stream and tells the peer why. */
   refuse(reason: RefusalReason, what: string): void {
-    if (this.ended) return;
-    const { quiet } = this.inbound.options;
-    this.count(reason);
+    if (this.#ended) return;
+    const { quiet } = this.#inbound.options;
+    this.#count(reason);
     const remedy = REFUSAL_REASONS[reason];
-    const from = this.sender?.id ?? "unidentified";
+    const from = this.#sender?.id ?? "unidentified";
     quiet.warn(
       `refuse ${from} ${reason}`,
-      { peer: this.sender?.id, remote: this.remote, reason },
+      { peer: this.#sender?.id, remote: this.#remote, reason },
       `${what}: ${remedy}`,
     );
-    this.end(refusalStatus(reason, what));
+    this.#end(refusalStatus(reason, what));
   }
 
-  private onFrame(bytes: Buffer): void {
-    if (this.ended) return;
-    const { nowMs, onAlive } = this.inbound.options;
-    this.lastFrameMs = nowMs();
-    this.frames += 1;
-    if (this.sender !== null && this.isCopy(this.sender, bytes)) return this.acknowledge();
+  #onFrame(bytes: Buffer): void {
+    if (this.#ended) return;
+    const { nowMs, onAlive } = this.#inbound.options;
+    this.#lastFrameMs = nowMs();
+    this.#frames += 1;
+    if (this.#sender !== null && this.#isCopy(this.#sender, bytes)) return this.#acknowledge();
     const frame = decodeFrame(bytes);
-    if (this.sender === null) {
+    if (this.#sender === null) {
       if (frame.kind === "ok" && frame.value.body.kind === "hello")
-        this.onHello(frame.value.body.hello, frame.value);
+        this.#onHello(frame.value.body.hello, frame.value);
       else
         this.refuse("bad_hello", frame.kind === "refused" ? frame.reason : "the first frame is not a hello");
       return;
     }
-    onAlive(this.remote);
-    this.sender.lastHeardMs = this.lastFrameMs;
-    if (frame.kind === "ok") this.onBody(this.sender, frame.value);
+    onAlive(this.#remote);
+    this.#sender.lastHeardMs = this.#lastFrameMs;
+    if (frame.kind === "ok") this.#onBody(this.#sender, frame.value);
     else if (frame.unreadable) this.refuse("malformed", frame.reason);
-    else this.skip("malformed", frame.reason);
-    this.acknowledge();
+    else this.#skip("malformed", frame.reason);
+    this.#acknowledge();
   }
 
   /** True for a duplicate frame. These are half of all frames on an idle link, and not worth decoding. */
-  private isCopy(sender: Sender, bytes: Buffer): boolean {
+  #isCopy(sender: Sender, bytes: Buffer): boolean {
     const head = peekFrame(bytes);
-    if (head === null || head.seq === 0 || this.window?.knows(head.seq) !== true) return false;
-    this.inbound.options.onAlive(this.remote);
-    sender.lastHeardMs = this.lastFrameMs;
-    this.gauge.latenessMs(head.sentMs, this.lastFrameMs);
+    if (head === null || head.seq === 0 || this.#window?.knows(head.seq) !== true) return false;
+    this.#inbound.options.onAlive(this.#remote);
+    sender.lastHeardMs = this.#lastFrameMs;
+    this.#gauge.latenessMs(head.sentMs, this.#lastFrameMs);
     sender.received.duplicates += 1;
     return true;
   }
 
-  private onHello(hello: Hello, frame: Frame): void {
-    const { streamsPerPeer, onAlive, authorize } = this.inbound.options;
-    const verdict = authorize(this.remote, `witness/${hello.from}`) ?? this.inbound.validateHello(hello);
+  #onHello(hello: Hello, frame: Frame): void {
+    const { streamsPerPeer, onAlive, authorize } = this.#inbound.options;
+    const verdict = authorize(this.#remote, `witness/${hello.from}`) ?? this.#inbound.validateHello(hello);
     if (!(verdict instanceof Sender)) {
       this.refuse(verdict.reason, verdict.what);
       return;
     }
-    this.sender = verdict;
-    this.origin = {
+    this.#sender = verdict;
+    this.#origin = {
       from: verdict.id,
       incarnation: hello.incarnation,
       disk: hello.disk,
       logVersion: hello.logVersion ?? 0,
     };
-    this.window = verdict.window(hello.incarnation);
+    this.#window = verdict.window(hello.incarnation);
     verdict.streams.push(this);
-    verdict.lastHeardMs = this.lastFrameMs;
-    this.gauge.latenessMs(frame.sentMs, this.lastFrameMs);
-    onAlive(this.remote);
+    verdict.lastHeardMs = this.#lastFrameMs;
+    this.#gauge.latenessMs(frame.sentMs, this.#lastFrameMs);
+    onAlive(this.#remote);
     // Keep the newest, which the peer is using; the oldest belong to connections that it has abandoned.
     while (verdict.streams.length > streamsPerPeer) {
       verdict.streams[0]?.refuse(
@@ -241,79 +241,79 @@ class InboundStream {
         `more than ${streamsPerPeer} streams from ${quoted(verdict.id)}`,
       );
     }
-    this.acknowledge();
+    this.#acknowledge();
   }
 
-  private onBody(sender: Sender, frame: Frame): void {
-    const latenessMs = this.gauge.latenessMs(frame.sentMs, this.lastFrameMs);
+  #onBody(sender: Sender, frame: Frame): void {
+    const latenessMs = this.#gauge.latenessMs(frame.sentMs, this.#lastFrameMs);
     const { body, seq } = frame;
-    if (body.kind === "hello") this.skip("malformed", "a second hello");
-    if (body.kind === "hello" || body.kind === "ping" || this.origin === null) return;
+    if (body.kind === "hello") this.#skip("malformed", "a second hello");
+    if (body.kind === "hello" || body.kind === "ping" || this.#origin === null) return;
     // A late chunk is still useful, and carries its own offset.
-    if (body.kind === "chunk") return this.inbound.options.onArrival(this.origin, body, seq);
-    if (this.window?.admit(seq) !== true) {
+    if (body.kind === "chunk") return this.#inbound.options.onArrival(this.#origin, body, seq);
+    if (this.#window?.admit(seq) !== true) {
       sender.received.duplicates += 1;
       return;
     }
-    if (latenessMs > this.inbound.options.staleMs) {
-      this.onStale(sender, latenessMs);
+    if (latenessMs > this.#inbound.options.staleMs) {
+      this.#onStale(sender, latenessMs);
       return;
     }
-    this.staleSinceMs = null;
+    this.#staleSinceMs = null;
     sender.received.messages += 1;
-    this.inbound.options.onArrival(this.origin, body, seq);
+    this.#inbound.options.onArrival(this.#origin, body, seq);
   }
 
-  private onStale(sender: Sender, latenessMs: number): void {
+  #onStale(sender: Sender, latenessMs: number): void {
     sender.received.stale += 1;
-    this.staleSinceMs ??= this.lastFrameMs;
-    const sinceMs = this.lastFrameMs - this.staleSinceMs;
-    if (sinceMs > this.inbound.options.staleMs)
+    this.#staleSinceMs ??= this.#lastFrameMs;
+    const sinceMs = this.#lastFrameMs - this.#staleSinceMs;
+    if (sinceMs > this.#inbound.options.staleMs)
       this.refuse("stale", `${Math.round(latenessMs)} ms late for ${Math.round(sinceMs)} ms`);
   }
 
-  private skip(reason: RefusalReason, what: string): void {
-    this.count(reason);
-    const fields = { peer: this.sender?.id, remote: this.remote, reason };
-    this.inbound.options.quiet.warn(
-      `skip ${this.sender?.id} ${reason}`,
+  #skip(reason: RefusalReason, what: string): void {
+    this.#count(reason);
+    const fields = { peer: this.#sender?.id, remote: this.#remote, reason };
+    this.#inbound.options.quiet.warn(
+      `skip ${this.#sender?.id} ${reason}`,
       fields,
-      `a message from ${this.sender?.id} was ignored: ${what}`,
+      `a message from ${this.#sender?.id} was ignored: ${what}`,
     );
   }
 
-  private count(reason: RefusalReason): void {
-    const counters = this.sender?.received.refused ?? this.inbound.unidentifiedRefusals;
+  #count(reason: RefusalReason): void {
+    const counters = this.#sender?.received.refused ?? this.#inbound.unidentifiedRefusals;
     counters[reason] = (counters[reason] ?? 0) + 1;
   }
 
   /** Acknowledges now, or after a short delay if the last acknowledgement was very recent. */
-  private acknowledge(): void {
-    const { nowMs, ackMs } = this.inbound.options;
-    if (this.ended || this.ackTimer !== null) return;
-    const waitMs = this.lastAckMs + ackMs - nowMs();
-    if (waitMs <= 0) this.writeAck();
-    else this.ackTimer = setTimeout(() => this.writeAck(), waitMs);
+  #acknowledge(): void {
+    const { nowMs, ackMs } = this.#inbound.options;
+    if (this.#ended || this.#ackTimer !== null) return;
+    const waitMs = this.#lastAckMs + ackMs - nowMs();
+    if (waitMs <= 0) this.#writeAck();
+    else this.#ackTimer = setTimeout(() => this.#writeAck(), waitMs);
   }
 
-  private writeAck(): void {
-    this.ackTimer = null;
-    if (this.ended) return;
-    this.lastAckMs = this.inbound.options.nowMs();
+  #writeAck(): void {
+    this.#ackTimer = null;
+    if (this.#ended) return;
+    this.#lastAckMs = this.#inbound.options.nowMs();
     // Counts are cumulative, so skip this acknowledgement if the peer is not reading; the next one covers it.
-    if (this.stream.isFull) return;
-    const heldMs = Math.max(0, this.lastAckMs - this.lastFrameMs);
-    this.stream.write(encodeAck({ frames: this.frames, heldMs }));
+    if (this.#stream.isFull) return;
+    const heldMs = Math.max(0, this.#lastAckMs - this.#lastFrameMs);
+    this.#stream.write(encodeAck({ frames: this.#frames, heldMs }));
   }
 
-  private end(status?: StreamStatus): void {
-    if (this.ended) return;
-    this.ended = true;
-    if (this.ackTimer !== null) clearTimeout(this.ackTimer);
-    const streams = this.sender?.streams ?? [];
+  #end(status?: StreamStatus): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    if (this.#ackTimer !== null) clearTimeout(this.#ackTimer);
+    const streams = this.#sender?.streams ?? [];
     const at = streams.indexOf(this);
     if (at >= 0) streams.splice(at, 1);
-    this.stream.end(status);
+    this.#stream.end(status);
   }
 }
 

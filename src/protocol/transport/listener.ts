@@ -62,16 +62,16 @@ export interface ListenerOptions {
 }
 
 export class Listener {
-  private readonly options: ListenerOptions;
-  private readonly listener: TcpListener;
-  private readonly incoming = new Map<string, Incoming>();
-  private readonly listening: number[] = [];
+  readonly #options: ListenerOptions;
+  readonly #listener: TcpListener;
+  readonly #incoming = new Map<string, Incoming>();
+  readonly #listening: number[] = [];
   /** The last resolved addresses of each witness host. */
-  private hosts: Map<string, readonly string[]> = new Map();
-  private lookedUpMs = Number.NEGATIVE_INFINITY;
+  #hosts: Map<string, readonly string[]> = new Map();
+  #lookedUpMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ListenerOptions) {
-    this.options = options;
+    this.#options = options;
     const { tls, frameBytes, methods, log, nowMs, timing } = options;
     const grpc = new GrpcServer({
       methods,
@@ -83,7 +83,7 @@ export class Listener {
           `data from ${remote} could not be processed, and its stream was ended: ${String(thrown)}`,
         ),
     });
-    this.listener = new TcpListener({
+    this.#listener = new TcpListener({
       port: options.port,
       connectionsMax: options.connectionsMax,
       authTimeoutMs: timing.helloMs,
@@ -92,14 +92,14 @@ export class Listener {
       nowMs,
       tls: tls && { files: tls.files, protocol: "h2", minVersion: "TLSv1.3" },
       serve: (socket, proof) => {
-        const refusal = this.refusalOf(proof, proof.kind === "verified" ? proof.identity.name : "");
+        const refusal = this.#refusalOf(proof, proof.kind === "verified" ? proof.identity.name : "");
         if (refusal !== null && proof.kind === "verified")
           options.onTurnedAway?.(proof.identity.name, socket.remoteAddress ?? "", refusal.reason);
-        if (refusal !== null) return turnAway(socket, this.logRefusal(socket, refusal));
+        if (refusal !== null) return turnAway(socket, this.#logRefusal(socket, refusal));
         const remote = `${socket.remoteAddress}:${socket.remotePort}`;
-        this.incoming.set(remote, { socket, proof, name: null, lastFrameMs: null });
+        this.#incoming.set(remote, { socket, proof, name: null, lastFrameMs: null });
         socket.once("close", () => {
-          if (this.incoming.get(remote)?.socket === socket) this.incoming.delete(remote);
+          if (this.#incoming.get(remote)?.socket === socket) this.#incoming.delete(remote);
         });
         grpc.serve(socket);
       },
@@ -110,7 +110,7 @@ export class Listener {
   async open(addresses: readonly HostPort[]): Promise<void> {
     for (const address of addresses) {
       try {
-        this.listening.push(await this.listener.listen(address));
+        this.#listening.push(await this.#listener.listen(address));
       } catch (error) {
         await this.close();
         throw listenError(formatHostPort(address), error);
@@ -120,74 +120,74 @@ export class Listener {
 
   /** The ports that are listened on, in the order of the addresses. */
   get ports(): readonly number[] {
-    return this.listening;
+    return this.#listening;
   }
 
   /** A peer's or an agent's frame came over the connection from that remote address. */
   onAlive(remote: string): void {
-    const incoming = this.incoming.get(remote);
+    const incoming = this.#incoming.get(remote);
     if (incoming === undefined) return;
-    if (incoming.lastFrameMs === null) this.listener.identified(remote);
-    incoming.lastFrameMs = this.options.nowMs();
+    if (incoming.lastFrameMs === null) this.#listener.identified(remote);
+    incoming.lastFrameMs = this.#options.nowMs();
   }
 
   /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
   authorize(remote: string, name: string, trusts?: string): TlsRefusal | null {
-    const incoming = this.incoming.get(remote);
-    const refusal = this.refusalOf(incoming?.proof ?? { kind: "anonymous" }, name);
+    const incoming = this.#incoming.get(remote);
+    const refusal = this.#refusalOf(incoming?.proof ?? { kind: "anonymous" }, name);
     if (refusal === null && incoming !== undefined) Object.assign(incoming, { name, trusts });
     return refusal;
   }
 
   /** One for each connection whose hello was accepted. */
   get machines(): ConnectedMachine[] {
-    return [...this.incoming.values()].flatMap(({ name, proof, trusts, lastFrameMs }) =>
+    return [...this.#incoming.values()].flatMap(({ name, proof, trusts, lastFrameMs }) =>
       name === null || lastFrameMs === null ? [] : [{ name, proof, trusts }],
     );
   }
 
   /** Closes idle and revoked connections, and refreshes the witnesses' addresses. */
   sweep(nowMs: number): void {
-    const { idleMs } = this.options.timing;
-    for (const { socket, proof, name, lastFrameMs } of this.incoming.values()) {
-      const refusal = name === null ? null : this.refusalOf(proof, name);
-      if (refusal !== null) this.logRefusal(socket, refusal);
+    const { idleMs } = this.#options.timing;
+    for (const { socket, proof, name, lastFrameMs } of this.#incoming.values()) {
+      const refusal = name === null ? null : this.#refusalOf(proof, name);
+      if (refusal !== null) this.#logRefusal(socket, refusal);
       if (refusal !== null || (lastFrameMs !== null && nowMs - lastFrameMs > idleMs)) socket.destroy();
     }
-    if (nowMs - this.lookedUpMs > LOOKUP_MS) this.lookUp(nowMs);
+    if (nowMs - this.#lookedUpMs > LOOKUP_MS) this.#lookUp(nowMs);
   }
 
   /** Sets the other witnesses' addresses, so that a flood from elsewhere cannot delay their connections. */
   updateWitnesses(addresses: readonly HostPort[]): void {
-    this.hosts = new Map(addresses.map(({ host }) => [host, this.hosts.get(host) ?? []]));
-    this.lookUp(this.options.nowMs());
+    this.#hosts = new Map(addresses.map(({ host }) => [host, this.#hosts.get(host) ?? []]));
+    this.#lookUp(this.#options.nowMs());
   }
 
   close(): Promise<void> {
-    return this.listener.close();
+    return this.#listener.close();
   }
 
-  private refusalOf(proof: Proof, name: string): TlsRefusal | null {
-    const { tls } = this.options;
+  #refusalOf(proof: Proof, name: string): TlsRefusal | null {
+    const { tls } = this.#options;
     return tls === undefined ? null : refusalOfMachine(tls, proof, name);
   }
 
   /** Returns the message for the other side. */
-  private logRefusal(socket: Socket, { reason, what }: TlsRefusal): string {
+  #logRefusal(socket: Socket, { reason, what }: TlsRefusal): string {
     const why = `${what}; ${REFUSAL_REASONS[reason]}`;
-    this.listener.refusals.tell(socket.remoteAddress ?? "", reason, reason, why);
+    this.#listener.refusals.tell(socket.remoteAddress ?? "", reason, reason, why);
     return `${reason}: ${why}`;
   }
 
-  private lookUp(nowMs: number): void {
-    this.lookedUpMs = nowMs;
-    const { hosts, listener } = this;
-    const tell = (): void => listener.reserve([...hosts.values()].flat());
+  #lookUp(nowMs: number): void {
+    this.#lookedUpMs = nowMs;
+    const hosts = this.#hosts;
+    const tell = (): void => this.#listener.reserve([...hosts.values()].flat());
     for (const host of hosts.keys()) {
       if (isIP(host) !== 0) hosts.set(host, [host]);
       else
-        this.options.lookup(host, { all: true }, (error, found) => {
-          if (error !== null || !Array.isArray(found) || hosts !== this.hosts) return;
+        this.#options.lookup(host, { all: true }, (error, found) => {
+          if (error !== null || !Array.isArray(found) || hosts !== this.#hosts) return;
           hosts.set(
             host,
             found.map(({ address }) => address),

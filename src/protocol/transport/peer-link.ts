@@ -92,25 +92,25 @@ export class PeerLink {
   /** Why the last lost or refused connection ended, for display; null if there has been none. */
   lastTrouble: string | null = null;
   lastAckMs: number | null = null;
-  private readonly options: PeerLinkOptions;
-  private bulk: Connection | null = null;
-  private seq: number;
+  readonly #options: PeerLinkOptions;
+  #bulk: Connection | null = null;
+  #seq: number;
   /** Null until the first state change is logged. */
-  private wasUp: boolean | null = null;
-  private readonly openedMs: number;
-  private closed = false;
+  #wasUp: boolean | null = null;
+  readonly #openedMs: number;
+  #closed = false;
   /** An `unknown_peer` refusal has been logged, and is not logged again until the peer accepts this witness. */
-  private loggedUnknown = false;
-  private snapshot: OutgoingSnapshot | null = null;
+  #loggedUnknown = false;
+  #snapshot: OutgoingSnapshot | null = null;
   /** True when a chunk goes before the queued bulk messages. */
-  private chunkIsNext = false;
+  #chunkIsNext = false;
 
   constructor(options: PeerLinkOptions) {
-    this.options = options;
-    this.openedMs = options.nowMs();
+    this.#options = options;
+    this.#openedMs = options.nowMs();
     this.peer = options.peer;
     this.queue = new PeerQueue(options.limits);
-    this.seq = options.firstSeq;
+    this.#seq = options.firstSeq;
     const { hello, lookup, secure, timing, nowMs } = options;
     this.pool = new ConnectionPool(
       {
@@ -123,10 +123,10 @@ export class PeerLink {
         ping: (atMs) => encodeFrame({ seq: 0, sentMs: atMs, body: { kind: "ping" } }),
         onAck: () => {
           this.lastAckMs = nowMs();
-          this.loggedUnknown = false;
+          this.#loggedUnknown = false;
         },
-        onWritable: () => this.flush(),
-        onLost: (connection, path, end) => this.onLost(connection, path, end),
+        onWritable: () => this.#flush(),
+        onLost: (connection, path, end) => this.#onLost(connection, path, end),
       },
       options.addresses,
     );
@@ -134,17 +134,17 @@ export class PeerLink {
 
   /** The number that the next message gets. */
   get nextSeq(): number {
-    return this.seq;
+    return this.#seq;
   }
 
   /** Sends the message as soon as a connection has room; until then it is queued, and may be dropped. */
   send(message: PeerMessage, urgent: boolean): void {
-    this.sendBody({ kind: "message", message }, urgent, urgent ? supersedingKey(message) : null);
+    this.#sendBody({ kind: "message", message }, urgent, urgent ? supersedingKey(message) : null);
   }
 
   /** Answers the sender of a snapshot; a newer answer replaces one that still waits. */
   sendStatus(status: SnapshotStatus): void {
-    this.sendBody({ kind: "status", status }, true, "status");
+    this.#sendBody({ kind: "status", status }, true, "status");
   }
 
   /**
@@ -152,165 +152,165 @@ export class PeerLink {
    * term. In that case the new one replaces it, and only the new one's result is reported.
    */
   sendSnapshot(message: OfferMessage): void {
-    const { onSent, nextTransfer, ...rest } = this.options.snapshots;
+    const { onSent, nextTransfer, ...rest } = this.#options.snapshots;
     const { index } = message.snapshot;
-    if (this.closed) return;
-    if (this.snapshot !== null) {
-      const before = this.snapshot.message;
+    if (this.#closed) return;
+    if (this.#snapshot !== null) {
+      const before = this.#snapshot.message;
       if (index <= before.snapshot.index && message.term <= before.term) return;
-      this.snapshot.abandon();
+      this.#snapshot.abandon();
     }
     const transfer = nextTransfer();
-    this.options.log.info(
+    this.#options.log.info(
       { peer: this.peer, index },
       `sending ${this.peer} a snapshot of the state at log index ${index}`,
     );
-    this.snapshot = new OutgoingSnapshot({
+    this.#snapshot = new OutgoingSnapshot({
       ...rest,
       message,
       transfer,
-      nowMs: this.options.nowMs,
-      offer: () => this.sendBody({ kind: "offer", offer: { transfer, message } }, true, "offer"),
-      onWritable: () => this.flush(),
-      onEnd: (failure, reason) => this.onSnapshotEnd(message, failure, reason),
+      nowMs: this.#options.nowMs,
+      offer: () => this.#sendBody({ kind: "offer", offer: { transfer, message } }, true, "offer"),
+      onWritable: () => this.#flush(),
+      onEnd: (failure, reason) => this.#onSnapshotEnd(message, failure, reason),
     });
   }
 
   /** Handles the peer's status for the snapshot being sent to it. */
   onStatus(incarnation: number, seq: number, status: SnapshotStatus): void {
-    this.snapshot?.onStatus(incarnation, seq, status);
+    this.#snapshot?.onStatus(incarnation, seq, status);
   }
 
   /** Progress of the current snapshot transfer; null: there is none. */
   get snapshotProgress(): SnapshotProgress | null {
-    return this.snapshot?.progress ?? null;
+    return this.#snapshot?.progress ?? null;
   }
 
   /** Stops the current snapshot transfer without notifying the receiver. */
   abandonSnapshot(why: string): void {
-    if (this.snapshot === null) return;
-    const { index } = this.snapshot.message.snapshot;
-    this.snapshot.abandon();
-    this.snapshot = null;
-    this.options.log.info(
+    if (this.#snapshot === null) return;
+    const { index } = this.#snapshot.message.snapshot;
+    this.#snapshot.abandon();
+    this.#snapshot = null;
+    this.#options.log.info(
       { peer: this.peer, index },
       `stopped sending ${this.peer} the snapshot at log index ${index}: ${why}`,
     );
   }
 
-  private onSnapshotEnd(message: OfferMessage, failure: SnapshotFailure | null, reason: string): void {
+  #onSnapshotEnd(message: OfferMessage, failure: SnapshotFailure | null, reason: string): void {
     const { peer } = this;
     const { index } = message.snapshot;
-    this.snapshot = null;
+    this.#snapshot = null;
     if (failure === null)
-      this.options.log.info({ peer, index }, `${peer} has received the snapshot at log index ${index}`);
+      this.#options.log.info({ peer, index }, `${peer} has received the snapshot at log index ${index}`);
     else
-      this.options.log.warn(
+      this.#options.log.warn(
         { peer, index, code: failure },
         `the snapshot at log index ${index} did not reach ${peer}: ${reason}`,
       );
-    this.options.snapshots.onSent(peer, index, failure === null);
+    this.#options.snapshots.onSent(peer, index, failure === null);
   }
 
-  private sendBody(body: FrameBody, urgent: boolean, key: string | null): void {
-    if (this.closed) return;
-    const madeMs = this.options.nowMs();
-    const seq = this.seq;
+  #sendBody(body: FrameBody, urgent: boolean, key: string | null): void {
+    if (this.#closed) return;
+    const madeMs = this.#options.nowMs();
+    const seq = this.#seq;
     const bytes = encodeFrame({ seq, sentMs: madeMs, body });
-    if (bytes.length > this.options.limits.frameBytes) {
+    if (bytes.length > this.#options.limits.frameBytes) {
       this.sent.tooLarge += 1;
-      const fields = { peer: this.peer, bytes: bytes.length, limit: this.options.limits.frameBytes };
-      this.options.quiet.warn(
+      const fields = { peer: this.peer, bytes: bytes.length, limit: this.#options.limits.frameBytes };
+      this.#options.quiet.warn(
         `large ${this.peer}`,
         fields,
-        `a message to ${this.peer} was not sent: it has ${bytes.length} bytes, and ${this.options.limits.frameBytes} are allowed`,
+        `a message to ${this.peer} was not sent: it has ${bytes.length} bytes, and ${this.#options.limits.frameBytes} are allowed`,
       );
       return;
     }
-    this.seq += 1;
+    this.#seq += 1;
     this.queue.push({ seq, bytes, urgent, key, traffic: trafficOf(body), madeMs });
-    this.flush();
+    this.#flush();
   }
 
   /** Replaces stalled connections, dials missing ones and pings idle ones. */
   sweep(nowMs: number): void {
     this.pool.sweep(nowMs);
-    this.snapshot?.sweep(nowMs);
-    this.flush();
-    this.logReachability(nowMs);
+    this.#snapshot?.sweep(nowMs);
+    this.#flush();
+    this.#logReachability(nowMs);
   }
 
   /** The peer was removed: like `close`, but also fails a snapshot in progress. */
   remove(): void {
-    this.snapshot?.fail("snapshot_peer_removed", "the peer was removed");
+    this.#snapshot?.fail("snapshot_peer_removed", "the peer was removed");
     this.close();
   }
 
   /** Closes every connection permanently, and drops queued messages. */
   close(): void {
-    this.snapshot?.abandon();
-    this.closed = true;
+    this.#snapshot?.abandon();
+    this.#closed = true;
     this.pool.close("the link to this peer is closed");
   }
 
-  private flush(): void {
-    while (this.flushOne("urgent"));
+  #flush(): void {
+    while (this.#flushOne("urgent"));
     for (;;) {
-      const isBulkDue = this.queue.peek("bulk", this.options.nowMs()) !== undefined;
+      const isBulkDue = this.queue.peek("bulk", this.#options.nowMs()) !== undefined;
       // Keep strictly to the turns, even if the other side's frame is small enough to slip through: a large message
       // needs an empty connection.
-      const wrote = isBulkDue && !this.chunkIsNext ? this.flushOne("bulk") : this.writeChunk(isBulkDue);
+      const wrote = isBulkDue && !this.#chunkIsNext ? this.#flushOne("bulk") : this.#writeChunk(isBulkDue);
       if (!wrote) return;
     }
   }
 
   /** Writes the next message of a lane; false if there is none, or no connection has room. */
-  private flushOne(kind: "urgent" | "bulk"): boolean {
-    const next = this.queue.peek(kind, this.options.nowMs());
-    if (next === undefined || !this.write(next)) return false;
+  #flushOne(kind: "urgent" | "bulk"): boolean {
+    const next = this.queue.peek(kind, this.#options.nowMs());
+    if (next === undefined || !this.#write(next)) return false;
     this.queue.take(kind);
     this.sent.messages += 1;
-    if (kind === "bulk") this.chunkIsNext = this.snapshot !== null;
+    if (kind === "bulk") this.#chunkIsNext = this.#snapshot !== null;
     return true;
   }
 
   /** Writes a snapshot chunk if one is due; otherwise gives the turn to bulk messages. */
-  private writeChunk(isBulkDue: boolean): boolean {
-    const { snapshot } = this;
+  #writeChunk(isBulkDue: boolean): boolean {
+    const snapshot = this.#snapshot;
     const chunk = snapshot?.peek() ?? null;
-    this.chunkIsNext = chunk !== null;
+    this.#chunkIsNext = chunk !== null;
     if (snapshot === null || chunk === null) return isBulkDue;
     const room = chunk.data.length + CHUNK_OVERHEAD + CHUNK_MARGIN;
-    const [connection] = this.chooseBulk(this.pool.connections().filter((one) => one.canTake(room)));
+    const [connection] = this.#chooseBulk(this.pool.connections().filter((one) => one.canTake(room)));
     if (connection === undefined) return false;
     const body: FrameBody = { kind: "chunk", chunk: { ...chunk, transfer: snapshot.transfer } };
-    const frame = encodeFrame({ seq: 0, sentMs: this.options.nowMs(), body });
+    const frame = encodeFrame({ seq: 0, sentMs: this.#options.nowMs(), body });
     connection.write(frame, null);
     snapshot.written(chunk, frame);
-    this.chunkIsNext = false;
+    this.#chunkIsNext = false;
     return true;
   }
 
   /** True if it was written to at least one connection. */
-  private write(item: Outgoing): boolean {
+  #write(item: Outgoing): boolean {
     const ready = this.pool.connections().filter((connection) => connection.canTake(item.bytes.length));
     const small = item.bytes.length <= SMALL_BYTES;
-    const one = small && this.isWorthCopies(item) ? [] : this.chooseOne(ready, item);
+    const one = small && this.#isWorthCopies(item) ? [] : this.#chooseOne(ready, item);
     const chosen = small && one.length === 0 ? ready : one;
     for (const connection of chosen) connection.write(item.bytes, item);
     return chosen.length > 0;
   }
 
-  private isWorthCopies({ traffic }: Outgoing): boolean {
+  #isWorthCopies({ traffic }: Outgoing): boolean {
     if (traffic === "single") return true;
     const { rttMs, lossEstimate } = this.pool.roundTrips();
     return rttMs === null || lossEstimate > LOSS_WORTH_COPIES;
   }
 
   /** The connection for a frame that is not duplicated; empty: any ready connection will do. */
-  private chooseOne(ready: readonly Connection[], { traffic }: Outgoing): Connection[] {
-    if (traffic !== "heartbeat") return this.chooseBulk(ready);
-    const nowMs = this.options.nowMs();
+  #chooseOne(ready: readonly Connection[], { traffic }: Outgoing): Connection[] {
+    if (traffic !== "heartbeat") return this.#chooseBulk(ready);
+    const nowMs = this.#options.nowMs();
     const fit = ready.filter((one) => one.state === "proven" && one.waitedMs(nowMs) <= PATIENCE_MS);
     fit.sort((a, b) => a.lastWriteMs - b.lastWriteMs);
     // Keep a burst on one connection, to preserve its order.
@@ -318,9 +318,9 @@ export class PeerLink {
     return newest !== undefined && nowMs - newest.lastWriteMs < BURST_MS ? [newest] : fit.slice(0, 1);
   }
 
-  private chooseBulk(ready: readonly Connection[]): Connection[] {
-    const nowMs = this.options.nowMs();
-    const current = this.bulk;
+  #chooseBulk(ready: readonly Connection[]): Connection[] {
+    const nowMs = this.#options.nowMs();
+    const current = this.#bulk;
     if (current !== null && current.state === "proven" && current.waitedMs(nowMs) <= PATIENCE_MS) {
       // It is making progress. If it is merely full, waiting for it preserves the order.
       return ready.includes(current) ? [current] : [];
@@ -329,15 +329,15 @@ export class PeerLink {
     const best = ready
       .filter((connection) => connection.state === "proven")
       .sort((a, b) => a.waitedMs(nowMs) - b.waitedMs(nowMs) || lastAck(b) - lastAck(a))[0];
-    this.bulk = best ?? null;
+    this.#bulk = best ?? null;
     return best === undefined ? [] : [best];
   }
 
-  private onLost(connection: Connection, path: Path, end: ConnectionEnd): void {
-    if (this.bulk === connection) this.bulk = null;
-    if (this.closed) return;
-    this.snapshot?.onLost(new Set(connection.unacknowledged().map(({ frame }) => frame)));
-    this.sendAgain(connection);
+  #onLost(connection: Connection, path: Path, end: ConnectionEnd): void {
+    if (this.#bulk === connection) this.#bulk = null;
+    if (this.#closed) return;
+    this.#snapshot?.onLost(new Set(connection.unacknowledged().map(({ frame }) => frame)));
+    this.#sendAgain(connection);
     const address = formatHostPort(path.address);
     if (connection.lastAckMs !== null) this.sent.replaced += 1;
     if (connection.lastAckMs !== null && connection.waitedMs(connection.closedAtMs) > 0)
@@ -346,19 +346,19 @@ export class PeerLink {
       const reason = refusalReason(end.details) ?? "other";
       this.sent.refused[reason] = (this.sent.refused[reason] ?? 0) + 1;
       this.lastTrouble = `${address}: ${end.details}`;
-      this.logRefusal(address, reason, end.details);
+      this.#logRefusal(address, reason, end.details);
       return;
     }
     if (end.kind !== "spared") this.lastTrouble = `${address}: ${end.reason}`;
-    this.options.log.debug({ peer: this.peer, address }, `connection ended: ${end.reason}`);
+    this.#options.log.debug({ peer: this.peer, address }, `connection ended: ${end.reason}`);
   }
 
   /** A peer that no longer knows this witness, or does not know it yet, may refuse it for days: log that only once. */
-  private logRefusal(address: string, reason: RefusalReason | "other", details: string): void {
-    if (reason === "unknown_peer" && this.loggedUnknown) return;
-    this.loggedUnknown = reason === "unknown_peer";
+  #logRefusal(address: string, reason: RefusalReason | "other", details: string): void {
+    if (reason === "unknown_peer" && this.#loggedUnknown) return;
+    this.#loggedUnknown = reason === "unknown_peer";
     const fields = { peer: this.peer, address, reason };
-    this.options.quiet.warn(
+    this.#options.quiet.warn(
       `refused ${this.peer} ${reason}`,
       fields,
       `witness ${this.peer} refuses this witness: ${details}`,
@@ -369,23 +369,23 @@ export class PeerLink {
    * Resends unacknowledged messages from a lost connection that nothing newer supersedes, such as a forwarded write. If
    * one did arrive, the receiver drops the duplicate.
    */
-  private sendAgain(connection: Connection): void {
+  #sendAgain(connection: Connection): void {
     for (const { item } of [...connection.unacknowledged()].reverse()) {
       if (item !== null && item.key === null) this.queue.putBack(item);
     }
   }
 
   /** Logs one line when the peer has long been silent, even if it never responded, and one when it returns. */
-  private logReachability(nowMs: number): void {
-    const silentMs = Math.round(nowMs - (this.lastAckMs ?? this.openedMs));
-    const isSilent = silentMs > this.options.timing.silentMs;
+  #logReachability(nowMs: number): void {
+    const silentMs = Math.round(nowMs - (this.lastAckMs ?? this.#openedMs));
+    const isSilent = silentMs > this.#options.timing.silentMs;
     const isUp = this.lastAckMs !== null && !isSilent;
-    if (isUp === this.wasUp || (!isUp && !isSilent)) return;
-    this.wasUp = isUp;
+    if (isUp === this.#wasUp || (!isUp && !isSilent)) return;
+    this.#wasUp = isUp;
     const { peer } = this;
-    if (isUp) this.options.log.info({ peer }, `witness ${peer} is reachable`);
+    if (isUp) this.#options.log.info({ peer }, `witness ${peer} is reachable`);
     else
-      this.options.log.warn(
+      this.#options.log.warn(
         { peer, silentMs, trouble: this.lastTrouble },
         `witness ${peer} is unreachable: ${this.lastTrouble ?? "no answer"}`,
       );

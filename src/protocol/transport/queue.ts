@@ -45,24 +45,24 @@ export interface QueueDrops {
 /** Bounded queue of one peer. Invariant: no lane holds more messages or bytes than its limits. */
 export class PeerQueue {
   readonly drops: QueueDrops = { superseded: 0, overflow: 0, stale: 0 };
-  private readonly limits: QueueLimits;
-  private readonly lanes = { urgent: new Lane(), bulk: new Lane() };
+  readonly #limits: QueueLimits;
+  readonly #lanes = { urgent: new Lane(), bulk: new Lane() };
 
   constructor(limits: QueueLimits) {
-    this.limits = limits;
+    this.#limits = limits;
   }
 
   get messages(): number {
-    return this.lanes.urgent.items.length + this.lanes.bulk.items.length;
+    return this.#lanes.urgent.items.length + this.#lanes.bulk.items.length;
   }
 
   get bytes(): number {
-    return this.lanes.urgent.bytes + this.lanes.bulk.bytes;
+    return this.#lanes.urgent.bytes + this.#lanes.bulk.bytes;
   }
 
   push(item: Outgoing): void {
-    const lane = item.urgent ? this.lanes.urgent : this.lanes.bulk;
-    const limit = item.urgent ? this.limits.urgentMessages : this.limits.bulkMessages;
+    const lane = item.urgent ? this.#lanes.urgent : this.#lanes.bulk;
+    const limit = item.urgent ? this.#limits.urgentMessages : this.#limits.bulkMessages;
     if (item.key !== null) {
       const older = lane.items.findIndex((waiting) => waiting.key === item.key);
       if (older >= 0) {
@@ -71,19 +71,19 @@ export class PeerQueue {
       }
     }
     lane.add(item);
-    this.trim(lane, limit);
+    this.#trim(lane, limit);
   }
 
   /** Returns a dequeued message to the front, if there is room. */
   putBack(item: Outgoing): void {
-    const lane = item.urgent ? this.lanes.urgent : this.lanes.bulk;
-    const limit = item.urgent ? this.limits.urgentMessages : this.limits.bulkMessages;
+    const lane = item.urgent ? this.#lanes.urgent : this.#lanes.bulk;
+    const limit = item.urgent ? this.#limits.urgentMessages : this.#limits.bulkMessages;
     lane.addFirst(item);
-    this.trim(lane, limit);
+    this.#trim(lane, limit);
   }
 
-  private trim(lane: Lane, limit: number): void {
-    while (lane.items.length > limit || lane.bytes > this.limits.bytes) {
+  #trim(lane: Lane, limit: number): void {
+    while (lane.items.length > limit || lane.bytes > this.#limits.bytes) {
       lane.remove(0);
       this.drops.overflow += 1;
     }
@@ -91,9 +91,9 @@ export class PeerQueue {
 
   /** The next message of a lane, without removing it. First drops messages that are stale at `nowMs`. */
   peek(kind: "urgent" | "bulk", nowMs: number): Outgoing | undefined {
-    const lane = this.lanes[kind];
+    const lane = this.#lanes[kind];
     for (let first = lane.items[0]; first !== undefined; first = lane.items[0]) {
-      if (nowMs - first.madeMs <= this.limits.staleMs) return first;
+      if (nowMs - first.madeMs <= this.#limits.staleMs) return first;
       lane.remove(0);
       this.drops.stale += 1;
     }
@@ -102,7 +102,7 @@ export class PeerQueue {
 
   /** Removes the message that `peek` returned. */
   take(kind: "urgent" | "bulk"): void {
-    this.lanes[kind].remove(0);
+    this.#lanes[kind].remove(0);
   }
 }
 

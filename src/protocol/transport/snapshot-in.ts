@@ -67,73 +67,73 @@ interface Inbox {
 const EARLY_CHUNKS = 32;
 
 export class IncomingSnapshots {
-  private readonly options: IncomingOptions;
-  private readonly inboxes = new Map<WitnessId, Inbox>();
+  readonly #options: IncomingOptions;
+  readonly #inboxes = new Map<WitnessId, Inbox>();
 
   constructor(options: IncomingOptions) {
-    this.options = options;
+    this.#options = options;
   }
 
   /** Starts or resumes an offered snapshot, and responds with the offset to continue from. */
   onOffer(origin: Origin, { transfer, message }: SnapshotOffer): void {
-    const inbox = this.inbox(origin.from);
-    if (this.answerIfEnded(origin, inbox, transfer)) return;
+    const inbox = this.#inbox(origin.from);
+    if (this.#answerIfEnded(origin, inbox, transfer)) return;
     const { current } = inbox;
     if (current !== null && isOlder(current, origin.incarnation, transfer, message)) return;
     if (current !== null && isSame(current, origin.incarnation, message)) current.transfer = transfer;
-    else inbox.current = this.begin(origin, transfer, message);
-    this.answerPosition(origin, inbox.current ?? current);
+    else inbox.current = this.#begin(origin, transfer, message);
+    this.#answerPosition(origin, inbox.current ?? current);
   }
 
   /** Handles a chunk, which may be a duplicate, early or late. */
   onChunk(origin: Origin, chunk: SnapshotChunk): void {
-    const inbox = this.inbox(origin.from);
+    const inbox = this.#inbox(origin.from);
     const { transfer } = chunk;
-    if (this.answerIfEnded(origin, inbox, transfer)) return;
+    if (this.#answerIfEnded(origin, inbox, transfer)) return;
     const { current } = inbox;
     if (current === null || current.incarnation !== origin.incarnation || current.transfer < transfer) {
-      this.options.answer(origin.from, { incarnation: origin.incarnation, transfer, state: "unknown" });
+      this.#options.answer(origin.from, { incarnation: origin.incarnation, transfer, state: "unknown" });
       return;
     }
     // It belongs to a transfer that a newer one has replaced.
     if (current.transfer > transfer) return;
-    current.touchedMs = this.options.nowMs();
-    this.take(origin, inbox, current, chunk);
+    current.touchedMs = this.#options.nowMs();
+    this.#take(origin, inbox, current, chunk);
   }
 
   /** Drops partial snapshots that have timed out. */
   sweep(nowMs: number): void {
-    for (const [from, inbox] of this.inboxes) {
-      if (inbox.current !== null && nowMs - inbox.current.touchedMs > this.options.ageMs)
-        this.forget(from, inbox, "the rest did not arrive");
+    for (const [from, inbox] of this.#inboxes) {
+      if (inbox.current !== null && nowMs - inbox.current.touchedMs > this.#options.ageMs)
+        this.#forget(from, inbox, "the rest did not arrive");
     }
   }
 
   /** Drops the state of removed peers. */
   updatePeers(peers: readonly WitnessId[]): void {
-    for (const from of this.inboxes.keys()) if (!peers.includes(from)) this.inboxes.delete(from);
+    for (const from of this.#inboxes.keys()) if (!peers.includes(from)) this.#inboxes.delete(from);
   }
 
-  private inbox(from: WitnessId): Inbox {
-    const inbox = this.inboxes.get(from) ?? { current: null, last: null };
-    this.inboxes.set(from, inbox);
+  #inbox(from: WitnessId): Inbox {
+    const inbox = this.#inboxes.get(from) ?? { current: null, last: null };
+    this.#inboxes.set(from, inbox);
     return inbox;
   }
 
   /** True for stragglers from a finished transfer. Those from the latest one get its final status again. */
-  private answerIfEnded({ from, incarnation }: Origin, { last }: Inbox, transfer: number): boolean {
+  #answerIfEnded({ from, incarnation }: Origin, { last }: Inbox, transfer: number): boolean {
     if (last === null || last.incarnation !== incarnation || transfer > last.transfer) return false;
-    if (transfer === last.transfer) this.options.answer(from, last);
+    if (transfer === last.transfer) this.#options.answer(from, last);
     return true;
   }
 
-  private begin({ from, incarnation }: Origin, transfer: number, message: OfferMessage): Assembly {
-    for (const [other, inbox] of this.inboxes) {
+  #begin({ from, incarnation }: Origin, transfer: number, message: OfferMessage): Assembly {
+    for (const [other, inbox] of this.#inboxes) {
       if (inbox.current === null || (other !== from && inbox.current.message.term >= message.term)) continue;
-      this.forget(other, inbox, "a newer one replaces it");
+      this.#forget(other, inbox, "a newer one replaces it");
     }
     const { index } = message.snapshot;
-    this.options.log.info(
+    this.#options.log.info(
       { peer: from, index },
       `receiving a snapshot of the state at log index ${index} from ${from}`,
     );
@@ -143,23 +143,28 @@ export class IncomingSnapshots {
       message,
       reader: new StateReader(),
       early: new Map(),
-      touchedMs: this.options.nowMs(),
+      touchedMs: this.#options.nowMs(),
     };
   }
 
-  private forget(from: WitnessId, inbox: Inbox, why: string): void {
+  #forget(from: WitnessId, inbox: Inbox, why: string): void {
     const fields = { peer: from, index: inbox.current?.message.snapshot.index };
-    this.options.log.info(fields, `dropped the part of a snapshot that had arrived from ${from}: ${why}`);
+    this.#options.log.info(fields, `dropped the part of a snapshot that had arrived from ${from}: ${why}`);
     inbox.current = null;
   }
 
-  private take(origin: Origin, inbox: Inbox, current: Assembly, chunk: SnapshotChunk): void {
-    const { limitBytes } = this.options;
+  #take(origin: Origin, inbox: Inbox, current: Assembly, chunk: SnapshotChunk): void {
+    const { limitBytes } = this.#options;
     const { offset, data, checksum } = chunk;
     if (crc32c(data) !== checksum)
-      return this.refuse(origin, inbox, "snapshot_checksum", `the chunk at ${offset} has a wrong checksum`);
+      return this.#refuse(origin, inbox, "snapshot_checksum", `the chunk at ${offset} has a wrong checksum`);
     if (offset + data.length > limitBytes)
-      return this.refuse(origin, inbox, "snapshot_too_large", `larger than the limit of ${limitBytes} bytes`);
+      return this.#refuse(
+        origin,
+        inbox,
+        "snapshot_too_large",
+        `larger than the limit of ${limitBytes} bytes`,
+      );
     if (offset > current.reader.position) {
       current.early.set(offset, chunk);
       // The farthest was meant for an earlier process of this witness. A near one would never be sent again.
@@ -168,57 +173,57 @@ export class IncomingSnapshots {
     }
     for (let next: SnapshotChunk | undefined = chunk; next !== undefined; next = dueOf(current)) {
       const error = current.reader.push(next.data.subarray(current.reader.position - next.offset));
-      if (error !== null) return this.refuse(origin, inbox, "snapshot_undecodable", error);
-      if (next.digest !== null) return this.finish(origin, inbox, current, next);
+      if (error !== null) return this.#refuse(origin, inbox, "snapshot_undecodable", error);
+      if (next.digest !== null) return this.#finish(origin, inbox, current, next);
     }
-    this.answerPosition(origin, current);
+    this.#answerPosition(origin, current);
   }
 
-  private finish(origin: Origin, inbox: Inbox, current: Assembly, last: SnapshotChunk): void {
+  #finish(origin: Origin, inbox: Inbox, current: Assembly, last: SnapshotChunk): void {
     const { reader, message, incarnation, transfer } = current;
     const digest = reader.digest();
     if (
       reader.position !== last.offset + last.data.length ||
       !last.digest?.every((byte, at) => byte === digest[at])
     )
-      return this.refuse(
+      return this.#refuse(
         origin,
         inbox,
         "snapshot_checksum",
         "the digest of the complete snapshot does not match",
       );
     const state = reader.finish();
-    if ("error" in state) return this.refuse(origin, inbox, "snapshot_undecodable", state.error);
+    if ("error" in state) return this.#refuse(origin, inbox, "snapshot_undecodable", state.error);
     const mismatch = mismatchOf(state, message);
-    if (mismatch !== null) return this.refuse(origin, inbox, "snapshot_undecodable", mismatch);
+    if (mismatch !== null) return this.#refuse(origin, inbox, "snapshot_undecodable", mismatch);
     inbox.current = null;
     inbox.last = { incarnation, transfer, state: "done" };
     const { index } = message.snapshot;
-    this.options.log.info(
+    this.#options.log.info(
       { peer: origin.from, index, bytes: reader.position },
       `received the snapshot at log index ${index} from ${origin.from}`,
     );
-    this.options.onSnapshot({ ...message, snapshot: { ...message.snapshot, data: state } }, origin);
-    this.options.answer(origin.from, inbox.last);
+    this.#options.onSnapshot({ ...message, snapshot: { ...message.snapshot, data: state } }, origin);
+    this.#options.answer(origin.from, inbox.last);
   }
 
-  private refuse(origin: Origin, inbox: Inbox, reason: SnapshotRefusal, message: string): void {
+  #refuse(origin: Origin, inbox: Inbox, reason: SnapshotRefusal, message: string): void {
     const { current } = inbox;
     if (current === null) return;
     const { incarnation, transfer } = current;
     inbox.current = null;
     inbox.last = { incarnation, transfer, state: "refused", reason, message };
-    this.options.log.warn(
+    this.#options.log.warn(
       { peer: origin.from, code: reason, index: current.message.snapshot.index },
       `refused a snapshot from ${origin.from}: ${message}`,
     );
-    this.options.answer(origin.from, inbox.last);
+    this.#options.answer(origin.from, inbox.last);
   }
 
-  private answerPosition({ from, incarnation }: Origin, current: Assembly | null): void {
+  #answerPosition({ from, incarnation }: Origin, current: Assembly | null): void {
     if (current === null) return;
     const { transfer, reader } = current;
-    this.options.answer(from, { incarnation, transfer, state: "receiving", offset: reader.position });
+    this.#options.answer(from, { incarnation, transfer, state: "receiving", offset: reader.position });
   }
 }
 

@@ -20,111 +20,111 @@ export type StateChunk = Omit<SnapshotChunk, "transfer">;
 
 /** Makes the chunks of one state, in order. */
 export class StateWriter {
-  private readonly parts: Iterator<Uint8Array>;
-  private readonly chunkBytes: number;
-  private readonly hash = createHash("sha256");
-  private readonly pending = new ByteQueue();
-  private offset = 0;
-  private hasParts = true;
-  private isOver = false;
+  readonly #parts: Iterator<Uint8Array>;
+  readonly #chunkBytes: number;
+  readonly #hash = createHash("sha256");
+  readonly #pending = new ByteQueue();
+  #offset = 0;
+  #hasParts = true;
+  #isOver = false;
 
   constructor(state: State, chunkBytes: number) {
-    this.parts = encodeState(state);
-    this.chunkBytes = chunkBytes;
+    this.#parts = encodeState(state);
+    this.#chunkBytes = chunkBytes;
   }
 
   /** The offset of the next chunk; the total length once `ended`. */
   get position(): number {
-    return this.offset;
+    return this.#offset;
   }
 
   /** True when the last chunk was made. */
   get ended(): boolean {
-    return this.isOver;
+    return this.#isOver;
   }
 
   /** The next chunk; null after the last one. */
   next(): StateChunk | null {
-    if (this.isOver) return null;
+    if (this.#isOver) return null;
     // Buffering more than one chunk shows whether this chunk is the last.
-    while (this.hasParts && this.pending.length <= this.chunkBytes) this.pull();
-    const data = this.pending.take(Math.min(this.chunkBytes, this.pending.length));
-    this.hash.update(data);
-    this.isOver = this.pending.length === 0;
-    const { offset } = this;
-    this.offset += data.length;
-    const digest = this.isOver ? new Uint8Array(this.hash.digest()) : null;
+    while (this.#hasParts && this.#pending.length <= this.#chunkBytes) this.#pull();
+    const data = this.#pending.take(Math.min(this.#chunkBytes, this.#pending.length));
+    this.#hash.update(data);
+    this.#isOver = this.#pending.length === 0;
+    const offset = this.#offset;
+    this.#offset += data.length;
+    const digest = this.#isOver ? new Uint8Array(this.#hash.digest()) : null;
     return { offset, data, checksum: crc32c(data), digest };
   }
 
-  private pull(): void {
-    const { value, done } = this.parts.next();
+  #pull(): void {
+    const { value, done } = this.#parts.next();
     if (done === true) {
-      this.hasParts = false;
+      this.#hasParts = false;
       return;
     }
     const prefix = Buffer.alloc(PREFIX);
     prefix.writeUInt32BE(value.length);
-    this.pending.push(prefix);
-    this.pending.push(value);
+    this.#pending.push(prefix);
+    this.#pending.push(value);
   }
 }
 
 /** Reads a sequence of chunks whose checksums have been verified. */
 export class StateReader {
-  private readonly decoder = new StateDecoder();
-  private readonly hash = createHash("sha256");
-  private readonly pending = new ByteQueue();
-  private partBytes: number | null = null;
-  private received = 0;
+  readonly #decoder = new StateDecoder();
+  readonly #hash = createHash("sha256");
+  readonly #pending = new ByteQueue();
+  #partBytes: number | null = null;
+  #received = 0;
 
   /** Bytes that were read so far. */
   get position(): number {
-    return this.received;
+    return this.#received;
   }
 
   /** Consumes the next bytes of the stream; returns an error message, or null. */
   push(data: Uint8Array): string | null {
-    this.hash.update(data);
-    this.received += data.length;
-    this.pending.push(data);
+    this.#hash.update(data);
+    this.#received += data.length;
+    this.#pending.push(data);
     for (;;) {
-      if (this.partBytes === null) {
-        if (this.pending.length < PREFIX) return null;
-        this.partBytes = Buffer.from(this.pending.take(PREFIX)).readUInt32BE();
+      if (this.#partBytes === null) {
+        if (this.#pending.length < PREFIX) return null;
+        this.#partBytes = Buffer.from(this.#pending.take(PREFIX)).readUInt32BE();
       }
-      if (this.pending.length < this.partBytes) return null;
-      const error = this.decoder.push(this.pending.take(this.partBytes));
+      if (this.#pending.length < this.#partBytes) return null;
+      const error = this.#decoder.push(this.#pending.take(this.#partBytes));
       if (error !== null) return error;
-      this.partBytes = null;
+      this.#partBytes = null;
     }
   }
 
   /** SHA-256 of everything read. Call it once, at the end. */
   digest(): Uint8Array {
-    return this.hash.digest();
+    return this.#hash.digest();
   }
 
   /** The state, after the last bytes. */
   finish(): State | { readonly error: string } {
-    if (this.partBytes !== null || this.pending.length > 0)
+    if (this.#partBytes !== null || this.#pending.length > 0)
       return { error: "the data ends in the middle of a part" };
-    return this.decoder.finish();
+    return this.#decoder.finish();
   }
 }
 
 /** A FIFO of bytes that can be read in any lengths. */
 class ByteQueue {
-  private items: Uint8Array[] = [];
-  private bytes = 0;
+  #items: Uint8Array[] = [];
+  #bytes = 0;
 
   get length(): number {
-    return this.bytes;
+    return this.#bytes;
   }
 
   push(bytes: Uint8Array): void {
-    if (bytes.length > 0) this.items.push(bytes);
-    this.bytes += bytes.length;
+    if (bytes.length > 0) this.#items.push(bytes);
+    this.#bytes += bytes.length;
   }
 
   /** Removes the first `length` bytes, which must be available. */
@@ -132,16 +132,16 @@ class ByteQueue {
     const taken = new Uint8Array(length);
     let filled = 0;
     let whole = 0;
-    for (const item of this.items) {
+    for (const item of this.#items) {
       if (filled === length) break;
       const part = item.subarray(0, length - filled);
       taken.set(part, filled);
       filled += part.length;
-      if (part.length < item.length) this.items[whole] = item.subarray(part.length);
+      if (part.length < item.length) this.#items[whole] = item.subarray(part.length);
       else whole += 1;
     }
-    this.items.splice(0, whole);
-    this.bytes -= length;
+    this.#items.splice(0, whole);
+    this.#bytes -= length;
     return taken;
   }
 }

@@ -17,38 +17,40 @@ const LATE_MS = 150;
 const WEIGHT = 1 / 64;
 
 export class RoundTrips {
-  private minMs: number | null = null;
-  private smoothMs: number | null = null;
-  private lateShare = 0;
+  #minMs: number | null = null;
+  #smoothMs: number | null = null;
+  #lateShare = 0;
 
   /** One acknowledged frame. */
   add(sampleMs: number): void {
-    const late = this.minMs !== null && sampleMs > this.minMs + LATE_MS;
-    this.lateShare += ((late ? 1 : 0) - this.lateShare) * WEIGHT;
-    this.smoothMs = this.smoothMs === null ? sampleMs : this.smoothMs + (sampleMs - this.smoothMs) / 8;
+    const late = this.#minMs !== null && sampleMs > this.#minMs + LATE_MS;
+    this.#lateShare += ((late ? 1 : 0) - this.#lateShare) * WEIGHT;
+    this.#smoothMs = this.#smoothMs === null ? sampleMs : this.#smoothMs + (sampleMs - this.#smoothMs) / 8;
     // The floor creeps up, so that it adapts to a slower path within a few hundred frames.
-    this.minMs =
-      this.minMs === null || sampleMs < this.minMs ? sampleMs : this.minMs + (sampleMs - this.minMs) / 256;
+    this.#minMs =
+      this.#minMs === null || sampleMs < this.#minMs
+        ? sampleMs
+        : this.#minMs + (sampleMs - this.#minMs) / 256;
   }
 
   /** A connection that had to be replaced: what it carried last was lost. */
   addLost(): void {
-    this.lateShare += (1 - this.lateShare) * WEIGHT;
+    this.#lateShare += (1 - this.#lateShare) * WEIGHT;
   }
 
   /** The minimum round trip, which slowly decays; null before the first sample. Unit: ms. */
   get floorMs(): number | null {
-    return this.minMs;
+    return this.#minMs;
   }
 
   /** Smoothed round trip, including retransmission delays; null before the first sample. Unit: ms. */
   get rttMs(): number | null {
-    return this.smoothMs;
+    return this.#smoothMs;
   }
 
   /** Estimated fraction of packets lost in each direction, 0 to 1. */
   get lossEstimate(): number {
-    return 1 - Math.sqrt(1 - this.lateShare);
+    return 1 - Math.sqrt(1 - this.#lateShare);
   }
 }
 

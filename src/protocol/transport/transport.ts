@@ -207,252 +207,255 @@ export async function openTransport(options: TransportOptions): Promise<Transpor
 }
 
 class GrpcTransport implements Transport {
-  private readonly options: TransportOptions;
-  private readonly nowMs: () => number;
-  private readonly timing: TransportTiming;
-  private readonly limits: TransportLimits;
-  private readonly quiet: RateLimitedLog;
-  private readonly lookup = new CachedLookup(PEER_NAMES).lookup;
-  private readonly inbound: Inbound;
-  private readonly agentInbound: AgentInbound;
-  private readonly incomingSnapshots: IncomingSnapshots;
-  private readonly links = new Map<WitnessId, PeerLink>();
+  readonly #options: TransportOptions;
+  readonly #nowMs: () => number;
+  readonly #timing: TransportTiming;
+  readonly #limits: TransportLimits;
+  readonly #quiet: RateLimitedLog;
+  readonly #lookup = new CachedLookup(PEER_NAMES).lookup;
+  readonly #inbound: Inbound;
+  readonly #agentInbound: AgentInbound;
+  readonly #incomingSnapshots: IncomingSnapshots;
+  readonly #links = new Map<WitnessId, PeerLink>();
   /** The next sequence number of each removed peer. If it is added again, it still remembers the earlier numbers. */
-  private readonly nextSeqs = new Map<WitnessId, number>();
-  private transfers = 0;
-  private readonly listener: Listener;
+  readonly #nextSeqs = new Map<WitnessId, number>();
+  #transfers = 0;
+  readonly #listener: Listener;
   /** A peer may send before all addresses are bound, but the caller is not ready until `open` returns. */
-  private phase: "opening" | "open" | "closed" = "opening";
-  private stopSweeping: (() => void) | null = null;
-  private lastSweepMs: number;
+  #phase: "opening" | "open" | "closed" = "opening";
+  #stopSweeping: (() => void) | null = null;
+  #lastSweepMs: number;
   /** The last sweep was skipped because this process had been paused. */
-  private skippedSweep = false;
+  #skippedSweep = false;
 
   constructor(options: TransportOptions) {
     const { cluster, self, agents, log } = options;
-    this.options = options;
-    this.nowMs = options.nowMs ?? (() => performance.now());
-    this.lastSweepMs = this.nowMs();
-    this.timing = transportTiming(options.heartbeatMs);
+    this.#options = options;
+    this.#nowMs = options.nowMs ?? (() => performance.now());
+    this.#lastSweepMs = this.#nowMs();
+    this.#timing = transportTiming(options.heartbeatMs);
     const staleMs = Math.max(1000, 10 * options.heartbeatMs);
-    this.limits = { ...DEFAULT_LIMITS, staleMs, ...options.limits };
-    this.quiet = new RateLimitedLog(log, this.nowMs);
+    this.#limits = { ...DEFAULT_LIMITS, staleMs, ...options.limits };
+    this.#quiet = new RateLimitedLog(log, this.#nowMs);
     const common = {
       cluster,
       self,
-      staleMs: this.limits.staleMs,
-      nowMs: this.nowMs,
-      quiet: this.quiet,
+      staleMs: this.#limits.staleMs,
+      nowMs: this.#nowMs,
+      quiet: this.#quiet,
       authorize: (remote: string, name: string, trusts?: string) =>
-        this.listener.authorize(remote, name, trusts),
-      onAlive: (remote: string) => this.listener.onAlive(remote),
+        this.#listener.authorize(remote, name, trusts),
+      onAlive: (remote: string) => this.#listener.onAlive(remote),
     };
-    this.inbound = new Inbound({
+    this.#inbound = new Inbound({
       ...common,
       peers: options.peers.map(({ witness }) => witness),
-      ackMs: this.timing.ackMs,
-      streamsPerPeer: this.limits.streamsPerPeer,
-      onArrival: (origin, body, seq) => this.onArrival(origin, body, seq),
+      ackMs: this.#timing.ackMs,
+      streamsPerPeer: this.#limits.streamsPerPeer,
+      onArrival: (origin, body, seq) => this.#onArrival(origin, body, seq),
     });
-    this.agentInbound = new AgentInbound({
+    this.#agentInbound = new AgentInbound({
       ...common,
       tlsRequired: options.tls?.mode === "require",
-      streamsPerAgent: this.limits.streamsPerPeer,
+      streamsPerAgent: this.#limits.streamsPerPeer,
       siteOf: (agent) => agents?.siteOf(agent) ?? null,
       stopsOf: agents?.stopsOf,
       members: agents?.members,
       onRefused: (agent, why) => {
-        if (this.phase === "open") agents?.onRefused?.(agent, why);
+        if (this.#phase === "open") agents?.onRefused?.(agent, why);
       },
       onReport: (report) => {
-        if (this.phase === "open") agents?.onReport(report);
+        if (this.#phase === "open") agents?.onReport(report);
       },
     });
-    this.listener = new Listener({
+    this.#listener = new Listener({
       port: "peer",
       connectionsMax: PEER_CONNECTIONS_MAX,
       tls: options.tls,
-      frameBytes: this.limits.frameBytes,
-      timing: this.timing,
-      nowMs: this.nowMs,
+      frameBytes: this.#limits.frameBytes,
+      timing: this.#timing,
+      nowMs: this.#nowMs,
       log,
-      lookup: this.lookup,
+      lookup: this.#lookup,
       onTurnedAway: (name, address, reason) => {
         if (name.startsWith("agent/"))
-          this.agentInbound.onRefused(name.slice("agent/".length), address, reason);
+          this.#agentInbound.onRefused(name.slice("agent/".length), address, reason);
       },
       methods: {
-        [STREAM_PATH]: (stream) => this.inbound.accept(stream),
-        [AGENT_STREAM_PATH]: (stream) => this.agentInbound.accept(stream),
+        [STREAM_PATH]: (stream) => this.#inbound.accept(stream),
+        [AGENT_STREAM_PATH]: (stream) => this.#agentInbound.accept(stream),
       },
     });
-    this.incomingSnapshots = new IncomingSnapshots({
-      limitBytes: this.limits.snapshotBytes,
-      ageMs: this.limits.snapshotAgeMs,
-      nowMs: this.nowMs,
+    this.#incomingSnapshots = new IncomingSnapshots({
+      limitBytes: this.#limits.snapshotBytes,
+      ageMs: this.#limits.snapshotAgeMs,
+      nowMs: this.#nowMs,
       log,
-      answer: (to, status) => this.links.get(to)?.sendStatus(status),
+      answer: (to, status) => this.#links.get(to)?.sendStatus(status),
       onSnapshot: (message, { from, disk, logVersion }) =>
         options.onMessage(from, { kind: "raft", message }, disk, logVersion),
     });
   }
 
   async open(): Promise<void> {
-    const { listen, peers, log } = this.options;
+    const { listen, peers, log } = this.#options;
     for (const { witness, addresses } of peers)
-      this.addLink(
+      this.#addLink(
         witness,
         addresses.map((text) => parseAddress(text, `address of peer ${witness}`)),
       );
-    await this.listener.open(listen.map((text) => parseAddress(text, "listen", true)));
-    this.listener.updateWitnesses(peers.flatMap(({ witness, addresses }) => usable(witness, addresses, log)));
-    this.lastSweepMs = this.nowMs();
-    this.stopSweeping = everyBeat(this.timing.sweepMs, () => this.sweep());
-    this.sweep();
-    this.phase = "open";
+    await this.#listener.open(listen.map((text) => parseAddress(text, "listen", true)));
+    this.#listener.updateWitnesses(
+      peers.flatMap(({ witness, addresses }) => usable(witness, addresses, log)),
+    );
+    this.#lastSweepMs = this.#nowMs();
+    this.#stopSweeping = everyBeat(this.#timing.sweepMs, () => this.#sweep());
+    this.#sweep();
+    this.#phase = "open";
   }
 
   get ports(): readonly number[] {
-    return this.listener.ports;
+    return this.#listener.ports;
   }
 
   send(to: WitnessId, message: PeerMessage, { urgent }: { readonly urgent: boolean }): void {
-    const link = this.links.get(to);
+    const link = this.#links.get(to);
     if (message.kind !== "raft" || message.message.type !== "MsgSnap") return link?.send(message, urgent);
     const offer = offerMessage(message.message);
     if (link !== undefined) link.sendSnapshot(offer);
-    else this.onSnapshotSent(to, offer.snapshot.index, false);
+    else this.#onSnapshotSent(to, offer.snapshot.index, false);
   }
 
   updatePeers(peers: readonly PeerAddress[]): void {
-    if (this.phase === "closed") return;
-    const { self, log } = this.options;
+    if (this.#phase === "closed") return;
+    const { self, log } = this.#options;
     const wanted = new Map(
       peers.flatMap(({ witness, addresses }) =>
         witness === self ? [] : [[witness, usable(witness, addresses, log)] as const],
       ),
     );
-    for (const [peer, gone] of [...this.links]) {
+    for (const [peer, gone] of [...this.#links]) {
       if (wanted.has(peer)) continue;
-      this.links.delete(peer);
-      this.nextSeqs.set(peer, gone.nextSeq);
+      this.#links.delete(peer);
+      this.#nextSeqs.set(peer, gone.nextSeq);
       gone.remove();
       log.info({ peer }, `witness ${peer} is no longer a member; its connections are closed`);
     }
-    this.inbound.updatePeers([...wanted.keys()]);
-    this.incomingSnapshots.updatePeers([...wanted.keys()]);
-    this.listener.updateWitnesses([...wanted.values()].flat());
+    this.#inbound.updatePeers([...wanted.keys()]);
+    this.#incomingSnapshots.updatePeers([...wanted.keys()]);
+    this.#listener.updateWitnesses([...wanted.values()].flat());
     for (const [peer, addresses] of wanted) {
-      const kept = this.links.get(peer);
+      const kept = this.#links.get(peer);
       if (kept !== undefined) kept.pool.updateAddresses(addresses);
       else {
-        this.addLink(peer, addresses);
+        this.#addLink(peer, addresses);
         log.info({ peer, addresses: addresses.map(formatHostPort) }, `connecting to the new member ${peer}`);
       }
     }
   }
 
-  readonly askBalancer: AskBalancer = (...order) => this.agentInbound.ask(...order);
+  readonly askBalancer: AskBalancer = (...order) => this.#agentInbound.ask(...order);
 
   reply(reply: AgentReply): void {
-    this.agentInbound.reply(reply);
+    this.#agentInbound.reply(reply);
   }
 
   promptAgent(agent: string): void {
-    this.agentInbound.prompt(agent);
+    this.#agentInbound.prompt(agent);
   }
 
   abandonSnapshots(): void {
-    for (const link of this.links.values()) link.abandonSnapshot("this witness is no longer the leader");
+    for (const link of this.#links.values()) link.abandonSnapshot("this witness is no longer the leader");
   }
 
   snapshots(): readonly OutgoingSnapshotProgress[] {
-    return [...this.links].flatMap(([to, { snapshotProgress }]) =>
+    return [...this.#links].flatMap(([to, { snapshotProgress }]) =>
       snapshotProgress === null ? [] : [{ to, ...snapshotProgress }],
     );
   }
 
   stats(): readonly PeerStats[] {
-    return [...this.links.values()].map((link) => peerStats(link, this.inbound, this.nowMs()));
+    return [...this.#links.values()].map((link) => peerStats(link, this.#inbound, this.#nowMs()));
   }
 
   machines(): readonly ConnectedMachine[] {
-    return this.listener.machines;
+    return this.#listener.machines;
   }
 
   unidentifiedRefusals(): Readonly<Partial<Record<RefusalReason, number>>> {
-    return { ...this.inbound.unidentifiedRefusals };
+    return { ...this.#inbound.unidentifiedRefusals };
   }
 
   async close(): Promise<void> {
-    if (this.phase === "closed") return;
-    this.phase = "closed";
-    this.stopSweeping?.();
-    for (const link of this.links.values()) link.close();
-    await this.listener.close();
+    if (this.#phase === "closed") return;
+    this.#phase = "closed";
+    this.#stopSweeping?.();
+    for (const link of this.#links.values()) link.close();
+    await this.#listener.close();
   }
 
-  private addLink(peer: WitnessId, addresses: readonly HostPort[]): void {
-    const { options, limits, nowMs } = this;
-    const { heartbeatMs, snapshotPatienceMs, tls, log } = options;
-    this.links.set(
+  #addLink(peer: WitnessId, addresses: readonly HostPort[]): void {
+    const limits = this.#limits;
+    const nowMs = this.#nowMs;
+    const { heartbeatMs, snapshotPatienceMs, tls, log } = this.#options;
+    this.#links.set(
       peer,
       new PeerLink({
         peer,
         addresses,
-        firstSeq: this.nextSeqs.get(peer) ?? 1,
-        hello: () => helloFrame(options, peer, nowMs()),
-        lookup: this.lookup,
-        timing: this.timing,
+        firstSeq: this.#nextSeqs.get(peer) ?? 1,
+        hello: () => helloFrame(this.#options, peer, nowMs()),
+        lookup: this.#lookup,
+        timing: this.#timing,
         limits: { ...limits, bytes: limits.queueBytes },
         secure: tls === undefined ? null : new TlsDialer(tls, peer),
         nowMs,
         log,
-        quiet: this.quiet,
+        quiet: this.#quiet,
         snapshots: {
           // A frame must hold a chunk plus its overhead.
           chunkBytes: Math.min(CHUNK_BYTES, CHUNK_BYTES_MAX, limits.frameBytes - 1024),
           retryMs: Math.max(500, 5 * heartbeatMs),
           patienceMs: snapshotPatienceMs ?? Math.max(10_000, 50 * heartbeatMs),
-          nextTransfer: () => ++this.transfers,
-          onSent: (to, index, ok) => this.onSnapshotSent(to, index, ok),
+          nextTransfer: () => ++this.#transfers,
+          onSent: (to, index, ok) => this.#onSnapshotSent(to, index, ok),
         },
       }),
     );
   }
 
-  private onArrival(origin: Origin, body: ArrivedBody, seq: number): void {
-    if (this.phase !== "open") return;
+  #onArrival(origin: Origin, body: ArrivedBody, seq: number): void {
+    if (this.#phase !== "open") return;
     switch (body.kind) {
       case "message":
-        return this.options.onMessage(origin.from, body.message, origin.disk, origin.logVersion);
+        return this.#options.onMessage(origin.from, body.message, origin.disk, origin.logVersion);
       case "offer":
-        return this.incomingSnapshots.onOffer(origin, body.offer);
+        return this.#incomingSnapshots.onOffer(origin, body.offer);
       case "chunk":
-        return this.incomingSnapshots.onChunk(origin, body.chunk);
+        return this.#incomingSnapshots.onChunk(origin, body.chunk);
       case "status":
-        if (body.status.incarnation === this.options.incarnation)
-          this.links.get(origin.from)?.onStatus(origin.incarnation, seq, body.status);
+        if (body.status.incarnation === this.#options.incarnation)
+          this.#links.get(origin.from)?.onStatus(origin.incarnation, seq, body.status);
     }
   }
 
-  private onSnapshotSent(to: WitnessId, index: LogIndex, ok: boolean): void {
+  #onSnapshotSent(to: WitnessId, index: LogIndex, ok: boolean): void {
     queueMicrotask(() => {
-      if (this.phase === "open") this.options.onSnapshotSent?.(to, index, ok);
+      if (this.#phase === "open") this.#options.onSnapshotSent?.(to, index, ok);
     });
   }
 
-  private sweep(): void {
-    const nowMs = this.nowMs();
-    const gapMs = nowMs - this.lastSweepMs - this.timing.sweepMs;
-    this.lastSweepMs = nowMs;
+  #sweep(): void {
+    const nowMs = this.#nowMs();
+    const gapMs = nowMs - this.#lastSweepMs - this.#timing.sweepMs;
+    this.#lastSweepMs = nowMs;
     // After a pause of our own, acknowledgements are still waiting to be read. Skip one sweep, but only one, before
     // blaming a peer.
-    this.skippedSweep = gapMs > OWN_GAP_MS && !this.skippedSweep;
-    if (this.skippedSweep) return;
-    for (const link of this.links.values()) link.sweep(nowMs);
-    this.incomingSnapshots.sweep(nowMs);
-    this.listener.sweep(nowMs);
+    this.#skippedSweep = gapMs > OWN_GAP_MS && !this.#skippedSweep;
+    if (this.#skippedSweep) return;
+    for (const link of this.#links.values()) link.sweep(nowMs);
+    this.#incomingSnapshots.sweep(nowMs);
+    this.#listener.sweep(nowMs);
   }
 }
 

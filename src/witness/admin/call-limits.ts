@@ -58,64 +58,64 @@ export class GuardedServer extends Server {
 class AdminGuard {
   readonly hooks: GuardHooks;
   /** Oldest first. */
-  private readonly calls = new Set<GuardedCall>();
+  readonly #calls = new Set<GuardedCall>();
   /** By connection. */
-  private readonly waiting = new Map<string, (() => void)[]>();
+  readonly #waiting = new Map<string, (() => void)[]>();
   /** When this event loop turn started processing requests; null: it has not. */
-  private turnMs: number | null = null;
-  private unreadBytes = 0;
+  #turnMs: number | null = null;
+  #unreadBytes = 0;
 
   constructor(hooks: GuardHooks) {
     this.hooks = hooks;
   }
 
   begin(call: GuardedCall): void {
-    this.calls.add(call);
-    if (this.calls.size > ADMIN_CALLS_MAX) this.most(() => 1)?.refuse();
+    this.#calls.add(call);
+    if (this.#calls.size > ADMIN_CALLS_MAX) this.#most(() => 1)?.refuse();
   }
 
   end(call: GuardedCall): void {
-    this.calls.delete(call);
+    this.#calls.delete(call);
   }
 
   /** Adjusts the count of bytes sent but not yet read: positive when sent, negative when read. */
   onUnread(bytes: number): void {
-    this.unreadBytes += bytes;
-    if (this.unreadBytes <= ADMIN_UNREAD_BYTES_MAX) return;
-    const slowest = this.most((call) => call.unreadBytes);
+    this.#unreadBytes += bytes;
+    if (this.#unreadBytes <= ADMIN_UNREAD_BYTES_MAX) return;
+    const slowest = this.#most((call) => call.unreadBytes);
     if (slowest !== null) this.hooks.drop(slowest.remote);
   }
 
   /** Runs the action now, or in a later event loop turn if this one has used up its time for requests. */
   inTurn(remote: string, action: () => void): void {
-    if (this.turnMs === null) {
-      this.turnMs = performance.now();
-      setImmediate(() => this.nextTurn());
+    if (this.#turnMs === null) {
+      this.#turnMs = performance.now();
+      setImmediate(() => this.#nextTurn());
     }
-    if (this.waiting.size === 0 && performance.now() - this.turnMs < ADMIN_TURN_MS) return action();
-    const actions = this.waiting.get(remote);
-    if (actions === undefined) this.waiting.set(remote, [action]);
+    if (this.#waiting.size === 0 && performance.now() - this.#turnMs < ADMIN_TURN_MS) return action();
+    const actions = this.#waiting.get(remote);
+    if (actions === undefined) this.#waiting.set(remote, [action]);
     else actions.push(action);
   }
 
   /** One request per turn, round-robin by connection: its cost is known only later, when its response is built. */
-  private nextTurn(): void {
-    this.turnMs = null;
-    const [next] = this.waiting;
+  #nextTurn(): void {
+    this.#turnMs = null;
+    const [next] = this.#waiting;
     if (next === undefined) return;
     const [remote, [action, ...others]] = next;
-    this.waiting.delete(remote);
-    if (others.length > 0) this.waiting.set(remote, others);
-    this.turnMs = performance.now();
-    setImmediate(() => this.nextTurn());
+    this.#waiting.delete(remote);
+    if (others.length > 0) this.#waiting.set(remote, others);
+    this.#turnMs = performance.now();
+    setImmediate(() => this.#nextTurn());
     action?.();
   }
 
   /** The oldest call of the connection with the highest total `weight`. */
-  private most(weight: (call: GuardedCall) => number): GuardedCall | null {
+  #most(weight: (call: GuardedCall) => number): GuardedCall | null {
     const sums = new Map<string, { readonly oldest: GuardedCall; sum: number }>();
     let most: { readonly oldest: GuardedCall; sum: number } | null = null;
-    for (const call of this.calls) {
+    for (const call of this.#calls) {
       const own = sums.get(call.remote) ?? { oldest: call, sum: 0 };
       own.sum += weight(call);
       sums.set(call.remote, own);
@@ -140,49 +140,49 @@ function refuseFurtherData(call: NextCall): void {
 class GuardedCall extends ServerInterceptingCall {
   readonly remote: string;
   unreadBytes = 0;
-  private ended = false;
-  private readonly guard: AdminGuard;
-  private readonly method: Method;
-  private readonly call: NextCall;
+  #ended = false;
+  readonly #guard: AdminGuard;
+  readonly #method: Method;
+  readonly #call: NextCall;
 
   constructor(guard: AdminGuard, method: Method, call: NextCall) {
     super(call);
-    this.guard = guard;
-    this.method = method;
-    this.call = call;
+    this.#guard = guard;
+    this.#method = method;
+    this.#call = call;
     this.remote = call.getPeer();
   }
 
   override start(listener: Listener): void {
-    this.guard.begin(this);
+    this.#guard.begin(this);
     super.start({
       onReceiveMetadata: (metadata) => listener.onReceiveMetadata(metadata),
       onReceiveMessage: (message) => {
-        if (this.method.requestStream) this.guard.hooks.onRequest(this.remote);
-        this.inTurn(() => listener.onReceiveMessage(message));
+        if (this.#method.requestStream) this.#guard.hooks.onRequest(this.remote);
+        this.#inTurn(() => listener.onReceiveMessage(message));
       },
       onReceiveHalfClose: () => {
-        this.guard.hooks.onRequest(this.remote);
-        this.inTurn(() => listener.onReceiveHalfClose());
+        this.#guard.hooks.onRequest(this.remote);
+        this.#inTurn(() => listener.onReceiveHalfClose());
       },
       // Also fires when the call succeeded and its client has read everything.
       onCancel: () => {
-        this.ended = true;
-        this.guard.end(this);
-        this.onRead(this.unreadBytes);
-        refuseFurtherData(this.call);
+        this.#ended = true;
+        this.#guard.end(this);
+        this.#onRead(this.unreadBytes);
+        refuseFurtherData(this.#call);
         listener.onCancel();
       },
     });
   }
 
   override sendMessage(message: unknown, callback: () => void): void {
-    const bytes = this.serialize(message);
+    const bytes = this.#serialize(message);
     if (bytes === null) return super.sendMessage(message, callback);
     this.unreadBytes += bytes.length;
-    this.guard.onUnread(bytes.length);
+    this.#guard.onUnread(bytes.length);
     super.sendMessage(bytes, () => {
-      this.onRead(bytes.length);
+      this.#onRead(bytes.length);
       callback();
     });
   }
@@ -200,30 +200,30 @@ class GuardedCall extends ServerInterceptingCall {
   }
 
   /** Null if serialization fails; grpc-js then reports that to the client. */
-  private serialize(message: unknown): Buffer | null {
+  #serialize(message: unknown): Buffer | null {
     try {
-      return this.method.responseSerialize(message);
+      return this.#method.responseSerialize(message);
     } catch (thrown) {
-      this.guard.hooks.onFault(this.remote, thrown);
+      this.#guard.hooks.onFault(this.remote, thrown);
       return null;
     }
   }
 
-  private inTurn(action: () => void): void {
-    this.guard.inTurn(this.remote, () => {
-      if (this.ended) return;
+  #inTurn(action: () => void): void {
+    this.#guard.inTurn(this.remote, () => {
+      if (this.#ended) return;
       try {
         action();
       } catch (thrown) {
-        this.guard.hooks.onFault(this.remote, thrown);
+        this.#guard.hooks.onFault(this.remote, thrown);
         this.sendStatus({ code: status.INTERNAL, details: "internal error; see the witness's log" });
       }
     });
   }
 
-  private onRead(bytes: number): void {
+  #onRead(bytes: number): void {
     const read = Math.min(bytes, this.unreadBytes);
     this.unreadBytes -= read;
-    this.guard.onUnread(-read);
+    this.#guard.onUnread(-read);
   }
 }

@@ -105,15 +105,15 @@ const STOPPING: Refusal = refuse("stopping", "this witness is stopping; ask anot
 /** The handlers of all methods for one backend, and the calls in progress. */
 export class AdminCalls {
   readonly handlers: Handlers;
-  private readonly backend: AdminBackend;
-  private readonly log: StructuredLog;
-  private readonly hasTls: boolean;
-  private readonly watches = new Set<Watch>();
-  private readonly exercises = new Set<Exercise>();
-  private readonly greeting = new Metadata();
-  private active = 0;
-  private isDraining = false;
-  private onIdle: (() => void) | null = null;
+  readonly #backend: AdminBackend;
+  readonly #log: StructuredLog;
+  readonly #hasTls: boolean;
+  readonly #watches = new Set<Watch>();
+  readonly #exercises = new Set<Exercise>();
+  readonly #greeting = new Metadata();
+  #active = 0;
+  #isDraining = false;
+  #onIdle: (() => void) | null = null;
 
   constructor(
     backend: AdminBackend,
@@ -123,10 +123,10 @@ export class AdminCalls {
     relay: JoinRelay,
   ) {
     const hasTls = tlsMode !== null;
-    this.hasTls = hasTls;
-    this.backend = limitStatusReads(limitStatusReads(backend, true), false);
-    this.log = log;
-    this.greeting.set("pointsman-version", version);
+    this.#hasTls = hasTls;
+    this.#backend = limitStatusReads(limitStatusReads(backend, true), false);
+    this.#log = log;
+    this.#greeting.set("pointsman-version", version);
     const config = configCalls(backend.config, hasTls, tlsMode !== "require");
     const coreHandlers = Object.fromEntries(
       CORE_METHOD_NAMES.map((name) => [name, this.#decoding(name, this.#askCore.bind(this))]),
@@ -149,30 +149,30 @@ export class AdminCalls {
       ),
       RelayJoin: this.#handler("RelayJoin", (call, signal) => relay.relay(call.request, signal)),
       Join: this.#handler("Join", (call, signal) => relay.join(call.request, call.getPeer(), signal)),
-      Watch: (call) => this.watch(call),
-      Backup: (call) => this.backup(call),
-      Exercise: (call) => this.exercise(call),
+      Watch: (call) => this.#watch(call),
+      Backup: (call) => this.#backup(call),
+      Exercise: (call) => this.#exercise(call),
     };
   }
 
   /** Refuses new calls and ends the streams; resolves when no call is in progress. */
   drain(): Promise<void> {
-    this.isDraining = true;
-    for (const running of [...this.watches, ...this.exercises]) running.end(STOPPING);
+    this.#isDraining = true;
+    for (const running of [...this.#watches, ...this.#exercises]) running.end(STOPPING);
     return new Promise((resolve) => {
-      this.onIdle = resolve;
-      if (this.active === 0) resolve();
+      this.#onIdle = resolve;
+      if (this.#active === 0) resolve();
     });
   }
 
   async #askCore(sent: AdminRequest, signal: AbortSignal, { name }: Caller): Promise<AdminResponse> {
-    const named = "by" in sent ? { ...sent, by: askedBy(name, sent.by, this.hasTls) } : sent;
+    const named = "by" in sent ? { ...sent, by: askedBy(name, sent.by, this.#hasTls) } : sent;
     const request = named.kind === "access_revoke" ? withTime(named) : named;
     if (isRefusal(request)) return request;
     // A transfer leaves no record in the history, so the log has to say who asked for it.
     if (request.kind === "transfer")
-      this.log.info({ by: name }, `${name} requests a leadership transfer to ${request.to}`);
-    return answerOf(this.backend, request, signal);
+      this.#log.info({ by: name }, `${name} requests a leadership transfer to ${request.to}`);
+    return answerOf(this.#backend, request, signal);
   }
 
   /** Like `#handler`, but `respond` gets the decoded request, and only if it is valid. */
@@ -193,16 +193,16 @@ export class AdminCalls {
   ): UnaryHandler<Call> {
     return (call, callback) => {
       const reader = readerOf(call.metadata);
-      const refusal = this.refusal(this.active >= UNARY_CALLS_MAX);
+      const refusal = this.#refusal(this.#active >= UNARY_CALLS_MAX);
       if (refusal !== null) return callback(toGrpcStatus(refusal, reader));
-      this.active += 1;
+      this.#active += 1;
       const gone = new AbortController();
       const timer = setTimeout(() => gone.abort(), CALL_TIMEOUT_MS);
       call.once("cancelled", () => gone.abort());
-      call.sendMetadata(this.greeting);
+      call.sendMetadata(this.#greeting);
       const finish = (answer: () => void): void => {
         clearTimeout(timer);
-        this.leave();
+        this.#leave();
         // After a cancellation grpc-js drops whatever is sent, so this is harmless.
         answer();
       };
@@ -213,73 +213,73 @@ export class AdminCalls {
             finish(() =>
               isRefusal(answer) ? callback(toGrpcStatus(answer, reader)) : callback(null, answer),
             ),
-          (error: unknown) => finish(() => callback(this.fault(error, method))),
+          (error: unknown) => finish(() => callback(this.#fault(error, method))),
         );
     };
   }
 
-  private watch(call: ServerWritableStream<WireObject, WireObject>): void {
-    const query = this.refusal(this.watches.size >= WATCHES_MAX) ?? readQuery(watchQuery, call.request);
+  #watch(call: ServerWritableStream<WireObject, WireObject>): void {
+    const query = this.#refusal(this.#watches.size >= WATCHES_MAX) ?? readQuery(watchQuery, call.request);
     if (isRefusal(query)) return refuseStream(call, query);
-    call.sendMetadata(this.greeting);
+    call.sendMetadata(this.#greeting);
     const peer = call.getPeer();
     let running: Watch | null = null;
     let isOver = false;
-    running = serveWatch(call, query, this.backend, {
+    running = serveWatch(call, query, this.#backend, {
       onEnd: () => {
         isOver = true;
-        if (running !== null) this.watches.delete(running);
-        this.log.debug({ peer }, "admin watch ended");
+        if (running !== null) this.#watches.delete(running);
+        this.#log.debug({ peer }, "admin watch ended");
       },
-      onFault: (error) => void this.fault(error, "Watch"),
+      onFault: (error) => void this.#fault(error, "Watch"),
     });
-    if (!isOver) this.watches.add(running);
-    this.log.debug({ peer, watches: this.watches.size }, "admin watch started");
+    if (!isOver) this.#watches.add(running);
+    this.#log.debug({ peer, watches: this.#watches.size }, "admin watch started");
   }
 
-  private backup(call: ServerWritableStream<WireObject, WireObject>): void {
-    const refusal = this.refusal(this.active >= UNARY_CALLS_MAX);
+  #backup(call: ServerWritableStream<WireObject, WireObject>): void {
+    const refusal = this.#refusal(this.#active >= UNARY_CALLS_MAX);
     if (refusal !== null) return refuseStream(call, refusal);
-    this.active += 1;
-    call.sendMetadata(this.greeting);
+    this.#active += 1;
+    call.sendMetadata(this.#greeting);
     const gone = new AbortController();
     call.once("cancelled", () => gone.abort());
     const asked: AdminRequest = { kind: "status", linearizable: true, filter: NO_GROUPS };
-    serveBackup(call, () => answerOf(this.backend, asked, gone.signal), this.backend, gone.signal)
-      .catch((error: unknown) => call.emit("error", this.fault(error, "Backup")))
-      .finally(() => this.leave());
+    serveBackup(call, () => answerOf(this.#backend, asked, gone.signal), this.#backend, gone.signal)
+      .catch((error: unknown) => call.emit("error", this.#fault(error, "Backup")))
+      .finally(() => this.#leave());
   }
 
-  private exercise(call: ServerDuplexStream<WireObject, WireObject>): void {
-    const refusal = this.refusal(this.exercises.size >= EXERCISES_MAX);
+  #exercise(call: ServerDuplexStream<WireObject, WireObject>): void {
+    const refusal = this.#refusal(this.#exercises.size >= EXERCISES_MAX);
     if (refusal !== null) return refuseStream(call, refusal);
     if (call.cancelled) return;
-    call.sendMetadata(this.greeting);
-    const running: Exercise = serveExercise(call, this.backend, {
-      onEnd: () => void this.exercises.delete(running),
-      onFault: (error) => void this.fault(error, "Exercise"),
+    call.sendMetadata(this.#greeting);
+    const running: Exercise = serveExercise(call, this.#backend, {
+      onEnd: () => void this.#exercises.delete(running),
+      onFault: (error) => void this.#fault(error, "Exercise"),
     });
-    this.exercises.add(running);
+    this.#exercises.add(running);
   }
 
   /** Why a new call is refused, or null if it is accepted. */
-  private refusal(isFull: boolean): Refusal | null {
-    if (this.isDraining) return STOPPING;
+  #refusal(isFull: boolean): Refusal | null {
+    if (this.#isDraining) return STOPPING;
     if (!isFull) return null;
     return refuse(
       "busy",
-      `this witness already serves ${this.active} calls, ${this.watches.size} watches and ${this.exercises.size} exercises, which is its limit; try again, or ask another witness`,
+      `this witness already serves ${this.#active} calls, ${this.#watches.size} watches and ${this.#exercises.size} exercises, which is its limit; try again, or ask another witness`,
     );
   }
 
-  private leave(): void {
-    this.active -= 1;
-    if (this.active === 0) this.onIdle?.();
+  #leave(): void {
+    this.#active -= 1;
+    if (this.#active === 0) this.#onIdle?.();
   }
 
   /** Logs a bug. The client gets only a generic internal error. */
-  private fault(error: unknown, method: string): GrpcStatus {
-    this.log.error({ err: error, method }, `${method} failed at the admin port: ${String(error)}`);
+  #fault(error: unknown, method: string): GrpcStatus {
+    this.#log.error({ err: error, method }, `${method} failed at the admin port: ${String(error)}`);
     return internalStatus();
   }
 }

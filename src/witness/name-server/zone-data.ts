@@ -19,25 +19,25 @@ const SOA_TIMES = { refreshSeconds: 3600, retrySeconds: 600, expireSeconds: 86_4
  * index by object identity.
  */
 export class ZoneView {
-  private last: {
+  #last: {
     readonly state: State;
     readonly stale: boolean;
     readonly serial: number;
     readonly data: DnsZoneData;
   } | null = null;
   /** Each zone's sets, by configured record. A set that did not move keeps its identity, so it is indexed once. */
-  private readonly sets = new WeakMap<EmbeddedZoneConfig, WeakMap<DnsRecordSet, EmbeddedRecordSet>>();
+  readonly #sets = new WeakMap<EmbeddedZoneConfig, WeakMap<DnsRecordSet, EmbeddedRecordSet>>();
 
   /** `leaderContactAgeMs`: time since the witness last heard from a leader; null if it never has. */
   data(state: State, leaderContactAgeMs: number | null): DnsZoneData {
     const dns = state.config?.dns ?? null;
     const stale = dns === null || leaderContactAgeMs === null || leaderContactAgeMs > dns.maxStalenessMs;
-    const { last } = this;
+    const last = this.#last;
     if (last?.state === state && last.stale === stale) return last.data;
     // Compared once after each commit, not for each query.
     const moved = last === null || last.stale !== stale ? null : movedGroups(last.state, state);
     if (last !== null && moved?.length === 0) {
-      this.last = { ...last, state };
+      this.#last = { ...last, state };
       return last.data;
     }
     const serial =
@@ -48,21 +48,21 @@ export class ZoneView {
       dns === null
         ? []
         : dns.zones.map((zone) =>
-            embeddedZone(state, zone, { serial, stale, staleness: dns.staleness }, this.setsOf(zone)),
+            embeddedZone(state, zone, { serial, stale, staleness: dns.staleness }, this.#setsOf(zone)),
           );
     const data = { zones };
     if (last !== null && moved !== null)
       reuseIndex(last.data, data, ({ name }) => {
         const zone = dns?.zones.find((one) => one.name === name);
-        return zone === undefined ? [] : routedRecords(state, moved, name).map(this.setsOf(zone));
+        return zone === undefined ? [] : routedRecords(state, moved, name).map(this.#setsOf(zone));
       });
-    this.last = { state, stale, serial, data };
+    this.#last = { state, stale, serial, data };
     return data;
   }
 
-  private setsOf(zone: EmbeddedZoneConfig): (record: DnsRecordSet) => EmbeddedRecordSet {
-    const known = this.sets.get(zone) ?? new WeakMap<DnsRecordSet, EmbeddedRecordSet>();
-    this.sets.set(zone, known);
+  #setsOf(zone: EmbeddedZoneConfig): (record: DnsRecordSet) => EmbeddedRecordSet {
+    const known = this.#sets.get(zone) ?? new WeakMap<DnsRecordSet, EmbeddedRecordSet>();
+    this.#sets.set(zone, known);
     return (record) => {
       const set = known.get(record) ?? { ...record, ttlSeconds: zone.ttlSeconds };
       known.set(record, set);

@@ -39,26 +39,26 @@ const WAITING = service(
 );
 
 class Machine extends Systemd {
-  private readonly file: string;
-  private services = "";
+  readonly #file: string;
+  #services = "";
 
   constructor(host: Host) {
     super(host);
-    this.file = host.outside("/etc/pointsman/agent.yaml");
+    this.#file = host.outside("/etc/pointsman/agent.yaml");
   }
 
   /** Writes the agent's file, and runs `agent units`. */
   tie(units: readonly string[], stopMs = 20_000, more: object = {}): Promise<string> {
-    this.services = JSON.stringify(units.map((unit) => ({ unit, stopMs })));
+    this.#services = JSON.stringify(units.map((unit) => ({ unit, stopMs })));
     const services = units.map((unit) => ({ unit, stop: `${stopMs}ms` }));
     const web = units.length > 0 ? { services } : { promote: { exec: ["/bin/true"] } };
     const file = { cluster: "my-shop", site: "a", witnesses: { w: "127.0.0.1:7400" }, groups: { web } };
-    writeFileSync(this.file, JSON.stringify({ ...file, ...more }));
+    writeFileSync(this.#file, JSON.stringify({ ...file, ...more }));
     return this.run("pointsman agent units");
   }
 
   order(...orders: (number | "start" | "stop" | "faults" | "overdue")[]): Promise<string> {
-    return this.run(`node ${DRIVER} '${this.services}' ${orders.join(" ")}`);
+    return this.run(`node ${DRIVER} '${this.#services}' ${orders.join(" ")}`);
   }
 
   get isIdle(): boolean {

@@ -21,7 +21,7 @@ export class Keepalived extends Watched implements Contestant {
   readonly watched: Watched = this;
   readonly directory = temporaryDirectory("keepalived");
   readonly periodMs: number;
-  private readonly running = new Map<string, ChildProcess>();
+  readonly #running = new Map<string, ChildProcess>();
 
   static async start(check: Check, delayMs: number | undefined): Promise<Keepalived> {
     const network = TicketsNetwork.create();
@@ -34,21 +34,21 @@ export class Keepalived extends Watched implements Contestant {
     this.periodMs = check === "http" ? 1000 : 100;
     for (const host of HOSTS) {
       this.startService(host);
-      writeFileSync(this.file(host, "leave"), "0\n");
-      writeFileSync(this.file(host, "conf"), this.configuration(host, check));
+      writeFileSync(this.#file(host, "leave"), "0\n");
+      writeFileSync(this.#file(host, "conf"), this.#configuration(host, check));
       const words = [
-        ...["--dont-fork", "--vrrp", "--log-console", "--no-syslog", "-f", this.file(host, "conf")],
-        ...["-p", this.file(host, "pid"), "-r", this.file(host, "vrrp.pid")],
+        ...["--dont-fork", "--vrrp", "--log-console", "--no-syslog", "-f", this.#file(host, "conf")],
+        ...["-p", this.#file(host, "pid"), "-r", this.#file(host, "vrrp.pid")],
         // Not `ip netns exec`: process events can be subscribed to only from outside the namespace.
         `--namespace=${network.lab.namespace(HOST[host])}`,
       ];
-      this.run(`keepalived-${host}`, (options) => spawn("keepalived", words, options));
+      this.#run(`keepalived-${host}`, (options) => spawn("keepalived", words, options));
     }
     this.watch(VIP);
   }
 
   async calm(): Promise<void> {
-    for (const host of HOSTS) writeFileSync(this.file(host, "leave"), "0\n");
+    for (const host of HOSTS) writeFileSync(this.#file(host, "leave"), "0\n");
     const sinceMs = clockMs();
     await until("one Keepalived is master and serves, and the other is backup", async () => {
       for (const host of HOSTS) {
@@ -57,40 +57,40 @@ export class Keepalived extends Watched implements Contestant {
       }
       const last = this.answers.at(-1);
       if (last === undefined || last.sinceMs < sinceMs) return false;
-      return HOSTS.every((host) => this.state(host) === (host === last.from ? "MASTER" : "BACKUP"));
+      return HOSTS.every((host) => this.#state(host) === (host === last.from ? "MASTER" : "BACKUP"));
     });
   }
 
   killService(host: HostName): Promise<void> {
-    return this.end(`service-${host}`, "SIGKILL");
+    return this.#end(`service-${host}`, "SIGKILL");
   }
 
   startService(host: HostName): void {
-    const words = [`--title=${this.processName(host)}`, ...serviceWords(host)];
-    this.run(`service-${host}`, (options) =>
+    const words = [`--title=${this.#processName(host)}`, ...serviceWords(host)];
+    this.#run(`service-${host}`, (options) =>
       this.network.lab.spawn(HOST[host], process.execPath, words, options),
     );
   }
 
   /** The master resigns with an advertisement of priority 0. */
   async moveFrom(host: HostName): Promise<void> {
-    writeFileSync(this.file(host, "leave"), "1\n");
+    writeFileSync(this.#file(host, "leave"), "1\n");
   }
 
   async destroy(): Promise<void> {
     this.stopWatching();
-    await Promise.all([...this.running.keys()].map((name) => this.end(name, "SIGTERM")));
+    await Promise.all([...this.#running.keys()].map((name) => this.#end(name, "SIGTERM")));
     this.network.destroy();
     removeDirectory(this.directory);
   }
 
   /** Both intervals are the shortest that Keepalived 2.2 accepts, and the highest priority has the shortest skew. */
-  private configuration(host: HostName, check: Check): string {
+  #configuration(host: HostName, check: Check): string {
     const address = (of: HostName): string => this.network.lab.address(HOST[of]);
     const tracker =
       check === "process"
         ? `vrrp_track_process service {
-  process ${this.processName(host)}
+  process ${this.#processName(host)}
 }`
         : `vrrp_script service {
   script "/usr/bin/curl -fs --noproxy ${address(host)} -o /dev/null http://${address(host)}:${HTTP_PORT}/"
@@ -109,7 +109,7 @@ export class Keepalived extends Watched implements Contestant {
 }
 ${tracker}
 track_file leave {
-  file ${this.file(host, "leave")}
+  file ${this.#file(host, "leave")}
 }
 vrrp_instance shop {
   state BACKUP
@@ -136,28 +136,28 @@ vrrp_instance shop {
   }
 
   /** Keepalived sees every process of the machine, so each service needs a name of its own. */
-  private processName(host: HostName): string {
+  #processName(host: HostName): string {
     return `web-${this.directory.slice(-6)}-${host}`;
   }
 
-  private state(host: HostName): string | undefined {
-    return [...readFileSync(this.file(host, "log"), "utf8").matchAll(/Entering (\w+) STATE/g)].at(-1)?.[1];
+  #state(host: HostName): string | undefined {
+    return [...readFileSync(this.#file(host, "log"), "utf8").matchAll(/Entering (\w+) STATE/g)].at(-1)?.[1];
   }
 
-  private file(host: HostName, ending: string): string {
+  #file(host: HostName, ending: string): string {
     return join(this.directory, `keepalived-${host}.${ending}`);
   }
 
-  private run(name: string, start: (options: SpawnOptions) => ChildProcess): void {
+  #run(name: string, start: (options: SpawnOptions) => ChildProcess): void {
     const log = openSync(join(this.directory, `${name}.log`), "a");
     const child = start({ stdio: ["ignore", log, log] });
     closeSync(log);
-    this.running.set(name, child);
-    child.once("exit", () => this.running.delete(name));
+    this.#running.set(name, child);
+    child.once("exit", () => this.#running.delete(name));
   }
 
-  private async end(name: string, signal: NodeJS.Signals): Promise<void> {
-    const child = this.running.get(name);
+  async #end(name: string, signal: NodeJS.Signals): Promise<void> {
+    const child = this.#running.get(name);
     if (child?.kill(signal)) await once(child, "exit");
   }
 }

@@ -33,40 +33,40 @@ export class Progress {
   readonly moves = new Map<string, number>();
   /** The groups whose latest switch has ended well. */
   readonly arrived = new Set<string>();
-  private term = 0;
-  private readonly epochs = new Map<string, number>();
+  #term = 0;
+  readonly #epochs = new Map<string, number>();
   /** By `group site target witness`. */
-  private readonly opinions = new Map<string, { readonly index: number; readonly seen: string }>();
+  readonly #opinions = new Map<string, { readonly index: number; readonly seen: string }>();
   /** By `group site`. */
-  private readonly downAt = new Map<string, number>();
+  readonly #downAt = new Map<string, number>();
   /** By `group site`, then by witness. */
-  private readonly routedAt = new Map<string, Map<string, number>>();
+  readonly #routedAt = new Map<string, Map<string, number>>();
 
   begin(): void {
     this.elections = 0;
     this.pauses = 0;
-    for (const map of [this.moves, this.arrived, this.downAt, this.routedAt]) map.clear();
+    for (const map of [this.moves, this.arrived, this.#downAt, this.#routedAt]) map.clear();
   }
 
   /** Takes the next line of a witness's log. */
   take(witness: string, line: LogLine): void {
     const { event, msg, group = "", epoch = 0 } = line;
     if (line.code === "stalled") this.pauses++;
-    else if (event === "observation") this.observe(line);
-    else if (event === "decision" && epoch > (this.epochs.get(group) ?? 0)) {
-      this.epochs.set(group, epoch);
+    else if (event === "observation") this.#observe(line);
+    else if (event === "decision" && epoch > (this.#epochs.get(group) ?? 0)) {
+      this.#epochs.set(group, epoch);
       this.moves.set(group, (this.moves.get(group) ?? 0) + 1);
       this.arrived.delete(group);
     } else if (event === "plan_done") {
-      if (this.moves.has(group) && epoch === this.epochs.get(group)) this.arrived.add(group);
+      if (this.moves.has(group) && epoch === this.#epochs.get(group)) this.arrived.add(group);
     } else if (event === "routed") {
       const key = `${group} ${msg.slice(msg.lastIndexOf(" ") + 1)}`;
-      const times = this.routedAt.get(key) ?? new Map<string, number>();
-      if (!times.has(witness)) this.routedAt.set(key, times.set(witness, Date.parse(line.time)));
+      const times = this.#routedAt.get(key) ?? new Map<string, number>();
+      if (!times.has(witness)) this.#routedAt.set(key, times.set(witness, Date.parse(line.time)));
     } else if (event === "role") {
       const term = Number(/^leader in term (\d+)/.exec(msg)?.[1] ?? 0);
-      if (term <= this.term) return;
-      this.term = term;
+      if (term <= this.#term) return;
+      this.#term = term;
       this.leader = witness;
       this.elections++;
     }
@@ -74,39 +74,39 @@ export class Progress {
 
   /** When the first witness knew that the group's names point to the site. */
   movedAt(group: string, site: SiteName): number | undefined {
-    const times = this.routedAt.get(`${group} ${site}`);
+    const times = this.#routedAt.get(`${group} ${site}`);
     return times === undefined ? undefined : Math.min(...times.values());
   }
 
   /** Whether each of these witnesses knows that. */
   isKnownTo(witnesses: readonly string[], group: string, site: SiteName): boolean {
-    return witnesses.every((id) => this.routedAt.get(`${group} ${site}`)?.has(id));
+    return witnesses.every((id) => this.#routedAt.get(`${group} ${site}`)?.has(id));
   }
 
   /** When the replicated state first had a majority that sees one target of the site down. */
   calledDownAt(group: string, site: SiteName): number | undefined {
-    return this.downAt.get(`${group} ${site}`);
+    return this.#downAt.get(`${group} ${site}`);
   }
 
   /** Whether all witnesses see all targets of the site up. */
   isUp(group: string, site: SiteName): boolean {
     return SERVICES.every(
-      (target) => this.count(`${group} ${site} ${target}`, "seen up") === WITNESSES.length,
+      (target) => this.#count(`${group} ${site} ${target}`, "seen up") === WITNESSES.length,
     );
   }
 
-  private observe({ msg, group, index = 0, time }: LogLine): void {
+  #observe({ msg, group, index = 0, time }: LogLine): void {
     const [, site, target, seen, by] = OBSERVATION.exec(msg) ?? [];
     if (seen === undefined) return;
     const at = `${group} ${site}`;
-    if (index <= (this.opinions.get(`${at} ${target} ${by}`)?.index ?? 0)) return;
-    this.opinions.set(`${at} ${target} ${by}`, { index, seen });
-    if (!this.downAt.has(at) && this.count(`${at} ${target}`, "seen down") >= MAJORITY)
-      this.downAt.set(at, Date.parse(time));
+    if (index <= (this.#opinions.get(`${at} ${target} ${by}`)?.index ?? 0)) return;
+    this.#opinions.set(`${at} ${target} ${by}`, { index, seen });
+    if (!this.#downAt.has(at) && this.#count(`${at} ${target}`, "seen down") >= MAJORITY)
+      this.#downAt.set(at, Date.parse(time));
   }
 
-  private count(target: string, seen: string): number {
-    return WITNESSES.filter((id) => this.opinions.get(`${target} ${id}`)?.seen === seen).length;
+  #count(target: string, seen: string): number {
+    return WITNESSES.filter((id) => this.#opinions.get(`${target} ${id}`)?.seen === seen).length;
   }
 }
 

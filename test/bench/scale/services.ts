@@ -18,28 +18,28 @@ export type Loss = "refused" | "silent";
 export const HOST = 1;
 
 export class Services {
-  private readonly lab: NetLab;
-  private readonly site: SiteName;
-  private readonly file: string;
-  private readonly ports: string;
-  private server: ChildProcess | null = null;
+  readonly #lab: NetLab;
+  readonly #site: SiteName;
+  readonly #file: string;
+  readonly #ports: string;
+  #server: ChildProcess | null = null;
 
   constructor(lab: NetLab, site: SiteName, directory: string) {
-    this.lab = lab;
-    this.site = site;
-    this.file = join(directory, `services-${site}.cfg`);
-    this.ports = `${FIRST_PORT[site]}-${FIRST_PORT[site] + SERVICES.length - 1}`;
+    this.#lab = lab;
+    this.#site = site;
+    this.#file = join(directory, `services-${site}.cfg`);
+    this.#ports = `${FIRST_PORT[site]}-${FIRST_PORT[site] + SERVICES.length - 1}`;
   }
 
   get pid(): number {
-    if (this.server?.pid === undefined) throw new Error(`the services of site ${this.site} do not run`);
-    return this.server.pid;
+    if (this.#server?.pid === undefined) throw new Error(`the services of site ${this.#site} do not run`);
+    return this.#server.pid;
   }
 
   /** Starts them, or ends their loss; resolves when they answer. */
   async serve(): Promise<void> {
-    this.filter(`table inet silent_${this.site} {}\ndelete table inet silent_${this.site}`);
-    if (this.server !== null) return;
+    this.#filter(`table inet silent_${this.#site} {}\ndelete table inet silent_${this.#site}`);
+    if (this.#server !== null) return;
     const lines = [
       "global",
       "  nbthread 1",
@@ -47,30 +47,30 @@ export class Services {
       "frontend services",
       "  mode http",
       "  timeout client 30s",
-      `  bind :${this.ports}`,
+      `  bind :${this.#ports}`,
       "  http-request return status 200",
     ];
-    await writeFile(this.file, `${lines.join("\n")}\n`);
-    this.server = this.lab.spawn(HOST, "/usr/sbin/haproxy", ["-db", "-q", "-f", this.file], {
+    await writeFile(this.#file, `${lines.join("\n")}\n`);
+    this.#server = this.#lab.spawn(HOST, "/usr/sbin/haproxy", ["-db", "-q", "-f", this.#file], {
       stdio: ["ignore", "ignore", "inherit"],
     });
-    const url = `http://${this.lab.managementAddress(HOST)}:${FIRST_PORT[this.site]}/`;
-    await until(`the services of site ${this.site} answer`, async () => (await fetch(url)).ok, {
+    const url = `http://${this.#lab.managementAddress(HOST)}:${FIRST_PORT[this.#site]}/`;
+    await until(`the services of site ${this.#site} answer`, async () => (await fetch(url)).ok, {
       timeoutMs: 10_000,
     });
   }
 
   async lose(how: Loss): Promise<void> {
     if (how === "silent") {
-      const chain = `chain in { type filter hook input priority 0; tcp dport ${this.ports} drop; }`;
-      return this.filter(`table inet silent_${this.site} { ${chain}; }`);
+      const chain = `chain in { type filter hook input priority 0; tcp dport ${this.#ports} drop; }`;
+      return this.#filter(`table inet silent_${this.#site} { ${chain}; }`);
     }
-    const { server } = this;
-    this.server = null;
+    const server = this.#server;
+    this.#server = null;
     if (server?.kill("SIGKILL")) await once(server, "exit");
   }
 
-  private filter(script: string): void {
-    this.lab.run(HOST, "nft", ["-f", "-"], { input: `${script}\n` });
+  #filter(script: string): void {
+    this.#lab.run(HOST, "nft", ["-f", "-"], { input: `${script}\n` });
   }
 }

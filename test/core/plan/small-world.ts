@@ -28,14 +28,14 @@ export class SmallWorld {
   leader: WitnessId = W[0];
   leaderSinceMs: number;
   opinions: Record<string, SiteVerdict["verdict"]> = { a: "up", b: "up", c: "up" };
-  private readonly mine = new Set<string>();
+  readonly #mine = new Set<string>();
   /** What deposed leaders wished and did not get into the log in time. */
   readonly late: Command[] = [];
   /** Every hand-over to an actuator, in order. */
   readonly runs: StepKey[] = [];
   decisions = 0;
   /** Sites that were told to serve and not yet kept from it, where the group has a fence. */
-  private readonly serving = new Set<SiteId>([A]);
+  readonly #serving = new Set<SiteId>([A]);
 
   constructor(log: Log) {
     this.log = log;
@@ -43,8 +43,8 @@ export class SmallWorld {
     this.leaderSinceMs = log.nowMs;
     const { plan } = log.group;
     for (const { step, status, attempt } of plan?.steps ?? []) {
-      if (step === "fence" && status === "done" && plan?.from != null) this.serving.delete(plan.from);
-      if (step === "promote" && attempt > 0 && plan !== null) this.serving.add(plan.to);
+      if (step === "fence" && status === "done" && plan?.from != null) this.#serving.delete(plan.from);
+      if (step === "promote" && attempt > 0 && plan !== null) this.#serving.add(plan.to);
     }
   }
 
@@ -55,7 +55,7 @@ export class SmallWorld {
     });
   }
 
-  private policyInput() {
+  #policyInput() {
     const document = this.log.state.config ?? config();
     return {
       config: document,
@@ -70,47 +70,47 @@ export class SmallWorld {
     this.leader = W[(W.indexOf(this.leader as (typeof W)[number]) + 1) % W.length] ?? W[0];
     this.log.leader = this.leader as typeof this.log.leader;
     this.leaderSinceMs = this.log.nowMs;
-    this.mine.clear();
+    this.#mine.clear();
   }
 
-  private propose(command: Command): void {
+  #propose(command: Command): void {
     const applied = this.log.push(command);
     assert.ok(applied.accepted, `the leader's own ${command.kind} was refused: ${applied.reason}`);
   }
 
   get standing() {
-    return standing(this.policyInput());
+    return standing(this.#policyInput());
   }
 
   /** One duty of the leader. False: there is nothing to do. */
   step(fate: (key: StepKey) => Fate): boolean {
     const plan = this.log.group.plan;
-    if (plan?.status !== "running") return this.decideNext();
+    if (plan?.status !== "running") return this.#decideNext();
     const action = nextAction({
-      ...this.policyInput(),
+      ...this.#policyInput(),
       isComplete: true,
       me: this.leader,
-      mine: (key) => this.mine.has(JSON.stringify(key)),
+      mine: (key) => this.#mine.has(JSON.stringify(key)),
       takeoverMs: TAKEOVER_MS,
       leaderSinceMs: this.leaderSinceMs,
       agents: NO_AGENTS,
     });
     switch (action.kind) {
       case "begin":
-        this.propose({ kind: "begin", key: action.key, leader: this.leader });
-        this.mine.add(JSON.stringify(action.key));
+        this.#propose({ kind: "begin", key: action.key, leader: this.leader });
+        this.#mine.add(JSON.stringify(action.key));
         return true;
       case "run":
-        this.run(action.key, fate(action.key), action.deadlineMs);
+        this.#run(action.key, fate(action.key), action.deadlineMs);
         return true;
       case "grant":
-        this.propose({ kind: "grant", group: "shop", epoch: action.epoch, site: action.site });
+        this.#propose({ kind: "grant", group: "shop", epoch: action.epoch, site: action.site });
         return true;
       case "finish":
-        this.propose({ kind: "finish", key: action.key, outcome: action.outcome, next: action.next });
+        this.#propose({ kind: "finish", key: action.key, outcome: action.outcome, next: action.next });
         return true;
       case "close":
-        this.propose({
+        this.#propose({
           kind: "close",
           group: "shop",
           epoch: plan.epoch,
@@ -124,7 +124,7 @@ export class SmallWorld {
         const ended = fate(action.key);
         const outcome = typeof ended === "string" ? { ...FAILED, kind: "unknown" as const } : ended;
         const { next } = judgeOutcome(this.group, 3, plan, action.key, outcome);
-        this.propose({ kind: "finish", key: action.key, outcome, next });
+        this.#propose({ kind: "finish", key: action.key, outcome, next });
         return true;
       }
       case "wait":
@@ -134,25 +134,23 @@ export class SmallWorld {
     }
   }
 
-  private decideNext(): boolean {
-    const decision = decide(this.policyInput());
+  #decideNext(): boolean {
+    const decision = decide(this.#policyInput());
     if (decision.kind === "stay") return false;
     if (decision.kind === "withdraw") {
       const { proposal, reason } = decision;
-      this.propose({ kind: "withdraw", group: "shop", proposal: proposal.index, reason });
+      this.#propose({ kind: "withdraw", group: "shop", proposal: proposal.index, reason });
       return true;
     }
     const { plan, from, to, reason, evidence } = decision;
     if (decision.kind === "propose") {
       const after = this.log.group.lastEpoch;
-      this.propose({ kind: "propose", group: "shop", after, plan, from, to, reason, evidence });
-    } else this.decide({ plan, from, to, reason, evidence, by: "policy" });
+      this.#propose({ kind: "propose", group: "shop", after, plan, from, to, reason, evidence });
+    } else this.#decide({ plan, from, to, reason, evidence, by: "policy" });
     return true;
   }
 
-  private decide(
-    decision: Omit<Extract<Command, { kind: "decide" }>, "kind" | "group" | "epoch" | "steps">,
-  ): void {
+  #decide(decision: Omit<Extract<Command, { kind: "decide" }>, "kind" | "group" | "epoch" | "steps">): void {
     this.decisions++;
     const { plan, from } = decision;
     const at = epoch(this.log.group.lastEpoch + 1);
@@ -160,45 +158,45 @@ export class SmallWorld {
       plan === "rollback"
         ? rollbackSteps(this.group, this.log.group, from)
         : planSteps(this.group, plan, from, this.log.group.ticket);
-    this.propose({ kind: "decide", group: "shop", epoch: at, steps, ...decision });
+    this.#propose({ kind: "decide", group: "shop", epoch: at, steps, ...decision });
   }
 
   /** A person approves what is proposed, if anything is and it still fits. */
   approve(): void {
-    const judged = judgeApproval(this.policyInput(), null);
+    const judged = judgeApproval(this.#policyInput(), null);
     if (judged.kind === "refused") return;
     const { plan, from, to, reason, evidence, proposal } = judged;
-    this.decide({ plan, from, to, reason, evidence, by: "ann", approves: proposal.index });
+    this.#decide({ plan, from, to, reason, evidence, by: "ann", approves: proposal.index });
   }
 
   /** What a person's approval would be told now: `ok`, or the refusal. */
   judge(to: SiteId | null = null): string {
-    const judged = judgeApproval(this.policyInput(), to);
+    const judged = judgeApproval(this.#policyInput(), to);
     return judged.kind === "ok" ? "ok" : `${judged.code}: ${judged.message}`;
   }
 
   reject(): void {
     const { proposal } = this.log.group;
     if (proposal === null) return;
-    this.propose({ kind: "reject", group: "shop", proposal: proposal.index, by: "bob", reason: "not now" });
+    this.#propose({ kind: "reject", group: "shop", proposal: proposal.index, by: "bob", reason: "not now" });
   }
 
   /** True when the plan could be stopped. */
   abort(): boolean {
     if (abortRefusal(this.log.group) !== null) return false;
     const { epoch: at } = this.log.plan;
-    this.propose({ kind: "abort", group: "shop", epoch: at, by: "bob", reason: "wrong site" });
+    this.#propose({ kind: "abort", group: "shop", epoch: at, by: "bob", reason: "wrong site" });
     return true;
   }
 
   switchover(to: SiteId): void {
-    const judged = judgeSwitchover(this.policyInput(), to);
+    const judged = judgeSwitchover(this.#policyInput(), to);
     assert.ok(judged.kind === "ok", "switchover refused");
     const { from, evidence } = judged;
-    this.decide({ plan: "switchover", from, to, reason: "asked", evidence, by: "ann" });
+    this.#decide({ plan: "switchover", from, to, reason: "asked", evidence, by: "ann" });
   }
 
-  private run(key: StepKey, fate: Fate, deadlineMs: number): void {
+  #run(key: StepKey, fate: Fate, deadlineMs: number): void {
     const { plan, ticket } = this.log.group;
     assert.ok(plan !== null && plan.epoch === key.epoch, "a step runs under its plan's epoch only");
     for (const record of plan.steps.slice(0, plan.cursor))
@@ -208,10 +206,10 @@ export class SmallWorld {
     else assert.notEqual(ticket.status, "held", "nobody holds the ticket before the grant");
     this.runs.push(key);
     if (this.group.fence.kind !== "none") {
-      if (key.step === "fence" && plan.from !== null && fate === DONE) this.serving.delete(plan.from);
+      if (key.step === "fence" && plan.from !== null && fate === DONE) this.#serving.delete(plan.from);
       if (key.step === "promote") {
-        this.serving.add(plan.to);
-        assert.deepEqual([...this.serving], [plan.to], "nobody else serves when a site is promoted");
+        this.#serving.add(plan.to);
+        assert.deepEqual([...this.#serving], [plan.to], "nobody else serves when a site is promoted");
       }
     }
     const finish = (outcome: StepOutcome): Command => ({
@@ -227,7 +225,7 @@ export class SmallWorld {
       this.late.push({ kind: "begin", key: { ...key, attempt: key.attempt + 1 }, leader: this.leader });
       this.newLeader();
     } else {
-      this.propose(finish(fate));
+      this.#propose(finish(fate));
     }
   }
 

@@ -77,15 +77,15 @@ interface Running {
 
 export class Cluster {
   readonly directory: string;
-  private places: readonly WitnessPlace[];
-  private readonly options: ClusterOptions;
-  private readonly services: ReadonlyMap<string, ServicePlace>;
-  private readonly running = new Map<string, Running>();
-  private moves = 0;
+  #places: readonly WitnessPlace[];
+  readonly #options: ClusterOptions;
+  readonly #services: ReadonlyMap<string, ServicePlace>;
+  readonly #running = new Map<string, Running>();
+  #moves = 0;
   /** What the document says now. */
-  private tlsMode: "require" | "prefer" | null = null;
+  #tlsMode: "require" | "prefer" | null = null;
   /** The witnesses that were last started with TLS. */
-  private readonly secured = new Set<string>();
+  readonly #secured = new Set<string>();
 
   private constructor(
     directory: string,
@@ -94,9 +94,9 @@ export class Cluster {
     services: ReadonlyMap<string, ServicePlace>,
   ) {
     this.directory = directory;
-    this.options = options;
-    this.places = witnesses;
-    this.services = services;
+    this.#options = options;
+    this.#places = witnesses;
+    this.#services = services;
   }
 
   /** Chooses ports, writes the document, starts the services and the witnesses. */
@@ -157,18 +157,18 @@ export class Cluster {
     // All witnesses share one document and one file system, so each is started in its own folder.
     const tls = mode === null ? undefined : { mode, directory: "/proc/self/cwd" };
     await writeFile(this.configFile, stringify({ ...document, version: document.version + 1, tls }));
-    this.tlsMode = mode;
+    this.#tlsMode = mode;
   }
 
   /** To the admin port of a witness; with TLS if it has that. */
   async connect(id: string, timeoutMs = 2000): Promise<AdminConnection> {
-    const login = this.secured.has(id) ? { trust: await readIdentityFile(this.identityFile) } : undefined;
+    const login = this.#secured.has(id) ? { trust: await readIdentityFile(this.identityFile) } : undefined;
     return connectAdmin(this.place(id).admin, timeoutMs, undefined, login);
   }
 
   /** All witnesses that have a place, those that came later too. */
   get witnesses(): readonly WitnessPlace[] {
-    return this.places;
+    return this.#places;
   }
 
   /**
@@ -180,14 +180,14 @@ export class Cluster {
     machine: Machine,
     document: { readonly version: number; readonly witnesses: readonly string[] },
   ): Promise<WitnessPlace> {
-    const name = `${id}-${++this.moves}`;
-    const chosen = await choosePlace(this.directory, id, machine, this.options.embeddedDns === true);
+    const name = `${id}-${++this.#moves}`;
+    const chosen = await choosePlace(this.directory, id, machine, this.#options.embeddedDns === true);
     const place = {
       ...chosen,
       data: join(this.directory, name),
       config: join(this.directory, `${name}.yaml`),
     };
-    this.places = [...this.places.filter((other) => other.id !== id), place];
+    this.#places = [...this.#places.filter((other) => other.id !== id), place];
     await writeFile(place.config, this.document(document.witnesses, document.version));
     return place;
   }
@@ -200,8 +200,8 @@ export class Cluster {
 
   /** The document with these witnesses, in this order, where they are now. */
   document(ids: readonly string[], version = 1): string {
-    const { services } = this;
-    const { groups, names, extra } = this.options;
+    const services = this.#services;
+    const { groups, names, extra } = this.#options;
     const witnesses = ids.map((id) => this.place(id));
     return writeDocument({ witnesses, services, groups, names, extra, version });
   }
@@ -217,24 +217,24 @@ export class Cluster {
   }
 
   isRunning(id: string): boolean {
-    return this.running.has(id);
+    return this.#running.has(id);
   }
 
   pid(id: string): number {
-    const pid = this.running.get(id)?.child.pid;
+    const pid = this.#running.get(id)?.child.pid;
     if (pid === undefined) throw new Error(`${id} does not run`);
     return pid;
   }
 
   /** Starts a service of a site (`a/web`); resolves when it listens. */
   async startService(id: string): Promise<void> {
-    const service = this.services.get(id);
+    const service = this.#services.get(id);
     if (service === undefined) throw new Error(`no service ${id}`);
     const { machine, port } = service;
     const child = machine.spawn(process.execPath, [SERVICE, String(port), id, machine.host], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     });
-    this.adopt(id, child);
+    this.#adopt(id, child);
     await Promise.race([
       once(child, "message"),
       once(child, "exit").then(() => Promise.reject(new Error(`service ${id} did not start`))),
@@ -247,19 +247,19 @@ export class Cluster {
     flags: readonly string[] = [],
     environment: Readonly<Record<string, string>> = {},
   ): Promise<void> {
-    if (this.tlsMode === null) this.secured.delete(id);
-    else this.secured.add(id);
+    if (this.#tlsMode === null) this.#secured.delete(id);
+    else this.#secured.add(id);
     const { machine, data, log, config } = this.place(id);
     await mkdir(data, { recursive: true });
     const output = openSync(log, "a");
     const words = ["run", "--config", config, "--witness", id, "--data", data, ...flags];
     const child = machine.spawn(process.execPath, [COMMAND, ...words], {
       stdio: ["ignore", output, output],
-      env: { ...process.env, UV_THREADPOOL_SIZE: "8", ...this.options.environment, ...environment },
-      cwd: this.tlsMode === null ? undefined : join(this.tlsFolder, id),
+      env: { ...process.env, UV_THREADPOOL_SIZE: "8", ...this.#options.environment, ...environment },
+      cwd: this.#tlsMode === null ? undefined : join(this.tlsFolder, id),
     });
     closeSync(output);
-    this.adopt(id, child);
+    this.#adopt(id, child);
   }
 
   /**
@@ -275,15 +275,15 @@ export class Cluster {
     const output = openSync(join(this.directory, `${name}.log`), "a");
     const child = machine.spawn(process.execPath, words, {
       stdio: ["ignore", output, output],
-      env: { ...process.env, ...this.options.environment, ...environment },
+      env: { ...process.env, ...this.#options.environment, ...environment },
     });
     closeSync(output);
-    this.adopt(name, child);
+    this.#adopt(name, child);
   }
 
   /** How the process ends, or null when it does not run. */
   exited(id: string): Promise<Exit> | null {
-    return this.running.get(id)?.exited ?? null;
+    return this.#running.get(id)?.exited ?? null;
   }
 
   /** Sends a signal at once. */
@@ -293,7 +293,7 @@ export class Cluster {
 
   /** kill -9; resolves when the process is gone. */
   async kill(id: string): Promise<void> {
-    const running = this.running.get(id);
+    const running = this.#running.get(id);
     if (running === undefined) return;
     running.child.kill("SIGKILL");
     await running.exited;
@@ -301,7 +301,7 @@ export class Cluster {
 
   /** SIGTERM; resolves with the end. */
   async stop(id: string): Promise<Exit> {
-    const running = this.running.get(id);
+    const running = this.#running.get(id);
     if (running === undefined) throw new Error(`${id} does not run`);
     running.child.kill("SIGTERM");
     return running.exited;
@@ -433,21 +433,21 @@ export class Cluster {
 
   /** Ends everything and removes the directory. */
   async destroy(): Promise<void> {
-    const all = [...this.running.values()];
+    const all = [...this.#running.values()];
     for (const { child } of all) child.kill("SIGKILL");
     await Promise.all(all.map(({ exited }) => exited));
     await rm(this.directory, { recursive: true, force: true });
   }
 
-  private adopt(id: string, child: ChildProcess): void {
+  #adopt(id: string, child: ChildProcess): void {
     const exited = new Promise<Exit>((resolve) => {
       child.once("error", () => resolve({ code: null, signal: "not started" }));
       child.once("exit", (code, signal) => resolve({ code, signal }));
     });
     const running: Running = { child, exited };
-    this.running.set(id, running);
+    this.#running.set(id, running);
     void exited.then(() => {
-      if (this.running.get(id) === running) this.running.delete(id);
+      if (this.#running.get(id) === running) this.#running.delete(id);
     });
   }
 }

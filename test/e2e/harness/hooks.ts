@@ -31,54 +31,54 @@ const VARIABLES = [
 ];
 
 export class Hooks {
-  private readonly journal: string;
-  private readonly holds: string;
-  private readonly script: string;
+  readonly #journal: string;
+  readonly #holds: string;
+  readonly #script: string;
 
   constructor(directory: string) {
-    this.journal = join(directory, "journal");
-    this.holds = join(directory, "holds");
-    this.script = join(directory, "hook.sh");
-    mkdirSync(this.holds);
+    this.#journal = join(directory, "journal");
+    this.#holds = join(directory, "holds");
+    this.#script = join(directory, "hook.sh");
+    mkdirSync(this.#holds);
     const env = VARIABLES.map((name) => `\\"${name}\\":\\"$POINTSMAN_${name}\\"`).join(",");
     const line = (at: string): string =>
-      `printf '%s\\n' "{\\"at\\":\\"${at}\\",\\"env\\":{${env}},\\"input\\":$input}" >> '${this.journal}'`;
+      `printf '%s\\n' "{\\"at\\":\\"${at}\\",\\"env\\":{${env}},\\"input\\":$input}" >> '${this.#journal}'`;
     const script = [
       "#!/bin/sh",
       "read -r input",
       line("begin"),
-      `while [ -e '${this.holds}/'$POINTSMAN_STEP ]; do sleep 0.05; done`,
+      `while [ -e '${this.#holds}/'$POINTSMAN_STEP ]; do sleep 0.05; done`,
       line("end"),
       'echo "$POINTSMAN_STEP is done"',
       "",
     ].join("\n");
-    writeFileSync(this.script, script, { mode: 0o755 });
+    writeFileSync(this.#script, script, { mode: 0o755 });
   }
 
   /** A hook section of the document. */
   section(timeout = "30s"): Section {
-    return { exec: [this.script], timeout };
+    return { exec: [this.#script], timeout };
   }
 
   /** The command alone. */
   get command(): readonly string[] {
-    return [this.script];
+    return [this.#script];
   }
 
   /** From now on the hook of that step does not end by itself. */
   hold(step: string): void {
-    writeFileSync(join(this.holds, step), "");
+    writeFileSync(join(this.#holds, step), "");
   }
 
   /** Lets it end. */
   release(step: string): void {
-    rmSync(join(this.holds, step), { force: true });
+    rmSync(join(this.#holds, step), { force: true });
   }
 
   /** What was written down for an epoch, oldest first. */
   entries(epoch: number): HookEntry[] {
-    if (!existsSync(this.journal)) return [];
-    return readFileSync(this.journal, "utf8")
+    if (!existsSync(this.#journal)) return [];
+    return readFileSync(this.#journal, "utf8")
       .split("\n")
       .filter((line) => line !== "")
       .map((line) => JSON.parse(line) as HookEntry)

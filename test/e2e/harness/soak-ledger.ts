@@ -35,17 +35,17 @@ export interface Testimony {
 const UNSURE: readonly RefusalCode[] = ["unknown_outcome", "stopping"];
 
 export class Ledger {
-  private readonly deeds: Deed[] = [];
+  readonly #deeds: Deed[] = [];
   /** By place, what was once seen there. */
-  private readonly seen = new Map<string, AuditRecord>();
+  readonly #seen = new Map<string, AuditRecord>();
   /** By group: the epoch of the last decision that was compared. */
-  private readonly epochs = new Map<string, number>();
+  readonly #epochs = new Map<string, number>();
   acknowledged = 0;
   refused = 0;
   unknown = 0;
 
   add(deed: Deed): void {
-    this.deeds.push(deed);
+    this.#deeds.push(deed);
     const { answer } = deed;
     if (answer?.kind === "accepted") this.acknowledged += 1;
     else if (answer?.kind === "refused" && !UNSURE.includes(answer.code)) this.refused += 1;
@@ -54,7 +54,7 @@ export class Ledger {
 
   /** The highest epoch that was compared. */
   get highestEpoch(): number {
-    return Math.max(0, ...this.epochs.values());
+    return Math.max(0, ...this.#epochs.values());
   }
 
   /**
@@ -63,13 +63,13 @@ export class Ledger {
    */
   compare(testimonies: readonly Testimony[]): string[] {
     return [
-      ...testimonies.flatMap((testimony) => this.comparePlaces(testimony)),
-      ...testimonies.flatMap((testimony) => this.compareDeeds(testimony)),
-      ...this.compareGroups(testimonies),
+      ...testimonies.flatMap((testimony) => this.#comparePlaces(testimony)),
+      ...testimonies.flatMap((testimony) => this.#compareDeeds(testimony)),
+      ...this.#compareGroups(testimonies),
     ];
   }
 
-  private comparePlaces({ witness, history }: Testimony): string[] {
+  #comparePlaces({ witness, history }: Testimony): string[] {
     const wrong: string[] = [];
     let last = { index: 0, seq: -1 };
     for (const record of history) {
@@ -77,18 +77,18 @@ export class Ledger {
       if (record.index < last.index || (record.index === last.index && record.seq <= last.seq))
         wrong.push(`${witness}: place ${place} comes after ${last.index}.${last.seq}`);
       last = record;
-      const before = this.seen.get(place);
-      if (before === undefined) this.seen.set(place, record);
+      const before = this.#seen.get(place);
+      if (before === undefined) this.#seen.set(place, record);
       else if (!isDeepStrictEqual(before, record))
         wrong.push(`${witness}: place ${place} says "${record.message}" and said "${before.message}"`);
     }
     return wrong;
   }
 
-  private compareDeeds({ witness, history }: Testimony): string[] {
+  #compareDeeds({ witness, history }: Testimony): string[] {
     const oldest = history[0]?.index ?? 0;
     const wrong: string[] = [];
-    for (const deed of this.deeds) {
+    for (const deed of this.#deeds) {
       const found = history.filter(
         ({ message, kind }) => DEED_KINDS.includes(kind) && speaksOf(message, deed.text),
       );
@@ -107,7 +107,7 @@ export class Ledger {
     return wrong;
   }
 
-  private compareGroups(testimonies: readonly Testimony[]): string[] {
+  #compareGroups(testimonies: readonly Testimony[]): string[] {
     const wrong: string[] = [];
     const [first, ...others] = testimonies;
     for (const { witness, groups } of others) {
@@ -115,7 +115,7 @@ export class Ledger {
         wrong.push(`${witness} and ${first?.witness} have applied the same and hold different groups`);
     }
     for (const group of first?.groups ?? []) {
-      const before = this.epochs.get(group.id) ?? 0;
+      const before = this.#epochs.get(group.id) ?? 0;
       const decisions = (first?.history ?? []).filter(
         ({ kind, group: id, epoch }) => kind === "decision" && id === group.id && (epoch ?? 0) > before,
       );
@@ -127,7 +127,7 @@ export class Ledger {
         wrong.push(`${group.id}: last epoch ${group.lastEpoch} after ${before + decisions.length} decisions`);
       if (group.ticket.epoch > group.lastEpoch)
         wrong.push(`${group.id}: the ticket has epoch ${group.ticket.epoch}, above ${group.lastEpoch}`);
-      this.epochs.set(group.id, group.lastEpoch);
+      this.#epochs.set(group.id, group.lastEpoch);
     }
     return wrong;
   }

@@ -39,11 +39,11 @@ export class Writers {
   readonly ledger = new Ledger();
   /** The longest that any write took from the first try to its answer. Unit: ms. */
   slowestMs = 0;
-  private readonly cluster: Cluster;
-  private readonly group: string;
-  private readonly stopped = new AbortController();
-  private readonly clients: Promise<void>[];
-  private count = 0;
+  readonly #cluster: Cluster;
+  readonly #group: string;
+  readonly #stopped = new AbortController();
+  readonly #clients: Promise<void>[];
+  #count = 0;
 
   /** How it goes, in a line. */
   get summary(): string {
@@ -53,46 +53,46 @@ export class Writers {
 
   /** Begins to write. */
   constructor(cluster: Cluster, group = GROUP) {
-    this.cluster = cluster;
-    this.group = group;
-    this.clients = Array.from({ length: CLIENTS }, (_, at) => this.work(at));
+    this.#cluster = cluster;
+    this.#group = group;
+    this.#clients = Array.from({ length: CLIENTS }, (_, at) => this.#work(at));
   }
 
   /** Ends when each client has its last answer. */
   async stop(): Promise<void> {
-    this.stopped.abort();
-    await Promise.all(this.clients);
+    this.#stopped.abort();
+    await Promise.all(this.#clients);
   }
 
-  private async work(client: number): Promise<void> {
-    for (let turn = client; !this.stopped.signal.aborted && this.count < WRITES_MAX; turn++) {
+  async #work(client: number): Promise<void> {
+    for (let turn = client; !this.#stopped.signal.aborted && this.#count < WRITES_MAX; turn++) {
       const text = `[write ${++written}]`;
-      this.count++;
+      this.#count++;
       const session = { id: randomUUID(), sequence: 1 };
       const request: AdminRequest =
         turn % 8 !== 7
-          ? { kind: "hold", group: this.group, by: "e2e", reason: text, session }
-          : { kind: "resume", group: this.group, by: text, session };
+          ? { kind: "hold", group: this.#group, by: "e2e", reason: text, session }
+          : { kind: "resume", group: this.#group, by: text, session };
       const beganMs = performance.now();
-      const { via, answer } = await this.settle(request, turn);
+      const { via, answer } = await this.#settle(request, turn);
       this.slowestMs = Math.max(this.slowestMs, performance.now() - beganMs);
       this.ledger.add({ text, via, asked: `${request.kind} ${text}`, answer });
-      await sleep(PACE_MS * (1 + this.count / SLOWER_AFTER));
+      await sleep(PACE_MS * (1 + this.#count / SLOWER_AFTER));
     }
   }
 
   /** Asks one witness after the other until one knows; the last answer, or null when no word came. */
-  private async settle(
+  async #settle(
     request: AdminRequest,
     first: number,
   ): Promise<{ via: string; answer: AdminResponse | null }> {
     const endMs = performance.now() + PATIENCE_MS;
     let last: { via: string; answer: AdminResponse | null } = { via: "nobody", answer: null };
     for (let turn = first; performance.now() < endMs; turn++) {
-      const { witnesses } = this.cluster;
+      const { witnesses } = this.#cluster;
       const place = witnesses[turn % witnesses.length];
-      if (place === undefined || !this.cluster.isRunning(place.id)) continue;
-      const answer = await ask(this.cluster, place.id, request);
+      if (place === undefined || !this.#cluster.isRunning(place.id)) continue;
+      const answer = await ask(this.#cluster, place.id, request);
       if (answer !== "not asked") last = { via: place.id, answer };
       const isPassing =
         answer === "not asked" || (answer.kind === "refused" && PASSING.includes(answer.code));

@@ -57,16 +57,16 @@ class Client implements Connection {
   bytes = 0;
   state: "waiting" | "inside" | Reason = "waiting";
   insideMs = 0;
-  private readonly clock: () => number;
+  readonly #clock: () => number;
 
   constructor(source: string, clock: () => number) {
     this.source = source;
-    this.clock = clock;
+    this.#clock = clock;
   }
 
   admit(): void {
     this.state = "inside";
-    this.insideMs = this.clock();
+    this.insideMs = this.#clock();
   }
 
   close(reason: Reason): void {

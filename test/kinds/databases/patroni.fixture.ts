@@ -26,12 +26,12 @@ export class Node {
   readonly data: string;
   readonly file: string;
   readonly database: Database;
-  private readonly top: string;
-  private readonly port: number;
+  readonly #top: string;
+  readonly #port: number;
 
   constructor(top: string, name: string, port: number, hosts: object) {
-    this.top = top;
-    this.port = port;
+    this.#top = top;
+    this.#port = port;
     this.site = siteId(name.charAt(0));
     this.data = join(top, name);
     this.file = `${this.data}.yml`;
@@ -54,7 +54,7 @@ export class Node {
 
   async must(job: DataJob): Promise<string> {
     const { kind, message } = await this.attempt(job);
-    if (kind !== "done") assert.fail(`${job.kind} of ${this.data}: ${message}\n${await this.tail()}`);
+    if (kind !== "done") assert.fail(`${job.kind} of ${this.data}: ${message}\n${await this.#tail()}`);
     return message;
   }
 
@@ -88,12 +88,12 @@ export class Node {
 
   async eventually(what: string, holds: () => Promise<boolean>): Promise<void> {
     await until(`${this.data} ${what}`, holds, { everyMs: 200, timeoutMs: 45_000 }).catch(
-      async (error: Error) => assert.fail(`${error.message}\n${await this.tail()}`),
+      async (error: Error) => assert.fail(`${error.message}\n${await this.#tail()}`),
     );
   }
 
   sql(...statements: string[]): Promise<string> {
-    const login = ["-h", this.top, "-p", `${this.port}`];
+    const login = ["-h", this.#top, "-p", `${this.#port}`];
     return asPostgres(
       `${BINS[15]}/psql`,
       "-XAtq",
@@ -116,7 +116,7 @@ export class Node {
     await asPostgres(
       "sh",
       "-c",
-      `HOME=${this.top} setsid -f ${BIN}/patroni ${this.file} </dev/null >>${this.data}.log 2>&1`,
+      `HOME=${this.#top} setsid -f ${BIN}/patroni ${this.file} </dev/null >>${this.data}.log 2>&1`,
     );
   }
 
@@ -135,7 +135,7 @@ export class Node {
     );
   }
 
-  private tail(): Promise<string> {
+  #tail(): Promise<string> {
     return exec(
       "tail",
       "-n",

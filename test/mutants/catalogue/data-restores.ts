@@ -16,7 +16,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: the source resumes without a comparison",
     BACK,
     "pages while the standby is away",
-    agent("database", "this.isSpare || this.check.passes(this.known)", "true"),
+    agent("database", "this.#isSpare || this.#check.passes(this.#known)", "true"),
   ),
   bug(
     "Z26",
@@ -51,7 +51,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: a restore between two readings goes unnoticed",
     BACK,
     "starts writable",
-    agent("database", "this.check.hasShrunk(facts)", "false"),
+    agent("database", "this.#check.hasShrunk(facts)", "false"),
   ),
   bug(
     "Z31",
@@ -60,8 +60,8 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "history is unknown",
     agent(
       "promotion-check",
-      'this.needsStop = role === "primary" && this.wasDown && !this.hasPassed',
-      "this.hasPassed = true",
+      'this.needsStop = role === "primary" && this.#wasDown && !this.#hasPassed',
+      "this.#hasPassed = true",
     ),
   ),
   bug(
@@ -115,7 +115,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C9: a site stays synced beside its impostor",
     CONFIRMED,
     "the impostor is named",
-    agent("followers", "this.impersonated.set(site, monoMs)", ""),
+    agent("followers", "this.#impersonated.set(site, monoMs)", ""),
   ),
   bug(
     "Z39",
@@ -143,7 +143,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: a standby is rebuilt from a source that nobody has checked",
     "S12 NothingLost",
     "without its agent",
-    agent("database", " || !this.upstream.isSourceRead(this.reading(monoMs), monoMs)", ""),
+    agent("database", " || !this.#upstream.isSourceRead(this.reading(monoMs), monoMs)", ""),
   ),
   bug(
     "Z43",
@@ -164,14 +164,14 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C5: the time for which the source was stopped counts as unread",
     RECOVERS,
     "an unanswered reading",
-    agent("database", "this.last.onReadOnly(monoMs - ageMs);", ""),
+    agent("database", "this.#last.onReadOnly(monoMs - ageMs);", ""),
   ),
   bug(
     "Z46",
     "C6: a source resumes with whatever its settings say",
     "S12 SyncedHasAll",
     "restored settings",
-    agent("database", "this.synced.required(this.data?.source)", "[]"),
+    agent("database", "this.#synced.required(this.#data?.source)", "[]"),
   ),
   bug(
     "Z47",
@@ -192,6 +192,6 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: a restarted server that does not answer passes for the primary",
     BACK,
     "only briefly",
-    agent("database", " && this.restartingAtMonoMs === null", ""),
+    agent("database", " && this.#restartingAtMonoMs === null", ""),
   ),
 ];

@@ -12,7 +12,7 @@ export const DETECTION: readonly Mutant[] = [
     edits: [
       witness(
         "views/view-exchange",
-        "const isDue = isForNewLeader || monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;",
+        "const isDue = isForNewLeader || monoMs - this.#sentAtMonoMs >= timings.viewIntervalMs;",
         "const isDue = false;",
       ),
     ],
@@ -187,7 +187,7 @@ export const DECISIONS: readonly Mutant[] = [
       witness(
         "switching/reconciler",
         "policyInputOf(state, group.id,",
-        "policyInputOf(this.leadingSince.nowMs > (current.lastSwitchAtMs ?? 0) ? { ...state, groups: { ...state.groups, [group.id]: { ...current, lastSwitchAtMs: null } } } : state, group.id,",
+        "policyInputOf(this.#leadingSince.nowMs > (current.lastSwitchAtMs ?? 0) ? { ...state, groups: { ...state.groups, [group.id]: { ...current, lastSwitchAtMs: null } } } : state, group.id,",
       ),
     ],
   },
@@ -293,8 +293,8 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       witness(
         "switching/reconciler",
-        'return propose({ kind: "begin", key: action.key, leader: this.context.self });',
-        'propose({ kind: "begin", key: action.key, leader: this.context.self });\n                return this.run(action.key, 1000, plan, input);',
+        'return propose({ kind: "begin", key: action.key, leader: this.#context.self });',
+        'propose({ kind: "begin", key: action.key, leader: this.#context.self });\n                return this.#run(action.key, 1000, plan, input);',
       ),
     ],
   },
@@ -319,8 +319,8 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       witness(
         "switching/reconciler",
-        "this.outcomes.set(key.group, outcome);",
-        'this.outcomes.set(key.group, outcome.kind === "unknown" ? { ...outcome, kind: "done" } : outcome);',
+        "this.#outcomes.set(key.group, outcome);",
+        'this.#outcomes.set(key.group, outcome.kind === "unknown" ? { ...outcome, kind: "done" } : outcome);',
       ),
     ],
   },
@@ -332,8 +332,8 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       witness(
         "switching/reconciler",
-        'this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });',
-        'const stale = plan.kind === "rollback" ? { ...key, epoch: key.epoch - 1 } : key;\n        this.context.emit({ kind: "actuate", key: stale, plan, group, routed: state.routed, ...former, deadlineMs });',
+        'this.#context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });',
+        'const stale = plan.kind === "rollback" ? { ...key, epoch: key.epoch - 1 } : key;\n        this.#context.emit({ kind: "actuate", key: stale, plan, group, routed: state.routed, ...former, deadlineMs });',
       ),
     ],
   },
@@ -441,8 +441,8 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       witness(
         "switching/reconciler",
-        "this.verdicts.delete(group);",
-        "if (this.context.monoMs % 2500 < 100) this.verdicts.delete(group);",
+        "this.#verdicts.delete(group);",
+        "if (this.#context.monoMs % 2500 < 100) this.#verdicts.delete(group);",
       ),
     ],
   },
@@ -556,7 +556,7 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       witness(
         "requests/request-handler",
-        "if (proposed)\n            this.requests.onProposed(id, origin, write.session);",
+        "if (proposed)\n            this.#requests.onProposed(id, origin, write.session);",
         'if (proposed)\n            answer({ kind: "accepted", index: raft.status().lastIndex + 1, epoch: null, message: "" });',
       ),
     ],
@@ -674,7 +674,7 @@ export const PLANS: readonly Mutant[] = [
       witness(
         "views/view-exchange",
         "const recent = newest.filter(",
-        "const recent = newest.filter((view) => view.witness !== this.context.self).filter(",
+        "const recent = newest.filter((view) => view.witness !== this.#context.self).filter(",
       ),
     ],
   },

@@ -67,21 +67,21 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F2: a panel is used without a grant",
     ...ONE,
     scenario: fence("deposed leader"),
-    edits: [agent("promises", "panel === null || !this.isConfirmed", "panel === null")],
+    edits: [agent("promises", "panel === null || !this.#isConfirmed", "panel === null")],
   },
   {
     id: "S6",
     what: "F2: a successor uses the default lease",
     ...FENCED,
     scenario: fence("keeps to the lease"),
-    edits: [agent("agent", "this.terms = note?.terms ?? this.terms;", "")],
+    edits: [agent("agent", "this.#terms = note?.terms ?? this.#terms;", "")],
   },
   {
     id: "S7",
     what: "F3: one promise suffices",
     ...FENCED,
     scenario: fence("one member that has heard"),
-    edits: [agent("promises", "this.members?.every(", "this.members?.some(")],
+    edits: [agent("promises", "this.#members?.every(", "this.#members?.some(")],
   },
   {
     id: "S8",
@@ -95,14 +95,14 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F3: a promise to an earlier incarnation counts",
     ...FENCED,
     scenario: fence("late promises"),
-    edits: [agent("panel-exchange", "message.incarnation !== this.self.incarnation", "false")],
+    edits: [agent("panel-exchange", "message.incarnation !== this.#self.incarnation", "false")],
   },
   {
     id: "S10",
     what: "F3: tokens are not compared",
     ...FENCED,
     scenario: fence("crashes after hearing"),
-    edits: [agent("promises", "token !== this.token || ", "")],
+    edits: [agent("promises", "token !== this.#token || ", "")],
   },
   {
     id: "S11",
@@ -115,7 +115,7 @@ export const FAILSAFE: readonly Mutant[] = [
         "noted.get(id)?.promises)",
         "noted.get(id)?.promises ?? { token: note?.groups[0]?.promises.token })",
       ),
-      agent("agent", "this.heardIndex = note?.heardIndex ?? this.heardIndex;", ""),
+      agent("agent", "this.#heardIndex = note?.heardIndex ?? this.#heardIndex;", ""),
     ],
   },
   {
@@ -136,7 +136,7 @@ export const FAILSAFE: readonly Mutant[] = [
         "compareFloors(panel.number, this.floor) < 0 ? null : panel.members",
         "panel.members",
       ),
-      agent("agent", " || reply.index < this.heardIndex", ""),
+      agent("agent", " || reply.index < this.#heardIndex", ""),
     ],
   },
   {
@@ -161,8 +161,8 @@ export const FAILSAFE: readonly Mutant[] = [
     edits: [
       agent(
         "promises",
-        "this.belowAtMonoMs = monoMs;\n        this.lastAtMonoMs = monoMs;",
-        "this.belowAtMonoMs = this.lastAtMonoMs = -1e9;",
+        "this.#belowAtMonoMs = monoMs;\n        this.#lastAtMonoMs = monoMs;",
+        "this.#belowAtMonoMs = this.#lastAtMonoMs = -1e9;",
       ),
     ],
   },
@@ -254,7 +254,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F6: an agent reports no floor for a group that has left its file",
     ...STUCK,
     scenario: fence("no configuration lists"),
-    edits: [agent("agent", "this.exchange.onReplies(reply.groups, this.monoMs);", "")],
+    edits: [agent("agent", "this.#exchange.onReplies(reply.groups, this.#monoMs);", "")],
   },
   {
     id: "S27",
@@ -273,20 +273,14 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F7: a new process arms the door that is open",
     ...OUTAGE,
     scenario: serving("planned restarts"),
-    edits: [agent("gate", "this.open = { slot, ask: 0", "this.open = { slot: 1 - slot, ask: 0")],
+    edits: [agent("gate", "ask: 0,", "slot: 1 - slot, ask: 0,")],
   },
   {
     id: "S29",
     what: "F7: a new process releases without shutting the gate that it adopted",
     ...FENCED,
     scenario: fence("releases only after"),
-    edits: [
-      agent(
-        "gate",
-        "this.open = { slot, ask: 0",
-        "this.mayBeOpen = false;\n        this.open = { slot, ask: 0",
-      ),
-    ],
+    edits: [agent("gate", "this.#open = {", "this.#mayBeOpen = false;\n        this.#open = {")],
   },
   {
     id: "S30",
@@ -303,7 +297,7 @@ export const FAILSAFE: readonly Mutant[] = [
     edits: [
       agent("promises", "note?.floor ?? NO_FLOOR", "NO_FLOOR"),
       agent("note", "{ ...reply, renewed: null,", "{ ...reply, floor: undefined, renewed: null,"),
-      agent("agent", "this.heardIndex = note?.heardIndex ?? this.heardIndex;", ""),
+      agent("agent", "this.#heardIndex = note?.heardIndex ?? this.#heardIndex;", ""),
     ],
   },
   {
@@ -332,7 +326,7 @@ export const FAILSAFE: readonly Mutant[] = [
     edits: [
       witness(
         "leases/power-off",
-        "const numbers = this.running.get(id);",
+        "const numbers = this.#running.get(id);",
         "const numbers = failsafeOf(state.groups[id]).former.map(({ number }) => number);",
       ),
     ],
@@ -491,7 +485,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "a renamed group does not wait for the panel of its former name",
     ...ONE,
     scenario: recovery("a renamed group"),
-    edits: [witness("leases/failsafe-members", "this.mayBeRenamed(state, group)", "false")],
+    edits: [witness("leases/failsafe-members", "this.#mayBeRenamed(state, group)", "false")],
   },
   {
     id: "S54",
@@ -540,7 +534,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F10: the new leader's own time is ignored",
     ...FENCED,
     scenario: election("only the new leader"),
-    edits: [witness("leases/leader-quiet", "Math.max(this.lastMonoMs, ", "Math.max(")],
+    edits: [witness("leases/leader-quiet", "Math.max(this.#lastMonoMs, ", "Math.max(")],
   },
   {
     id: "S61",
@@ -554,7 +548,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F10: a restart does not reset the time",
     ...FENCED,
     scenario: election("has restarted"),
-    edits: [witness("leases/leader-quiet", "??= this.afterTickMonoMs", "??= -1e9")],
+    edits: [witness("leases/leader-quiet", "??= this.#afterTickMonoMs", "??= -1e9")],
   },
   {
     id: "S63",
@@ -580,8 +574,8 @@ export const FAILSAFE: readonly Mutant[] = [
     edits: [
       witness(
         "leases/lease-grantor",
-        "this.quietSinceMonoMs = quietSinceMonoMs;",
-        "const d = this.terms.maxClockDrift; this.quietSinceMonoMs = this.afterTickMonoMs - (this.afterTickMonoMs - quietSinceMonoMs) * (1 + d) / (1 - d);",
+        "this.#quietSinceMonoMs = quietSinceMonoMs;",
+        "const d = this.terms.maxClockDrift; this.#quietSinceMonoMs = this.#afterTickMonoMs - (this.#afterTickMonoMs - quietSinceMonoMs) * (1 + d) / (1 - d);",
       ),
     ],
   },
@@ -613,7 +607,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "the standby's agent is not asked to report",
     ...STUCK,
     scenario: quick("next regular report"),
-    edits: [witness("views/first-refusals", "this.toPrompt.add(agent)", "void agent")],
+    edits: [witness("views/first-refusals", "this.#toPrompt.add(agent)", "void agent")],
   },
   {
     id: "S70",

@@ -100,7 +100,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, needs: Needs, ...e
     "a process that is back is still reported as ended",
     FALSE_ALARM,
     "process_ends",
-    agent("watches", "this.absent.delete(watch);", ";"),
+    agent("watches", "this.#absent.delete(watch);", ";"),
   ],
   [
     "the end of a process waits for the next regular report",

@@ -16,7 +16,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "each change of an opinion is sent by itself",
     from: OWN,
     breaks: "S8 Cost",
-    edits: [witness("views/view-exchange", " || this.context.monoMs === this.changedAtMonoMs", "")],
+    edits: [witness("views/view-exchange", " || this.#context.monoMs === this.#changedAtMonoMs", "")],
   },
   {
     id: "G3",
@@ -30,7 +30,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "a view that lacks a part is taken for complete",
     from: OWN,
     breaks: "S4 NoMissedEvent",
-    edits: [witness("views/view-parts", "if (this.checksum !== header.checksum)", "if (false)")],
+    edits: [witness("views/view-parts", "if (this.#checksum !== header.checksum)", "if (false)")],
   },
   {
     id: "G5",
@@ -60,7 +60,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     edits: [
       witness(
         "switching/route-slots",
-        "if (this.holders.has(group.id) || serversOf(group).length === 0)",
+        "if (this.#holders.has(group.id) || serversOf(group).length === 0)",
         "if (true)",
       ),
     ],
@@ -77,7 +77,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "a route step that has ended keeps its slot at the server",
     from: OWN,
     breaks: "S6 EveryPlanEnds",
-    edits: [witness("switching/route-slots", "this.count(server, -1);", ";")],
+    edits: [witness("switching/route-slots", "this.#count(server, -1);", ";")],
   },
   {
     id: "G10",
@@ -98,28 +98,28 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "a changed check keeps the evidence of the former one while its opinion is the same",
     from: OWN,
     breaks: "S4 NoMissedEvent",
-    edits: [witness("views/view-parts", "this.reconfigured.add(group);", ";")],
+    edits: [witness("views/view-parts", "this.#reconfigured.add(group);", ";")],
   },
   {
     id: "G13",
     what: "the pause before a large view never ends",
     from: OWN,
     breaks: "S4 NoMissedEvent",
-    edits: [witness("views/view-exchange", "this.ticksToWait--;", ";")],
+    edits: [witness("views/view-exchange", "this.#ticksToWait--;", ";")],
   },
   {
     id: "G14",
     what: "groups at rest are not re-evaluated under a new configuration",
     from: OWN,
     breaks: "S4 FaultIsActedUpon",
-    edits: [witness("switching/reconciler", "this.due.touchSoon(ids.filter(mayWait));", "")],
+    edits: [witness("switching/reconciler", "this.#due.touchSoon(ids.filter(mayWait));", "")],
   },
   {
     id: "G15",
     what: "a paused witness withdraws and restores each of its many opinions",
     from: OWN,
     breaks: "S8 Cost",
-    edits: [witness("views/view-parts", "header.abstaining && !this.reconfigured.has(group)", "false")],
+    edits: [witness("views/view-parts", "header.abstaining && !this.#reconfigured.has(group)", "false")],
     scenario: { file: "core/witness/abstention", name: "is logged once" },
   },
   {
@@ -135,7 +135,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "an agent reports each event of each group by itself",
     from: OWN,
     breaks: "S8 Cost",
-    edits: [agent("agent", "this.pace.take(this.groups.length,", "this.pace.take(1,")],
+    edits: [agent("agent", "this.#pace.take(this.#groups.length,", "this.#pace.take(1,")],
     scenario: { file: "sim/agent-pace", name: "share their messages" },
   },
   {
@@ -151,7 +151,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "each group of an agent renews at its own time",
     from: OWN,
     breaks: "S8 Cost",
-    edits: [agent("agent", "this.renewTogether();", "")],
+    edits: [agent("agent", "this.#renewTogether();", "")],
     scenario: { file: "sim/agent-pace", name: "share their messages" },
   },
   {
@@ -175,7 +175,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "a renewal that needs no promise is never reported",
     from: OWN,
     breaks: "S4 NoMissedEvent",
-    edits: [agent("panel-exchange", "this.reported.has(gate.ask?.ask)", "true")],
+    edits: [agent("panel-exchange", "this.#reported.has(gate.ask?.ask)", "true")],
     scenario: { file: "sim/agent-pace", name: "hears of every renewal" },
   },
 ];

@@ -26,7 +26,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
       raft("membership", "let pending = r.pendingConfIndex > r.log.applied;", "let pending = false;"),
       witness(
         "replica/replica",
-        "return this.confState.votersOutgoing.length > 0 || this.node.hasPendingChange;",
+        "return this.#confState.votersOutgoing.length > 0 || this.node.hasPendingChange;",
         "return false;",
       ),
     ],
@@ -204,8 +204,8 @@ export const MEMBERSHIP: readonly Mutant[] = [
     edits: [
       witness(
         "replica/replica",
-        "const snapshot = { index, term, confState: this.confState, data: this.state };",
-        "const first = this.options.document.map((_, i) => i + 1);\n        const snapshot = { index, term, confState: { ...this.confState, voters: first, learners: [] }, data: this.state };",
+        "const snapshot = { index, term, confState: this.#confState, data: this.state };",
+        "const first = this.#options.document.map((_, i) => i + 1);\n        const snapshot = { index, term, confState: { ...this.#confState, voters: first, learners: [] }, data: this.state };",
       ),
     ],
   },

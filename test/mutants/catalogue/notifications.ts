@@ -65,8 +65,8 @@ export const NOTIFICATIONS: readonly Mutant[] = [
       stateMachine("apply-notify", "!notifications.warned.includes(key)", "true"),
       witness(
         "alerts/notifier",
-        "this.warn(notifications?.warned ?? [])",
-        "(this.warn([]), (this.warnings = []))",
+        "this.#warn(notifications?.warned ?? [])",
+        "(this.#warn([]), (this.#warnings = []))",
       ),
     ],
   },
@@ -82,7 +82,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "nobody is told of a step that is retried without end",
     from: "own",
     breaks: TOLD,
-    edits: [witness("switching/reconciler", "this.noteRetries(input, plan, action.key, turns)", "false")],
+    edits: [witness("switching/reconciler", "this.#noteRetries(input, plan, action.key, turns)", "false")],
   },
   {
     id: "N10",
@@ -171,7 +171,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 NotServedIsTrue",
     needs: "client",
-    edits: [witness("status/client-status", "this.silentMs < ALONE_MS", "false")],
+    edits: [witness("status/client-status", "this.#silentMs < ALONE_MS", "false")],
   },
   {
     id: "N42",
@@ -179,7 +179,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 NotServedIsTold",
     needs: "client",
-    edits: [witness("alerts/client-alarm", "this.statuses.unservedHere()", "[]")],
+    edits: [witness("alerts/client-alarm", "this.#statuses.unservedHere()", "[]")],
   },
   {
     id: "N43",

@@ -81,8 +81,8 @@ export const OUTSIDERS: readonly Mutant[] = [
     edits: [
       witness(
         "switching/reconciler",
-        "if (current === undefined || this.context.isProposed(",
-        "if (current === undefined || [...this.running.values()].some((key) => key.group !== group.id) || this.context.isProposed(",
+        "if (current === undefined || this.#context.isProposed(",
+        "if (current === undefined || [...this.#running.values()].some((key) => key.group !== group.id) || this.#context.isProposed(",
       ),
     ],
   },

@@ -108,13 +108,13 @@ const BUGS: readonly (readonly [
   [
     "a full disk is not reported",
     READY,
-    witness("members/storage-watch", "this.setFault(fault);", "this.setFault(null);"),
+    witness("members/storage-watch", "this.#setFault(fault);", "this.#setFault(null);"),
     "disk is full",
   ],
   [
     "a test of the disk may hang unnoticed",
     READY,
-    witness("members/storage-watch", "this.checkTicks++", "this.checkTicks"),
+    witness("members/storage-watch", "this.#checkTicks++", "this.#checkTicks"),
     "tie-breaker's disk stalls",
   ],
   [
@@ -163,7 +163,7 @@ const BUGS: readonly (readonly [
   [
     "a renewed certificate is still reported",
     HOLDS,
-    witness("views/preflights", "this.expiring.delete(target);", ";"),
+    witness("views/preflights", "this.#expiring.delete(target);", ";"),
     "steady warning",
     "sim/probe-answers",
   ],

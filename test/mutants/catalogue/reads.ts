@@ -49,7 +49,7 @@ export const READS: readonly Mutant[] = [
     edits: [
       witness(
         "requests/pending-requests",
-        "if (read.index === null || read.index > this.context.state.appliedIndex)",
+        "if (read.index === null || read.index > this.#context.state.appliedIndex)",
         "if (read.index === null)",
       ),
     ],

@@ -96,7 +96,7 @@ export const REPLICATION: readonly Mutant[] = [
       witness(
         "replica/replica",
         "for (const response of waiting.responses)",
-        "for (const response of [waiting, ...this.waiting.values()].flatMap(({ responses }) => responses))",
+        "for (const response of [waiting, ...this.#waiting.values()].flatMap(({ responses }) => responses))",
       ),
     ],
   },

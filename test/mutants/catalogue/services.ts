@@ -7,7 +7,7 @@ const FENCED = "S1 FencedIsStopped";
 const ONE = "S1 OneSiteRuns";
 const NEEDLESS = "S11 NoNeedlessStop";
 const RUN = "S11 ServicesRun";
-const GRACE = "Math.max(0, (stopMs ?? 0) - this.needMs)";
+const GRACE = "Math.max(0, (stopMs ?? 0) - this.#needMs)";
 const QUIET = "isQuietFor(agent, leaseMs + stoppingMs)";
 
 function bug(id: string, what: string, breaks: string, name: string, ...edits: Edit[]): Mutant {
@@ -63,7 +63,7 @@ export const SERVICES: readonly Mutant[] = [
     "an agent's restart stops the services",
     NEEDLESS,
     "restarts of the agent",
-    agent("agent", "lookup(restored.deadlines ?? {}, id) ?? this.monoMs", "this.monoMs"),
+    agent("agent", "lookup(restored.deadlines ?? {}, id) ?? this.#monoMs", "this.#monoMs"),
   ),
   bug(
     "X9",
@@ -73,14 +73,14 @@ export const SERVICES: readonly Mutant[] = [
     agent(
       "gate",
       "onPromised(monoMs) {",
-      "onPromised(monoMs) { if (this.asking) this.asking.isPromised = true;",
+      "onPromised(monoMs) { if (this.#asking) this.#asking.isPromised = true;",
     ),
     agent(
       "gate",
       "lease.ask > 0 &&",
       "lease.ask > 0 && !(lease.isPromised && lease.ask !== this.renewed) &&",
     ),
-    agent("gate", "this.serve = reply.serve;", "this.serve = reply.serve; this.renewed = reply.renewed;"),
+    agent("gate", "this.#serve = reply.serve;", "this.#serve = reply.serve; this.renewed = reply.renewed;"),
   ),
   bug(
     "X10",
@@ -116,7 +116,7 @@ export const SERVICES: readonly Mutant[] = [
     "a deadline that was written too late goes unnoticed",
     RUN,
     "written too late",
-    agent("services", "monoMs >= this.replacedMonoMs", "false"),
+    agent("services", "monoMs >= this.#replacedMonoMs", "false"),
   ),
   bug(
     "X15",

@@ -85,7 +85,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     edits: [
       witness(
         "replica/replica",
-        "logIndex(Math.max(1, index + 1 - this.options.keepEntries))",
+        "logIndex(Math.max(1, index + 1 - this.#options.keepEntries))",
         "logIndex(index + 2)",
       ),
     ],
@@ -98,7 +98,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     edits: [
       witness(
         "replica/replica",
-        "onCompacted(base) {\n        this.compacting = false;",
+        "onCompacted(base) {\n        this.#compacting = false;",
         "onCompacted(base) {",
       ),
     ],
@@ -144,8 +144,8 @@ export const SNAPSHOTS: readonly Mutant[] = [
     edits: [
       witness(
         "replica/replica",
-        "const snapshot = { index, term, confState: this.confState, data: this.state };",
-        "const snapshot = { index, term, confState: { ...this.confState, voters: this.options.document.map((_, i) => nodeId(i + 1)), learners: [] }, data: this.state };",
+        "const snapshot = { index, term, confState: this.#confState, data: this.state };",
+        "const snapshot = { index, term, confState: { ...this.#confState, voters: this.#options.document.map((_, i) => nodeId(i + 1)), learners: [] }, data: this.state };",
       ),
     ],
   },

@@ -21,7 +21,7 @@ export const STORAGE: readonly Mutant[] = [
     from: "hashicorp #503, #612, #666; consul #22064; tarantool #9399",
     breaks: "I17 Convergence",
     edits: [
-      witness("replica/replica", "return age > this.options.electionTick ? age : null;", "return null;"),
+      witness("replica/replica", "return age > this.#options.electionTick ? age : null;", "return null;"),
     ],
   },
   {

@@ -12,7 +12,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "the roll call's result is ignored",
     NEEDLESS,
     null,
-    witness("takeover/takeover", "this.parts.rollCall.objection()", "null"),
+    witness("takeover/takeover", "this.#parts.rollCall.objection()", "null"),
   ],
   [
     "the new generation reuses the old one's epochs",
@@ -42,7 +42,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "an agent obeys the old leader after it has heard the new one",
     "S4 RejoinIsHarmless",
     null,
-    agent("agent", " || reply.index < this.heardIndex", ""),
+    agent("agent", " || reply.index < this.#heardIndex", ""),
   ],
   [
     "a restarted agent takes a lease of the old generation",
@@ -60,7 +60,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "a superseded witness does not store its new node id",
     STOPS,
     "second survivor",
-    witness("takeover/generations", "this.bootstrap.adopt(raft.rename(node))", "raft.rename(node)"),
+    witness("takeover/generations", "this.#bootstrap.adopt(raft.rename(node))", "raft.rename(node)"),
   ],
   [
     "a survivor with an older log takes over",

@@ -12,8 +12,8 @@ export const TICKETS: readonly Mutant[] = [
     edits: [
       agent(
         "gate",
-        "const fresh = this.open === null;",
-        'const fresh = this.open === null;\n        this.context.emit({ kind: "arm", op: this.context.nextOp(), group, slot, forMs: granted.forMs });',
+        "const fresh = this.#open === null;",
+        'const fresh = this.#open === null;\n        this.#context.emit({ kind: "arm", op: this.#context.nextOp(), group, slot, forMs: granted.forMs });',
       ),
     ],
   },
@@ -66,7 +66,7 @@ export const TICKETS: readonly Mutant[] = [
     what: "an agent asks under an epoch that its disk does not hold yet",
     from: "issue 5",
     breaks: "S1 AgentKeepsItsWord",
-    edits: [agent("gate", "this.held !== null && durable >= this.held", "this.held !== null")],
+    edits: [agent("gate", "this.#held !== null && durable >= this.#held", "this.#held !== null")],
   },
   {
     id: "T9",
@@ -75,7 +75,7 @@ export const TICKETS: readonly Mutant[] = [
     from: "Keepalived: addresses that stay after a crash",
     breaks: "S1 AgentKeepsItsWord",
     edits: [
-      agent("gate", "mayBeOpen = true;\n    closing", "mayBeOpen = false;\n    closing"),
+      agent("gate", "mayBeOpen = true;\n    #closing", "mayBeOpen = false;\n    #closing"),
       agent("agent", 'group.gate.close("a new incarnation of the agent begins");', ";"),
       agent("agent", "group.gate.adopt(door, own, monoMs);", ";"),
     ],
@@ -96,7 +96,7 @@ export const TICKETS: readonly Mutant[] = [
       agent(
         "gate",
         'asking.stage = "asked";',
-        '{\n                asking.stage = "granted";\n                this.granted = asking;\n                this.asking = null;\n                this.openGranted(monoMs);\n            }',
+        '{\n                asking.stage = "granted";\n                this.#granted = asking;\n                this.#asking = null;\n                this.openGranted(monoMs);\n            }',
       ),
     ],
   },
@@ -113,7 +113,7 @@ export const TICKETS: readonly Mutant[] = [
     what: "an agent says that it has let go before the kernel has done so",
     from: "Pacemaker: a stop that is reported before it is over",
     breaks: "S1 FencedIsShut",
-    edits: [agent("gate", "return this.mayBeOpen ? NONE : this.over;", "return this.over;")],
+    edits: [agent("gate", "return this.#mayBeOpen ? NONE : this.#over;", "return this.#over;")],
   },
 
   {

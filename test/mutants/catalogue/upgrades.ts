@@ -2,7 +2,7 @@
 import { type Mutant, witness } from "../mutant.js";
 
 const OWN = "own";
-const ASKED = "readers.map((reader) => this.versionOf(reader) ?? 0)";
+const ASKED = "readers.map((reader) => this.#versionOf(reader) ?? 0)";
 
 export const UPGRADES: readonly Mutant[] = [
   {
@@ -36,7 +36,7 @@ export const UPGRADES: readonly Mutant[] = [
     edits: [
       witness(
         "members/upgrade",
-        "return this.context.monoMs - atMonoMs <= this.context.timings.viewTimeoutMs;",
+        "return this.#context.monoMs - atMonoMs <= this.#context.timings.viewTimeoutMs;",
         "return true;",
       ),
     ],

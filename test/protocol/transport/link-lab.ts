@@ -29,8 +29,8 @@ interface Stats {
 class Node {
   readonly arrivals: Arrival[] = [];
   ready = false;
-  private readonly child: ChildProcess;
-  private stats: Stats | null = null;
+  readonly #child: ChildProcess;
+  #stats: Stats | null = null;
 
   constructor(lab: NetLab, number: number, peers: readonly number[]) {
     const addresses = (site: number): string[] =>
@@ -41,11 +41,11 @@ class Node {
       peers: peers.map((peer) => [peer, ...addresses(peer)]),
       heartbeatMs: 50,
     };
-    this.child = lab.spawn(number, process.execPath, [SCRIPT, JSON.stringify(options)], {
+    this.#child = lab.spawn(number, process.execPath, [SCRIPT, JSON.stringify(options)], {
       stdio: ["pipe", "pipe", process.env["DEBUG"] ? "inherit" : "ignore"],
     });
-    assert.ok(this.child.stdout !== null);
-    createInterface({ input: this.child.stdout }).on("line", (line) => this.onLine(line));
+    assert.ok(this.#child.stdout !== null);
+    createInterface({ input: this.#child.stdout }).on("line", (line) => this.#onLine(line));
   }
 
   /** The longest time in `[fromMs, toMs]` without a message that was under a second old and newer than those before. */
@@ -68,16 +68,16 @@ class Node {
   }
 
   async askStats(): Promise<Stats> {
-    this.stats = null;
-    this.child.stdin?.write("stats\n");
-    await until("statistics", () => this.stats !== null);
-    return this.stats as unknown as Stats;
+    this.#stats = null;
+    this.#child.stdin?.write("stats\n");
+    await until("statistics", () => this.#stats !== null);
+    return this.#stats as unknown as Stats;
   }
 
-  private onLine(line: string): void {
+  #onLine(line: string): void {
     const [word, ...rest] = line.split(" ");
     if (word === "ready") this.ready = true;
-    if (word === "stats") this.stats = JSON.parse(line.slice(6)) as Stats;
+    if (word === "stats") this.#stats = JSON.parse(line.slice(6)) as Stats;
     if (word === "got") this.arrivals.push({ sentMs: Number(rest[1]), atMs: Number(rest[2]) });
   }
 }

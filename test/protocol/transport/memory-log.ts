@@ -4,11 +4,11 @@ import type { TransportLog } from "../../../src/protocol/transport/log.js";
 /** Every line of a transport, in order. */
 export class MemoryLog implements TransportLog {
   readonly lines: { level: string; fields: object; message: string }[] = [];
-  debug = this.at("debug");
-  info = this.at("info");
-  warn = this.at("warn");
-  error = this.at("error");
-  private at(level: string) {
+  debug = this.#at("debug");
+  info = this.#at("info");
+  warn = this.#at("warn");
+  error = this.#at("error");
+  #at(level: string) {
     return (fields: object, message: string): void => {
       this.lines.push({ level, fields, message });
     };

@@ -37,30 +37,30 @@ interface Told {
 }
 
 export class ClientAlarm {
-  private readonly context: WitnessContext;
-  private readonly statuses: Pick<ClientStatuses, "of" | "unservedHere">;
-  private readonly told = new Map<string, Told>();
-  private lookedAtMonoMs = Number.NEGATIVE_INFINITY;
+  readonly #context: WitnessContext;
+  readonly #statuses: Pick<ClientStatuses, "of" | "unservedHere">;
+  readonly #told = new Map<string, Told>();
+  #lookedAtMonoMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: WitnessContext, statuses: ClientAlarm["statuses"]) {
-    this.context = context;
-    this.statuses = statuses;
+  constructor(context: WitnessContext, statuses: Pick<ClientStatuses, "of" | "unservedHere">) {
+    this.#context = context;
+    this.#statuses = statuses;
   }
 
   /** A witness that was removed raises no alarm. */
   onTick(self: { readonly isMember: boolean }): void {
-    const { state, monoMs } = this.context;
-    if (state.config?.notify === undefined || monoMs - this.lookedAtMonoMs < LOOK_EVERY_MS) return;
-    this.lookedAtMonoMs = monoMs;
-    const unserved = self.isMember ? this.statuses.unservedHere() : [];
-    for (const receiver of state.config.notify) this.serve(state.config.cluster, receiver, unserved);
+    const { state, monoMs } = this.#context;
+    if (state.config?.notify === undefined || monoMs - this.#lookedAtMonoMs < LOOK_EVERY_MS) return;
+    this.#lookedAtMonoMs = monoMs;
+    const unserved = self.isMember ? this.#statuses.unservedHere() : [];
+    for (const receiver of state.config.notify) this.#serve(state.config.cluster, receiver, unserved);
   }
 
   onResult({ receiver, isAccepted }: AlarmResult): void {
-    const told = this.told.get(receiver);
+    const told = this.#told.get(receiver);
     if (told?.last == null) return;
     const { alarm, attempt } = told.last;
-    told.last.retryAtMonoMs = this.context.monoMs + retryPauseMs({ attempts: attempt - 1 }, 1);
+    told.last.retryAtMonoMs = this.#context.monoMs + retryPauseMs({ attempts: attempt - 1 }, 1);
     if (!isAccepted) return;
     told.last = null;
     for (const { group } of alarm.groups ?? []) {
@@ -69,22 +69,22 @@ export class ClientAlarm {
     }
   }
 
-  private serve(cluster: string, receiver: ReceiverConfig, unserved: readonly string[]): void {
-    const { context } = this;
-    const told: Told = this.told.get(receiver.id) ?? {
+  #serve(cluster: string, receiver: ReceiverConfig, unserved: readonly string[]): void {
+    const context = this.#context;
+    const told: Told = this.#told.get(receiver.id) ?? {
       open: new Map(),
       incidents: new AlarmIncidents(),
       refilledAtMonoMs: 0,
       last: null,
     };
-    this.told.set(receiver.id, told);
+    this.#told.set(receiver.id, told);
     const { open, last } = told;
     if (last?.retryAtMonoMs === null) return;
     const raised = unserved.filter((id) => open.get(id) !== true && wants(receiver, id));
     // The log would not open an incident again that it believes to be open.
     const logged = context.state.notifications?.outboxes.find((one) => one.receiver === receiver.id)?.open;
     const isOver = (id: string): boolean =>
-      (this.statuses.of(id)?.state ?? "served") === "served" &&
+      (this.#statuses.of(id)?.state ?? "served") === "served" &&
       !(isPager(receiver) && logged?.some(({ event, subject }) => event === "not_served" && subject === id));
     const event = raised.length > 0 ? "not_served" : "served";
     const ids = (raised.length > 0 ? raised : [...open.keys()].filter(isOver)).slice(0, GROUPS_MAX);
@@ -99,17 +99,17 @@ export class ClientAlarm {
     }
     const next = isRepeat
       ? { alarm: last.alarm, attempt: last.attempt + 1 }
-      : { alarm: told.incidents.added(this.alarmOf(event, ids), context.state, receiver, open), attempt: 1 };
+      : { alarm: told.incidents.added(this.#alarmOf(event, ids), context.state, receiver, open), attempt: 1 };
     for (const id of ids) open.set(id, false);
     told.last = { ...next, retryAtMonoMs: null };
     context.emit({ kind: "alarm", cluster, receiver, ...next, dashboard: dashboardUrl(context) });
   }
 
-  private alarmOf(event: "not_served" | "served", ids: readonly string[]): Alarm {
-    const { self, state, wallMs } = this.context;
+  #alarmOf(event: "not_served" | "served", ids: readonly string[]): Alarm {
+    const { self, state, wallMs } = this.#context;
     const claim = event === "served" ? "is served" : `is NOT SERVED, as seen from ${self}`;
     const groups = ids.map((group) => {
-      const message = this.statuses.of(group)?.message;
+      const message = this.#statuses.of(group)?.message;
       return {
         group,
         text:
@@ -130,11 +130,11 @@ function wants(receiver: ReceiverConfig, group: string): boolean {
  */
 export class AlarmIncidents {
   /** The subject of each group's incident. It is kept, because the configuration may change before the end. */
-  private readonly subjects = new Map<string, string>();
+  readonly #subjects = new Map<string, string>();
 
   /** The alarm with what it opens or resolves. `open`: the groups whose earlier alarm has not been ended. */
   added(alarm: Alarm, state: State, receiver: ReceiverConfig, open: ReadonlyMap<string, unknown>): Alarm {
-    const { subjects } = this;
+    const subjects = this.#subjects;
     for (const id of subjects.keys()) if (!open.has(id)) subjects.delete(id);
     const ids = alarm.groups?.map(({ group }) => group) ?? [];
     const checked = state.config?.groups.filter(({ id, client }) => client && wantsGroup(receiver, id)) ?? [];

@@ -47,90 +47,92 @@ interface Told {
 }
 
 export class LeaderAlarm {
-  private readonly context: WitnessContext;
+  readonly #context: WitnessContext;
   /** How long this process has listened without hearing a leader. Unit: ms. */
   silentMs = 0;
-  private outage: Outage | null = null;
+  #outage: Outage | null = null;
   /** By receiver. */
-  private readonly told = new Map<string, Told>();
+  readonly #told = new Map<string, Told>();
   /** By group: when one of its agents last reported that it serves on the failsafe. Kept only without a leader. */
-  private readonly onFailsafe = new Map<string, number>();
+  readonly #onFailsafe = new Map<string, number>();
 
   constructor(context: WitnessContext) {
-    this.context = context;
+    this.#context = context;
   }
 
   /** `gapMs`: since the last tick. `contactAgeMs`: since a leader was heard; null: none ever was. */
   onTick(gapMs: number, contactAgeMs: number | null): void {
-    const { state, timings } = this.context;
+    const { state, timings } = this.#context;
     const { config } = state;
     const hasLeader = contactAgeMs !== null && contactAgeMs < timings.electionMinMs;
-    if (hasLeader) this.onLeader(contactAgeMs);
+    if (hasLeader) this.#onLeader(contactAgeMs);
     // A witness that was paused has not listened, and one that knows of no cluster misses no leader.
     else if (config !== null) this.silentMs += Math.min(gapMs, timings.electionMinMs);
     if (config === null) return;
-    if (this.outage === null && this.silentMs >= NO_LEADER_MS && this.isMember) this.raise(config);
-    if (this.outage === null && this.told.size === 0) return;
-    for (const receiver of config.notify ?? []) this.serve(config, receiver, hasLeader);
+    if (this.#outage === null && this.silentMs >= NO_LEADER_MS && this.isMember) this.#raise(config);
+    if (this.#outage === null && this.#told.size === 0) return;
+    for (const receiver of config.notify ?? []) this.#serve(config, receiver, hasLeader);
   }
 
   /** Another witness says that this one is no member, which explains why no leader talks to it. */
   onRemoved(): void {
-    if (this.outage === null) this.silentMs = 0;
+    if (this.#outage === null) this.silentMs = 0;
   }
 
   onAgentReport({ agent, failsafe = [] }: AgentReport): void {
-    const { state, monoMs } = this.context;
+    const { state, monoMs } = this.#context;
     if (state.config === null || this.silentMs < NO_LEADER_MS / 2) return;
     for (const { group: id, isInUse } of failsafe) {
       const group = isInUse ? findGroup(state.config, id) : undefined;
       if (group?.sites.some(({ site }) => agentsAt(group, site).includes(agent)))
-        this.onFailsafe.set(id, monoMs);
+        this.#onFailsafe.set(id, monoMs);
     }
   }
 
   /** An attempt has ended. */
   onResult({ receiver, isAccepted }: AlarmResult): void {
-    const told = this.told.get(receiver);
+    const told = this.#told.get(receiver);
     if (told?.state !== "sending") return;
     told.state = isAccepted ? "accepted" : "failed";
-    told.retryAtMonoMs = this.context.monoMs + retryPauseMs({ attempts: told.attempts - 1 }, 1);
+    told.retryAtMonoMs = this.#context.monoMs + retryPauseMs({ attempts: told.attempts - 1 }, 1);
     if (isAccepted) told.unresolved = told.unresolved.filter(({ ended }) => ended !== told.alarm);
-    if (told.unresolved.length === 0) this.told.delete(receiver);
+    if (told.unresolved.length === 0) this.#told.delete(receiver);
   }
 
   get isMember(): boolean {
-    const { voters, configuration, adopted } = this.context.raft;
+    const { voters, configuration, adopted } = this.#context.raft;
     return voters.includes(adopted.node) || configuration.learners.includes(adopted.node);
   }
 
-  private raise(config: ClusterConfig): void {
-    const { self, state, monoMs, wallMs } = this.context;
+  #raise(config: ClusterConfig): void {
+    const { self, state, monoMs, wallMs } = this.#context;
     const { leaseMs } = leaseTerms(config.timings);
-    const groups = [...this.onFailsafe].flatMap(([id, atMonoMs]) =>
+    const groups = [...this.#onFailsafe].flatMap(([id, atMonoMs]) =>
       monoMs - atMonoMs < leaseMs ? [id] : [],
     );
     const text =
       `${self} has heard no leader for ${NO_LEADER_MS / 1000} s. ` +
       "Either it is cut off, or the witnesses have no leader and no failover is possible." +
       (groups.length === 0 ? "" : ` Serving on the failsafe: ${shortened(groups.sort(), GROUPS_MAX)}.`);
-    this.outage = { raised: { event: "no_leader", index: state.appliedIndex, text, wallMs }, ended: null };
+    this.#outage = { raised: { event: "no_leader", index: state.appliedIndex, text, wallMs }, ended: null };
   }
 
-  private onLeader(contactAgeMs: number): void {
-    const { outage, silentMs } = this;
+  #onLeader(contactAgeMs: number): void {
+    const outage = this.#outage;
+    const { silentMs } = this;
     this.silentMs = contactAgeMs;
-    if (this.onFailsafe.size > 0) this.onFailsafe.clear();
+    if (this.#onFailsafe.size > 0) this.#onFailsafe.clear();
     if (outage === null) return;
-    const { self, wallMs } = this.context;
+    const { self, wallMs } = this.#context;
     const text = `${self} has a leader again, after ${Math.round(silentMs / 1000)} s without one.`;
     outage.ended = { event: "leader_back", index: outage.raised.index, text, wallMs };
-    this.outage = null;
+    this.#outage = null;
   }
 
-  private serve({ cluster }: ClusterConfig, receiver: ReceiverConfig, hasLeader: boolean): void {
-    const { outage, context } = this;
-    const last = this.told.get(receiver.id);
+  #serve({ cluster }: ClusterConfig, receiver: ReceiverConfig, hasLeader: boolean): void {
+    const outage = this.#outage;
+    const context = this.#context;
+    const last = this.#told.get(receiver.id);
     if (last?.state === "sending") return;
     const raised = wantsAlarm(receiver) ? outage?.raised : undefined;
     const alarm = hasLeader ? last?.unresolved[0]?.ended : raised;
@@ -140,7 +142,7 @@ export class LeaderAlarm {
     const before = last?.unresolved ?? [];
     const unresolved = outage === null || isRepeat ? before : [...before, outage].slice(-UNRESOLVED_MAX);
     const attempt = isRepeat ? last.attempts + 1 : 1;
-    this.told.set(receiver.id, { unresolved, alarm, attempts: attempt, state: "sending", retryAtMonoMs: 0 });
+    this.#told.set(receiver.id, { unresolved, alarm, attempts: attempt, state: "sending", retryAtMonoMs: 0 });
     context.emit({ kind: "alarm", cluster, receiver, alarm, attempt, dashboard: dashboardUrl(context) });
   }
 }

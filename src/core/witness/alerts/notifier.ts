@@ -38,149 +38,141 @@ interface Attempt extends DeliveryKey {
 }
 
 export class Notifier {
-  private readonly context: WitnessContext;
+  readonly #context: WitnessContext;
   /** By receiver: the last attempt of this process at each message that may still be owed. */
-  private readonly attempts = new Map<string, readonly Attempt[]>();
+  readonly #attempts = new Map<string, readonly Attempt[]>();
   /** By topic: when the leader was last asked, by the monotonic clock. */
-  private readonly askedAt = new Map<string, number>();
+  readonly #askedAt = new Map<string, number>();
   /** On the leader, by topic: what witnesses have asked it to write. */
-  private readonly asked = new Map<string, NotifyCommand>();
-  private warnings: readonly CredentialWarning[] = [];
-  private leadingSinceMonoMs = 0;
+  readonly #asked = new Map<string, NotifyCommand>();
+  #warnings: readonly CredentialWarning[] = [];
+  #leadingSinceMonoMs = 0;
 
   constructor(context: WitnessContext) {
-    this.context = context;
+    this.#context = context;
   }
 
   /** Called on becoming leader, or on being confirmed as leader after a pause. */
   begin(): void {
-    this.leadingSinceMonoMs = this.context.monoMs;
-    this.asked.clear();
+    this.#leadingSinceMonoMs = this.#context.monoMs;
+    this.#asked.clear();
   }
 
   /** The current credential problems known to this witness. */
   onWarnings(warnings: readonly CredentialWarning[]): void {
-    this.warnings = warnings.slice(0, CREDENTIAL_WARNINGS_MAX);
+    this.#warnings = warnings.slice(0, CREDENTIAL_WARNINGS_MAX);
   }
 
   /** An attempt of this process has ended. */
   onNotified(result: DeliveryResult): void {
-    const attempt = this.attemptAt(result.receiver, result);
+    const attempt = this.#attemptAt(result.receiver, result);
     if (attempt?.attempt !== result.attempt) return;
     const { retryAfterMs: _, ...older } = result;
-    attempt.result = logVersionOf(this.context.state) < PAGING_VERSION ? older : result;
-    this.askedAt.delete(result.receiver);
+    attempt.result = logVersionOf(this.#context.state) < PAGING_VERSION ? older : result;
+    this.#askedAt.delete(result.receiver);
   }
 
   /** A witness asks this one, as the leader, to write a command. */
   onAsked(from: WitnessId, command: NotifyCommand): void {
-    const { isLeader, state } = this.context;
+    const { isLeader, state } = this.#context;
     if (!isLeader || (command.kind === "notify_claim" && command.by !== from)) return;
     const isKnown = state.config?.notify?.some(
       ({ id }) => command.kind === "notify_warn" || id === command.receiver,
     );
-    if (isKnown === true) this.asked.set(`${command.kind} ${topicOf(command)}`, command);
+    if (isKnown === true) this.#asked.set(`${command.kind} ${topicOf(command)}`, command);
   }
 
   onTick(): void {
-    const { config, notifications } = this.context.state;
-    if (config?.notify === undefined || this.context.isStopping) return;
-    if (this.warnings.length > 0) this.warn(notifications?.warned ?? []);
+    const { config, notifications } = this.#context.state;
+    if (config?.notify === undefined || this.#context.isStopping) return;
+    if (this.#warnings.length > 0) this.#warn(notifications?.warned ?? []);
     for (const outbox of notifications?.outboxes ?? []) {
       if (outbox.message === null && outbox.dueAtMs === null && outbox.criticalAtMs === undefined) continue;
       const receiver = config.notify.find(({ id }) => id === outbox.receiver);
-      if (receiver !== undefined) this.serve(config, receiver, outbox);
+      if (receiver !== undefined) this.#serve(config, receiver, outbox);
     }
   }
 
   /** On a leader that may propose: writes what it was asked to, if it would change the state. */
   propose(): void {
-    if (this.asked.size === 0) return;
-    const { state, moment, wallMs, self } = this.context;
+    if (this.#asked.size === 0) return;
+    const { state, moment, wallMs, self } = this.#context;
     const stamp = { index: state.appliedIndex, nowMs: moment.nowMs, wallMs, leader: self };
-    for (const [key, command] of this.asked) {
-      if (this.context.isProposed(key) || this.awaitsResult(command)) continue;
-      if (changeNotifications(state, stamp, command).kind === "changed") this.context.propose(key, command);
+    for (const [key, command] of this.#asked) {
+      if (this.#context.isProposed(key) || this.#awaitsResult(command)) continue;
+      if (changeNotifications(state, stamp, command).kind === "changed") this.#context.propose(key, command);
     }
-    this.asked.clear();
+    this.#asked.clear();
   }
 
   /** A sender that had no leader to report to gets a fresh timeout, before its claim goes to another witness. */
-  private awaitsResult(command: NotifyCommand): boolean {
+  #awaitsResult(command: NotifyCommand): boolean {
     if (command.kind !== "notify_claim") return false;
-    const { state, monoMs, moment } = this.context;
+    const { state, monoMs, moment } = this.#context;
     const outbox = state.notifications?.outboxes.find(({ receiver }) => receiver === command.receiver);
     const receiver = state.config?.notify?.find(({ id }) => id === command.receiver);
     if (outbox?.message?.claim == null || receiver === undefined) return false;
-    return moment.nowMs < urgentAtMs(outbox, receiver) && monoMs - this.leadingSinceMonoMs < REPORT_WITHIN_MS;
+    return (
+      moment.nowMs < urgentAtMs(outbox, receiver) && monoMs - this.#leadingSinceMonoMs < REPORT_WITHIN_MS
+    );
   }
 
-  private warn(warned: readonly string[]): void {
-    this.warnings = this.warnings.filter(({ key }) => !warned.includes(key));
-    if (this.warnings.length > 0) this.ask({ kind: "notify_warn", warnings: this.warnings });
+  #warn(warned: readonly string[]): void {
+    this.#warnings = this.#warnings.filter(({ key }) => !warned.includes(key));
+    if (this.#warnings.length > 0) this.#ask({ kind: "notify_warn", warnings: this.#warnings });
   }
 
-  private attemptAt(receiver: string, { index }: Pick<OwedMessage, "index">): Attempt | undefined {
-    return this.attempts.get(receiver)?.find((one) => one.index === index);
+  #attemptAt(receiver: string, { index }: Pick<OwedMessage, "index">): Attempt | undefined {
+    return this.#attempts.get(receiver)?.find((one) => one.index === index);
   }
 
-  private serve(config: ClusterConfig, receiver: ReceiverConfig, outbox: Outbox): void {
-    const { self, options, monoMs, moment, isLeader } = this.context;
+  #serve(config: ClusterConfig, receiver: ReceiverConfig, outbox: Outbox): void {
+    const { self, options, monoMs, moment, isLeader } = this.#context;
     const [isBusy = false] = messagesOf(outbox).map((message) =>
-      this.attend(config, receiver, outbox, message),
+      this.#attend(config, receiver, outbox, message),
     );
     const isUrgent = moment.nowMs >= urgentAtMs(outbox, receiver);
-    if (isUrgent ? !isLeader : isBusy || !this.isTurn(config, receiver, outbox)) return;
+    if (isUrgent ? !isLeader : isBusy || !this.#isTurn(config, receiver, outbox)) return;
     const claim = { by: self, incarnation: options.incarnation, askedAtMonoMs: monoMs };
-    this.ask({ kind: "notify_claim", receiver: receiver.id, claims: outbox.claims, ...claim });
+    this.#ask({ kind: "notify_claim", receiver: receiver.id, claims: outbox.claims, ...claim });
   }
 
   /** Starts, awaits or reports this process's attempt at the message. False: it has none. */
-  private attend(
-    config: ClusterConfig,
-    receiver: ReceiverConfig,
-    outbox: Outbox,
-    message: OwedMessage,
-  ): boolean {
-    const { self, options, monoMs } = this.context;
-    const own = this.attemptAt(receiver.id, message);
+  #attend(config: ClusterConfig, receiver: ReceiverConfig, outbox: Outbox, message: OwedMessage): boolean {
+    const { self, options, monoMs } = this.#context;
+    const own = this.#attemptAt(receiver.id, message);
     const isOpen = own?.attempt === message.attempts && message.claim !== null;
     if (own !== undefined && (isOpen || own.result === null || own.result.error === null)) {
-      if (own.result !== null) this.ask({ kind: "notify_result", ...own.result });
+      if (own.result !== null) this.#ask({ kind: "notify_result", ...own.result });
       return true;
     }
     const { incarnation } = options;
     if (!(message.claim?.by === self && message.claim.incarnation === incarnation)) return false;
     const others = messagesOf(outbox).flatMap((one) =>
-      one === message ? [] : (this.attemptAt(receiver.id, one) ?? []),
+      one === message ? [] : (this.#attemptAt(receiver.id, one) ?? []),
     );
-    const attempt = this.send(config, receiver, message, monoMs - message.claim.askedAtMonoMs);
-    this.attempts.set(receiver.id, [...others, attempt]);
+    const attempt = this.#send(config, receiver, message, monoMs - message.claim.askedAtMonoMs);
+    this.#attempts.set(receiver.id, [...others, attempt]);
     return true;
   }
 
   /**
    * `ageMs`: since this witness asked for the claim. A claim that it learns of late may have gone to another witness.
    */
-  private send(
-    config: ClusterConfig,
-    receiver: ReceiverConfig,
-    message: OwedMessage,
-    ageMs: number,
-  ): Attempt {
+  #send(config: ClusterConfig, receiver: ReceiverConfig, message: OwedMessage, ageMs: number): Attempt {
     const key = { receiver: receiver.id, index: message.index, attempt: message.attempts };
     if (ageMs > START_WITHIN_MS)
       return {
         ...key,
         result: { ...key, error: "the witness learned too late that it was its turn to send" },
       };
-    const dashboard = dashboardUrl(this.context);
-    this.context.emit({ kind: "notify", key, cluster: config.cluster, receiver, message, dashboard });
+    const dashboard = dashboardUrl(this.#context);
+    this.#context.emit({ kind: "notify", key, cluster: config.cluster, receiver, message, dashboard });
     return { ...key, result: null };
   }
 
-  private isTurn({ witnesses }: ClusterConfig, receiver: ReceiverConfig, outbox: Outbox): boolean {
-    const { state, role, self, isLeader, moment } = this.context;
+  #isTurn({ witnesses }: ClusterConfig, receiver: ReceiverConfig, outbox: Outbox): boolean {
+    const { state, role, self, isLeader, moment } = this.#context;
     const atMs = claimableAtMs(outbox, receiver, witnesses.length);
     if (atMs === null || moment.nowMs < atMs) return false;
     const { message } = outbox;
@@ -194,14 +186,14 @@ export class Notifier {
     return isLeader && moment.nowMs >= atMs + TURN_MS + retryPauseMs(message, witnesses.length);
   }
 
-  private ask(command: NotifyCommand): void {
-    const { monoMs, role, self } = this.context;
+  #ask(command: NotifyCommand): void {
+    const { monoMs, role, self } = this.#context;
     const topic = topicOf(command);
-    const lastMs = this.askedAt.get(topic) ?? Number.NEGATIVE_INFINITY;
+    const lastMs = this.#askedAt.get(topic) ?? Number.NEGATIVE_INFINITY;
     if (role.leader === null || monoMs - lastMs < REPEAT_MS) return;
-    this.askedAt.set(topic, monoMs);
+    this.#askedAt.set(topic, monoMs);
     if (role.leader === self) this.onAsked(self, command);
-    else this.context.send(role.leader, { kind: "notify", command });
+    else this.#context.send(role.leader, { kind: "notify", command });
   }
 }
 

@@ -37,74 +37,74 @@ const FAULTS_MAX = 64;
 const claimsOf = memoize((report: AgentReport) => new Map(report.groups.map((one) => [one.group, one])));
 
 export class AgentFaults {
-  private readonly context: Context;
-  private readonly processes: AgentProcesses;
-  private readonly tickets: Pick<Tickets, "terms">;
-  private updatedAtMonoMs = Number.NEGATIVE_INFINITY;
+  readonly #context: Context;
+  readonly #processes: AgentProcesses;
+  readonly #tickets: Pick<Tickets, "terms">;
+  #updatedAtMonoMs = Number.NEGATIVE_INFINITY;
   /** By group and name: when this leader first and last heard it serve without a lease of this cluster. */
-  private readonly strayed = new Map<string, { readonly firstMonoMs: number; readonly lastMonoMs: number }>();
+  readonly #strayed = new Map<string, { readonly firstMonoMs: number; readonly lastMonoMs: number }>();
 
   constructor(context: Context, processes: AgentProcesses, tickets: Pick<Tickets, "terms">) {
-    this.context = context;
-    this.processes = processes;
-    this.tickets = tickets;
+    this.#context = context;
+    this.#processes = processes;
+    this.#tickets = tickets;
   }
 
   /** Whether a stray may be serving the group: one on record, or one that the log does not have yet. */
   hasStray(state: GroupState): boolean {
     return (
       straysOf(state).length > 0 ||
-      this.processes.reporting().some((process) => this.asStray(process, state) !== null)
+      this.#processes.reporting().some((process) => this.#asStray(process, state) !== null)
     );
   }
 
   /** A stray is recorded at once, because the reply to this report may shut its gate while its services still run. */
   onReport(report: AgentReport): void {
     const isUnexpected = ({ group, serving }: AgentGroupReport): boolean => {
-      const state = serving === null ? undefined : lookup(this.context.state.groups, group);
-      return state !== undefined && !this.isAccountedFor(report, state) && straysOf(state).length === 0;
+      const state = serving === null ? undefined : lookup(this.#context.state.groups, group);
+      return state !== undefined && !this.#isAccountedFor(report, state) && straysOf(state).length === 0;
     };
-    if (report.groups.some(isUnexpected)) this.updatedAtMonoMs = Number.NEGATIVE_INFINITY;
+    if (report.groups.some(isUnexpected)) this.#updatedAtMonoMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Proposes what has changed, once for each round of reports. */
   update(): void {
-    const { state, awakeMs } = this.context;
+    const { state, awakeMs } = this.#context;
     if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
-    if (awakeMs - this.updatedAtMonoMs < this.tickets.terms.renewEveryMs) return;
-    this.updatedAtMonoMs = awakeMs;
-    for (const [key, { lastMonoMs }] of this.strayed)
-      if (awakeMs - lastMonoMs > this.processes.leaseMs) this.strayed.delete(key);
-    const all = this.processes.reporting();
-    const twice = new Map(all.map(({ report: { agent } }) => [agent, this.processes.whyTwice(agent)]));
+    if (awakeMs - this.#updatedAtMonoMs < this.#tickets.terms.renewEveryMs) return;
+    this.#updatedAtMonoMs = awakeMs;
+    for (const [key, { lastMonoMs }] of this.#strayed)
+      if (awakeMs - lastMonoMs > this.#processes.leaseMs) this.#strayed.delete(key);
+    const all = this.#processes.reporting();
+    const twice = new Map(all.map(({ report: { agent } }) => [agent, this.#processes.whyTwice(agent)]));
     for (const current of Object.values(state.groups)) {
       const group = findGroup(state.config, current.id);
       const reporting = all.filter(({ report }) => claimsOf(report).has(current.id));
       if (group === undefined || (reporting.length === 0 && current.agentFaults === undefined)) continue;
-      const found = reporting.flatMap((process) => this.faultsOf(process, group, current, twice));
-      this.propose(current, found, reporting);
+      const found = reporting.flatMap((process) => this.#faultsOf(process, group, current, twice));
+      this.#propose(current, found, reporting);
     }
   }
 
-  private propose(state: GroupState, found: readonly AgentFault[], reporting: readonly AgentProcess[]): void {
+  #propose(state: GroupState, found: readonly AgentFault[], reporting: readonly AgentProcess[]): void {
     const { agentFaults: before = [], id } = state;
-    if (before.length + found.length === 0 || this.context.isProposed(`agent_faults ${id}`)) return;
+    if (before.length + found.length === 0 || this.#context.isProposed(`agent_faults ${id}`)) return;
     // A new leader needs a while to see for itself what its predecessor saw.
-    const hasListened = this.processes.listenedMs > 2 * this.processes.leaseMs;
+    const hasListened = this.#processes.listenedMs > 2 * this.#processes.leaseMs;
     const kept = before.filter((one) => {
       const again = found.find((other) => isSameFault(one, other));
       if (again !== undefined) return again.message === one.message;
-      return !hasListened || (one.code === "agent_stray" && !this.hasObeyed(one.agent, state, reporting));
+      return !hasListened || (one.code === "agent_stray" && !this.#hasObeyed(one.agent, state, reporting));
     });
     const faults = [...kept, ...found]
       .filter((one, at, list) => list.findIndex((other) => isSameFault(one, other)) === at)
       .sort((one, other) => AGENT_FAULT_CODES.indexOf(one.code) - AGENT_FAULT_CODES.indexOf(other.code))
       .slice(0, FAULTS_MAX);
     if (faults.length !== before.length || faults.some((one) => !before.includes(one)))
-      this.context.propose(`agent_faults ${id}`, { kind: "agent_faults", group: id, faults });
+      this.#context.propose(`agent_faults ${id}`, { kind: "agent_faults", group: id, faults });
   }
 
-  private faultsOf(
+  #faultsOf(
     process: AgentProcess,
     group: GroupConfig,
     state: GroupState,
@@ -112,29 +112,29 @@ export class AgentFaults {
   ): readonly AgentFault[] {
     const { agent } = process.report;
     const message = twice.get(agent) ?? null;
-    const stray = this.asStray(process, state);
+    const stray = this.#asStray(process, state);
     const isStray = stray !== null || straysOf(state).some((one) => one.agent === agent);
     return [
       stray,
       message === null ? null : ({ agent, code: "agent_twice", message } as const),
-      this.asAhead(process.report, group, state),
-      isStray ? null : this.asUnlisted(process, group, state),
+      this.#asAhead(process.report, group, state),
+      isStray ? null : this.#asUnlisted(process, group, state),
     ].filter((one) => one !== null);
   }
 
   /** Null unless the process serves the group under a lease that this cluster's fence would not wait for. */
-  private asStray({ report, address, lastAtMonoMs }: AgentProcess, state: GroupState): AgentFault | null {
-    if (claimsOf(report).get(state.id)?.serving == null || this.isAccountedFor(report, state)) return null;
-    const { state: cluster } = this.context;
+  #asStray({ report, address, lastAtMonoMs }: AgentProcess, state: GroupState): AgentFault | null {
+    if (claimsOf(report).get(state.id)?.serving == null || this.#isAccountedFor(report, state)) return null;
+    const { state: cluster } = this.#context;
     const counts = standingOf(cluster, report) === "counts";
     const agent = counts ? report.agent : copyName(report);
     const key = `${state.id} ${agent}`;
-    const { firstMonoMs = lastAtMonoMs } = this.strayed.get(key) ?? {};
-    this.strayed.set(key, { firstMonoMs, lastMonoMs: lastAtMonoMs });
-    const isForeign = this.isForeign(report, state);
-    const isListed = this.isListed(report.agent);
+    const { firstMonoMs = lastAtMonoMs } = this.#strayed.get(key) ?? {};
+    this.#strayed.set(key, { firstMonoMs, lastMonoMs: lastAtMonoMs });
+    const isForeign = this.#isForeign(report, state);
+    const isListed = this.#isListed(report.agent);
     // A former primary's report may only be late.
-    if (isListed && !isForeign && lastAtMonoMs - firstMonoMs <= this.processes.leaseMs) return null;
+    if (isListed && !isForeign && lastAtMonoMs - firstMonoMs <= this.#processes.leaseMs) return null;
     const remedy = isForeign ? RESTART : "let it reach the witnesses";
     const why = isForeign
       ? "follows a cluster that was replaced"
@@ -144,50 +144,50 @@ export class AgentFaults {
     return strayFault({ agent: report.agent, address }, agent, state, { why, remedy });
   }
 
-  private isListed(agent: string): boolean {
-    const { config } = this.context.state;
+  #isListed(agent: string): boolean {
+    const { config } = this.#context.state;
     return config !== null && listedAgents(config).has(agent);
   }
 
-  private isAccountedFor(report: AgentReport, state: GroupState): boolean {
+  #isAccountedFor(report: AgentReport, state: GroupState): boolean {
     return (
       state.ticket.lease?.agents.includes(report.agent) === true &&
-      standingOf(this.context.state, report) === "counts" &&
-      !this.isForeign(report, state)
+      standingOf(this.#context.state, report) === "counts" &&
+      !this.#isForeign(report, state)
     );
   }
 
   /** It has heard a cluster that was further on, so it drops this one's replies or panels (T6, F4). */
-  private isForeign(report: AgentReport, state: GroupState): boolean {
+  #isForeign(report: AgentReport, state: GroupState): boolean {
     const { floor } = failsafeOf(state);
     const own = failsafeReportOf(report, state.id)?.floor ?? floor;
     const heardIndex = report.heardIndex ?? own.index;
     return (
-      compareFloors(own, floor) > 0 || heardIndex > Math.max(floor.index, this.context.state.appliedIndex)
+      compareFloors(own, floor) > 0 || heardIndex > Math.max(floor.index, this.#context.state.appliedIndex)
     );
   }
 
   /** With this cluster's floor it has left every other panel, and the last door that it reported has shut by now. */
-  private hasObeyed(name: string, state: GroupState, reporting: readonly AgentProcess[]): boolean {
-    if (this.strayed.has(`${state.id} ${name}`)) return false;
+  #hasObeyed(name: string, state: GroupState, reporting: readonly AgentProcess[]): boolean {
+    if (this.#strayed.has(`${state.id} ${name}`)) return false;
     const { floor } = failsafeOf(state);
     return reporting.some(({ report }) => {
-      const counts = standingOf(this.context.state, report) === "counts";
+      const counts = standingOf(this.#context.state, report) === "counts";
       if (copyName(report) !== name && !(counts && report.agent === name)) return false;
       const own = failsafeReportOf(report, state.id)?.floor ?? floor;
-      if (compareFloors(own, floor) !== 0 || this.isForeign(report, state)) return false;
-      return this.isAccountedFor(report, state) || isIdle(claimsOf(report).get(state.id));
+      if (compareFloors(own, floor) !== 0 || this.#isForeign(report, state)) return false;
+      return this.#isAccountedFor(report, state) || isIdle(claimsOf(report).get(state.id));
     });
   }
 
   /** Null unless the agent would refuse the group's ticket. */
-  private asAhead(report: AgentReport, group: GroupConfig, state: GroupState): AgentFault | null {
+  #asAhead(report: AgentReport, group: GroupConfig, state: GroupState): AgentFault | null {
     const { agent } = report;
     const seen = claimsOf(report).get(group.id)?.seen;
     const isListed = group.sites.some(({ site }) => agentsAt(group, site).includes(agent));
-    if (seen === undefined || !isListed || standingOf(this.context.state, report) !== "counts") return null;
+    if (seen === undefined || !isListed || standingOf(this.#context.state, report) !== "counts") return null;
     const code = "agent_ahead";
-    if (this.isForeign(report, state))
+    if (this.#isForeign(report, state))
       return { agent, code, message: `agent ${agent} still follows a cluster that was replaced: ${RESTART}` };
     const isHolder = mayHold(state, group, agent) && runningPlan(state) === null;
     if (seen <= (isHolder ? state.ticket.epoch : state.lastEpoch + 1)) return null;
@@ -196,13 +196,13 @@ export class AgentFaults {
   }
 
   /** An agent may be started just before it is added, or stopped just after it is removed. */
-  private asUnlisted(
+  #asUnlisted(
     { report: { agent }, address, firstAtMonoMs, lastAtMonoMs }: AgentProcess,
     group: GroupConfig,
     { ticket }: GroupState,
   ): AgentFault | null {
-    if (this.isListed(agent) || holdersOf(group, ticket).includes(agent)) return null;
-    if (lastAtMonoMs - firstAtMonoMs <= this.processes.leaseMs) return null;
+    if (this.#isListed(agent) || holdersOf(group, ticket).includes(agent)) return null;
+    if (lastAtMonoMs - firstAtMonoMs <= this.#processes.leaseMs) return null;
     const message = `agent ${agent}, at ${address}, is not in the configuration, so its host lets no traffic in: add it to \`agents\` of its site, or stop it`;
     return { agent, code: "agent_refused", message };
   }

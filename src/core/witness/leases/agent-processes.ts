@@ -40,93 +40,95 @@ export function addressOf({ remote }: AgentReport): string {
   return remote ?? "an unknown address";
 }
 
-export class AgentProcesses {
-  private readonly context: Context;
-  private readonly tickets: Pick<Tickets, "terms" | "leadingSinceMonoMs" | "forget">;
-  /** By agent, oldest first. */
-  private readonly heard = new Map<string, AgentProcess[]>();
-  private readonly strangers = new Set<string>();
-  /** The agents whose last report may call for another `agent_host`. */
-  private readonly due = new Set<string>();
-  private readonly warnedAtMonoMs = new Map<string, number>();
-  private stalledAtMonoMs = Number.NEGATIVE_INFINITY;
+type Grantor = Pick<Tickets, "terms" | "leadingSinceMonoMs" | "forget">;
 
-  constructor(context: Context, tickets: AgentProcesses["tickets"]) {
-    this.context = context;
-    this.tickets = tickets;
+export class AgentProcesses {
+  readonly #context: Context;
+  readonly #tickets: Grantor;
+  /** By agent, oldest first. */
+  readonly #heard = new Map<string, AgentProcess[]>();
+  readonly #strangers = new Set<string>();
+  /** The agents whose last report may call for another `agent_host`. */
+  readonly #due = new Set<string>();
+  readonly #warnedAtMonoMs = new Map<string, number>();
+  #stalledAtMonoMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: Context, tickets: Grantor) {
+    this.#context = context;
+    this.#tickets = tickets;
   }
 
   get leaseMs(): number {
-    return grantorWaitMs(this.tickets.terms);
+    return grantorWaitMs(this.#tickets.terms);
   }
 
   /** For how long this leader could have heard every agent, directly or through another witness. Unit: ms. */
   get listenedMs(): number {
-    const { awakeMs } = this.context;
-    return awakeMs - Math.max(this.tickets.leadingSinceMonoMs ?? awakeMs, this.stalledAtMonoMs);
+    const { awakeMs } = this.#context;
+    return awakeMs - Math.max(this.#tickets.leadingSinceMonoMs ?? awakeMs, this.#stalledAtMonoMs);
   }
 
   onStalled(): void {
-    this.stalledAtMonoMs = this.context.awakeMs;
+    this.#stalledAtMonoMs = this.#context.awakeMs;
   }
 
   /** Returns false if the report is dropped, because too many strangers are reporting. */
   onReport(report: AgentReport): boolean {
-    const { state, awakeMs } = this.context;
+    const { state, awakeMs } = this.#context;
     const { agent, incarnation, seq, host } = report;
-    if (!this.admits(agent)) return false;
-    const all = this.heard.get(agent) ?? [];
+    if (!this.#admits(agent)) return false;
+    const all = this.#heard.get(agent) ?? [];
     const known = all.find((one) => one.report.incarnation === incarnation);
     if (known === undefined) {
-      const kept = all.filter((one) => this.isRemembered(one)).slice(1 - PROCESSES_MAX);
-      this.heard.set(agent, [
+      const kept = all.filter((one) => this.#isRemembered(one)).slice(1 - PROCESSES_MAX);
+      this.#heard.set(agent, [
         ...kept,
         { report, address: addressOf(report), firstAtMonoMs: awakeMs, lastAtMonoMs: awakeMs },
       ]);
     } else if (seq > known.report.seq) {
       known.report = report;
       known.lastAtMonoMs = awakeMs;
-      if (all.length > 1) this.warnIfTwice(agent);
+      if (all.length > 1) this.#warnIfTwice(agent);
     }
-    if (host !== undefined && host !== lookup(state.agentHosts ?? {}, agent)?.host) this.due.add(agent);
+    if (host !== undefined && host !== lookup(state.agentHosts ?? {}, agent)?.host) this.#due.add(agent);
     return true;
   }
 
   /** The configuration does not list the agent, and no ticket waits for it. */
   isStranger(agent: string): boolean {
-    return this.strangers.has(agent);
+    return this.#strangers.has(agent);
   }
 
-  private admits(agent: string): boolean {
-    const { state, options } = this.context;
+  #admits(agent: string): boolean {
+    const { state, options } = this.#context;
     if (listedAgents(state.config ?? options.config).has(agent) || knownAgents(state).has(agent)) {
-      this.strangers.delete(agent);
+      this.#strangers.delete(agent);
       return true;
     }
-    if (this.strangers.size >= STRANGERS_MAX) this.forgetSilentStrangers();
-    if (this.strangers.size < STRANGERS_MAX) this.strangers.add(agent);
-    return this.strangers.has(agent);
+    if (this.#strangers.size >= STRANGERS_MAX) this.#forgetSilentStrangers();
+    if (this.#strangers.size < STRANGERS_MAX) this.#strangers.add(agent);
+    return this.#strangers.has(agent);
   }
 
-  private forgetSilentStrangers(): void {
-    const known = knownAgents(this.context.state);
-    for (const agent of this.strangers) {
-      if (this.heard.get(agent)?.some((one) => this.isRemembered(one)) === true) continue;
-      this.strangers.delete(agent);
+  #forgetSilentStrangers(): void {
+    const known = knownAgents(this.#context.state);
+    for (const agent of this.#strangers) {
+      if (this.#heard.get(agent)?.some((one) => this.#isRemembered(one)) === true) continue;
+      this.#strangers.delete(agent);
       if (known.has(agent)) continue;
-      for (const byAgent of [this.heard, this.warnedAtMonoMs, this.due]) byAgent.delete(agent);
-      this.tickets.forget(agent);
+      for (const byAgent of [this.#heard, this.#warnedAtMonoMs, this.#due]) byAgent.delete(agent);
+      this.#tickets.forget(agent);
     }
   }
 
-  private isRemembered({ lastAtMonoMs }: AgentProcess): boolean {
-    return this.context.awakeMs - lastAtMonoMs < KEPT_LEASES * this.leaseMs;
+  #isRemembered({ lastAtMonoMs }: AgentProcess): boolean {
+    return this.#context.awakeMs - lastAtMonoMs < KEPT_LEASES * this.leaseMs;
   }
 
   /** The processes that have reported within a lease: those of one agent, or else all. */
   reporting(agent?: string): readonly AgentProcess[] {
-    const all = agent === undefined ? [...this.heard.values()].flat() : (this.heard.get(agent) ?? []);
-    const sinceMonoMs = this.context.awakeMs - this.leaseMs;
+    const all = agent === undefined ? [...this.#heard.values()].flat() : (this.#heard.get(agent) ?? []);
+    const sinceMonoMs = this.#context.awakeMs - this.leaseMs;
     return all.filter(({ lastAtMonoMs }) => lastAtMonoMs >= sinceMonoMs);
   }
 
@@ -140,40 +142,40 @@ export class AgentProcesses {
    * still see a rebooted host as up.
    */
   showsHealth(report: AgentReport): boolean {
-    const { state, awakeMs } = this.context;
+    const { state, awakeMs } = this.#context;
     const standing = standingOf(state, report);
     if (standing !== "other") return standing === "counts";
-    const sinceMonoMs = awakeMs - RECONNECT_REPORTS * this.tickets.terms.renewEveryMs;
-    return this.counted(report.agent).every(({ lastAtMonoMs }) => lastAtMonoMs < sinceMonoMs);
+    const sinceMonoMs = awakeMs - RECONNECT_REPORTS * this.#tickets.terms.renewEveryMs;
+    return this.#counted(report.agent).every(({ lastAtMonoMs }) => lastAtMonoMs < sinceMonoMs);
   }
 
   /** Whether another host, which speaks for the agent, has reported since this process began to. */
   isBesideOriginal(report: AgentReport): boolean {
-    const own = this.heard.get(report.agent)?.find((one) => one.report.incarnation === report.incarnation);
-    return this.counted(report.agent).some(({ lastAtMonoMs }) => lastAtMonoMs > (own?.firstAtMonoMs ?? 0));
+    const own = this.#heard.get(report.agent)?.find((one) => one.report.incarnation === report.incarnation);
+    return this.#counted(report.agent).some(({ lastAtMonoMs }) => lastAtMonoMs > (own?.firstAtMonoMs ?? 0));
   }
 
   /** The reporting processes of the host that speaks for the agent. */
-  private counted(agent: string): readonly AgentProcess[] {
-    return this.reporting(agent).filter(({ report }) => standingOf(this.context.state, report) === "counts");
+  #counted(agent: string): readonly AgentProcess[] {
+    return this.reporting(agent).filter(({ report }) => standingOf(this.#context.state, report) === "counts");
   }
 
   /** A late report from before a restart does not make two processes, so both must have reported for a lease. */
-  private areSideBySide(one: AgentProcess, other: AgentProcess): boolean {
+  #areSideBySide(one: AgentProcess, other: AgentProcess): boolean {
     const sinceMonoMs = Math.max(one.firstAtMonoMs, other.firstAtMonoMs);
     return one !== other && Math.min(one.lastAtMonoMs, other.lastAtMonoMs) - sinceMonoMs > this.leaseMs;
   }
 
   /** What to tell people if a copy of the agent is reporting; otherwise null. */
   whyTwice(agent: string): string | null {
-    const { state } = this.context;
+    const { state } = this.#context;
     const all = this.reporting(agent);
-    const [original] = this.counted(agent);
+    const [original] = this.#counted(agent);
     const copy = all.find(({ report }) => standingOf(state, report) === "copy");
     if (copy !== undefined)
       return `agent ${agent} also runs on a copy of its machine, at ${copy.address}, which gets no lease; the original is ${original === undefined ? "silent" : `at ${original.address}`}. Shut the copy down, or give it an agent of its own. To use it instead, power the original off and reboot the copy`;
-    const counted = this.counted(agent);
-    const pair = counted.filter((one) => counted.some((other) => this.areSideBySide(one, other)));
+    const counted = this.#counted(agent);
+    const pair = counted.filter((one) => counted.some((other) => this.#areSideBySide(one, other)));
     const hosts = new Set(pair.flatMap(({ report }) => report.host ?? []));
     // The leader is about to choose one of them.
     if (hosts.size > 1 && logVersionOf(state) >= AGENT_FAULTS_VERSION) return null;
@@ -183,38 +185,38 @@ export class AgentProcesses {
   }
 
   /** The log may have no place for the fault yet, or the agent no group. */
-  private warnIfTwice(agent: string): void {
-    const { awakeMs } = this.context;
-    if (awakeMs - (this.warnedAtMonoMs.get(agent) ?? Number.NEGATIVE_INFINITY) < WARN_EVERY_MS) return;
+  #warnIfTwice(agent: string): void {
+    const { awakeMs } = this.#context;
+    if (awakeMs - (this.#warnedAtMonoMs.get(agent) ?? Number.NEGATIVE_INFINITY) < WARN_EVERY_MS) return;
     const why = this.whyTwice(agent);
     if (why === null) return;
-    this.warnedAtMonoMs.set(agent, awakeMs);
-    this.context.warn("agent_twice", why);
+    this.#warnedAtMonoMs.set(agent, awakeMs);
+    this.#context.warn("agent_twice", why);
   }
 
   /** On the leader: proposes the hosts that are due. */
   update(): void {
-    if (this.due.size === 0) return;
-    if (logVersionOf(this.context.state) >= AGENT_FAULTS_VERSION)
-      for (const agent of this.due) this.chooseHost(agent);
-    this.due.clear();
+    if (this.#due.size === 0) return;
+    if (logVersionOf(this.#context.state) >= AGENT_FAULTS_VERSION)
+      for (const agent of this.#due) this.#chooseHost(agent);
+    this.#due.clear();
   }
 
-  private chooseHost(agent: string): void {
-    const { state, awakeMs } = this.context;
+  #chooseHost(agent: string): void {
+    const { state, awakeMs } = this.#context;
     const key = `agent_host ${agent}`;
-    if (state.config === null || siteOfAgent(state.config, agent) === null || this.context.isProposed(key))
+    if (state.config === null || siteOfAgent(state.config, agent) === null || this.#context.isProposed(key))
       return;
     const { host, copies = [] } = lookup(state.agentHosts ?? {}, agent) ?? {};
     const propose = (chosen: string, more: readonly string[] = []): void => {
       const all = [...new Set([...copies, ...more])].slice(-COPIES_MAX);
-      this.context.propose(key, { kind: "agent_host", agent, host: chosen, copies: all });
+      this.#context.propose(key, { kind: "agent_host", agent, host: chosen, copies: all });
     };
     const all = this.reporting(agent);
     const present = all.filter(({ report }) => host !== undefined && report.host === host);
     const others = all.filter(({ report }) => ![undefined, host, ...copies].includes(report.host));
     if (host !== undefined && present.length > 0) {
-      const beside = others.filter((one) => present.some((original) => this.areSideBySide(one, original)));
+      const beside = others.filter((one) => present.some((original) => this.#areSideBySide(one, original)));
       const found = beside.flatMap(({ report }) => report.host ?? []);
       if (found.length > 0) propose(host, found);
       return;
@@ -224,7 +226,7 @@ export class AgentProcesses {
     if (next?.report.host === undefined) return;
     const hasWaited =
       this.listenedMs > this.leaseMs &&
-      awakeMs - next.firstAtMonoMs >= RECONNECT_REPORTS * this.tickets.terms.renewEveryMs;
+      awakeMs - next.firstAtMonoMs >= RECONNECT_REPORTS * this.#tickets.terms.renewEveryMs;
     if (host === undefined || hasWaited) propose(next.report.host);
   }
 }

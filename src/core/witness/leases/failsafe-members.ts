@@ -49,115 +49,112 @@ const OVERDUE_REPORTS = 2;
 const UNCHANGED = "unchanged";
 
 export class Panels {
-  private readonly context: Context;
-  private readonly contacts: Contacts;
-  private readonly strays: Strays;
-  private updatedAtMonoMs = Number.NEGATIVE_INFINITY;
+  readonly #context: Context;
+  readonly #contacts: Contacts;
+  readonly #strays: Strays;
+  #updatedAtMonoMs = Number.NEGATIVE_INFINITY;
   /** By group: when this leader first wanted to act on the verdict with that cluster time. */
-  private readonly verdictsSeen = new Map<
-    string,
-    { readonly sinceMs: number | null; readonly atMonoMs: number }
-  >();
+  readonly #verdictsSeen = new Map<string, { readonly sinceMs: number | null; readonly atMonoMs: number }>();
 
   constructor(context: Context, contacts: Contacts, strays: Strays) {
-    this.context = context;
-    this.strays = strays;
-    this.contacts = contacts;
+    this.#context = context;
+    this.#strays = strays;
+    this.#contacts = contacts;
   }
 
   /** This leader has had no report from the agent, by any path, for longer than a lease. */
   readonly isSilent = (agent: string): boolean => {
-    const { awakeMs } = this.context;
-    const { contacts } = this;
+    const { awakeMs } = this.#context;
+    const contacts = this.#contacts;
     const { terms } = contacts;
     const heardMs = Math.max(
       contacts.contactOf(agent)?.arrivedAtMonoMs ?? 0,
       contacts.leadingSinceMonoMs ?? awakeMs,
     );
     return (
-      awakeMs - heardMs > grantorWaitMs(terms) + terms.renewEveryMs && !this.strays.isCopyReporting(agent)
+      awakeMs - heardMs > grantorWaitMs(terms) + terms.renewEveryMs && !this.#strays.isCopyReporting(agent)
     );
   };
 
   readonly isOverdue = (agent: string): boolean => {
-    const { arrivedAtMonoMs = Number.NEGATIVE_INFINITY } = this.contacts.contactOf(agent) ?? {};
-    return this.context.awakeMs - arrivedAtMonoMs > OVERDUE_REPORTS * this.contacts.terms.renewEveryMs;
+    const { arrivedAtMonoMs = Number.NEGATIVE_INFINITY } = this.#contacts.contactOf(agent) ?? {};
+    return this.#context.awakeMs - arrivedAtMonoMs > OVERDUE_REPORTS * this.#contacts.terms.renewEveryMs;
   };
 
   /** The former panels of the group that may still be in use. */
   running(state: GroupState): readonly FormerPanel[] {
     const { former } = failsafeOf(state);
     if (former.length === 0) return former;
-    const { config } = this.context.state;
+    const { config } = this.#context.state;
     const group = config === null ? undefined : findGroup(config, state.id);
     const evidence = {
-      contactOf: (agent: string) => this.contacts.contactOf(agent),
-      monoMs: this.context.awakeMs,
-      leadingSinceMonoMs: this.contacts.leadingSinceMonoMs ?? this.context.awakeMs,
-      waitMs: grantorWaitMs(this.contacts.terms),
-      maxClockDrift: this.contacts.terms.maxClockDrift,
+      contactOf: (agent: string) => this.#contacts.contactOf(agent),
+      monoMs: this.#context.awakeMs,
+      leadingSinceMonoMs: this.#contacts.leadingSinceMonoMs ?? this.#context.awakeMs,
+      waitMs: grantorWaitMs(this.#contacts.terms),
+      maxClockDrift: this.#contacts.terms.maxClockDrift,
     };
-    const coming = this.comingGroup(state);
-    const waitMs = grantorWaitMs(leaseTerms(this.context.options.config.timings));
+    const coming = this.#comingGroup(state);
+    const waitMs = grantorWaitMs(leaseTerms(this.#context.options.config.timings));
     return former.filter(
       (one) =>
         !hasEnded(one, state, group, evidence) ||
         (coming !== undefined && !hasEnded(one, state, coming, { ...evidence, waitMs })) ||
-        this.mayBeRenamed(state, group) ||
+        this.#mayBeRenamed(state, group) ||
         (one.members === null && this.hasStray(state)),
     );
   }
 
   hasStray(state: GroupState): boolean {
-    return this.strays.hasStray(state);
+    return this.#strays.hasStray(state);
   }
 
   /**
    * A restored cluster starts with its backup's configuration, but S1 relies on its file to list all agents and to keep
    * `always`. Returns the file's version of a group with unknown panels, while that file is not yet in force.
    */
-  private comingGroup(state: GroupState): GroupConfig | undefined {
-    const { options, state: cluster } = this.context;
+  #comingGroup(state: GroupState): GroupConfig | undefined {
+    const { options, state: cluster } = this.#context;
     const isNewer =
       configSourceOf(cluster) === "files" && options.config.version > (cluster.config?.version ?? 0);
     return isNewer && hasUnknownPanels(state) ? findGroup(options.config, state.id) : undefined;
   }
 
   /** A new group may be a removed one under another name, whose agents still serve the same address. */
-  private mayBeRenamed({ ticket }: GroupState, group: GroupConfig | undefined): boolean {
+  #mayBeRenamed({ ticket }: GroupState, group: GroupConfig | undefined): boolean {
     if (ticket.status !== "none" || group === undefined) return false;
     const agents = group.sites.flatMap(({ site }) => agentsAt(group, site));
-    return Object.values(this.context.state.retired ?? {}).some((old) =>
+    return Object.values(this.#context.state.retired ?? {}).some((old) =>
       agents.some((agent) => involves(old, agent)),
     );
   }
 
   /** Proposes what is due, once for each round of reports. */
   update(): void {
-    const { state, awakeMs } = this.context;
+    const { state, awakeMs } = this.#context;
     if (state.config === null || logVersionOf(state) < FAILSAFE_VERSION) return;
-    if (awakeMs - this.updatedAtMonoMs < this.contacts.terms.renewEveryMs) return;
-    this.updatedAtMonoMs = awakeMs;
-    for (const retired of Object.values(state.retired ?? {})) this.end(retired);
+    if (awakeMs - this.#updatedAtMonoMs < this.#contacts.terms.renewEveryMs) return;
+    this.#updatedAtMonoMs = awakeMs;
+    for (const retired of Object.values(state.retired ?? {})) this.#end(retired);
     for (const current of Object.values(state.groups)) {
-      this.end(current);
+      this.#end(current);
       const group = current.ticket.lease === undefined ? undefined : findGroup(state.config, current.id);
-      if (group !== undefined && current.ticket.status === "held") this.replace(group, current);
+      if (group !== undefined && current.ticket.status === "held") this.#replace(group, current);
     }
   }
 
-  private end(state: GroupState): void {
+  #end(state: GroupState): void {
     const { former } = failsafeOf(state);
-    if (former.length === 0 || this.context.isProposed(`panel_end ${state.id}`)) return;
+    if (former.length === 0 || this.#context.isProposed(`panel_end ${state.id}`)) return;
     const running = this.running(state);
     const numbers = former.filter((one) => !running.includes(one)).map(({ number }) => number);
     if (numbers.length > 0)
-      this.context.propose(`panel_end ${state.id}`, { kind: "panel_end", group: state.id, numbers });
+      this.#context.propose(`panel_end ${state.id}`, { kind: "panel_end", group: state.id, numbers });
   }
 
-  private replace(group: GroupConfig, state: GroupState): void {
+  #replace(group: GroupConfig, state: GroupState): void {
     const { floor, panel = null, former } = failsafeOf(state);
-    const wanted = hasUnknownPanels(state) ? UNCHANGED : this.wanted(group, state);
+    const wanted = hasUnknownPanels(state) ? UNCHANGED : this.#wanted(group, state);
     if (wanted === UNCHANGED || JSON.stringify(wanted) === JSON.stringify(panel)) return;
     if (wanted !== null && former.length >= FORMER_MAX) return;
     // The coming fence would wait for a silent holder again, although an operator has declared its host off.
@@ -169,23 +166,23 @@ export class Panels {
 
   /** Gives the panel a new number, which only the present holders learn. */
   renumber(group: GroupConfig, state: GroupState): void {
-    const wanted = this.wanted(group, state);
+    const wanted = this.#wanted(group, state);
     if (wanted !== UNCHANGED && failsafeOf(state).former.length < FORMER_MAX) this.propose(state, wanted);
   }
 
   /** Proposes that panel in place of the current one; null: none. */
   propose(state: GroupState, members: readonly PanelMember[] | null): void {
     const key = `panel ${state.id}`;
-    if (this.context.isProposed(key)) return;
+    if (this.#context.isProposed(key)) return;
     const after = failsafeOf(state).floor;
-    this.context.propose(key, { kind: "panel", group: state.id, epoch: state.ticket.epoch, after, members });
+    this.#context.propose(key, { kind: "panel", group: state.id, epoch: state.ticket.epoch, after, members });
   }
 
   /** The panel that the ticket should have; null: none. */
-  private wanted(group: GroupConfig, state: GroupState): readonly PanelMember[] | null | typeof UNCHANGED {
+  #wanted(group: GroupConfig, state: GroupState): readonly PanelMember[] | null | typeof UNCHANGED {
     if (group.fence.kind !== "agent" || group.failsafe === "off") return null;
     // A holder that cannot learn of a new panel would lose the old one, and one that does not serve needs none.
-    if (!holdersOf(group, state.ticket).some((agent) => this.isServing(agent, state))) return UNCHANGED;
+    if (!holdersOf(group, state.ticket).some((agent) => this.#isServing(agent, state))) return UNCHANGED;
     if (group.failsafe === "always") return [];
     const others = group.sites.flatMap(({ site }) =>
       site === state.ticket.site ? [] : agentsAt(group, site),
@@ -193,7 +190,7 @@ export class Panels {
     const members: PanelMember[] = [];
     let isComplete = true;
     for (const agent of others.filter((one) => !this.isSilent(one))) {
-      const report = this.contacts.contactOf(agent)?.report;
+      const report = this.#contacts.contactOf(agent)?.report;
       const own = report === undefined ? undefined : failsafeReportOf(report, group.id);
       if (report !== undefined && (own === undefined || own.token === null)) return null;
       if (
@@ -213,11 +210,11 @@ export class Panels {
   }
 
   /** The agent has just reported that it serves under the ticket, and its release can use a panel. */
-  private isServing(agent: string, { id, ticket }: GroupState): boolean {
-    const contact = this.contacts.contactOf(agent);
+  #isServing(agent: string, { id, ticket }: GroupState): boolean {
+    const contact = this.#contacts.contactOf(agent);
     if (
       contact === undefined ||
-      this.context.awakeMs - contact.arrivedAtMonoMs > 2 * this.contacts.terms.renewEveryMs
+      this.#context.awakeMs - contact.arrivedAtMonoMs > 2 * this.#contacts.terms.renewEveryMs
     )
       return false;
     const { report } = contact;
@@ -229,7 +226,7 @@ export class Panels {
 
   /** The agents whose hosts an operator means by `--primary-off`: the silent ones that may be serving. */
   silentHosts({ group, state }: PolicyInput): readonly string[] {
-    const groups = hasUnknownPanels(state) ? [group, this.comingGroup(state) ?? group] : [];
+    const groups = hasUnknownPanels(state) ? [group, this.#comingGroup(state) ?? group] : [];
     const all = groups.flatMap((one) => one.sites.flatMap(({ site }) => agentsAt(one, site)));
     const strays = straysOf(state).map(({ agent }) => agent);
     return [...new Set([...(state.ticket.lease?.agents ?? []), ...all, ...strays])].filter(this.isSilent);
@@ -244,10 +241,10 @@ export class Panels {
     const holders = unaidedHolders(state);
     const verdict = verdicts.find(({ site }) => site === state.ticket.site);
     if (holders.length === 0 || verdict?.verdict !== "down") return true;
-    const { awakeMs, state: cluster } = this.context;
-    const known = this.verdictsSeen.get(group.id);
+    const { awakeMs, state: cluster } = this.#context;
+    const known = this.#verdictsSeen.get(group.id);
     const seen = known?.sinceMs === verdict.sinceMs ? known : { sinceMs: verdict.sinceMs, atMonoMs: awakeMs };
-    this.verdictsSeen.set(group.id, seen);
+    this.#verdictsSeen.set(group.id, seen);
     // A refusal has crossed the link, so it is not the link's fault.
     const isRefused = verdict.targets.some(({ target, required, down }) => {
       const kindAt = (id: string) => lookup(cluster.witnesses, id)?.observations[target]?.evidence.kind;
@@ -256,9 +253,9 @@ export class Panels {
     });
     const targets = group.sites.find(({ site }) => site === verdict.site)?.targets ?? [];
     const riseMs = Math.max(0, ...targets.map(riseMsOf));
-    const forMs = isRefused ? 0 : riseMs + grantorWaitMs(this.contacts.terms);
+    const forMs = isRefused ? 0 : riseMs + grantorWaitMs(this.#contacts.terms);
     return holders.every((agent) => {
-      const contact = this.contacts.contactOf(agent);
+      const contact = this.#contacts.contactOf(agent);
       if (contact === undefined) return false;
       const sinceMonoMs = Math.max(
         seen.atMonoMs + config.timings.tickMs,

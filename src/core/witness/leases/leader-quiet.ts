@@ -10,34 +10,35 @@ import type { Effect } from "../contract.js";
 import type { WitnessContext } from "../witness-context.js";
 
 export class LeaderQuiet {
-  private readonly context: Pick<WitnessContext, "awakeMs" | "timings">;
+  readonly #context: Pick<WitnessContext, "awakeMs" | "timings">;
   /** Null before the first tick: the previous process may have heard a leader a moment ago. */
-  private lastMonoMs: number | null = null;
+  #lastMonoMs: number | null = null;
 
-  constructor(context: LeaderQuiet["context"]) {
-    this.context = context;
+  constructor(context: Pick<WitnessContext, "awakeMs" | "timings">) {
+    this.#context = context;
   }
 
   get sinceMonoMs(): number {
-    return this.lastMonoMs ?? this.afterTickMonoMs;
+    return this.#lastMonoMs ?? this.#afterTickMonoMs;
   }
 
-  private get afterTickMonoMs(): number {
-    return this.context.awakeMs + this.context.timings.tickMs;
+  get #afterTickMonoMs(): number {
+    return this.#context.awakeMs + this.#context.timings.tickMs;
   }
 
   onTick(): void {
-    this.lastMonoMs ??= this.afterTickMonoMs;
+    this.#lastMonoMs ??= this.#afterTickMonoMs;
   }
 
   /** This witness leads or hears a leader, or one of its voters did so `agoMs` before it voted. */
   onLeader(agoMs = 0): void {
-    if (this.lastMonoMs !== null) this.lastMonoMs = Math.max(this.lastMonoMs, this.afterTickMonoMs - agoMs);
+    if (this.#lastMonoMs !== null)
+      this.#lastMonoMs = Math.max(this.#lastMonoMs, this.#afterTickMonoMs - agoMs);
   }
 
   /** Adds the quiet time to the votes that wait for a write. */
   stamp(effect: Effect): Effect {
-    const quietMs = Math.floor(this.context.awakeMs - this.sinceMonoMs);
+    const quietMs = Math.floor(this.#context.awakeMs - this.sinceMonoMs);
     if (effect.kind !== "persist" || quietMs <= 0) return effect;
     const release = effect.release.map(({ to, message }) => ({
       to,

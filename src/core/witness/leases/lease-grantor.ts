@@ -98,63 +98,65 @@ const RELAY_MS = 10_000;
 /** A gap of more than this many intervals between two reports interrupts steady contact. */
 const STEADY_GAPS = 3;
 
+type PositionsOf = (group: string) => Pick<DataReply, "reading" | "expected">;
+
 export class Tickets {
-  private readonly context: Context;
-  private readonly agents = new Map<string, AgentRecord>();
-  private readonly leases = new Map<string, readonly GivenLease[]>();
+  readonly #context: Context;
+  readonly #agents = new Map<string, AgentRecord>();
+  readonly #leases = new Map<string, readonly GivenLease[]>();
   /** By group: from when a failed stop fails the fence of the plan with that epoch. */
-  private readonly stopsDue = new Map<string, { readonly epoch: number; readonly atMonoMs: number }>();
+  readonly #stopsDue = new Map<string, { readonly epoch: number; readonly atMonoMs: number }>();
   /** Null: this witness does not lead. */
   leadingSinceMonoMs: number | null = null;
   /** Every lease of an earlier leader was requested before this. */
-  private quietSinceMonoMs = 0;
-  private roundCount = 0;
+  #quietSinceMonoMs = 0;
+  #roundCount = 0;
   /** The rounds under way, oldest first. */
-  private rounds: readonly Round[] = [];
+  #rounds: readonly Round[] = [];
   /** How many rounds were begun since the last tick. */
-  private roundsOf = { monoMs: 0, count: 0 };
+  #roundsOf = { monoMs: 0, count: 0 };
   /** Agents whose request arrived after the last round began. */
-  private waiting = new Set<AgentRecord>();
+  #waiting = new Set<AgentRecord>();
   /** The state with which every agent's last reply was compared. */
-  private repliedFor: Pick<State, "groups" | "config"> | null = null;
-  private readonly positionsOf: (group: string) => Pick<DataReply, "reading" | "expected">;
+  #repliedFor: Pick<State, "groups" | "config"> | null = null;
+  readonly #positionsOf: PositionsOf;
 
-  constructor(context: Context, positionsOf: Tickets["positionsOf"] = () => ({})) {
-    this.positionsOf = positionsOf;
-    this.context = context;
+  constructor(context: Context, positionsOf: PositionsOf = () => ({})) {
+    this.#positionsOf = positionsOf;
+    this.#context = context;
   }
 
   /** Called on becoming leader. */
-  begin(quietSinceMonoMs: number = this.afterTickMonoMs): void {
+  begin(quietSinceMonoMs: number = this.#afterTickMonoMs): void {
     this.end();
-    this.quietSinceMonoMs = quietSinceMonoMs;
-    this.leadingSinceMonoMs = this.afterTickMonoMs;
+    this.#quietSinceMonoMs = quietSinceMonoMs;
+    this.leadingSinceMonoMs = this.#afterTickMonoMs;
   }
 
   /** Called on losing leadership. Pending requests go unanswered, and the agents retry elsewhere. */
   end(): void {
     this.leadingSinceMonoMs = null;
-    this.rounds = [];
-    this.waiting.clear();
-    for (const { granted, pending } of this.agents.values()) {
+    this.#rounds = [];
+    this.#waiting.clear();
+    for (const { granted, pending } of this.#agents.values()) {
       granted.clear();
       pending.clear();
     }
-    this.leases.clear();
-    this.repliedFor = null;
+    this.#leases.clear();
+    this.#repliedFor = null;
   }
 
   get terms(): LeaseTerms {
-    const { config } = this.context.state;
+    const { config } = this.#context.state;
     return config === null ? LEASE_DEFAULTS.wan : leaseTerms(config.timings);
   }
 
   contactOf(agent: string): AgentContact | undefined {
-    return this.agents.get(agent);
+    return this.#agents.get(agent);
   }
 
   forget(agent: string): void {
-    this.agents.delete(agent);
+    this.#agents.delete(agent);
   }
 
   /** Answers a report that does not count, and so leaves no record. */
@@ -164,12 +166,12 @@ export class Tickets {
     relay: Relay,
   ): void {
     const { terms } = this;
-    this.send({ agent, incarnation, seq, index: this.context.state.appliedIndex, terms, groups }, [relay]);
+    this.#send({ agent, incarnation, seq, index: this.#context.state.appliedIndex, terms, groups }, [relay]);
   }
 
   /** No input since the last tick is later than this. */
-  private get afterTickMonoMs(): number {
-    return this.context.awakeMs + this.context.timings.tickMs;
+  get #afterTickMonoMs(): number {
+    return this.#context.awakeMs + this.#context.timings.tickMs;
   }
 
   /**
@@ -177,36 +179,36 @@ export class Tickets {
    */
   onReport(report: AgentReport, relay: Relay): void {
     if (this.leadingSinceMonoMs === null) return;
-    const record = this.agents.get(report.agent) ?? this.firstRecord(report);
-    const isFormerRelay = this.isFresh(record, relay);
-    record.relays.set(relay, this.context.awakeMs);
+    const record = this.#agents.get(report.agent) ?? this.#firstRecord(report);
+    const isFormerRelay = this.#isFresh(record, relay);
+    record.relays.set(relay, this.#context.awakeMs);
     if (report.seq <= (record.seqs.get(report.incarnation) ?? 0)) {
       // A duplicate from a new relay: the answer may not have got through the others.
-      if (!isFormerRelay) this.answer(record, [relay]);
+      if (!isFormerRelay) this.#answer(record, [relay]);
       return;
     }
     record.seqs.set(report.incarnation, report.seq);
-    if (record.report.incarnation !== report.incarnation) this.onRestarted(record, report);
+    if (record.report.incarnation !== report.incarnation) this.#onRestarted(record, report);
     record.report = report;
-    if (this.afterTickMonoMs - record.arrivedAtMonoMs > STEADY_GAPS * this.terms.renewEveryMs)
-      record.steadySinceMonoMs = this.afterTickMonoMs;
-    record.arrivedAtMonoMs = this.afterTickMonoMs;
+    if (this.#afterTickMonoMs - record.arrivedAtMonoMs > STEADY_GAPS * this.terms.renewEveryMs)
+      record.steadySinceMonoMs = this.#afterTickMonoMs;
+    record.arrivedAtMonoMs = this.#afterTickMonoMs;
     const asks = report.groups.filter(
       ({ group, renew }) => renew !== null && !isGranted(record, group, renew),
     );
-    if (asks.length === 0) return this.answerAll(record);
+    if (asks.length === 0) return this.#answerAll(record);
     // A request is repeated until answered. On a slow link each copy would otherwise delay the next request.
     if (asks.every(({ group, renew }) => record.pending.get(group) === renew?.ask)) return;
-    this.waiting.add(record);
-    this.beginRound();
+    this.#waiting.add(record);
+    this.#beginRound();
   }
 
-  private firstRecord(report: AgentReport): AgentRecord {
+  #firstRecord(report: AgentReport): AgentRecord {
     const record: AgentRecord = {
       report,
       arrivedAtMonoMs: 0,
-      firstAtMonoMs: this.afterTickMonoMs,
-      steadySinceMonoMs: this.afterTickMonoMs,
+      firstAtMonoMs: this.#afterTickMonoMs,
+      steadySinceMonoMs: this.#afterTickMonoMs,
       seqs: new Map(),
       relays: new Map(),
       granted: new Map(),
@@ -215,12 +217,12 @@ export class Tickets {
       isReplyDue: false,
       pace: new AgentPace(),
     };
-    this.agents.set(report.agent, record);
+    this.#agents.set(report.agent, record);
     return record;
   }
 
-  private onRestarted(record: AgentRecord, { incarnation }: AgentReport): void {
-    record.firstAtMonoMs = this.afterTickMonoMs;
+  #onRestarted(record: AgentRecord, { incarnation }: AgentReport): void {
+    record.firstAtMonoMs = this.#afterTickMonoMs;
     record.granted.clear();
     record.pending.clear();
     if (record.seqs.size > INCARNATIONS_MAX) record.seqs.delete([...record.seqs.keys()][0] ?? incarnation);
@@ -231,70 +233,70 @@ export class Tickets {
    * While an older round is pending, one starts per tick, so on a slow link no agent waits for a round meant for
    * others.
    */
-  private beginRound(): void {
-    if (this.waiting.size === 0) return;
-    const monoMs = this.context.awakeMs;
-    if (monoMs !== this.roundsOf.monoMs) this.roundsOf = { monoMs, count: 0 };
-    if (this.roundsOf.count >= (this.rounds.length === 0 ? ROUNDS_PER_TICK : 1)) return;
-    this.roundsOf.count++;
-    const asks = [...this.waiting].map((record) => {
+  #beginRound(): void {
+    if (this.#waiting.size === 0) return;
+    const monoMs = this.#context.awakeMs;
+    if (monoMs !== this.#roundsOf.monoMs) this.#roundsOf = { monoMs, count: 0 };
+    if (this.#roundsOf.count >= (this.#rounds.length === 0 ? ROUNDS_PER_TICK : 1)) return;
+    this.#roundsOf.count++;
+    const asks = [...this.#waiting].map((record) => {
       const { report, arrivedAtMonoMs } = record;
       for (const { group, renew } of report.groups) if (renew !== null) record.pending.set(group, renew.ask);
       return { record, report, arrivedAtMonoMs };
     });
-    this.waiting.clear();
-    const name = `#lease ${++this.roundCount}`;
-    this.rounds = [...this.rounds, { name, asks, index: null, askedAtMonoMs: monoMs }];
-    this.context.readIndex(name);
+    this.#waiting.clear();
+    const name = `#lease ${++this.#roundCount}`;
+    this.#rounds = [...this.#rounds, { name, asks, index: null, askedAtMonoMs: monoMs }];
+    this.#context.readIndex(name);
   }
 
   /** A quorum has confirmed this witness's leadership for the round with that name. */
   onReadIndex(name: string, index: LogIndex): void {
-    const round = this.rounds.find((one) => one.name === name);
+    const round = this.#rounds.find((one) => one.name === name);
     if (round !== undefined) round.index = index;
   }
 
   /** Answers confirmed rounds and sends agents any changes. Called after every step of a leader. */
   update(): void {
     if (this.leadingSinceMonoMs === null) return;
-    const { state, awakeMs, timings } = this.context;
+    const { state, awakeMs, timings } = this.#context;
     const isConfirmed = ({ index }: Round): boolean => index !== null && state.appliedIndex >= index;
-    const confirmed = this.rounds.filter(isConfirmed);
-    if (confirmed.length > 0) this.rounds = this.rounds.filter((round) => !isConfirmed(round));
-    for (const round of confirmed) this.answerRound(round);
+    const confirmed = this.#rounds.filter(isConfirmed);
+    if (confirmed.length > 0) this.#rounds = this.#rounds.filter((round) => !isConfirmed(round));
+    for (const round of confirmed) this.#answerRound(round);
     // A round may get lost, and a request with a pending round does not start another.
-    for (const round of this.rounds) {
+    for (const round of this.#rounds) {
       if (round.index !== null || awakeMs - round.askedAtMonoMs < ROUND_TICKS * timings.tickMs) continue;
       round.askedAtMonoMs = awakeMs;
-      this.context.readIndex(round.name);
+      this.#context.readIndex(round.name);
     }
-    this.beginRound();
-    const hasChanged = this.repliedFor?.groups !== state.groups || this.repliedFor.config !== state.config;
-    this.repliedFor = { groups: state.groups, config: state.config };
-    for (const record of this.agents.values()) {
-      record.isReplyDue ||= hasChanged && JSON.stringify(this.replyBody(record)) !== record.lastReply;
+    this.#beginRound();
+    const hasChanged = this.#repliedFor?.groups !== state.groups || this.#repliedFor.config !== state.config;
+    this.#repliedFor = { groups: state.groups, config: state.config };
+    for (const record of this.#agents.values()) {
+      record.isReplyDue ||= hasChanged && JSON.stringify(this.#replyBody(record)) !== record.lastReply;
       if (record.isReplyDue && record.pace.take(record.report.groups.length, this.terms, awakeMs))
-        this.answerAll(record);
+        this.#answerAll(record);
     }
   }
 
-  private answerRound({ asks }: Round): void {
+  #answerRound({ asks }: Round): void {
     for (const { record, report, arrivedAtMonoMs } of asks) {
       if (record.report.incarnation !== report.incarnation) continue;
       // Another host may have taken the name over during the round.
-      if (standingOf(this.context.state, report) !== "counts") continue;
+      if (standingOf(this.#context.state, report) !== "counts") continue;
       for (const claim of report.groups) {
-        this.grant(record, claim, arrivedAtMonoMs);
+        this.#grant(record, claim, arrivedAtMonoMs);
         // A refused request may be granted later: its next copy starts a new round.
         if (record.pending.get(claim.group) === claim.renew?.ask) record.pending.delete(claim.group);
       }
-      this.answerAll(record);
+      this.#answerAll(record);
     }
   }
 
   /** Grants the requested lease if the state allows it, and records how long it may run. */
-  private grant(record: AgentRecord, claim: AgentGroupReport, arrivedAtMonoMs: number): void {
-    const { state } = this.context;
+  #grant(record: AgentRecord, claim: AgentGroupReport, arrivedAtMonoMs: number): void {
+    const { state } = this.#context;
     const { renew, group } = claim;
     // A round that was lost and retried can finish after a later one. The later one's record wins.
     if (renew !== null && renew.ask < (record.granted.get(group) ?? 0)) return;
@@ -309,10 +311,10 @@ export class Tickets {
       ticket.status === "held" && ticket.lease.agents.includes(agent),
       () => `${agent} gets a lease of ${group}, and the ticket is ${JSON.stringify(ticket)}`,
     );
-    const others = this.running(group, ticket.lease, arrivedAtMonoMs).filter(
+    const others = this.#running(group, ticket.lease, arrivedAtMonoMs).filter(
       (lease) => lease.agent !== agent || lease.incarnation !== incarnation,
     );
-    this.leases.set(group, [...others, { agent, incarnation, arrivedAtMonoMs }]);
+    this.#leases.set(group, [...others, { agent, incarnation, arrivedAtMonoMs }]);
     record.granted.set(group, renew.ask);
   }
 
@@ -322,56 +324,56 @@ export class Tickets {
   }
 
   /** The group's leases that this leader granted, and under which something may still run. */
-  private running(group: string, lease: TicketLease, monoMs: number): readonly GivenLease[] {
+  #running(group: string, lease: TicketLease, monoMs: number): readonly GivenLease[] {
     const waitMs = this.waitMs(lease);
-    return (this.leases.get(group) ?? []).filter(({ arrivedAtMonoMs }) => monoMs < arrivedAtMonoMs + waitMs);
+    return (this.#leases.get(group) ?? []).filter(({ arrivedAtMonoMs }) => monoMs < arrivedAtMonoMs + waitMs);
   }
 
-  private isFresh(record: AgentRecord, relay: Relay): boolean {
+  #isFresh(record: AgentRecord, relay: Relay): boolean {
     const usedAtMonoMs = record.relays.get(relay);
-    return usedAtMonoMs !== undefined && this.context.awakeMs - usedAtMonoMs < RELAY_MS;
+    return usedAtMonoMs !== undefined && this.#context.awakeMs - usedAtMonoMs < RELAY_MS;
   }
 
-  private answerAll(record: AgentRecord): void {
+  #answerAll(record: AgentRecord): void {
     record.isReplyDue = false;
-    this.answer(
+    this.#answer(
       record,
-      [...record.relays.keys()].filter((relay) => this.isFresh(record, relay)),
+      [...record.relays.keys()].filter((relay) => this.#isFresh(record, relay)),
     );
   }
 
-  private answer(record: AgentRecord, relays: readonly Relay[]): void {
+  #answer(record: AgentRecord, relays: readonly Relay[]): void {
     const { agent, incarnation, seq } = record.report;
-    const body = this.replyBody(record);
+    const body = this.#replyBody(record);
     record.lastReply = JSON.stringify(body);
     // A reading ages all the time, which is no reason for another reply.
     const groups = body.groups.map((one) =>
-      one.data ? { ...one, data: { ...one.data, ...this.positionsOf(one.group) } } : one,
+      one.data ? { ...one, data: { ...one.data, ...this.#positionsOf(one.group) } } : one,
     );
-    this.send({ agent, incarnation, seq, index: this.context.state.appliedIndex, ...body, groups }, relays);
+    this.#send({ agent, incarnation, seq, index: this.#context.state.appliedIndex, ...body, groups }, relays);
   }
 
-  private send(reply: AgentReply, relays: readonly Relay[]): void {
+  #send(reply: AgentReply, relays: readonly Relay[]): void {
     for (const relay of relays) {
-      if (relay === null) this.context.emit({ kind: "agent_reply", reply });
-      else this.context.send(relay, { kind: "agent_reply", reply });
+      if (relay === null) this.#context.emit({ kind: "agent_reply", reply });
+      else this.#context.send(relay, { kind: "agent_reply", reply });
     }
   }
 
-  private replyBody(record: AgentRecord): Pick<AgentReply, "terms" | "groups" | "holderHardware"> {
+  #replyBody(record: AgentRecord): Pick<AgentReply, "terms" | "groups" | "holderHardware"> {
     const { terms } = this;
-    const groups = this.groupReplies(record);
+    const groups = this.#groupReplies(record);
     if (record.report.hardware === undefined) return { terms, groups };
     const holderHardware = hardwareOfHolders(
-      this.context.state,
+      this.#context.state,
       groups,
-      (agent) => this.agents.get(agent)?.report,
+      (agent) => this.#agents.get(agent)?.report,
     );
     return { terms, groups, ...(holderHardware === null ? {} : { holderHardware }) };
   }
 
-  private groupReplies(record: AgentRecord): readonly AgentGroupReply[] {
-    const { state } = this.context;
+  #groupReplies(record: AgentRecord): readonly AgentGroupReply[] {
+    const { state } = this.#context;
     const { agent, groups } = record.report;
     const names = groupsOf(
       state,
@@ -383,7 +385,7 @@ export class Tickets {
       const renewed = reply.held === null ? null : (record.granted.get(group) ?? null);
       if (reply.ungated !== true) return { ...reply, renewed };
       const peers = peersOf(state, agent, group).map((peer) => {
-        const address = this.agents.get(peer)?.report.address;
+        const address = this.#agents.get(peer)?.report.address;
         return { agent: peer, ...(address !== undefined && { address }) };
       });
       return { ...reply, renewed, peers };
@@ -391,15 +393,15 @@ export class Tickets {
   }
 
   reportOf(agent: string, group: string): AgentGroupReport | null {
-    return this.agents.get(agent)?.report.groups.find((claim) => claim.group === group) ?? null;
+    return this.#agents.get(agent)?.report.groups.find((claim) => claim.group === group) ?? null;
   }
 
   /** The agents of the ticket's site that request a lease on it. */
   asking(group: GroupConfig, { ticket }: GroupState): readonly string[] {
     const agents = ticket.site === null ? [] : agentsAt(group, ticket.site);
     return agents.filter((agent) => {
-      const { arrivedAtMonoMs = Number.NEGATIVE_INFINITY } = this.agents.get(agent) ?? {};
-      const isFresh = this.context.awakeMs - arrivedAtMonoMs < RELAY_MS;
+      const { arrivedAtMonoMs = Number.NEGATIVE_INFINITY } = this.#agents.get(agent) ?? {};
+      const isFresh = this.#context.awakeMs - arrivedAtMonoMs < RELAY_MS;
       return isFresh && this.reportOf(agent, group.id)?.renew?.epoch === ticket.epoch;
     });
   }
@@ -416,7 +418,7 @@ export class Tickets {
     data?: Pick<DataWatch, "awaited">,
   ): AgentsJudge {
     return {
-      fenced: () => this.fenced(group, state, plan, isPanelRunning),
+      fenced: () => this.#fenced(group, state, plan, isPanelRunning),
       done: (key) => agentsOutcome(group, state, plan, key, (agent, id) => this.reportOf(agent, id), data),
     };
   }
@@ -425,17 +427,17 @@ export class Tickets {
    * A revoked ticket is free when every agent that could hold it has said that it holds nothing and never will, or when
    * every lease that was ever granted has expired and every panel has ended.
    */
-  private fenced(
+  #fenced(
     group: GroupConfig,
     state: GroupState,
     plan: Plan,
     isPanelRunning: () => boolean,
   ): StepOutcome | null {
     const { id, ticket } = state;
-    const monoMs = this.context.awakeMs;
+    const monoMs = this.#context.awakeMs;
     const { lease, epoch, site } = ticket;
     if (ticket.status === "held" || this.leadingSinceMonoMs === null) return null;
-    const running = lease === undefined ? [] : this.running(id, lease, monoMs);
+    const running = lease === undefined ? [] : this.#running(id, lease, monoMs);
     const isReleased = (agent: string): boolean =>
       (this.reportOf(agent, id)?.released ?? 0) >= epoch &&
       // Two processes under one name: each can release only its own lease.
@@ -443,7 +445,7 @@ export class Tickets {
         (one) =>
           one.agent !== agent ||
           monoMs >= one.arrivedAtMonoMs + (lease?.waitMs ?? 0) ||
-          one.incarnation === this.agents.get(agent)?.report.incarnation,
+          one.incarnation === this.#agents.get(agent)?.report.incarnation,
       );
     const holders = lease?.agents ?? (site === null ? [] : agentsAt(group, site));
     // Unknown panels may be in use at any site.
@@ -455,13 +457,13 @@ export class Tickets {
       );
     const unstopped = lease === undefined ? [] : this.unstopped(id, lease);
     const stuck = unstopped.find(({ failure }) => failure !== undefined);
-    if (lease !== undefined && this.stopsDue.get(id)?.epoch !== plan.epoch) {
+    if (lease !== undefined && this.#stopsDue.get(id)?.epoch !== plan.epoch) {
       // After an earlier plan the operator may just have removed the cause, so the agent gets another attempt.
       const isRepeat = plan.epoch > epoch + 1 && unstopped.some(({ failure }) => failure !== undefined);
       const atMonoMs = monoMs + (isRepeat ? SERVICES_RETRY_MS + this.waitMs(lease) : 0);
-      this.stopsDue.set(id, { epoch: plan.epoch, atMonoMs });
+      this.#stopsDue.set(id, { epoch: plan.epoch, atMonoMs });
     }
-    if (stuck !== undefined && monoMs >= (this.stopsDue.get(id)?.atMonoMs ?? 0)) {
+    if (stuck !== undefined && monoMs >= (this.#stopsDue.get(id)?.atMonoMs ?? 0)) {
       const message = `agent ${stuck.agent}: ${stuck.failure}`;
       return { kind: "failed", code: "stop_failed", message, retriable: false, detail: "" };
     }
@@ -469,7 +471,7 @@ export class Tickets {
     // Service that began before there were agents ends only when they release it.
     if (lease === undefined) return null;
     // A stop may have failed, and this leader hears of that only from its election on.
-    const sinceMonoMs = lease.stopMs === undefined ? this.quietSinceMonoMs : this.leadingSinceMonoMs;
+    const sinceMonoMs = lease.stopMs === undefined ? this.#quietSinceMonoMs : this.leadingSinceMonoMs;
     if (running.length > 0 || monoMs < sinceMonoMs + this.waitMs(lease)) return null;
     if (isPanelRunning()) return null;
     return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out`);
@@ -477,10 +479,10 @@ export class Tickets {
 
   /** The holders that lately said that their services or database may run. Their word outweighs the clock. */
   unstopped(group: string, lease: TicketLease): readonly { agent: string; failure: string | undefined }[] {
-    const sinceMonoMs = this.context.awakeMs - this.waitMs(lease);
+    const sinceMonoMs = this.#context.awakeMs - this.waitMs(lease);
     return lease.agents.flatMap((agent) => {
       const claim = this.reportOf(agent, group);
-      const isRecent = (this.agents.get(agent)?.arrivedAtMonoMs ?? sinceMonoMs) > sinceMonoMs;
+      const isRecent = (this.#agents.get(agent)?.arrivedAtMonoMs ?? sinceMonoMs) > sinceMonoMs;
       const mayWrite = claim?.data !== undefined && claim.released === 0 && mayBeWritable(claim.data.facts);
       return isRecent && (claim?.running === true || mayWrite) ? [{ agent, failure: claim.stopFailure }] : [];
     });

@@ -19,59 +19,59 @@ type Context = Pick<WitnessContext, "state" | "monoMs" | "isReady" | "emit" | "w
 const RETRY_MS = 10_000;
 
 export class PowerOff {
-  private readonly context: Context;
-  private readonly panels: Pick<Panels, "isSilent" | "propose">;
+  readonly #context: Context;
+  readonly #panels: Pick<Panels, "isSilent" | "propose">;
   /** By group: the panels that had been withdrawn when its running hook started. */
-  private readonly running = new Map<string, readonly Floor[]>();
-  private readonly endedAtMonoMs = new Map<string, number>();
+  readonly #running = new Map<string, readonly Floor[]>();
+  readonly #endedAtMonoMs = new Map<string, number>();
 
   constructor(context: Context, panels: Pick<Panels, "isSilent" | "propose">) {
-    this.context = context;
-    this.panels = panels;
+    this.#context = context;
+    this.#panels = panels;
   }
 
   /** Called on the leader with the groups that it has just evaluated. */
   update(groups: readonly GroupConfig[]): void {
     for (const group of groups) {
-      const state = group.powerOff === undefined ? undefined : lookup(this.context.state.groups, group.id);
-      if (state !== undefined && this.isDue(state)) this.start(group, state);
+      const state = group.powerOff === undefined ? undefined : lookup(this.#context.state.groups, group.id);
+      if (state !== undefined && this.#isDue(state)) this.#start(group, state);
     }
   }
 
-  private isDue(state: GroupState): boolean {
-    const { state: cluster, monoMs } = this.context;
-    if (state.notedCode !== PRIMARY_SILENT || cluster.config === null || this.running.has(state.id))
+  #isDue(state: GroupState): boolean {
+    const { state: cluster, monoMs } = this.#context;
+    if (state.notedCode !== PRIMARY_SILENT || cluster.config === null || this.#running.has(state.id))
       return false;
-    if (monoMs - (this.endedAtMonoMs.get(state.id) ?? Number.NEGATIVE_INFINITY) < RETRY_MS) return false;
-    if (state.ticket.lease?.agents.some(this.panels.isSilent) !== true) return false;
+    if (monoMs - (this.#endedAtMonoMs.get(state.id) ?? Number.NEGATIVE_INFINITY) < RETRY_MS) return false;
+    if (state.ticket.lease?.agents.some(this.#panels.isSilent) !== true) return false;
     const plan = runningPlan(state);
     if (plan !== null) return currentStep(plan)?.step === "fence";
     const ids = [state.id, ...setOf(cluster.config, state.id).map(({ id }) => id)];
     return ids.every((id) => lookup(cluster.groups, id)?.mode === "automatic");
   }
 
-  private start(group: GroupConfig, state: GroupState): void {
+  #start(group: GroupConfig, state: GroupState): void {
     const { panel, former } = failsafeOf(state);
-    if (panel !== undefined) return this.panels.propose(state, null);
+    if (panel !== undefined) return this.#panels.propose(state, null);
     // Unknown panels may be in use at any site, and the hook powers off only one.
     const numbers = former.flatMap(({ number, members }) => (members === null ? [] : [number]));
     const { site, epoch } = state.ticket;
     if (numbers.length === 0 || site === null) return;
-    this.running.set(group.id, numbers);
-    this.context.emit({ kind: "power_off", group, site, epoch });
+    this.#running.set(group.id, numbers);
+    this.#context.emit({ kind: "power_off", group, site, epoch });
   }
 
   onOutcome(id: string, outcome: StepOutcome): void {
-    const { state, monoMs, isReady } = this.context;
-    const numbers = this.running.get(id);
-    this.running.delete(id);
-    this.endedAtMonoMs.set(id, monoMs);
+    const { state, monoMs, isReady } = this.#context;
+    const numbers = this.#running.get(id);
+    this.#running.delete(id);
+    this.#endedAtMonoMs.set(id, monoMs);
     if (numbers === undefined || state.config === null || findGroup(state.config, id) === undefined) return;
     if (outcome.kind !== "done") {
       const message = `the powerOff hook of ${id} did not succeed, and is run again in ${RETRY_MS / 1000} s: ${outcome.message}`;
-      return this.context.warn("power_off_failed", message);
+      return this.#context.warn("power_off_failed", message);
     }
     if (isReady)
-      this.context.propose(`power_off ${id}`, { kind: "panel_end", group: id, numbers, isPoweredOff: true });
+      this.#context.propose(`power_off ${id}`, { kind: "panel_end", group: id, numbers, isPoweredOff: true });
   }
 }

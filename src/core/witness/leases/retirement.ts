@@ -23,32 +23,34 @@ interface Removal {
   readonly floor: Floor;
 }
 
-export class Retirement {
-  private readonly context: Context;
-  private readonly tickets: Pick<Tickets, "terms" | "waitMs" | "unstopped">;
-  private readonly panels: Pick<Panels, "renumber">;
-  private removals = new Map<string, Removal>();
-  private updatedAtMonoMs = Number.NEGATIVE_INFINITY;
+type Grantor = Pick<Tickets, "terms" | "waitMs" | "unstopped">;
 
-  constructor(context: Context, tickets: Retirement["tickets"], panels: Retirement["panels"]) {
-    this.context = context;
-    this.tickets = tickets;
-    this.panels = panels;
+export class Retirement {
+  readonly #context: Context;
+  readonly #tickets: Grantor;
+  readonly #panels: Pick<Panels, "renumber">;
+  #removals = new Map<string, Removal>();
+  #updatedAtMonoMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: Context, tickets: Grantor, panels: Pick<Panels, "renumber">) {
+    this.#context = context;
+    this.#tickets = tickets;
+    this.#panels = panels;
   }
 
   /** Called on losing leadership. */
   end(): void {
-    this.removals.clear();
+    this.#removals.clear();
   }
 
   /** Proposes what is due, once for each round of reports. */
   update(): void {
-    const { state, awakeMs, timings } = this.context;
+    const { state, awakeMs, timings } = this.#context;
     if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
-    if (awakeMs - this.updatedAtMonoMs < this.tickets.terms.renewEveryMs) return;
-    this.updatedAtMonoMs = awakeMs;
-    const before = this.removals;
-    this.removals = new Map();
+    if (awakeMs - this.#updatedAtMonoMs < this.#tickets.terms.renewEveryMs) return;
+    this.#updatedAtMonoMs = awakeMs;
+    const before = this.#removals;
+    this.#removals = new Map();
     for (const current of Object.values(state.groups)) {
       const group = current.ticket.lease === undefined ? undefined : findGroup(state.config, current.id);
       const agents = group === undefined ? [] : removedHolders(group, current);
@@ -65,23 +67,23 @@ export class Retirement {
               sinceMonoMs: awakeMs + timings.tickMs,
               floor: failsafeOf(current).floor,
             };
-      this.removals.set(group.id, removal);
-      this.advance(group, current, removal);
+      this.#removals.set(group.id, removal);
+      this.#advance(group, current, removal);
     }
   }
 
-  private advance(group: GroupConfig, state: GroupState, removal: Removal): void {
+  #advance(group: GroupConfig, state: GroupState, removal: Removal): void {
     const { lease, epoch } = state.ticket;
     const { floor, panel, former } = failsafeOf(state);
     const mayKnow = (number: Floor): boolean => compareFloors(number, removal.floor) <= 0;
     if (lease === undefined || former.some(({ number }) => mayKnow(number))) return;
-    if (panel !== undefined && mayKnow(floor)) return this.panels.renumber(group, state);
-    if (this.context.awakeMs < removal.sinceMonoMs + this.tickets.waitMs(lease)) return;
-    const unstopped = this.tickets.unstopped(group.id, lease).map(({ agent }) => agent);
+    if (panel !== undefined && mayKnow(floor)) return this.#panels.renumber(group, state);
+    if (this.#context.awakeMs < removal.sinceMonoMs + this.#tickets.waitMs(lease)) return;
+    const unstopped = this.#tickets.unstopped(group.id, lease).map(({ agent }) => agent);
     const agents = removal.agents.filter((agent) => !unstopped.includes(agent));
     const key = `retire ${group.id}`;
-    if (agents.length === 0 || this.context.isProposed(key)) return;
+    if (agents.length === 0 || this.#context.isProposed(key)) return;
     const { configVersion } = removal;
-    this.context.propose(key, { kind: "retire", group: group.id, epoch, configVersion, agents });
+    this.#context.propose(key, { kind: "retire", group: group.id, epoch, configVersion, agents });
   }
 }

@@ -60,99 +60,99 @@ interface RequestedTransfer {
 }
 
 export class LeadershipTransfer {
-  private readonly context: WitnessContext;
-  private readonly stranded: StrandedWitnesses;
-  private requested: RequestedTransfer | null = null;
-  private leadingSinceMonoMs: number | null = null;
+  readonly #context: WitnessContext;
+  readonly #stranded: StrandedWitnesses;
+  #requested: RequestedTransfer | null = null;
+  #leadingSinceMonoMs: number | null = null;
   /** The times of this witness's recent pauses. */
-  private stalls: readonly number[] = [];
+  #stalls: readonly number[] = [];
   /** The failed attempt after which leadership was last offered to another witness, and that witness. */
-  private offered = { step: "", attempt: 0, to: NO_NODE };
+  #offered = { step: "", attempt: 0, to: NO_NODE };
   /** By group: the plan step in which a server sent this leader an unparsable response. */
-  private readonly unreadable = new Map<string, string>();
+  readonly #unreadable = new Map<string, string>();
   /** The last log index at the previous check, and since when it has been unchanged. */
-  private idleSince: { readonly index: LogIndex; readonly monoMs: number } = {
+  #idleSince: { readonly index: LogIndex; readonly monoMs: number } = {
     index: logIndex(0),
     monoMs: 0,
   };
   /** Who should lead; empty when none is better than another. */
-  private preferred: readonly WitnessId[] = [];
+  #preferred: readonly WitnessId[] = [];
 
   constructor(context: WitnessContext) {
-    this.context = context;
-    this.stranded = new StrandedWitnesses(context.timings.viewTimeoutMs);
+    this.#context = context;
+    this.#stranded = new StrandedWitnesses(context.timings.viewTimeoutMs);
   }
 
   /** Called on becoming leader. */
   begin(): void {
-    this.leadingSinceMonoMs = this.context.monoMs;
+    this.#leadingSinceMonoMs = this.#context.monoMs;
   }
 
   /** Called on losing leadership. */
   end(): void {
-    this.leadingSinceMonoMs = null;
+    this.#leadingSinceMonoMs = null;
   }
 
   /** Sets who should lead, and tells Raft whether this witness is among them. */
   prefer(preferred: readonly WitnessId[]): void {
-    this.preferred = preferred;
-    const { raft, self } = this.context;
+    this.#preferred = preferred;
+    const { raft, self } = this.#context;
     raft.prefer(preferred.length === 0 ? "equal" : preferred.includes(self) ? "yes" : "no");
   }
 
   /** Whether that request asked for the transfer that is under way. */
   isRequestedBy(id: string): boolean {
-    return this.requested?.id === id;
+    return this.#requested?.id === id;
   }
 
   /** An operator asks this leader to hand over to `to`. Answered when `to` leads or has failed to take over in time. */
   onAsked(id: string, to: WitnessId, answer: (response: AdminResponse) => void): void {
-    const { raft, state, self, options, monoMs, timings } = this.context;
+    const { raft, state, self, options, monoMs, timings } = this.#context;
     if (raft.nodeOf(to) === null) {
       const known = (state.config ?? options.config).witnesses.map((witness) => witness.id).join(", ");
       return answer(refuse("unknown_witness", `no witness ${to}; there are: ${known}`));
     }
-    if (to === self) return answer(this.accepted(`${to} leads already`));
-    if (this.requested !== null)
-      return answer(refuse("busy", `a transfer to ${this.requested.to} is under way`));
-    this.requested = { id, answer, to, isWaiting: true, deadlineMonoMs: monoMs + timings.electionMaxMs };
-    this.startRequested();
+    if (to === self) return answer(this.#accepted(`${to} leads already`));
+    if (this.#requested !== null)
+      return answer(refuse("busy", `a transfer to ${this.#requested.to} is under way`));
+    this.#requested = { id, answer, to, isWaiting: true, deadlineMonoMs: monoMs + timings.electionMaxMs };
+    this.#startRequested();
   }
 
   /** Plans get a moment to finish first: the next leader would have to wait for the timeouts of their hooks. */
-  private startRequested(): void {
-    const { requested } = this;
+  #startRequested(): void {
+    const requested = this.#requested;
     if (requested?.isWaiting !== true) return;
-    const { raft, monoMs, timings, isLeader } = this.context;
-    if (isLeader && monoMs < requested.deadlineMonoMs && this.hasProgressingPlan()) return;
-    this.requested = { ...requested, isWaiting: false, deadlineMonoMs: monoMs + 2 * timings.electionMaxMs };
+    const { raft, monoMs, timings, isLeader } = this.#context;
+    if (isLeader && monoMs < requested.deadlineMonoMs && this.#hasProgressingPlan()) return;
+    this.#requested = { ...requested, isWaiting: false, deadlineMonoMs: monoMs + 2 * timings.electionMaxMs };
     const node = raft.nodeOf(requested.to);
     if (isLeader && node !== null) raft.node.transferLeader(node);
   }
 
   /** Starts a transfer that was waiting, or fails one that has timed out. */
   onTick(): void {
-    this.startRequested();
-    if (this.requested === null || this.context.monoMs < this.requested.deadlineMonoMs) return;
-    const { answer, to } = this.requested;
-    this.requested = null;
+    this.#startRequested();
+    if (this.#requested === null || this.#context.monoMs < this.#requested.deadlineMonoMs) return;
+    const { answer, to } = this.#requested;
+    this.#requested = null;
     const message = `${to} did not take over in time: is it up and caught up?`;
     answer(refuse("not_ready", message));
   }
 
   /** Called when this witness's role or leader changes. */
   onRole(): void {
-    const { leader, term } = this.context.role;
-    if (this.requested === null || leader !== this.requested.to) return;
-    const { answer, to } = this.requested;
-    this.requested = null;
-    answer(this.accepted(`${to} leads now, in term ${term}`));
+    const { leader, term } = this.#context.role;
+    if (this.#requested === null || leader !== this.#requested.to) return;
+    const { answer, to } = this.#requested;
+    this.#requested = null;
+    answer(this.#accepted(`${to} leads now, in term ${term}`));
   }
 
   /** Called on shutdown: a client waiting for a transfer is told that the outcome is unknown. */
   halt(): void {
     const message = "this witness stopped before it saw who leads next: look at status";
-    this.requested?.answer(refuse("unknown_outcome", message));
+    this.#requested?.answer(refuse("unknown_outcome", message));
   }
 
   /**
@@ -160,30 +160,30 @@ export class LeadershipTransfer {
    * renew leases and drive plans.
    */
   onStalled(): void {
-    const { monoMs, isLeader } = this.context;
-    this.stalls = [...this.stalls.filter((atMonoMs) => monoMs - atMonoMs < STALLS_MS), monoMs];
-    if (!isLeader || this.stalls.length < STALLS_MAX) return;
-    this.stalls = [];
+    const { monoMs, isLeader } = this.#context;
+    this.#stalls = [...this.#stalls.filter((atMonoMs) => monoMs - atMonoMs < STALLS_MS), monoMs];
+    if (!isLeader || this.#stalls.length < STALLS_MAX) return;
+    this.#stalls = [];
     this.handOver();
   }
 
   /** `relay` has passed this leader a view that `witness` made under an older configuration. */
   onOutdatedView(witness: WitnessId, configVersion: number, relay: WitnessId): void {
-    const { raft, monoMs } = this.context;
+    const { raft, monoMs } = this.#context;
     const progress = raft.status().progress.find(({ id }) => id === raft.nodeOf(witness));
     if (progress === undefined || progress.active || progress.isLearner) return;
-    if (!this.stranded.onView(witness, configVersion, monoMs)) return;
-    if (this.isTransferBarred() || this.hasProgressingPlan()) return;
-    const successor = this.candidates().find(({ id }) => id === raft.nodeOf(relay));
+    if (!this.#stranded.onView(witness, configVersion, monoMs)) return;
+    if (this.#isTransferBarred() || this.#hasProgressingPlan()) return;
+    const successor = this.#candidates().find(({ id }) => id === raft.nodeOf(relay));
     if (successor === undefined) return;
-    this.stranded.onTransfer(witness, monoMs);
+    this.#stranded.onTransfer(witness, monoMs);
     raft.node.transferLeader(successor.id);
   }
 
   /** Transfers leadership to the best successor. Returns false if there is none. */
   handOver(): boolean {
-    const successor = this.bestSuccessor();
-    if (successor !== null) this.context.raft.node.transferLeader(successor);
+    const successor = this.#bestSuccessor();
+    if (successor !== null) this.#context.raft.node.transferLeader(successor);
     return successor !== null;
   }
 
@@ -193,13 +193,13 @@ export class LeadershipTransfer {
    * is a successor, which then makes the change.
    */
   handsOverBefore(command: Command): boolean {
-    const { raft, state } = this.context;
+    const { raft, state } = this.#context;
     const own = raft.adopted.node;
     const leaves =
       (command.kind === "member_remove" && command.node === own) ||
       (command.kind === "member_promote" && memberByNode(state, command.node)?.replaces === own);
     if (!leaves) return false;
-    const successor = this.bestSuccessor();
+    const successor = this.#bestSuccessor();
     if (successor === null) return false;
     if (raft.status().leadTransferee === NO_NODE) raft.node.transferLeader(successor);
     return true;
@@ -207,29 +207,31 @@ export class LeadershipTransfer {
 
   /** Lets another witness lead, if that is better. `judged`: the groups that the conductor has just evaluated. */
   update(judged: readonly Pick<GroupConfig, "id">[]): void {
-    this.yieldToPreferred();
+    this.#yieldToPreferred();
     for (const { id } of judged) if (this.yieldAfterFailure(id)) return;
   }
 
-  private yieldToPreferred(): void {
-    const { state, raft, monoMs, self } = this.context;
-    const since = this.leadingSinceMonoMs;
-    if (since === null || monoMs - since < SETTLED_MS || this.requested !== null || raft.changeRunning)
+  #yieldToPreferred(): void {
+    const { state, raft, monoMs, self } = this.#context;
+    const since = this.#leadingSinceMonoMs;
+    if (since === null || monoMs - since < SETTLED_MS || this.#requested !== null || raft.changeRunning)
       return;
-    const { preferred } = this;
+    const preferred = this.#preferred;
     if (preferred.length === 0 || preferred.includes(self)) return;
     const { lastIndex, leadTransferee } = raft.status();
     // A transfer blocks proposals, so start one only when the log is idle.
-    if (lastIndex !== this.idleSince.index) this.idleSince = { index: lastIndex, monoMs };
-    if (leadTransferee !== NO_NODE || monoMs - this.idleSince.monoMs < IDLE_MS) return;
+    if (lastIndex !== this.#idleSince.index) this.#idleSince = { index: lastIndex, monoMs };
+    if (leadTransferee !== NO_NODE || monoMs - this.#idleSince.monoMs < IDLE_MS) return;
     if (Object.values(state.groups).some(({ plan }) => plan?.status === "running")) return;
-    const successor = this.candidates().find(({ id, match }) => {
+    const successor = this.#candidates().find(({ id, match }) => {
       const witness = raft.witnessOf(id);
-      return match === lastIndex && witness !== null && preferred.includes(witness) && this.isSteady(witness);
+      return (
+        match === lastIndex && witness !== null && preferred.includes(witness) && this.#isSteady(witness)
+      );
     });
     if (successor === undefined) return;
     // Whether or not it succeeds, wait the same time again before the next attempt.
-    this.leadingSinceMonoMs = monoMs;
+    this.#leadingSinceMonoMs = monoMs;
     raft.node.transferLeader(successor.id);
   }
 
@@ -240,36 +242,36 @@ export class LeadershipTransfer {
    * transfer starts now.
    */
   yieldAfterFailure(id: string): boolean {
-    const { state, raft, self } = this.context;
+    const { state, raft, self } = this.#context;
     const plan = state.groups[id]?.plan ?? null;
     const record = plan?.status === "running" ? plan.steps[plan.cursor] : undefined;
     if (plan === null || record === undefined || record.outcome === null || record.by !== self) return false;
     const { attempt, outcome } = record;
     const step = `${id} ${plan.epoch} ${record.step}`;
-    if (isUnreadable(outcome)) this.unreadable.set(id, step);
-    if (this.unreadable.get(id) === step || !needsAnotherLeader(record)) return false;
+    if (isUnreadable(outcome)) this.#unreadable.set(id, step);
+    if (this.#unreadable.get(id) === step || !needsAnotherLeader(record)) return false;
     // The conductor has just run, and proposed either the end of the plan or the next attempt.
-    if (this.context.isProposed(`group ${id}`)) return false;
-    if ((lacksMeans(outcome) || record.step === "announce") && this.isBusyWithOthers(id, record))
+    if (this.#context.isProposed(`group ${id}`)) return false;
+    if ((lacksMeans(outcome) || record.step === "announce") && this.#isBusyWithOthers(id, record))
       return false;
-    const { offered } = this;
+    const offered = this.#offered;
     if (offered.step === step && offered.attempt === attempt) return false;
-    if (this.isTransferBarred()) return false;
+    if (this.#isTransferBarred()) return false;
     // A witness that did not take the offer for this step is skipped until all the others have had it.
     const last = offered.step === step ? offered.to : raft.adopted.node;
     const tried = whoTried(state, plan);
     // The first offer avoids witnesses that are known to fail too. Later ones do not, as a check may be out of date.
-    const able = this.candidates().filter((one) => {
+    const able = this.#candidates().filter((one) => {
       const witness = raft.witnessOf(one.id);
-      return witness !== null && !tried.has(witness) && !this.failsPreflight(witness, id, record.step);
+      return witness !== null && !tried.has(witness) && !this.#failsPreflight(witness, id, record.step);
     });
-    const next = this.nextInTurn(
-      offered.step !== step && able.length > 0 ? able : this.candidates(),
+    const next = this.#nextInTurn(
+      offered.step !== step && able.length > 0 ? able : this.#candidates(),
       last,
       tried,
     );
     if (next === null) return false;
-    this.offered = { step, attempt, to: next };
+    this.#offered = { step, attempt, to: next };
     raft.node.transferLeader(next);
     return true;
   }
@@ -279,61 +281,60 @@ export class LeadershipTransfer {
    * them and another one can, that one leads. While no witness can, a transfer would only go round in circles.
    */
   yieldForRecords(group: GroupState): void {
-    const { state, raft, self } = this.context;
+    const { state, raft, self } = this.#context;
     const reportOf = (witness: WitnessId | null): RecordedPreflight | undefined =>
       lookup(lookup(state.witnesses, witness ?? "")?.preflights ?? {}, group.id);
     const isHindered = (report: RecordedPreflight | undefined): boolean =>
       currentFaults(report, group).some(({ step, stops }) => step === "route" && stops === "this_witness");
-    if (!isHindered(reportOf(self)) || this.isTransferBarred() || this.hasProgressingPlan()) return;
-    const able = this.candidates().filter(({ id }) => {
+    if (!isHindered(reportOf(self)) || this.#isTransferBarred() || this.#hasProgressingPlan()) return;
+    const able = this.#candidates().filter(({ id }) => {
       const report = reportOf(raft.witnessOf(id));
       return report?.checked === true && !isHindered(report);
     });
-    const successor = this.bestSuccessor(able);
+    const successor = this.#bestSuccessor(able);
     if (successor !== null) raft.node.transferLeader(successor);
   }
 
   /** Whether the witness's last preflight check, from before the switch, says that it would fail at that step. */
-  private failsPreflight(witness: WitnessId, group: string, step: StepName): boolean {
-    const report = lookup(lookup(this.context.state.witnesses, witness)?.preflights ?? {}, group);
+  #failsPreflight(witness: WitnessId, group: string, step: StepName): boolean {
+    const report = lookup(lookup(this.#context.state.witnesses, witness)?.preflights ?? {}, group);
     return report?.faults.some((fault) => fault.step === step && fault.stops === "this_witness") === true;
   }
 
   /** A decision counts before it is applied, since its entry may already begin a hook (look-ahead.ts). */
-  private hasProgressingPlan(exceptOf?: string): boolean {
-    const { context } = this;
+  #hasProgressingPlan(exceptOf?: string): boolean {
     return (
-      context.isProposed(ANY_DECISION) ||
-      progressingGroups(context.state.groups).some((id) => id !== exceptOf)
+      this.#context.isProposed(ANY_DECISION) ||
+      progressingGroups(this.#context.state.groups).some((id) => id !== exceptOf)
     );
   }
 
-  private isTransferBarred(): boolean {
-    const { raft } = this.context;
-    return this.requested !== null || raft.changeRunning || raft.status().leadTransferee !== NO_NODE;
+  #isTransferBarred(): boolean {
+    const { raft } = this.#context;
+    return this.#requested !== null || raft.changeRunning || raft.status().leadTransferee !== NO_NODE;
   }
 
   /**
    * Whether another group's plan is progressing here and may still finish before `failed` forces a handover. A failed
    * announcement never forces one: the next leader would have to wait out whatever is running here.
    */
-  private isBusyWithOthers(group: string, failed: StepRecord): boolean {
-    const { moment } = this.context;
+  #isBusyWithOthers(group: string, failed: StepRecord): boolean {
+    const { moment } = this.#context;
     if (failed.step !== "announce" && moment.nowMs - (failed.finishedAtMs ?? 0) >= OTHER_PLANS_WAIT_MS)
       return false;
-    return this.hasProgressingPlan(group);
+    return this.#hasProgressingPlan(group);
   }
 
   /** Whether the witness has been neither silent nor paused for `SETTLED_MS`. */
-  private isSteady(witness: WitnessId): boolean {
-    const { state, moment } = this.context;
+  #isSteady(witness: WitnessId): boolean {
+    const { state, moment } = this.#context;
     const record = state.witnesses[witness];
     if (record === undefined || record.stale || record.abstaining) return false;
     return moment.nowMs - record.sinceMs >= SETTLED_MS;
   }
 
   /** The responsive voter with the longest matching log. */
-  private bestSuccessor(among = this.candidates()): NodeId | null {
+  #bestSuccessor(among = this.#candidates()): NodeId | null {
     return among.sort((a, b) => b.match - a.match || a.id - b.id)[0]?.id ?? null;
   }
 
@@ -342,30 +343,26 @@ export class LeadershipTransfer {
    * others. Only in the first round are those preferred whose log is up to date: the most distant witness is always a
    * little behind, and would otherwise never have its turn again.
    */
-  private nextInTurn(
-    voters: readonly ProgressStatus[],
-    last: NodeId,
-    tried: ReadonlySet<WitnessId>,
-  ): NodeId | null {
+  #nextInTurn(voters: readonly ProgressStatus[], last: NodeId, tried: ReadonlySet<WitnessId>): NodeId | null {
     const fresh = voters.filter(({ id }) => {
-      const witness = this.context.raft.witnessOf(id);
+      const witness = this.#context.raft.witnessOf(id);
       return witness !== null && !tried.has(witness);
     });
     const all = fresh.length > 0 ? fresh : voters;
-    const ready = fresh.filter(({ match }) => match >= this.context.state.appliedIndex);
+    const ready = fresh.filter(({ match }) => match >= this.#context.state.appliedIndex);
     const candidates = ready.length > 0 ? ready : all;
     return (candidates.find(({ id }) => id > last) ?? candidates[0])?.id ?? null;
   }
 
   /** The other possible leaders: responsive voters that have lost none of their log. */
-  private candidates(): ProgressStatus[] {
-    const { raft } = this.context;
+  #candidates(): ProgressStatus[] {
+    const { raft } = this.#context;
     return raft.status().progress.filter(({ id, active, isLearner, recovering }) => {
       return active && !isLearner && !recovering && id !== raft.adopted.node;
     });
   }
 
-  private accepted(message: string): AdminResponse {
-    return { kind: "accepted", index: this.context.state.appliedIndex, epoch: null, message };
+  #accepted(message: string): AdminResponse {
+    return { kind: "accepted", index: this.#context.state.appliedIndex, epoch: null, message };
   }
 }

@@ -41,33 +41,33 @@ export function isFromLeader({ type }: Message): boolean {
 export class Membership {
   /** What the members can read. */
   readonly upgrade: Upgrade;
-  private readonly context: WitnessContext;
-  private readonly leadershipTransfer: LeadershipTransfer;
-  private readonly paces = new PeerPaces();
+  readonly #context: WitnessContext;
+  readonly #leadershipTransfer: LeadershipTransfer;
+  readonly #paces = new PeerPaces();
   /** By node: why its messages are refused, and when that was last sent to it. */
-  private readonly refusedNodes = new Map<NodeId, { readonly code: string; readonly atMonoMs: number }>();
+  readonly #refusedNodes = new Map<NodeId, { readonly code: string; readonly atMonoMs: number }>();
   /** The disk that each node last reported. */
-  private readonly disks = new Map<NodeId, string>();
+  readonly #disks = new Map<NodeId, string>();
   /** Why a peer refuses this witness's own messages, as last reported. */
-  private refusal: { readonly message: string; readonly warnedAtMonoMs: number } | null = null;
+  #refusal: { readonly message: string; readonly warnedAtMonoMs: number } | null = null;
   /** The period in which a witness that has returned after a takeover could have been promoted. */
-  private readonly back = { sinceMonoMs: 0, lastMonoMs: Number.NEGATIVE_INFINITY };
+  readonly #back = { sinceMonoMs: 0, lastMonoMs: Number.NEGATIVE_INFINITY };
   /** The peers last given to the transport, serialised. */
-  private publishedPeers = "";
+  #publishedPeers = "";
   /** What the peers and the preferred leaders were last computed from. */
-  private publishedFor:
+  #publishedFor:
     | (Pick<State, "members" | "config" | "groups"> & { maintenance: unknown; configuration: object })
     | null = null;
 
   constructor(context: WitnessContext, leadershipTransfer: LeadershipTransfer) {
-    this.context = context;
-    this.leadershipTransfer = leadershipTransfer;
+    this.#context = context;
+    this.#leadershipTransfer = leadershipTransfer;
     this.upgrade = new Upgrade(context);
   }
 
   /** Whether a Raft message is accepted. If it is refused, the sender is told why. */
   admits({ from, disk, logVersion }: Sender, message: Message): boolean {
-    const { raft, state, monoMs, release } = this.context;
+    const { raft, state, monoMs, release } = this.#context;
     const { adopted: own } = raft;
     const { from: node } = message;
     const leads = isFromLeader(message);
@@ -80,52 +80,52 @@ export class Membership {
       leads,
     };
     const admission = raft.roster.admit(state, sender, raft.voters);
-    if (admission.kind === "refuse") this.refuse(from, node, admission.code, admission.message);
+    if (admission.kind === "refuse") this.#refuse(from, node, admission.code, admission.message);
     if (admission.kind !== "take") return false;
     const snapshot = message.snapshot as StateSnapshot | null;
     // The transport of an older release refuses such a state; a witness that emulates one has no transport.
     if (snapshot !== null && logVersionOf(snapshot.data) > release.logVersion) return false;
     const outdated = this.upgrade.refusalOfPeer(from, logVersion);
     if (outdated !== null) {
-      this.refuse(from, node, "older_release", outdated);
+      this.#refuse(from, node, "older_release", outdated);
       return false;
     }
-    this.refusedNodes.delete(node);
-    this.paces.onHeard(node, monoMs);
-    if (disk !== "") this.disks.set(node, disk);
+    this.#refusedNodes.delete(node);
+    this.#paces.onHeard(node, monoMs);
+    if (disk !== "") this.#disks.set(node, disk);
     return true;
   }
 
   /** A leader has contacted this witness, so the peer that refused it may have been out of date. */
   onLeaderHeard(): void {
-    this.refusal = null;
+    this.#refusal = null;
   }
 
   /** A peer refuses this witness's messages. Warns once per distinct message, and again while it persists. */
   onRefused(from: WitnessId, code: RefusalCode, message: string): void {
-    const last = this.refusal;
-    const { monoMs } = this.context;
+    const last = this.#refusal;
+    const { monoMs } = this.#context;
     if (last?.message === message && monoMs - last.warnedAtMonoMs < REFUSED_REPEAT_MS) return;
-    this.refusal = { message, warnedAtMonoMs: monoMs };
-    this.context.warn(code, `${from} refuses messages from this witness: ${message}`);
+    this.#refusal = { message, warnedAtMonoMs: monoMs };
+    this.#context.warn(code, `${from} refuses messages from this witness: ${message}`);
   }
 
   /** `hasStalled`: this witness itself was paused, so its peers are not to blame for the silence. */
   onTick(hasStalled: boolean): void {
-    const { isLeader, raft, monoMs } = this.context;
-    if (!isLeader || hasStalled) this.paces.clear();
+    const { isLeader, raft, monoMs } = this.#context;
+    if (!isLeader || hasStalled) this.#paces.clear();
     if (!isLeader) return;
     const { progress, lastIndex } = raft.status();
-    this.paces.onTick(progress, lastIndex, monoMs);
+    this.#paces.onTick(progress, lastIndex, monoMs);
   }
 
   paceOf(node: NodeId): PeerPace {
-    return this.paces.paceOf(node, this.context.monoMs, this.context.timings.electionMinMs);
+    return this.#paces.paceOf(node, this.#context.monoMs, this.#context.timings.electionMinMs);
   }
 
   /** What this leader knows of the members beyond the replicated state. */
   view(): LeaderView {
-    const { raft } = this.context;
+    const { raft } = this.#context;
     const { progress, lastIndex } = raft.status();
     return {
       node: raft.adopted.node,
@@ -133,7 +133,7 @@ export class Membership {
       changeRunning: raft.changeRunning,
       progress: new Map(
         progress.map(({ id, match, active, state, recovering }) => {
-          const refused = this.refusedNodes.get(id)?.code ?? null;
+          const refused = this.#refusedNodes.get(id)?.code ?? null;
           const holdsUpgrade = this.upgrade.holdOf(id);
           return [id, { match, active, state, snapshot: null, refused, holdsUpgrade, recovering }];
         }),
@@ -143,47 +143,47 @@ export class Membership {
 
   /** On the leader, proposes any membership commands that are due. */
   update(): void {
-    const { state, raft, self } = this.context;
+    const { state, raft, self } = this.#context;
     for (const member of state.members) {
       const { node, disk } = member;
-      const heard = node === raft.adopted.node ? raft.disk : this.disks.get(node);
+      const heard = node === raft.adopted.node ? raft.disk : this.#disks.get(node);
       const key = `bind ${node}`;
-      if (disk !== null || heard === undefined || this.context.isProposed(key)) continue;
+      if (disk !== null || heard === undefined || this.#context.isProposed(key)) continue;
       if (diskHolder(state, member, heard) !== null) continue;
-      this.context.propose(key, { kind: "member_bind", node, disk: heard });
+      this.#context.propose(key, { kind: "member_bind", node, disk: heard });
     }
-    if (state.takeover !== undefined && formerVoters(state).length > 0) this.restoreVoter();
+    if (state.takeover !== undefined && formerVoters(state).length > 0) this.#restoreVoter();
     // Replacements are rare, and building the leader's view of all members is not free.
-    if (this.context.isProposed("members") || !state.members.some(({ replaces }) => replaces !== null))
+    if (this.#context.isProposed("members") || !state.members.some(({ replaces }) => replaces !== null))
       return;
     const command = promotionDue(state, this.view(), self);
-    if (command !== null && !this.leadershipTransfer.handsOverBefore(command))
-      this.context.propose("members", command);
+    if (command !== null && !this.#leadershipTransfer.handsOverBefore(command))
+      this.#context.propose("members", command);
   }
 
   /** A takeover is still moving groups, which it does only while this witness is the only voter. */
   deferVoters(): void {
-    this.back.sinceMonoMs = this.context.monoMs;
+    this.#back.sinceMonoMs = this.#context.monoMs;
   }
 
-  private restoreVoter(): void {
-    const { state, raft, self, monoMs, timings } = this.context;
+  #restoreVoter(): void {
+    const { state, raft, self, monoMs, timings } = this.#context;
     const member = returnedVoter(state, this.view());
     if (member === null) return;
     // On a lossy link a member falls behind for a moment all the time.
-    if (monoMs - this.back.lastMonoMs > timings.viewTimeoutMs) this.back.sinceMonoMs = monoMs;
-    this.back.lastMonoMs = monoMs;
-    if (monoMs - this.back.sinceMonoMs < BACK_FOR_MS) return;
-    if (!raft.changeRunning && !this.context.isProposed("members"))
-      this.context.propose("members", { kind: "member_promote", node: member.node, by: self });
+    if (monoMs - this.#back.lastMonoMs > timings.viewTimeoutMs) this.#back.sinceMonoMs = monoMs;
+    this.#back.lastMonoMs = monoMs;
+    if (monoMs - this.#back.sinceMonoMs < BACK_FOR_MS) return;
+    if (!raft.changeRunning && !this.#context.isProposed("members"))
+      this.#context.propose("members", { kind: "member_promote", node: member.node, by: self });
   }
 
   /** Updates the transport's peers when they change, and tells Raft whether this witness is a preferred leader. */
   publishPeers(): void {
-    const { raft, self, options } = this.context;
+    const { raft, self, options } = this.#context;
     const { members, config, groups, maintenance } = raft.state;
     const { configuration } = raft;
-    const last = this.publishedFor;
+    const last = this.#publishedFor;
     // These rarely change. The objects are replaced, never modified, so comparing references is enough.
     if (
       last !== null &&
@@ -194,24 +194,24 @@ export class Membership {
       last.configuration === configuration
     )
       return;
-    this.publishedFor = { members, config, groups, maintenance, configuration };
-    this.leadershipTransfer.prefer(preferredLeaders(raft.state));
+    this.#publishedFor = { members, config, groups, maintenance, configuration };
+    this.#leadershipTransfer.prefer(preferredLeaders(raft.state));
     const peers = raft.roster.peers(raft.state, self, raft.voters, options.config.witnesses);
     const text = JSON.stringify(peers);
-    if (text === this.publishedPeers) return;
-    this.publishedPeers = text;
-    this.context.emit({ kind: "peers", peers });
+    if (text === this.#publishedPeers) return;
+    this.#publishedPeers = text;
+    this.#context.emit({ kind: "peers", peers });
   }
 
   /** Sends the reason for a refusal, rate-limited. */
-  private refuse(to: WitnessId, node: NodeId, code: RefusalCode | "older_release", message: string): void {
-    const { monoMs } = this.context;
-    const last = this.refusedNodes.get(node);
+  #refuse(to: WitnessId, node: NodeId, code: RefusalCode | "older_release", message: string): void {
+    const { monoMs } = this.#context;
+    const last = this.#refusedNodes.get(node);
     if (last !== undefined && monoMs - last.atMonoMs < REFUSAL_REPEAT_MS) return;
-    this.refusedNodes.set(node, { code, atMonoMs: monoMs });
+    this.#refusedNodes.set(node, { code, atMonoMs: monoMs });
     // An older release displays the message only if it knows the code.
     const known = code === "older_release" ? "no_member" : code;
-    this.context.send(to, { kind: "refused", code: known, message });
-    if (last === undefined) this.context.warn(code, message);
+    this.#context.send(to, { kind: "refused", code: known, message });
+    if (last === undefined) this.#context.warn(code, message);
   }
 }

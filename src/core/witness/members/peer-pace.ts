@@ -24,25 +24,25 @@ interface Known {
 }
 
 export class PeerPaces {
-  private readonly known = new Map<NodeId, Known>();
+  readonly #known = new Map<NodeId, Known>();
 
   /** Forgets everything, because this witness lost leadership or was paused. */
   clear(): void {
-    this.known.clear();
+    this.#known.clear();
   }
 
   /** Records a Raft message from that node. */
   onHeard(node: NodeId, monoMs: number): void {
-    const known = this.known.get(node);
+    const known = this.#known.get(node);
     if (known !== undefined) known.heardAtMonoMs = monoMs;
   }
 
   /** Checks every peer's progress, on each tick. A snapshot in flight shows no progress until it completes. */
   onTick(progress: readonly ProgressStatus[], lastIndex: LogIndex, monoMs: number): void {
     for (const { id, match, state } of progress) {
-      const known = this.known.get(id);
+      const known = this.#known.get(id);
       if (known === undefined) {
-        this.known.set(id, { match, movedAtMonoMs: monoMs, heardAtMonoMs: monoMs });
+        this.#known.set(id, { match, movedAtMonoMs: monoMs, heardAtMonoMs: monoMs });
       } else if (match !== known.match || match === lastIndex || state === "StateSnapshot") {
         known.match = match;
         known.movedAtMonoMs = monoMs;
@@ -52,7 +52,7 @@ export class PeerPaces {
 
   /** Reports slowness or silence that has lasted longer than `patienceMs`, an election timeout. */
   paceOf(node: NodeId, monoMs: number, patienceMs: number): PeerPace {
-    const known = this.known.get(node);
+    const known = this.#known.get(node);
     const silentMs = monoMs - (known?.heardAtMonoMs ?? monoMs);
     if (silentMs > patienceMs) return { slowMs: null, silentMs };
     const slowMs = monoMs - (known?.movedAtMonoMs ?? monoMs);

@@ -12,75 +12,75 @@ const SHARES = { every: 1 / 6, late: 1 / 10 };
 const LATE = "does not finish writes in time: check the device";
 
 export class StorageWatch {
-  private readonly context: WitnessContext;
-  private readonly onFault: (message: string | null) => void;
-  private isStalled = false;
-  private fault: string | null = null;
-  private checkDueAtMonoMs = Number.NEGATIVE_INFINITY;
+  readonly #context: WitnessContext;
+  readonly #onFault: (message: string | null) => void;
+  #isStalled = false;
+  #fault: string | null = null;
+  #checkDueAtMonoMs = Number.NEGATIVE_INFINITY;
   /** The age of the running test; null: none runs. In ticks, so that a paused process does not blame its disk. */
-  private checkTicks: number | null = null;
+  #checkTicks: number | null = null;
   /** The last anomaly warning. */
-  private anomaly: { readonly text: string; readonly atMonoMs: number } | null = null;
+  #anomaly: { readonly text: string; readonly atMonoMs: number } | null = null;
 
   /** `onFault` is called when the disk's fault changes; null: it has none any more. */
-  constructor(context: WitnessContext, onFault: StorageWatch["onFault"]) {
-    this.context = context;
-    this.onFault = onFault;
+  constructor(context: WitnessContext, onFault: (message: string | null) => void) {
+    this.#context = context;
+    this.#onFault = onFault;
   }
 
   onTick(): void {
-    this.warnOfStall();
-    if (this.checkTicks !== null) this.checkTicks++;
-    else if (this.context.monoMs >= this.checkDueAtMonoMs) {
-      this.checkTicks = 0;
-      this.context.emit({ kind: "check_disk" });
+    this.#warnOfStall();
+    if (this.#checkTicks !== null) this.#checkTicks++;
+    else if (this.#context.monoMs >= this.#checkDueAtMonoMs) {
+      this.#checkTicks = 0;
+      this.#context.emit({ kind: "check_disk" });
     }
-    if (this.isLate) this.setFault(LATE);
+    if (this.#isLate) this.#setFault(LATE);
   }
 
   onChecked(fault: string | null): void {
-    const { monoMs, preflightMs } = this.context;
+    const { monoMs, preflightMs } = this.#context;
     // Only a test that ends in time clears a stall.
-    if (!this.isLate) this.setFault(fault);
-    this.checkDueAtMonoMs = monoMs + SHARES.every * preflightMs;
-    this.checkTicks = null;
+    if (!this.#isLate) this.#setFault(fault);
+    this.#checkDueAtMonoMs = monoMs + SHARES.every * preflightMs;
+    this.#checkTicks = null;
   }
 
-  private get isLate(): boolean {
-    const { raft, timings, preflightMs } = this.context;
-    const ticks = Math.max(this.checkTicks ?? 0, raft.storageStalledTicks ?? 0);
+  get #isLate(): boolean {
+    const { raft, timings, preflightMs } = this.#context;
+    const ticks = Math.max(this.#checkTicks ?? 0, raft.storageStalledTicks ?? 0);
     return ticks * timings.tickMs > SHARES.late * preflightMs;
   }
 
-  private setFault(fault: string | null): void {
-    if (fault === this.fault) return;
-    this.fault = fault;
-    const message = fault === null ? null : `the disk of ${this.context.self} ${fault}`;
-    if (message !== null) this.context.warn(DISK_FAULT, message);
-    this.onFault(message);
+  #setFault(fault: string | null): void {
+    if (fault === this.#fault) return;
+    this.#fault = fault;
+    const message = fault === null ? null : `the disk of ${this.#context.self} ${fault}`;
+    if (message !== null) this.#context.warn(DISK_FAULT, message);
+    this.#onFault(message);
   }
 
   /** A write that takes longer than an election: one warning when that begins and one when it ends. */
-  private warnOfStall(): void {
-    const ticks = this.context.raft.storageStalledTicks;
-    if ((ticks !== null) === this.isStalled) return;
-    this.isStalled = ticks !== null;
-    const ms = (ticks ?? 0) * this.context.timings.tickMs;
-    const message = this.isStalled
+  #warnOfStall(): void {
+    const ticks = this.#context.raft.storageStalledTicks;
+    if ((ticks !== null) === this.#isStalled) return;
+    this.#isStalled = ticks !== null;
+    const ms = (ticks ?? 0) * this.#context.timings.tickMs;
+    const message = this.#isStalled
       ? `the disk has not finished a write for ${ms} ms: this witness neither votes nor acknowledges, and does not lead`
       : "the disk writes again";
-    this.context.warn("disk_stalled", message);
+    this.#context.warn("disk_stalled", message);
   }
 
   /** Raft saw something that is impossible if every disk keeps what it confirmed. `count`: occurrences so far. */
   onAnomaly(anomaly: string, count: number): void {
-    const { monoMs } = this.context;
+    const { monoMs } = this.#context;
     const text = `${anomaly} (${count} so far)`;
-    const last = this.anomaly;
+    const last = this.#anomaly;
     if (last !== null && (last.text === text || monoMs - last.atMonoMs < REPEAT_MS)) return;
-    this.anomaly = { text, atMonoMs: monoMs };
+    this.#anomaly = { text, atMonoMs: monoMs };
     const remedy =
       "look for a data directory that was removed, restored or copied; what this witness shows may be wrong";
-    this.context.warn("log_anomaly", `${text}: ${remedy}`);
+    this.#context.warn("log_anomaly", `${text}: ${remedy}`);
   }
 }

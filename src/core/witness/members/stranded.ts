@@ -20,29 +20,29 @@ interface Wait {
 
 export class StrandedWitnesses {
   /** Kept across terms, so that two leaders do not hand over to each other at a steady pace. */
-  private readonly waits = new Map<WitnessId, Wait>();
-  private readonly viewTimeoutMs: number;
+  readonly #waits = new Map<WitnessId, Wait>();
+  readonly #viewTimeoutMs: number;
 
   constructor(viewTimeoutMs: number) {
-    this.viewTimeoutMs = viewTimeoutMs;
+    this.#viewTimeoutMs = viewTimeoutMs;
   }
 
   /** Notes an outdated view of a witness that does not answer the leader. Returns whether a transfer is due. */
   onView(witness: WitnessId, configVersion: number, monoMs: number): boolean {
-    let wait = this.waits.get(witness);
+    let wait = this.#waits.get(witness);
     if (wait?.configVersion !== configVersion) {
-      wait = { configVersion, durationMs: this.viewTimeoutMs, sinceMonoMs: monoMs, heardAtMonoMs: monoMs };
-      this.waits.set(witness, wait);
+      wait = { configVersion, durationMs: this.#viewTimeoutMs, sinceMonoMs: monoMs, heardAtMonoMs: monoMs };
+      this.#waits.set(witness, wait);
     }
     // A witness that has just come back may not have reconnected to the leader yet.
-    if (monoMs - wait.heardAtMonoMs > this.viewTimeoutMs) wait.sinceMonoMs = monoMs;
+    if (monoMs - wait.heardAtMonoMs > this.#viewTimeoutMs) wait.sinceMonoMs = monoMs;
     wait.heardAtMonoMs = monoMs;
     return monoMs - wait.sinceMonoMs >= wait.durationMs;
   }
 
   /** A transfer has begun for the sake of this witness. */
   onTransfer(witness: WitnessId, monoMs: number): void {
-    const wait = this.waits.get(witness);
+    const wait = this.#waits.get(witness);
     if (wait === undefined) return;
     wait.sinceMonoMs = monoMs;
     wait.durationMs *= BACKOFF_FACTOR;

@@ -21,55 +21,55 @@ interface Heard {
 type Reader = Pick<Member, "witness" | "node" | "disk">;
 
 export class Upgrade {
-  private readonly context: WitnessContext;
-  private readonly heard = new Map<WitnessId, Heard>();
+  readonly #context: WitnessContext;
+  readonly #heard = new Map<WitnessId, Heard>();
 
   constructor(context: WitnessContext) {
-    this.context = context;
+    this.#context = context;
   }
 
   /** A message came from a witness on that disk, which can read up to `logVersion`. */
   onHeard(witness: WitnessId, disk: string, logVersion: number): void {
-    const { monoMs } = this.context;
-    const before = this.heard.get(witness);
+    const { monoMs } = this.#context;
+    const before = this.#heard.get(witness);
     // Of two messages close in time the older release wins: a late message may predate a downgrade.
-    if (before?.disk === disk && logVersion > before.logVersion && this.isRecent(before)) return;
-    this.heard.set(witness, { disk, logVersion, atMonoMs: monoMs });
+    if (before?.disk === disk && logVersion > before.logVersion && this.#isRecent(before)) return;
+    this.#heard.set(witness, { disk, logVersion, atMonoMs: monoMs });
   }
 
   /** Proposes, on the leader, the highest log version that every member can read. */
   update(): void {
-    const { state, release } = this.context;
+    const { state, release } = this.#context;
     const before = logVersionOf(state);
-    if (before >= release.logVersion || this.context.isProposed("upgrade")) return;
-    const readers = this.readers();
-    const version = Math.min(...readers.map((reader) => this.versionOf(reader) ?? 0));
+    if (before >= release.logVersion || this.#context.isProposed("upgrade")) return;
+    const readers = this.#readers();
+    const version = Math.min(...readers.map((reader) => this.#versionOf(reader) ?? 0));
     if (readers.length === 0 || version <= before) return;
     // A member that is being added is not among the readers yet, and would be sent an entry that it may not know.
-    if (this.context.raft.changeRunning) return;
-    this.context.propose("upgrade", { kind: "upgrade", version, nodes: readers.map(({ node }) => node) });
+    if (this.#context.raft.changeRunning) return;
+    this.#context.propose("upgrade", { kind: "upgrade", version, nodes: readers.map(({ node }) => node) });
   }
 
   /** Whether and why that member is blocking the upgrade to this leader's log version. */
   holdOf(node: NodeId): "older_release" | "not_heard" | null {
-    const { state, release } = this.context;
-    const reader = this.readers().find((each) => each.node === node);
+    const { state, release } = this.#context;
+    const reader = this.#readers().find((each) => each.node === node);
     if (reader === undefined || logVersionOf(state) >= release.logVersion) return null;
-    const version = this.versionOf(reader);
+    const version = this.#versionOf(reader);
     if (version === null) return "not_heard";
     return version < release.logVersion ? "older_release" : null;
   }
 
   /** The members that are known not to read that log version. Any witness can tell. */
   olderThan(version: number): readonly WitnessId[] {
-    return this.readers().flatMap((reader) =>
-      (this.versionOf(reader) ?? version) < version ? [reader.witness] : [],
+    return this.#readers().flatMap((reader) =>
+      (this.#versionOf(reader) ?? version) < version ? [reader.witness] : [],
     );
   }
 
   /** The refusal of a command that not every member could read; null: all can. */
   refusalOf(command: Command): Refusal | null {
-    if (this.context.isReadable(command)) return null;
+    if (this.#context.isReadable(command)) return null;
     const why = this.waitsFor(command) ?? "the last one was upgraded a moment ago: try again";
     return refuse(
       "older_release",
@@ -79,11 +79,11 @@ export class Upgrade {
 
   /** The members that have to be upgraded before the command can be written, and how; null: none. */
   waitsFor(command: Command): string | null {
-    if (this.context.isReadable(command)) return null;
-    const needed = this.context.release.versionOf(command);
+    if (this.#context.isReadable(command)) return null;
+    const needed = this.#context.release.versionOf(command);
     const names = (isMeant: (version: number | null) => boolean): string =>
-      this.readers()
-        .flatMap((reader) => (isMeant(this.versionOf(reader)) ? [reader.witness] : []))
+      this.#readers()
+        .flatMap((reader) => (isMeant(this.#versionOf(reader)) ? [reader.witness] : []))
         .join(", ");
     const older = names((version) => version !== null && version < needed);
     const silent = names((version) => version === null);
@@ -96,7 +96,7 @@ export class Upgrade {
 
   /** The refusal of a witness that cannot read the log any more; null: it can. */
   refusalOfPeer(witness: WitnessId, logVersion: number): string | null {
-    const needed = logVersionOf(this.context.state);
+    const needed = logVersionOf(this.#context.state);
     return logVersion >= needed
       ? null
       : `${witness} runs an older release, which cannot read the log any more (log version ${needed}; it reads up to ${logVersion}): install the release of the other witnesses there; its data directory can stay`;
@@ -105,8 +105,8 @@ export class Upgrade {
   /**
    * The members or, before the first configuration, the founders, since that configuration may itself need an upgrade.
    */
-  private readers(): readonly Reader[] {
-    const { state, raft } = this.context;
+  #readers(): readonly Reader[] {
+    const { state, raft } = this.#context;
     const { bootstrap, founders } = raft.adopted;
     return state.members.length > 0
       ? state.members
@@ -114,24 +114,24 @@ export class Upgrade {
   }
 
   /** The newest log version that the member can read; null: no recent message from it, or none from its own disk. */
-  private versionOf({ witness, node, disk }: Reader): number | null {
-    if (node === this.context.raft.adopted.node) return this.context.release.logVersion;
-    const heard = this.heard.get(witness);
-    if (heard !== undefined && heard.disk === disk && this.isRecent(heard)) return heard.logVersion;
-    return this.waitsToBegin() ? (heard?.logVersion ?? this.context.release.logVersion) : null;
+  #versionOf({ witness, node, disk }: Reader): number | null {
+    if (node === this.#context.raft.adopted.node) return this.#context.release.logVersion;
+    const heard = this.#heard.get(witness);
+    if (heard !== undefined && heard.disk === disk && this.#isRecent(heard)) return heard.logVersion;
+    return this.#waitsToBegin() ? (heard?.logVersion ?? this.#context.release.logVersion) : null;
   }
 
   /**
    * The first configuration needs a newer log version. A founder that was lost meanwhile must not hold that up: before
    * there is a configuration, no member can be replaced or removed.
    */
-  private waitsToBegin(): boolean {
-    const { state, options } = this.context;
+  #waitsToBegin(): boolean {
+    const { state, options } = this.#context;
     const { config, configHash: hash } = options;
-    return state.config === null && !this.context.isReadable({ kind: "configure", config, hash });
+    return state.config === null && !this.#context.isReadable({ kind: "configure", config, hash });
   }
 
-  private isRecent({ atMonoMs }: Heard): boolean {
-    return this.context.monoMs - atMonoMs <= this.context.timings.viewTimeoutMs;
+  #isRecent({ atMonoMs }: Heard): boolean {
+    return this.#context.monoMs - atMonoMs <= this.#context.timings.viewTimeoutMs;
   }
 }

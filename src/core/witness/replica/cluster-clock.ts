@@ -9,27 +9,27 @@
  * that delay.
  */
 export class ClusterClock {
-  private stampMs = 0;
-  private learntAtMonoMs = 0;
-  private issuedMs = 0;
+  #stampMs = 0;
+  #learntAtMonoMs = 0;
+  #issuedMs = 0;
 
   /** An entry with `stampMs` was learnt at `monoMs`; `own`: this witness issued it during its current leadership. */
   onEntry(stampMs: number, monoMs: number, own: boolean): void {
-    if (own || stampMs < this.stampMs) return;
-    this.stampMs = stampMs;
-    this.learntAtMonoMs = monoMs;
+    if (own || stampMs < this.#stampMs) return;
+    this.#stampMs = stampMs;
+    this.#learntAtMonoMs = monoMs;
   }
 
   /** A takeover has replaced the log, whose time may have run ahead of the new one's. */
   restart(stampMs: number, monoMs: number): void {
-    this.stampMs = stampMs;
-    this.learntAtMonoMs = monoMs;
+    this.#stampMs = stampMs;
+    this.#learntAtMonoMs = monoMs;
   }
 
   /** Cluster time at `monoMs`. Unit: whole ms. */
   now(monoMs: number): number {
-    const estimate = this.stampMs + Math.max(0, Math.floor(monoMs - this.learntAtMonoMs));
-    return Math.max(estimate, this.issuedMs);
+    const estimate = this.#stampMs + Math.max(0, Math.floor(monoMs - this.#learntAtMonoMs));
+    return Math.max(estimate, this.#issuedMs);
   }
 
   /**
@@ -38,12 +38,12 @@ export class ClusterClock {
    * cluster time forward by months and expire every wait.
    */
   onLeadLost(): void {
-    this.issuedMs = 0;
+    this.#issuedMs = 0;
   }
 
   /** The timestamp for a new entry; never smaller than one issued before in this leadership. */
   issue(monoMs: number): number {
-    this.issuedMs = this.now(monoMs);
-    return this.issuedMs;
+    this.#issuedMs = this.now(monoMs);
+    return this.#issuedMs;
   }
 }

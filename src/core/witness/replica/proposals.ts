@@ -13,31 +13,31 @@ export const ANY_REQUEST = "any request";
 export const ANY_DECISION = "any decision";
 
 export class Proposals {
-  private readonly indexByKey = new Map<string, LogIndex>();
+  readonly #indexByKey = new Map<string, LogIndex>();
 
   has(key: string): boolean {
-    return this.indexByKey.has(key);
+    return this.#indexByKey.has(key);
   }
 
   add(key: string, index: LogIndex): void {
     // Moves the key to the end if it is already present.
-    this.indexByKey.delete(key);
-    this.indexByKey.set(key, index);
+    this.#indexByKey.delete(key);
+    this.#indexByKey.set(key, index);
   }
 
   onApplied(index: LogIndex): void {
     // Indexes grow in the order of the proposals, so the first later one ends the search.
-    for (const [key, at] of this.indexByKey) {
+    for (const [key, at] of this.#indexByKey) {
       if (at > index) return;
-      this.indexByKey.delete(key);
+      this.#indexByKey.delete(key);
     }
   }
 
   clear(): void {
-    this.indexByKey.clear();
+    this.#indexByKey.clear();
   }
 
   get size(): number {
-    return this.indexByKey.size;
+    return this.#indexByKey.size;
   }
 }

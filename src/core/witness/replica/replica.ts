@@ -134,32 +134,32 @@ export class Replica {
   readonly disk: string;
   state: State;
   adopted: Adopted;
-  private readonly options: ReplicaOptions;
-  private raft: RawNode;
+  readonly #options: ReplicaOptions;
+  #raft: RawNode;
   /** Commands that Raft will accept but has not received yet, and an upper bound on the size of their entry. */
-  private joined: string[] = [];
-  private joinedBytes = 0;
-  private confState: ConfState;
-  private nextWrite = 1;
-  private waiting = new Map<number, Waiting>();
+  #joined: string[] = [];
+  #joinedBytes = 0;
+  #confState: ConfState;
+  #nextWrite = 1;
+  #waiting = new Map<number, Waiting>();
   /** The snapshot that is being installed. */
-  private installing: StateSnapshot | null = null;
-  private ticks = 0;
-  private persistedAtTicks = 0;
+  #installing: StateSnapshot | null = null;
+  #ticks = 0;
+  #persistedAtTicks = 0;
   /** Unit: bytes of the entries applied since the last snapshot. */
-  private appliedBytes = 0;
-  private compacting = false;
-  private replayed: { readonly upTo: string; readonly state: ReturnType<typeof replayLog> } | null = null;
-  private preferred: "yes" | "no" | "equal" = "equal";
+  #appliedBytes = 0;
+  #compacting = false;
+  #replayed: { readonly upTo: string; readonly state: ReturnType<typeof replayLog> } | null = null;
+  #preferred: "yes" | "no" | "equal" = "equal";
   /** What the storage has lost, as it reported at the start. */
-  private readonly lost: Recovering | null;
+  readonly #lost: Recovering | null;
 
   constructor(options: ReplicaOptions, restored: Extract<Input, { kind: "restored" }>) {
     const position = options.document.indexOf(options.self);
     assert(position >= 0, () => `${options.self} is not in its configuration`);
-    this.options = options;
+    this.#options = options;
     this.disk = restored.disk;
-    this.lost = restored.recovering;
+    this.#lost = restored.recovering;
     this.adopted = restored.adopted ?? {
       node: nodeId(position + 1),
       bootstrap: options.document,
@@ -174,39 +174,39 @@ export class Replica {
       () =>
         `the state has log version ${logVersionOf(this.state)}, and this release reads up to ${logVersion}`,
     );
-    this.raft = this.boot({
+    this.#raft = this.#boot({
       hardState,
       entries,
       base,
       applied: this.state.appliedIndex,
       ...(snapshot === null ? {} : { confState: snapshot.confState }),
-      recovering: this.mayVote ? this.lost : ANYTHING,
+      recovering: this.mayVote ? this.#lost : ANYTHING,
     });
-    this.confState = this.node.status().confState;
+    this.#confState = this.node.status().confState;
     this.roster.follow(this.state);
     if (snapshot !== null) this.node.setSnapshot(snapshot);
   }
 
   /** The Raft node, with every proposed command flushed to its log. */
   get node(): RawNode {
-    if (this.joined.length > 0) this.proposeJoined();
-    return this.raft;
+    if (this.#joined.length > 0) this.#proposeJoined();
+    return this.#raft;
   }
 
-  private boot(storage: RaftStorageState & { readonly recovering: Recovering | null }): RawNode {
+  #boot(storage: RaftStorageState & { readonly recovering: Recovering | null }): RawNode {
     const { recovering, ...rest } = storage;
     return new RawNode({
       id: this.adopted.node,
       voters: this.adopted.bootstrap.map((_, i) => nodeId(i + 1)),
-      electionTick: this.options.electionTick,
-      heartbeatTick: this.options.heartbeatTick,
+      electionTick: this.#options.electionTick,
+      heartbeatTick: this.#options.heartbeatTick,
       preVote: true,
       checkQuorum: true,
       asyncStorageWrites: true,
       joinAppends: true,
       repeatTransfer: true,
       promptElections: true,
-      seed: this.options.seed,
+      seed: this.#options.seed,
       maxSizePerMsg: MAX_SIZE_PER_MSG,
       maxInflightMsgs: MAX_INFLIGHT,
       maxInflightBytes: MAX_INFLIGHT_BYTES,
@@ -241,23 +241,23 @@ export class Replica {
   allowVoting(founders: readonly string[]): Adopted {
     assert(!this.mayVote, "this disk may vote already");
     this.adopted = { ...this.adopted, founders };
-    this.node.setRecovering(this.lost);
+    this.node.setRecovering(this.#lost);
     return this.adopted;
   }
 
   /** The voters of either half of the configuration in force. */
   get voters(): readonly NodeId[] {
-    return [...this.confState.voters, ...this.confState.votersOutgoing];
+    return [...this.#confState.voters, ...this.#confState.votersOutgoing];
   }
 
   /** The current Raft configuration. The object is replaced when it changes. */
   get configuration(): ConfState {
-    return this.confState;
+    return this.#confState;
   }
 
   /** A membership change is in the log and not applied, or a joint configuration has not been left yet. */
   get changeRunning(): boolean {
-    return this.confState.votersOutgoing.length > 0 || this.node.hasPendingChange;
+    return this.#confState.votersOutgoing.length > 0 || this.node.hasPendingChange;
   }
 
   witnessOf(id: NodeId): WitnessId | null {
@@ -273,7 +273,7 @@ export class Replica {
   }
 
   tick(): void {
-    this.ticks++;
+    this.#ticks++;
     this.node.setStorageStalled(this.storageStalledTicks !== null);
     this.node.tick();
     if (this.node.hasLostLeader) this.node.forgetLeader();
@@ -284,17 +284,17 @@ export class Replica {
    * that time during which this process was paused is not blamed on the disk.
    */
   get storageStalledTicks(): number | null {
-    const [oldest] = this.waiting.values();
+    const [oldest] = this.#waiting.values();
     if (oldest === undefined || oldest.long) return null;
     // The wait behind other writes does not count: a busy disk is no reason to hand over to one that is as busy.
-    const age = this.ticks - Math.max(oldest.ticksBefore, this.persistedAtTicks);
-    return age > this.options.electionTick ? age : null;
+    const age = this.#ticks - Math.max(oldest.ticksBefore, this.#persistedAtTicks);
+    return age > this.#options.electionTick ? age : null;
   }
 
   /** Whether this witness is a preferred leader. */
   prefer(preferred: "yes" | "no" | "equal"): void {
-    if (preferred === this.preferred) return;
-    this.preferred = preferred;
+    if (preferred === this.#preferred) return;
+    this.#preferred = preferred;
     this.node.setPreferred(preferred);
   }
 
@@ -308,7 +308,7 @@ export class Replica {
   }
 
   canBecome(node: NodeId): boolean {
-    if (node <= this.adopted.node || this.installing !== null) return false;
+    if (node <= this.adopted.node || this.#installing !== null) return false;
     // After a takeover a snapshot follows, so it does not matter that a damaged log has not been applied.
     if (node > SKIPPED_NODE_IDS) return true;
     return this.node.status().lastIndex === 0 || this.state.members.length > 0;
@@ -333,34 +333,34 @@ export class Replica {
     const blank = lastIndex === 0;
     this.adopted = { node, bootstrap: blank ? [] : this.adopted.bootstrap, founders: [] };
     const base = { index: logIndex(firstIndex - 1), term: this.node.termAt(logIndex(firstIndex - 1)) };
-    this.raft = this.boot({
+    this.#raft = this.#boot({
       hardState,
       entries,
       base,
       applied: this.state.appliedIndex,
-      ...(blank ? {} : { confState: this.confState }),
+      ...(blank ? {} : { confState: this.#confState }),
       // What the former member lost no longer matters, since that member is gone. But a stored commit index that it did
       // not trust must be relearnt.
       recovering: hardState.commit > commit ? { ackedIndex: hardState.commit, term: hardState.term } : null,
     });
-    this.confState = this.node.status().confState;
-    this.node.setPreferred(this.preferred);
-    this.waiting = new Map();
+    this.#confState = this.node.status().confState;
+    this.node.setPreferred(this.#preferred);
+    this.#waiting = new Map();
     return this.adopted;
   }
 
   /** The state if the whole log were committed. After damage to the disk, none of it is known to be. */
   get latestState(): ReturnType<typeof replayLog> {
     const { firstIndex, lastIndex } = this.node.status();
-    if (lastIndex === this.state.appliedIndex || this.installing !== null) return this.state;
+    if (lastIndex === this.state.appliedIndex || this.#installing !== null) return this.state;
     const upTo = `${this.node.termAt(lastIndex)} ${lastIndex}`;
-    if (this.replayed?.upTo !== upTo)
-      this.replayed = { upTo, state: replayLog(this.state, this.node.entriesFrom(firstIndex)) };
-    return this.replayed.state;
+    if (this.#replayed?.upTo !== upTo)
+      this.#replayed = { upTo, state: replayLog(this.state, this.node.entriesFrom(firstIndex)) };
+    return this.#replayed.state;
   }
 
   get isInstalling(): boolean {
-    return this.installing !== null;
+    return this.#installing !== null;
   }
 
   /**
@@ -392,17 +392,17 @@ export class Replica {
    * state before and after; otherwise null.
    */
   onPersisted(write: number): Installed | null {
-    const waiting = this.waiting.get(write);
+    const waiting = this.#waiting.get(write);
     if (waiting === undefined) return null;
-    this.waiting.delete(write);
-    this.persistedAtTicks = this.ticks;
+    this.#waiting.delete(write);
+    this.#persistedAtTicks = this.#ticks;
     for (const response of waiting.responses) this.node.step(response);
-    return this.takeInstalled();
+    return this.#takeInstalled();
   }
 
   /** The entries up to `base` are gone from the disk. */
   onCompacted(base: LogIndex): void {
-    this.compacting = false;
+    this.#compacting = false;
     this.node.compact(logIndex(Math.min(base, this.state.appliedIndex)));
   }
 
@@ -410,19 +410,19 @@ export class Replica {
   propose(envelope: Envelope): ProposeResult {
     const text = envelopeText(envelope);
     const bytes = utf8Length(text) + 1;
-    if (this.joinedBytes + bytes > MAX_JOINED && this.joined.length > 0) this.proposeJoined();
-    const result = this.raft.checkProposal(this.joinedBytes + bytes + JOIN_OVERHEAD);
+    if (this.#joinedBytes + bytes > MAX_JOINED && this.#joined.length > 0) this.#proposeJoined();
+    const result = this.#raft.checkProposal(this.#joinedBytes + bytes + JOIN_OVERHEAD);
     if (result.kind === "refused") return result;
-    this.joined.push(text);
-    this.joinedBytes += bytes;
+    this.#joined.push(text);
+    this.#joinedBytes += bytes;
     return result;
   }
 
-  private proposeJoined(): void {
-    const entry = joinEnvelopes(this.joined);
-    this.joined = [];
-    this.joinedBytes = 0;
-    const result = this.raft.propose(entry);
+  #proposeJoined(): void {
+    const entry = joinEnvelopes(this.#joined);
+    this.#joined = [];
+    this.#joinedBytes = 0;
+    const result = this.#raft.propose(entry);
     assert(result.kind === "accepted", "Raft refuses an entry that it said it would accept");
   }
 
@@ -444,39 +444,40 @@ export class Replica {
       progress.reads.push(...ready.readStates);
       const campaign = ready.messages.filter(({ type }) => type === "MsgVote");
       for (const message of mergeAppends(ready.messages, MAX_SIZE_PER_MSG)) {
-        if (message.type !== "MsgVote") this.onReadyMessage(message, campaign, progress);
+        if (message.type !== "MsgVote") this.#onReadyMessage(message, campaign, progress);
       }
       assert(
         campaign.length === 0 || ready.hardState !== null,
         "a candidate must persist its own vote before requesting votes",
       );
     }
-    this.compactWhenDue(progress);
+    this.#compactWhenDue(progress);
     return progress;
   }
 
   /** Takes a snapshot of the applied state once the log applied since the last one is large enough. */
-  private compactWhenDue(progress: Progress): void {
-    if (this.compacting || this.installing !== null || this.appliedBytes < this.options.snapshotBytes) return;
+  #compactWhenDue(progress: Progress): void {
+    if (this.#compacting || this.#installing !== null || this.#appliedBytes < this.#options.snapshotBytes)
+      return;
     const { appliedIndex: index, appliedTerm: term } = this.state;
-    const keepFrom = logIndex(Math.max(1, index + 1 - this.options.keepEntries));
-    this.compacting = true;
-    this.appliedBytes = 0;
-    const snapshot = { index, term, confState: this.confState, data: this.state };
+    const keepFrom = logIndex(Math.max(1, index + 1 - this.#options.keepEntries));
+    this.#compacting = true;
+    this.#appliedBytes = 0;
+    const snapshot = { index, term, confState: this.#confState, data: this.state };
     progress.effects.push({ kind: "compact", snapshot, keepFrom });
   }
 
-  private onReadyMessage(message: Message, campaign: readonly Message[], progress: Progress): void {
+  #onReadyMessage(message: Message, campaign: readonly Message[], progress: Progress): void {
     if (message.to === LOCAL_APPEND_THREAD) {
-      progress.effects.push(this.persist(message, campaign));
+      progress.effects.push(this.#persist(message, campaign));
     } else if (message.to === LOCAL_APPLY_THREAD) {
-      for (const entry of message.entries) progress.applied.push(...this.applyEntry(entry));
+      for (const entry of message.entries) progress.applied.push(...this.#applyEntry(entry));
       const { appliedIndex: index, appliedTerm: term } = this.state;
-      this.node.setSnapshot({ index, term, confState: this.confState, data: this.state });
+      this.node.setSnapshot({ index, term, confState: this.#confState, data: this.state });
       for (const response of message.responses) this.node.step(response);
     } else {
       const to = this.witnessOf(message.to);
-      if (to === null || to === this.options.self) return;
+      if (to === null || to === this.#options.self) return;
       progress.effects.push({
         kind: "send",
         to,
@@ -486,15 +487,15 @@ export class Replica {
     }
   }
 
-  private persist(message: Message, campaign: readonly Message[]): Effect {
-    const write = this.nextWrite++;
+  #persist(message: Message, campaign: readonly Message[]): Effect {
+    const write = this.#nextWrite++;
     const self = this.adopted.node;
     const snapshot = message.snapshot as StateSnapshot | null;
-    if (snapshot !== null) this.installing = snapshot;
+    if (snapshot !== null) this.#installing = snapshot;
     const responses = mergeAcknowledgements(message.responses);
-    this.waiting.set(write, {
+    this.#waiting.set(write, {
       responses: responses.filter((response) => response.to === self),
-      ticksBefore: this.ticks,
+      ticksBefore: this.#ticks,
       long: snapshot !== null,
     });
     const hasHardState = message.term > 0 || message.vote !== NO_NODE || message.commit > 0;
@@ -512,26 +513,26 @@ export class Replica {
   }
 
   /** Takes over the state of a snapshot that has become durable, before anything that follows it is applied. */
-  private takeInstalled(): Installed | null {
-    const snapshot = this.installing;
+  #takeInstalled(): Installed | null {
+    const snapshot = this.#installing;
     if (snapshot === null || this.node.status().applied < snapshot.index) return null;
     const before = this.state;
-    this.installing = null;
+    this.#installing = null;
     this.state = snapshot.data;
-    this.confState = snapshot.confState;
-    this.appliedBytes = 0;
+    this.#confState = snapshot.confState;
+    this.#appliedBytes = 0;
     this.roster.follow(this.state);
     this.node.setSnapshot(snapshot);
     return { before, after: this.state };
   }
 
-  private applyEntry(entry: Entry): AppliedEntry[] {
+  #applyEntry(entry: Entry): AppliedEntry[] {
     const at = { index: entry.index, term: entry.term };
     assert(
       entry.index === this.state.appliedIndex + 1,
       () => `entry ${entry.index} applied after ${this.state.appliedIndex}`,
     );
-    this.appliedBytes += entry.data.length + ENTRY_OVERHEAD;
+    this.#appliedBytes += entry.data.length + ENTRY_OVERHEAD;
     const change = isConfChange(entry.type) ? decodeConfChange(entry) : null;
     assert(
       change === null || !("error" in change),
@@ -541,10 +542,10 @@ export class Replica {
     if (bytes.length === 0) {
       this.state = applyEmpty(this.state, at);
       // An entry without a command leaves a joint configuration.
-      if (change !== null) this.confState = this.node.applyConfChange(entry);
+      if (change !== null) this.#confState = this.node.applyConfChange(entry);
       return [{ ...at, envelope: null, applied: null }];
     }
-    const envelopes = decodeEnvelopes(bytes, this.options.release);
+    const envelopes = decodeEnvelopes(bytes, this.#options.release);
     // Bytes that this release cannot read would make its state differ from its peers': it must stop.
     assert(
       !("error" in envelopes),
@@ -554,8 +555,8 @@ export class Replica {
     const { state, commands } = applyEntry(before, at, envelopes);
     this.state = state;
     this.roster.follow(this.state);
-    if (change !== null && commands[0]?.accepted === true) this.confState = this.node.applyConfChange(entry);
-    if (before.members.length === 0 && this.state.members.length > 0) this.beginMembership();
+    if (change !== null && commands[0]?.accepted === true) this.#confState = this.node.applyConfChange(entry);
+    if (before.members.length === 0 && this.state.members.length > 0) this.#beginMembership();
     return envelopes.map((envelope, i) => ({
       index: at.index,
       term: at.term,
@@ -568,11 +569,11 @@ export class Replica {
    * The first configuration has taken effect, and its witnesses are the voters. The founders already agree. A member
    * that joined later, or whose local configuration differs, learns it here, before any change can have been made.
    */
-  private beginMembership(): void {
+  #beginMembership(): void {
     const voters = this.state.members.map(({ node }) => node);
     const same =
-      voters.length === this.confState.voters.length &&
-      voters.every((id) => this.confState.voters.includes(id));
-    if (!same) this.confState = this.node.resetVoters(voters);
+      voters.length === this.#confState.voters.length &&
+      voters.every((id) => this.#confState.voters.includes(id));
+    if (!same) this.#confState = this.node.resetVoters(voters);
   }
 }

@@ -70,27 +70,27 @@ export function entryOf(write: WriteRequest, judged: Command | Refusal): Command
 }
 
 export class PendingRequests {
-  private readonly context: Context;
-  private readonly resendMs: number;
-  private readonly patienceMs: number;
+  readonly #context: Context;
+  readonly #resendMs: number;
+  readonly #patienceMs: number;
   /** Proposed by this leader, waiting to be applied; `name` is the client's own, if it gave one. */
-  private readonly proposed = new Map<string, { readonly origin: Origin; readonly name: string | null }>();
+  readonly #proposed = new Map<string, { readonly origin: Origin; readonly name: string | null }>();
   /**
    * Names of the writes that this leader has proposed and not yet seen applied, including those nobody is waiting for.
    */
-  private readonly named = new Set<string>();
-  private readonly forwarded = new Map<string, Forwarded>();
-  private readonly reads = new Map<string, Read>();
-  private readonly answered = new Map<string, AdminResponse>();
+  readonly #named = new Set<string>();
+  readonly #forwarded = new Map<string, Forwarded>();
+  readonly #reads = new Map<string, Read>();
+  readonly #answered = new Map<string, AdminResponse>();
 
   constructor(context: Context, options: { readonly resendMs: number; readonly patienceMs: number }) {
-    this.context = context;
-    this.resendMs = options.resendMs;
-    this.patienceMs = options.patienceMs;
+    this.#context = context;
+    this.#resendMs = options.resendMs;
+    this.#patienceMs = options.patienceMs;
   }
 
   get size(): number {
-    return this.proposed.size + this.forwarded.size + this.reads.size;
+    return this.#proposed.size + this.#forwarded.size + this.#reads.size;
   }
 
   /** Whether the limit on pending requests is reached. `elsewhere`: the number pending outside this class. */
@@ -100,9 +100,9 @@ export class PendingRequests {
 
   /** True when the write is known already: it was answered again, or still waits for its decision. */
   isRepeated(id: string, origin: Origin): boolean {
-    const answer = this.answered.get(id);
+    const answer = this.#answered.get(id);
     if (answer !== undefined) this.answer(id, origin, answer);
-    return answer !== undefined || this.proposed.has(id);
+    return answer !== undefined || this.#proposed.has(id);
   }
 
   /**
@@ -111,32 +111,32 @@ export class PendingRequests {
    */
   joins(id: string, origin: Origin, session: SessionKey | undefined): boolean {
     const name = nameOf(session);
-    if (name === null || !this.named.has(name)) return false;
-    this.proposed.set(id, { origin, name });
+    if (name === null || !this.#named.has(name)) return false;
+    this.#proposed.set(id, { origin, name });
     return true;
   }
 
   /** The write of `id` was proposed; it is answered when it is applied. */
   onProposed(id: string, origin: Origin, session?: SessionKey): void {
     const name = nameOf(session);
-    this.proposed.set(id, { origin, name });
-    if (name !== null) this.named.add(name);
+    this.#proposed.set(id, { origin, name });
+    if (name !== null) this.#named.add(name);
   }
 
   /** Answers a write that this witness evaluated. */
   answer(id: string, origin: Origin, response: AdminResponse): void {
-    const { appliedIndex } = this.context.state;
+    const { appliedIndex } = this.#context.state;
     assert(
       response.kind !== "accepted" || response.index <= appliedIndex,
       () => `${id} is answered before it was applied: the state is at ${appliedIndex}`,
     );
-    if (origin.kind === "client") return this.context.reply(id, response);
-    this.answered.set(id, response);
-    for (const oldest of this.answered.keys()) {
-      if (this.answered.size <= ANSWERED_MAX) break;
-      this.answered.delete(oldest);
+    if (origin.kind === "client") return this.#context.reply(id, response);
+    this.#answered.set(id, response);
+    for (const oldest of this.#answered.keys()) {
+      if (this.#answered.size <= ANSWERED_MAX) break;
+      this.#answered.delete(oldest);
     }
-    this.context.send(origin.witness, { kind: "forwarded", request: id, response });
+    this.#context.send(origin.witness, { kind: "forwarded", request: id, response });
   }
 
   /** An entry was applied: whoever waits for it is answered. */
@@ -145,61 +145,61 @@ export class PendingRequests {
     const { request, session } = entry.envelope;
     const name = nameOf(session);
     const ids = request === null ? [] : [request];
-    if (name !== null && this.named.delete(name)) {
-      for (const [id, waiting] of this.proposed) if (waiting.name === name && id !== request) ids.push(id);
+    if (name !== null && this.#named.delete(name)) {
+      for (const [id, waiting] of this.#proposed) if (waiting.name === name && id !== request) ids.push(id);
     }
     for (const id of ids) {
-      const origin = this.proposed.get(id)?.origin;
+      const origin = this.#proposed.get(id)?.origin;
       if (origin === undefined) continue;
-      this.proposed.delete(id);
+      this.#proposed.delete(id);
       this.answer(id, origin, responseOf(entry.applied.outcome));
     }
   }
 
   /** Called on losing leadership: the outcome of the proposals is no longer known here. */
   onLeadershipLost(): void {
-    const { leader } = this.context.role;
-    this.named.clear();
-    for (const [id, { origin }] of this.proposed) {
+    const { leader } = this.#context.role;
+    this.#named.clear();
+    for (const [id, { origin }] of this.#proposed) {
       const message =
         "the leader lost its leadership before the request was decided: look at status and history";
       this.answer(id, origin, refuse("unknown_outcome", message, leader));
     }
-    this.proposed.clear();
+    this.#proposed.clear();
   }
 
   /** Forwards a client's write to the leader. */
   forward(id: string, write: WriteRequest, leader: WitnessId): void {
-    const { monoMs, role } = this.context;
+    const { monoMs, role } = this.#context;
     const { term } = role;
-    this.forwarded.set(id, {
+    this.#forwarded.set(id, {
       write,
       to: leader,
       term,
       sentAtMonoMs: monoMs,
       lostAtMonoMs: null,
-      deadlineMonoMs: monoMs + this.patienceMs,
+      deadlineMonoMs: monoMs + this.#patienceMs,
     });
-    this.context.send(leader, { kind: "forward", request: id, term, write });
+    this.#context.send(leader, { kind: "forward", request: id, term, write });
   }
 
   /** The leader answered a write that was forwarded to it. */
   onForwarded(id: string, from: WitnessId, response: AdminResponse): void {
-    if (this.forwarded.get(id)?.to !== from) return;
-    this.forwarded.delete(id);
-    this.context.reply(id, response);
+    if (this.#forwarded.get(id)?.to !== from) return;
+    this.#forwarded.delete(id);
+    this.#context.reply(id, response);
   }
 
   /** A read waits for a quorum to confirm its index (`onReadIndex`), and for the state to reach that index. */
   read(id: string, answer: () => AdminResponse): void {
-    const { monoMs } = this.context;
-    const deadlineMonoMs = monoMs + this.patienceMs;
-    this.reads.set(id, { deadlineMonoMs, askedAtMonoMs: monoMs, index: null, answer });
-    this.context.readIndex(id);
+    const { monoMs } = this.#context;
+    const deadlineMonoMs = monoMs + this.#patienceMs;
+    this.#reads.set(id, { deadlineMonoMs, askedAtMonoMs: monoMs, index: null, answer });
+    this.#context.readIndex(id);
   }
 
   onReadIndex(id: string, index: LogIndex): void {
-    const read = this.reads.get(id);
+    const read = this.#reads.get(id);
     if (read === undefined) return;
     read.index = index;
     this.answerReads();
@@ -207,58 +207,58 @@ export class PendingRequests {
 
   /** Answers the reads whose index is applied. */
   answerReads(): void {
-    for (const [id, read] of this.reads) {
-      if (read.index === null || read.index > this.context.state.appliedIndex) continue;
-      this.reads.delete(id);
-      this.context.reply(id, read.answer());
+    for (const [id, read] of this.#reads) {
+      if (read.index === null || read.index > this.#context.state.appliedIndex) continue;
+      this.#reads.delete(id);
+      this.#context.reply(id, read.answer());
     }
   }
 
   /** The client of `id` disconnected. */
   abandon(id: string): void {
-    this.forwarded.delete(id);
-    this.reads.delete(id);
-    if (this.proposed.get(id)?.origin.kind === "client") this.proposed.delete(id);
+    this.#forwarded.delete(id);
+    this.#reads.delete(id);
+    if (this.#proposed.get(id)?.origin.kind === "client") this.#proposed.delete(id);
   }
 
   /** Called on shutdown: answers all pending requests. A write that may have been decided is not reported as failed. */
   end(): void {
-    const { leader } = this.context.role;
+    const { leader } = this.#context.role;
     this.onLeadershipLost();
     const message = "this witness stopped before the leader answered: look at status and history";
-    for (const id of this.forwarded.keys())
-      this.context.reply(id, refuse("unknown_outcome", message, leader));
-    for (const id of this.reads.keys())
-      this.context.reply(id, refuse("stopping", "this witness is stopping; ask another one", leader));
-    this.forwarded.clear();
-    this.reads.clear();
+    for (const id of this.#forwarded.keys())
+      this.#context.reply(id, refuse("unknown_outcome", message, leader));
+    for (const id of this.#reads.keys())
+      this.#context.reply(id, refuse("stopping", "this witness is stopping; ask another one", leader));
+    this.#forwarded.clear();
+    this.#reads.clear();
   }
 
   /** Resends unanswered requests and fails those that have timed out. */
   onTick(): void {
-    const { monoMs, role } = this.context;
-    for (const [id, write] of this.forwarded) {
+    const { monoMs, role } = this.#context;
+    for (const [id, write] of this.#forwarded) {
       if (role.term !== write.term) write.lostAtMonoMs ??= monoMs;
-      const isLost = write.lostAtMonoMs !== null && monoMs - write.lostAtMonoMs >= this.resendMs;
+      const isLost = write.lostAtMonoMs !== null && monoMs - write.lostAtMonoMs >= this.#resendMs;
       if (isLost || monoMs >= write.deadlineMonoMs) {
-        this.forwarded.delete(id);
+        this.#forwarded.delete(id);
         const message = `the leader ${write.to} did not answer: the request may have been decided; look at status and history`;
-        this.context.reply(id, refuse("unknown_outcome", message, role.leader));
-      } else if (write.lostAtMonoMs === null && monoMs - write.sentAtMonoMs >= this.resendMs) {
+        this.#context.reply(id, refuse("unknown_outcome", message, role.leader));
+      } else if (write.lostAtMonoMs === null && monoMs - write.sentAtMonoMs >= this.#resendMs) {
         write.sentAtMonoMs = monoMs;
         const { to, term } = write;
-        this.context.send(to, { kind: "forward", request: id, term, write: write.write });
+        this.#context.send(to, { kind: "forward", request: id, term, write: write.write });
       }
     }
-    for (const [id, read] of this.reads) {
+    for (const [id, read] of this.#reads) {
       if (monoMs < read.deadlineMonoMs) {
-        if (read.index !== null || monoMs - read.askedAtMonoMs < this.resendMs) continue;
+        if (read.index !== null || monoMs - read.askedAtMonoMs < this.#resendMs) continue;
         read.askedAtMonoMs = monoMs;
-        this.context.readIndex(id);
+        this.#context.readIndex(id);
         continue;
       }
-      this.reads.delete(id);
-      this.context.reply(
+      this.#reads.delete(id);
+      this.#context.reply(
         id,
         refuse("no_leader", "no majority confirmed the read in time; ask again, or without --linearizable"),
       );

@@ -73,18 +73,18 @@ interface Postponed {
 const TOO_MANY = refuse("busy", "too many requests are waiting; try again");
 
 export class RequestHandler {
-  private readonly context: WitnessContext;
-  private readonly requests: PendingRequests;
-  private readonly leadershipTransfer: LeadershipTransfer;
-  private readonly membership: Membership;
-  private readonly knowledge: LeaderKnowledge;
+  readonly #context: WitnessContext;
+  readonly #requests: PendingRequests;
+  readonly #leadershipTransfer: LeadershipTransfer;
+  readonly #membership: Membership;
+  readonly #knowledge: LeaderKnowledge;
   /** The first term in which this process led; what a former process of this witness decided is not known here. */
-  private firstLedTerm: Term | null = null;
+  #firstLedTerm: Term | null = null;
   /**
    * Writes that the applied state refuses, while more is committed than applied: a follower may have applied that
    * already, and shown it to an operator, while the leader's own disk is still busy. They are revalidated at `index`.
    */
-  private postponed: readonly Postponed[] = [];
+  #postponed: readonly Postponed[] = [];
 
   constructor(
     context: WitnessContext,
@@ -95,35 +95,35 @@ export class RequestHandler {
       readonly knowledge: LeaderKnowledge;
     },
   ) {
-    this.context = context;
-    this.requests = parts.requests;
-    this.leadershipTransfer = parts.leadershipTransfer;
-    this.membership = parts.membership;
-    this.knowledge = parts.knowledge;
+    this.#context = context;
+    this.#requests = parts.requests;
+    this.#leadershipTransfer = parts.leadershipTransfer;
+    this.#membership = parts.membership;
+    this.#knowledge = parts.knowledge;
   }
 
   /** The number of unanswered requests, from clients and peers. */
   get waitingCount(): number {
-    return this.requests.size + this.postponed.length;
+    return this.#requests.size + this.#postponed.length;
   }
 
   /** Called on becoming leader. */
   begin(): void {
-    this.firstLedTerm ??= this.context.role.term;
+    this.#firstLedTerm ??= this.#context.role.term;
   }
 
   onRequest(id: string, request: AdminRequest | ExerciseRequest): void {
-    if (this.requests.isFull(this.postponed.length)) return this.context.reply(id, TOO_MANY);
-    const { state, role, moment, isLeader, isReady, openWindows } = this.context;
+    if (this.#requests.isFull(this.#postponed.length)) return this.#context.reply(id, TOO_MANY);
+    const { state, role, moment, isLeader, isReady, openWindows } = this.#context;
     switch (request.kind) {
       case "status":
-        if (!request.linearizable) return this.context.reply(id, this.knowledge.status(request.filter));
+        if (!request.linearizable) return this.#context.reply(id, this.#knowledge.status(request.filter));
         if (role.leader === null)
-          return this.context.reply(id, refuse("no_leader", "no leader is known; try again"));
-        return this.requests.read(id, () => this.knowledge.status(request.filter));
+          return this.#context.reply(id, refuse("no_leader", "no leader is known; try again"));
+        return this.#requests.read(id, () => this.#knowledge.status(request.filter));
       case "moves": {
         const report = movesReport(state, request.group);
-        return this.context.reply(
+        return this.#context.reply(
           id,
           report === null ? unknownGroup(state.config, request.group) : { kind: "moves", report },
         );
@@ -131,36 +131,36 @@ export class RequestHandler {
       case "explain": {
         const present = {
           nowMs: moment.nowMs,
-          heard: this.knowledge.heard(),
+          heard: this.#knowledge.heard(),
           openWindows,
-          hearing: this.knowledge.hearing(),
+          hearing: this.#knowledge.hearing(),
         };
-        const explanation = explain(state, request.group, present, this.knowledge.configRefusal());
+        const explanation = explain(state, request.group, present, this.#knowledge.configRefusal());
         const unknown = unknownGroup(state.config, request.group);
-        return this.context.reply(id, explanation === null ? unknown : { kind: "explain", explanation });
+        return this.#context.reply(id, explanation === null ? unknown : { kind: "explain", explanation });
       }
       case "plan": {
-        const witnesses = isReady ? this.knowledge.currentRecords() : state.witnesses;
-        const found = previewPlan(state, witnesses, moment.nowMs, request, this.knowledge.hearing());
+        const witnesses = isReady ? this.#knowledge.currentRecords() : state.witnesses;
+        const found = previewPlan(state, witnesses, moment.nowMs, request, this.#knowledge.hearing());
         const none = {
           code: "no_leader",
           message: "no leader is known: nothing can be decided now",
         } as const;
         const preview = found === null || role.leader !== null ? found : { ...found, refusal: none };
         const unknown = unknownGroup(state.config, request.group);
-        return this.context.reply(id, preview === null ? unknown : { kind: "plan", preview });
+        return this.#context.reply(id, preview === null ? unknown : { kind: "plan", preview });
       }
       case "exercise":
-        return this.onExercise(id, request);
+        return this.#onExercise(id, request);
       case "takeover":
-        if (request.confirmed !== undefined) this.membership.deferVoters();
-        return this.context.reply(id, this.knowledge.takeover(request));
+        if (request.confirmed !== undefined) this.#membership.deferVoters();
+        return this.#context.reply(id, this.#knowledge.takeover(request));
       case "members":
-        return this.context.reply(id, this.members());
+        return this.#context.reply(id, this.#members());
       case "access": {
         const { tokens, revocations } = state.access ?? NO_ACCESS;
         const report = { tokens: tokens.map(({ sha256: _, ...token }) => token), revocations };
-        return this.context.reply(id, { kind: "access", report });
+        return this.#context.reply(id, { kind: "access", report });
       }
       default: {
         if (
@@ -168,18 +168,18 @@ export class RequestHandler {
           logVersionOf(state) < MEMBER_SERVERS_VERSION
         ) {
           const message = "a member takes `metrics` and `dashboard` only once all witnesses are upgraded";
-          return this.context.reply(id, refuse("older_release", message));
+          return this.#context.reply(id, refuse("older_release", message));
         }
-        if (isLeader) return this.onWrite(id, { kind: "client" }, request);
+        if (isLeader) return this.#onWrite(id, { kind: "client" }, request);
         if (role.leader === null)
-          return this.context.reply(
+          return this.#context.reply(
             id,
             refuse("no_leader", `no leader is known${formatQuorumHint(state)}; nothing was done`),
           );
         // No group has `data` yet, so this is a refusal, which an older leader could not give.
         if (request.kind === "rejoin" && logVersionOf(state) < DATA_VERSION) {
           const judged = validateGroupWrite(state, {}, moment.nowMs, request);
-          if (judged.kind === "refused") return this.context.reply(id, judged);
+          if (judged.kind === "refused") return this.#context.reply(id, judged);
         }
         // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
         const command = isConfigWrite(request)
@@ -187,13 +187,13 @@ export class RequestHandler {
           : isAccessWrite(request) || request.kind === "maintenance" || request.kind === "hold"
             ? request
             : null;
-        const tooNew = command === null ? null : this.membership.upgrade.refusalOf(command);
-        if (tooNew !== null) return this.context.reply(id, tooNew);
+        const tooNew = command === null ? null : this.#membership.upgrade.refusalOf(command);
+        if (tooNew !== null) return this.#context.reply(id, tooNew);
         if (hasNewCondition(request) && logVersionOf(state) < WRITE_CONDITIONS_VERSION) {
           const message = `the leader may run an older release, which would ignore the condition of this request: ask ${role.leader} itself, or finish the upgrade; nothing was done`;
-          return this.context.reply(id, refuse("older_release", message, role.leader));
+          return this.#context.reply(id, refuse("older_release", message, role.leader));
         }
-        return this.requests.forward(id, request, role.leader);
+        return this.#requests.forward(id, request, role.leader);
       }
     }
   }
@@ -201,99 +201,99 @@ export class RequestHandler {
   /** A write that a peer forwarded to this witness as the leader of one term. */
   onForward(from: WitnessId, forward: Extract<PeerMessage, { kind: "forward" }>): void {
     const { request, term: addressed, write } = forward;
-    const { isLeader, role, self } = this.context;
+    const { isLeader, role, self } = this.#context;
     const origin: Origin = { kind: "peer", witness: from };
-    if (isLeader && role.term === addressed) return this.onWrite(request, origin, write);
-    if (this.requests.isRepeated(request, origin)) return;
+    if (isLeader && role.term === addressed) return this.#onWrite(request, origin, write);
+    if (this.#requests.isRepeated(request, origin)) return;
     // If this process had decided the write while leading that term, it would know. An earlier process may have.
-    const led = this.firstLedTerm !== null && addressed >= this.firstLedTerm;
+    const led = this.#firstLedTerm !== null && addressed >= this.#firstLedTerm;
     const refusal = led
       ? refuse("not_leader", `${self} is no longer the leader; nothing was done`, role.leader)
       : refuse("unknown_outcome", `${self} was restarted: look at status and history`, role.leader);
-    this.requests.answer(request, origin, refusal);
+    this.#requests.answer(request, origin, refusal);
   }
 
   /** Revalidates postponed writes whose entries are applied, or all of them if this witness is no longer the leader. */
   onApplied(): void {
-    if (this.postponed.length === 0) return;
-    const { appliedIndex } = this.context.state;
-    const isDue = ({ index }: Postponed): boolean => index <= appliedIndex || !this.context.isLeader;
-    const due = this.postponed.filter(isDue);
-    this.postponed = this.postponed.filter((one) => !isDue(one));
-    for (const { id, origin, write } of due) this.onWrite(id, origin, write, true);
+    if (this.#postponed.length === 0) return;
+    const { appliedIndex } = this.#context.state;
+    const isDue = ({ index }: Postponed): boolean => index <= appliedIndex || !this.#context.isLeader;
+    const due = this.#postponed.filter(isDue);
+    this.#postponed = this.#postponed.filter((one) => !isDue(one));
+    for (const { id, origin, write } of due) this.#onWrite(id, origin, write, true);
   }
 
   /** The client disconnected. */
   abandon(abandoned: string): void {
-    this.postponed = this.postponed.filter(({ id }) => id !== abandoned);
-    this.requests.abandon(abandoned);
+    this.#postponed = this.#postponed.filter(({ id }) => id !== abandoned);
+    this.#requests.abandon(abandoned);
   }
 
   /** Called on shutdown: answers all pending requests. */
   halt(): void {
     const message = "this witness stopped; nothing was done, ask another one";
-    for (const { id, origin } of this.postponed)
-      this.requests.answer(id, origin, refuse("stopping", message));
-    this.postponed = [];
-    this.requests.end();
+    for (const { id, origin } of this.#postponed)
+      this.#requests.answer(id, origin, refuse("stopping", message));
+    this.#postponed = [];
+    this.#requests.end();
   }
 
-  private members(): AdminResponse {
-    const { raft, state, self, moment, isLeader } = this.context;
+  #members(): AdminResponse {
+    const { raft, state, self, moment, isLeader } = this.#context;
     const { lead, lastIndex } = raft.status();
     const report = membersReport(state, {
       witness: self,
       leaderNode: lead === NO_NODE ? null : lead,
       lastIndex,
       nowMs: moment.nowMs,
-      view: isLeader ? this.membership.view() : null,
+      view: isLeader ? this.#membership.view() : null,
     });
     return { kind: "members", report };
   }
 
   /** A write, on the witness that a client or a peer believes to be the leader. */
-  private onWrite(id: string, origin: Origin, write: WriteRequest, isFinal = false): void {
-    if (this.leadershipTransfer.isRequestedBy(id) || this.requests.isRepeated(id, origin)) return;
-    if (this.postponed.some((other) => other.id === id)) return;
-    const answer = (response: AdminResponse): void => this.requests.answer(id, origin, response);
-    const refusal = this.refusalOfWrites();
+  #onWrite(id: string, origin: Origin, write: WriteRequest, isFinal = false): void {
+    if (this.#leadershipTransfer.isRequestedBy(id) || this.#requests.isRepeated(id, origin)) return;
+    if (this.#postponed.some((other) => other.id === id)) return;
+    const answer = (response: AdminResponse): void => this.#requests.answer(id, origin, response);
+    const refusal = this.#refusalOfWrites();
     if (refusal !== null) return answer(refusal);
-    if (write.kind === "transfer") return this.leadershipTransfer.onAsked(id, write.to, answer);
-    const { state, self, raft } = this.context;
+    if (write.kind === "transfer") return this.#leadershipTransfer.onAsked(id, write.to, answer);
+    const { state, self, raft } = this.#context;
     // Checked before validation: a switchover that succeeded the first time would be refused as "already there".
     const known = write.session === undefined ? null : recall(state.sessions, write.session);
     if (known !== null) return answer(responseOf(known));
     // A client's own request was counted on arrival; a forwarded write is counted here.
-    if (this.requests.isFull(this.postponed.length)) return answer(TOO_MANY);
-    if (this.requests.joins(id, origin, write.session)) return;
-    const judged = this.judge(write);
-    if (judged.kind !== "refused" && this.leadershipTransfer.handsOverBefore(judged)) {
+    if (this.#requests.isFull(this.#postponed.length)) return answer(TOO_MANY);
+    if (this.#requests.joins(id, origin, write.session)) return;
+    const judged = this.#judge(write);
+    if (judged.kind !== "refused" && this.#leadershipTransfer.handsOverBefore(judged)) {
       const message = `${self} is the leader and is about to be removed, so it hands over leadership first; nothing was done, try again`;
       return answer(refuse("not_ready", message));
     }
     if (judged.kind === "refused" && !isFinal) {
       const { commit } = raft.status();
       if (commit > state.appliedIndex) {
-        this.postponed = [...this.postponed, { index: commit, id, origin, write }];
+        this.#postponed = [...this.#postponed, { index: commit, id, origin, write }];
         return;
       }
     }
     const command = entryOf(write, judged);
     if (command.kind === "refused") return answer(command);
-    const tooNew = this.membership.upgrade.refusalOf(command);
+    const tooNew = this.#membership.upgrade.refusalOf(command);
     // A refusal whose code not every member can read is answered without the log.
     if (tooNew !== null) return answer(judged.kind === "refused" ? judged : tooNew);
     // This key stops the conductor from making decisions based on a configuration that is about to be replaced.
     const key = command.kind === "configure" ? "configure" : `request ${id}`;
-    const proposed = this.context.propose(key, command, id, write.session);
-    if (proposed) this.requests.onProposed(id, origin, write.session);
+    const proposed = this.#context.propose(key, command, id, write.session);
+    if (proposed) this.#requests.onProposed(id, origin, write.session);
     else answer(refuse("busy", "the leader cannot take proposals now; nothing was done, try again"));
   }
 
   /** The command that carries the write out, or why there is none. */
-  private judge(write: Exclude<WriteRequest, { kind: "transfer" }>): Command | Refusal {
-    const { state, moment } = this.context;
-    if (isMemberWrite(write)) return judgeMemberWrite(state, this.membership.view(), write);
+  #judge(write: Exclude<WriteRequest, { kind: "transfer" }>): Command | Refusal {
+    const { state, moment } = this.#context;
+    if (isMemberWrite(write)) return judgeMemberWrite(state, this.#membership.view(), write);
     if (isAccessWrite(write)) {
       const { session: _, ...command } = write;
       return accessRefusal(state, command) ?? command;
@@ -303,35 +303,36 @@ export class RequestHandler {
       return maintenanceRefusal(state, command) ?? command;
     }
     if (isConfigWrite(write))
-      return this.context.isProposed("configure")
+      return this.#context.isProposed("configure")
         ? refuse("busy", "another change of the configuration is being decided; nothing was done, try again")
         : (configWriteRefusal(state, write) ?? commandOfConfigWrite(write));
-    const known = { witnesses: this.knowledge.currentRecords(), heard: this.knowledge.heard() };
-    const hearing = write.kind === "rejoin" || write.kind === "resume" ? this.knowledge.hearing() : undefined;
+    const known = { witnesses: this.#knowledge.currentRecords(), heard: this.#knowledge.heard() };
+    const hearing =
+      write.kind === "rejoin" || write.kind === "resume" ? this.#knowledge.hearing() : undefined;
     return validateGroupWrite(
       state,
-      { ...known, hearing, openWindows: this.context.openWindows, panels: this.knowledge.panels },
+      { ...known, hearing, openWindows: this.#context.openWindows, panels: this.#knowledge.panels },
       moment.nowMs,
       write,
     );
   }
 
   /** On the leader only: it is not forwarded. */
-  private onExercise(id: string, { data }: ExerciseRequest): void {
-    const refusal = this.refusalOfWrites();
-    if (refusal !== null) return this.context.reply(id, refusal);
-    if (this.context.propose(`request ${id}`, { kind: "noop", data }, id))
-      this.requests.onProposed(id, { kind: "client" });
+  #onExercise(id: string, { data }: ExerciseRequest): void {
+    const refusal = this.#refusalOfWrites();
+    if (refusal !== null) return this.#context.reply(id, refusal);
+    if (this.#context.propose(`request ${id}`, { kind: "noop", data }, id))
+      this.#requests.onProposed(id, { kind: "client" });
     else
-      this.context.reply(
+      this.#context.reply(
         id,
         refuse("busy", "the leader cannot take proposals now; nothing was done, try again"),
       );
   }
 
   /** Why this witness cannot accept writes now, or null. */
-  private refusalOfWrites(): Refusal | null {
-    const { isStopping, isLeader, isReady, self, role } = this.context;
+  #refusalOfWrites(): Refusal | null {
+    const { isStopping, isLeader, isReady, self, role } = this.#context;
     if (isStopping) return refuse("stopping", "this witness is stopping; ask another one");
     if (!isLeader) return refuse("not_leader", `${self} does not lead; nothing was done`, role.leader);
     if (!isReady) return refuse("not_ready", "the leader was just elected; nothing was done, try again");

@@ -41,53 +41,53 @@ interface Votes {
 }
 
 export class ClientStatuses {
-  private readonly context: WitnessContext;
-  private readonly probes: ClientProbes;
-  private readonly views: Pick<Views, "observationOf">;
-  private readonly detector: Pick<Detector, "ownProbes" | "reaches">;
+  readonly #context: WitnessContext;
+  readonly #probes: ClientProbes;
+  readonly #views: Pick<Views, "observationOf">;
+  readonly #detector: Pick<Detector, "ownProbes" | "reaches">;
   /** The checks that failed here while the cluster saw them pass, and have not passed since. */
-  private readonly outvoted = new WeakSet<ClientWatch>();
-  private silentMs = 0;
-  private countedAtMonoMs = Number.NEGATIVE_INFINITY;
-  private notedAtMonoMs = Number.NEGATIVE_INFINITY;
+  readonly #outvoted = new WeakSet<ClientWatch>();
+  #silentMs = 0;
+  #countedAtMonoMs = Number.NEGATIVE_INFINITY;
+  #notedAtMonoMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     context: WitnessContext,
     probes: ClientProbes,
-    views: ClientStatuses["views"],
-    detector: ClientStatuses["detector"],
+    views: Pick<Views, "observationOf">,
+    detector: Pick<Detector, "ownProbes" | "reaches">,
   ) {
-    this.context = context;
-    this.probes = probes;
-    this.views = views;
-    this.detector = detector;
+    this.#context = context;
+    this.#probes = probes;
+    this.#views = views;
+    this.#detector = detector;
   }
 
   /** `silentMs`: how long this witness has listened without hearing a leader. */
   onTick(silentMs: number): void {
-    const { state, monoMs } = this.context;
-    this.silentMs = silentMs;
-    if (monoMs - this.countedAtMonoMs < COUNT_EVERY_MS) return;
-    this.countedAtMonoMs = monoMs;
-    for (const [id, { watch }] of this.probes.all) {
+    const { state, monoMs } = this.#context;
+    this.#silentMs = silentMs;
+    if (monoMs - this.#countedAtMonoMs < COUNT_EVERY_MS) return;
+    this.#countedAtMonoMs = monoMs;
+    for (const [id, { watch }] of this.#probes.all) {
       if (watch.opinion === "up" || lookup(state.groups, id)?.notServed !== undefined)
-        this.outvoted.delete(watch);
-      else if (watch.opinion === "down" && this.hasLeader && this.votesOn(id).up.length > 0)
-        this.outvoted.add(watch);
+        this.#outvoted.delete(watch);
+      else if (watch.opinion === "down" && this.#hasLeader && this.#votesOn(id).up.length > 0)
+        this.#outvoted.add(watch);
     }
   }
 
   /** On the leader: writes what a majority has come to see. */
   propose(): void {
-    const { context, probes } = this;
+    const context = this.#context;
     const { state, monoMs } = context;
-    if (state.config === null || monoMs - this.notedAtMonoMs < COUNT_EVERY_MS) return;
-    this.notedAtMonoMs = monoMs;
+    if (state.config === null || monoMs - this.#notedAtMonoMs < COUNT_EVERY_MS) return;
+    this.#notedAtMonoMs = monoMs;
     let left = NOTES_AT_ONCE;
-    for (const group of new Set([...probes.all.keys(), ...unservedAmong(state.groups)])) {
-      const watch = probes.all.get(group)?.watch;
+    for (const group of new Set([...this.#probes.all.keys(), ...unservedAmong(state.groups)])) {
+      const watch = this.#probes.all.get(group)?.watch;
       const change = lookup(state.groups, group)?.notServed === undefined ? "down" : "up";
-      const { [change]: witnesses, texts } = this.votesOn(group);
+      const { [change]: witnesses, texts } = this.#votesOn(group);
       const key = `clients ${group}`;
       if ((watch !== undefined && witnesses.length < majority(state.config)) || context.isProposed(key))
         continue;
@@ -106,17 +106,20 @@ export class ClientStatuses {
 
   /** What the groups' reports gain. */
   live(): NonNullable<Hearing["live"]> {
-    const { state, role } = this.context;
-    const isOld = role.leader === null || !this.hasLeader;
+    const { state, role } = this.#context;
+    const isOld = role.leader === null || !this.#hasLeader;
     const groups = isOld
       ? (state.config?.groups ?? [])
-      : [...this.probes.all.values()].map(({ group }) => group);
+      : [...this.#probes.all.values()].map(({ group }) => group);
     return Object.fromEntries(
       groups.map((group) => {
         const clients = this.of(group.id);
         return [
           group.id,
-          { ...(clients && { clients }), ...(isOld && { ownProbes: this.detector.ownProbes(state, group) }) },
+          {
+            ...(clients && { clients }),
+            ...(isOld && { ownProbes: this.#detector.ownProbes(state, group) }),
+          },
         ];
       }),
     );
@@ -124,19 +127,19 @@ export class ClientStatuses {
 
   /** The groups that this witness has to report itself, because there is no log to do it. */
   unservedHere(): readonly string[] {
-    if (this.silentMs < ALONE_MS) return [];
-    return [...this.probes.all.keys()].filter((id) => this.of(id)?.state === "not_served");
+    if (this.#silentMs < ALONE_MS) return [];
+    return [...this.#probes.all.keys()].filter((id) => this.of(id)?.state === "not_served");
   }
 
   /** Undefined: the group has no client check. */
   of(id: string): ClientStatus | undefined {
-    const probed = this.probes.all.get(id);
+    const probed = this.#probes.all.get(id);
     if (probed === undefined) return undefined;
     const { watch } = probed;
-    const { self, state, moment } = this.context;
-    const { up: passing, down: failing, texts } = this.votesOn(id);
+    const { self, state, moment } = this.#context;
+    const { up: passing, down: failing, texts } = this.#votesOn(id);
     const measured = watch.measurement(moment.nowMs - moment.monoMs);
-    const isLocal = this.silentMs >= ALONE_MS;
+    const isLocal = this.#silentMs >= ALONE_MS;
     const facts = { check: probeText(watch.check), passing, failing, isLocal, ...(measured && { measured }) };
     const ownMs = Math.round(moment.monoMs - watch.sinceMs);
     const noted = lookup(state.groups, id)?.notServed;
@@ -158,7 +161,7 @@ export class ClientStatuses {
     }
     const unknown = { ...facts, state: "unknown", forMs: null } as const;
     if (failing.length === 0) {
-      const expected = this.probes.awaitsNames(probed) ? "start" : watch.expected;
+      const expected = this.#probes.awaitsNames(probed) ? "start" : watch.expected;
       const message = `the client check does not pass at ${self} (${watch.text})`;
       return expected === null
         ? { ...unknown, message }
@@ -167,9 +170,9 @@ export class ClientStatuses {
     const failure = failureText(failing, texts.down);
     if (!isLocal || passing.length > 0 || watch.opinion !== "down")
       return { ...unknown, message: `${failure}, but no majority has confirmed that` };
-    if (this.outvoted.has(watch))
+    if (this.#outvoted.has(watch))
       return { ...unknown, message: `${failure}, as it did while other witnesses saw it pass` };
-    if (!this.detector.reaches(probed.group))
+    if (!this.#detector.reaches(probed.group))
       return {
         ...unknown,
         message: `${failure}, but no site passes a check at ${self}, so its own network may be the cause`,
@@ -178,24 +181,24 @@ export class ClientStatuses {
     return { ...facts, state: "not_served", forMs: ownMs, message: `${failure}; ${caveat}` };
   }
 
-  private get hasLeader(): boolean {
-    return this.silentMs < this.context.timings.electionMinMs;
+  get #hasLeader(): boolean {
+    return this.#silentMs < this.#context.timings.electionMinMs;
   }
 
-  private votesOn(group: string): Votes {
+  #votesOn(group: string): Votes {
     const {
       self,
       monoMs,
       state: { config },
-    } = this.context;
+    } = this.#context;
     const votes: Votes = { up: [], down: [], texts: { up: "", down: "" } };
     if (config === null) return votes;
     // A learner is not among the witnesses, but reports what it sees itself.
     for (const id of new Set([...config.witnesses.map((one) => one.id), self])) {
       const seen =
         id === self
-          ? this.probes.observationsOf(group)[0]
-          : this.views.observationOf(id, clientKey(group), config, monoMs);
+          ? this.#probes.observationsOf(group)[0]
+          : this.#views.observationOf(id, clientKey(group), config, monoMs);
       if (seen === undefined || seen.opinion === "unknown") continue;
       votes[seen.opinion].push(id);
       if (id === self || votes.texts[seen.opinion] === "") votes.texts[seen.opinion] = seen.evidence.text;

@@ -24,52 +24,52 @@ interface Watch {
   readonly seen?: string | null;
 }
 
-export class ReadinessNotes {
-  private readonly context: Pick<
-    WitnessContext,
-    "state" | "moment" | "preflightMs" | "propose" | "isProposed"
-  >;
-  /** Ordered by due time. */
-  private readonly watched = new Map<string, Watch>();
-  private checkedAtMonoMs: number | null = null;
+type Context = Pick<WitnessContext, "state" | "moment" | "preflightMs" | "propose" | "isProposed">;
 
-  constructor(context: ReadinessNotes["context"]) {
-    this.context = context;
+export class ReadinessNotes {
+  readonly #context: Context;
+  /** Ordered by due time. */
+  readonly #watched = new Map<string, Watch>();
+  #checkedAtMonoMs: number | null = null;
+
+  constructor(context: Context) {
+    this.#context = context;
   }
 
   /** Called on losing leadership. */
   end(): void {
-    this.watched.clear();
+    this.#watched.clear();
   }
 
   /** `judged`: the groups that the conductor has just evaluated. */
   update(judged: readonly Pick<GroupConfig, "id">[]): void {
-    const { state, moment } = this.context;
+    const { state, moment } = this.#context;
     if (logVersionOf(state) < READINESS_SINCE_VERSION) return;
-    const dueMs = moment.monoMs + CHECK_FRACTION * this.context.preflightMs;
-    for (const { id } of judged) this.watch(id, dueMs);
-    if (moment.monoMs === this.checkedAtMonoMs) return;
-    this.checkedAtMonoMs = moment.monoMs;
+    const dueMs = moment.monoMs + CHECK_FRACTION * this.#context.preflightMs;
+    for (const { id } of judged) this.#watch(id, dueMs);
+    if (moment.monoMs === this.#checkedAtMonoMs) return;
+    this.#checkedAtMonoMs = moment.monoMs;
     let left = CHECKS_PER_TICK;
-    for (const [id, watch] of this.watched) {
+    for (const [id, watch] of this.#watched) {
       if (watch.dueMs > moment.monoMs || left-- === 0) return;
-      this.watched.delete(id);
-      const next = this.look(id, watch);
-      if (next !== null) this.watched.set(id, { ...next, dueMs });
+      this.#watched.delete(id);
+      const next = this.#look(id, watch);
+      if (next !== null) this.#watched.set(id, { ...next, dueMs });
     }
   }
 
   /** An unknown primary may be an outage, so the policy's note counts as the first of the two checks. */
-  private watch(id: string, dueMs: number): void {
-    const { notedCode, notReady, plan } = lookup(this.context.state.groups, id) ?? {};
+  #watch(id: string, dueMs: number): void {
+    const { notedCode, notReady, plan } = lookup(this.#context.state.groups, id) ?? {};
     const isUrgent = notedCode === PRIMARY_UNKNOWN && notReady !== PRIMARY_UNKNOWN && plan?.status === "done";
-    if (isUrgent && this.watched.get(id)?.seen !== PRIMARY_UNKNOWN) this.watched.delete(id);
-    if (!this.watched.has(id)) this.watched.set(id, isUrgent ? { dueMs, seen: PRIMARY_UNKNOWN } : { dueMs });
+    if (isUrgent && this.#watched.get(id)?.seen !== PRIMARY_UNKNOWN) this.#watched.delete(id);
+    if (!this.#watched.has(id))
+      this.#watched.set(id, isUrgent ? { dueMs, seen: PRIMARY_UNKNOWN } : { dueMs });
   }
 
   /** Proposes a change once it persists. Returns null if the group needs no further check. */
-  private look(id: string, { seen }: Watch): Pick<Watch, "seen"> | null {
-    const { state, moment } = this.context;
+  #look(id: string, { seen }: Watch): Pick<Watch, "seen"> | null {
+    const { state, moment } = this.#context;
     const input = policyInputOf(state, id, { nowMs: moment.nowMs });
     // A group that never had a primary has notes of its own.
     if (input === null || input.state.ticket.site === null) return null;
@@ -85,13 +85,13 @@ export class ReadinessNotes {
     if (code === (current.notReady ?? null))
       return worst?.code === "budget_spent" || worst?.code === "partner_blocks" ? {} : null;
     const key = `readiness ${id}`;
-    if (code === seen && !this.context.isProposed(key)) {
+    if (code === seen && !this.#context.isProposed(key)) {
       const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
       const reason =
         worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
       const isTold = waiting === undefined || offersDiscard(reason);
       const message = isTold ? reason : `${waiting.message}; ${reason}`;
-      this.context.propose(key, { kind: "readiness", group: id, code, message });
+      this.#context.propose(key, { kind: "readiness", group: id, code, message });
     }
     return { seen: code };
   }

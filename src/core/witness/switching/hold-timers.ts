@@ -18,20 +18,22 @@ const heldAmong = memoize((groups: State["groups"]): readonly GroupState[] =>
   Object.values(groups).filter(({ mode }) => mode === "hold"),
 );
 
-export class HoldTimers {
-  private readonly context: Pick<WitnessContext, "state" | "moment" | "propose" | "isProposed">;
-  private checkedAtMonoMs: number | null = null;
+type Context = Pick<WitnessContext, "state" | "moment" | "propose" | "isProposed">;
 
-  constructor(context: HoldTimers["context"]) {
-    this.context = context;
+export class HoldTimers {
+  readonly #context: Context;
+  #checkedAtMonoMs: number | null = null;
+
+  constructor(context: Context) {
+    this.#context = context;
   }
 
   /** On the leader; looks once per tick. */
   update(): void {
-    const { context } = this;
+    const context = this.#context;
     const { state, moment } = context;
-    if (moment.monoMs === this.checkedAtMonoMs || logVersionOf(state) < HOLD_TIMES_VERSION) return;
-    this.checkedAtMonoMs = moment.monoMs;
+    if (moment.monoMs === this.#checkedAtMonoMs || logVersionOf(state) < HOLD_TIMES_VERSION) return;
+    this.#checkedAtMonoMs = moment.monoMs;
     const isQuiet = moment.nowMs - state.clusterTimeMs >= STAMP_EVERY_MS;
     for (const { id, hold } of heldAmong(state.groups)) {
       const isDue = hold === undefined || holdDueAtMs(hold) <= moment.nowMs;

@@ -27,27 +27,29 @@ interface Question {
   isAnswered: boolean;
 }
 
+type Context = Pick<WitnessContext, "state" | "monoMs" | "awakeMs">;
+
 export class NewSiteWatch {
-  private readonly context: Pick<WitnessContext, "state" | "monoMs" | "awakeMs">;
-  private readonly detector: Pick<Detector, "confirmUp">;
-  private readonly tickets: Pick<Tickets, "contactOf" | "terms">;
+  readonly #context: Context;
+  readonly #detector: Pick<Detector, "confirmUp">;
+  readonly #tickets: Pick<Tickets, "contactOf" | "terms">;
   /** The latest one of each group. */
-  private readonly questions = new Map<string, Question>();
+  readonly #questions = new Map<string, Question>();
 
   constructor(
-    context: NewSiteWatch["context"],
-    detector: NewSiteWatch["detector"],
-    tickets: NewSiteWatch["tickets"],
+    context: Context,
+    detector: Pick<Detector, "confirmUp">,
+    tickets: Pick<Tickets, "contactOf" | "terms">,
   ) {
-    this.context = context;
-    this.detector = detector;
-    this.tickets = tickets;
+    this.#context = context;
+    this.#detector = detector;
+    this.#tickets = tickets;
   }
 
   judge(input: PolicyInput, plan: Plan): NewSiteJudge {
     return {
-      ask: () => this.ask(input, plan),
-      isSilent: (target) => this.isSilent(input, target),
+      ask: () => this.#ask(input, plan),
+      isSilent: (target) => this.#isSilent(input, target),
       hasOtherCandidate: () => hasOtherCandidate(input, plan.to),
       isOldSiteFit: () =>
         [input, ...(input.partners ?? [])].every(
@@ -62,49 +64,49 @@ export class NewSiteWatch {
     };
   }
 
-  private ask({ group }: PolicyInput, plan: Plan): ReturnType<NewSiteJudge["ask"]> {
-    const { monoMs } = this.context;
-    const question = this.questionFor(plan);
+  #ask({ group }: PolicyInput, plan: Plan): ReturnType<NewSiteJudge["ask"]> {
+    const { monoMs } = this.#context;
+    const question = this.#questionFor(plan);
     if (question.isAnswered) return { missing: [], isOverdue: false };
     const { askedAtMonoMs } = question;
     const checks =
       group.sites.find(({ site }) => site === plan.to)?.targets.filter((one) => one.required) ?? [];
     const unconfirmed = checks.filter(
-      ({ id }) => !this.detector.confirmUp(targetKey(group.id, plan.to, id), askedAtMonoMs, monoMs),
+      ({ id }) => !this.#detector.confirmUp(targetKey(group.id, plan.to, id), askedAtMonoMs, monoMs),
     );
     const agents = agentsAt(group, plan.to);
-    const silent = agents.filter((agent) => !this.hasReported(agent, plan, question));
+    const silent = agents.filter((agent) => !this.#hasReported(agent, plan, question));
     const isEnough = needsOneAgent(group, plan.to) && silent.length < agents.length;
     const missing = [...unconfirmed.map(({ id }) => id), ...(isEnough ? [] : silent.map(agentTarget))];
     question.isAnswered = missing.length === 0;
     question.checkedAtMonoMs = monoMs;
-    const slowestMs = Math.max(this.tickets.terms.renewEveryMs, ...checks.map(({ timeoutMs }) => timeoutMs));
+    const slowestMs = Math.max(this.#tickets.terms.renewEveryMs, ...checks.map(({ timeoutMs }) => timeoutMs));
     const patienceMs = PATIENCE_MS[missing.length > unconfirmed.length ? "agents" : "checks"];
     return { missing, isOverdue: monoMs - askedAtMonoMs > patienceMs + slowestMs };
   }
 
   /** Asks again after a long drain, a pause, or a loss of leadership. */
-  private questionFor({ group, epoch }: Plan): Question {
-    const { monoMs, awakeMs } = this.context;
-    const last = this.questions.get(group);
+  #questionFor({ group, epoch }: Plan): Question {
+    const { monoMs, awakeMs } = this.#context;
+    const last = this.#questions.get(group);
     if (last?.epoch === epoch && monoMs - last.checkedAtMonoMs <= FRESH_MS) return last;
     const times = { askedAtMonoMs: monoMs, askedAtAwakeMs: awakeMs, checkedAtMonoMs: monoMs };
     const question = { epoch, ...times, isAnswered: false };
-    this.questions.set(group, question);
+    this.#questions.set(group, question);
     return question;
   }
 
   /** Only a report sent after the decision can name its epoch. */
-  private hasReported(agent: string, { group, epoch }: Plan, { askedAtAwakeMs }: Question): boolean {
-    const contact = this.tickets.contactOf(agent);
+  #hasReported(agent: string, { group, epoch }: Plan, { askedAtAwakeMs }: Question): boolean {
+    const contact = this.#tickets.contactOf(agent);
     const claim = contact?.report.groups.find((one) => one.group === group);
     if (contact === undefined || claim === undefined) return false;
-    const isRecent = contact.arrivedAtMonoMs >= askedAtAwakeMs - this.tickets.terms.renewEveryMs;
+    const isRecent = contact.arrivedAtMonoMs >= askedAtAwakeMs - this.#tickets.terms.renewEveryMs;
     return isRecent && claim.seen >= epoch && claim.trouble === null;
   }
 
-  private isSilent({ config }: PolicyInput, target: TargetKey): boolean {
-    const silent = Object.values(this.context.state.witnesses).filter(
+  #isSilent({ config }: PolicyInput, target: TargetKey): boolean {
+    const silent = Object.values(this.#context.state.witnesses).filter(
       ({ stale, abstaining, observations }) => {
         const seen = observations[target];
         return !stale && !abstaining && seen?.opinion === "down" && seen.evidence.kind === "ambiguous";

@@ -88,78 +88,78 @@ const targetsOf = memoize((config: ClusterConfig) => new Set(allWatched(config).
 export class Conductor {
   /** Called before each evaluation of a group, so that the simulator can count them. */
   onEvaluation: ((input: PolicyInput) => void) | null = null;
-  private readonly context: Context;
-  private readonly parts: Parts;
-  private leadingSince: Moment | null = null;
+  readonly #context: Context;
+  readonly #parts: Parts;
+  #leadingSince: Moment | null = null;
   /** By group: the last attempt begun in this leadership, when, and its outcome. Only the latest attempt counts. */
-  private readonly mine = new Map<string, string>();
-  private readonly committedAtMs = new Map<string, number>();
-  private readonly outcomes = new Map<string, StepOutcome>();
-  private readonly running = new Map<string, StepKey>();
+  readonly #mine = new Map<string, string>();
+  readonly #committedAtMs = new Map<string, number>();
+  readonly #outcomes = new Map<string, StepOutcome>();
+  readonly #running = new Map<string, StepKey>();
   /** The running steps that have been cancelled. */
-  private readonly stopping = new Set<string>();
-  private readonly due = new DueGroups();
-  private slots = new RouteSlots();
+  readonly #stopping = new Set<string>();
+  readonly #due = new DueGroups();
+  #slots = new RouteSlots();
   /** The groups whose steps have ended since outcomes were last processed. */
-  private ended: string[] = [];
+  #ended: string[] = [];
   /** Cache by group, cleared when the group is touched, so a waiting group is not re-evaluated from the records. */
-  private readonly verdicts = new Map<
+  readonly #verdicts = new Map<
     string,
     { readonly verdicts: readonly SiteVerdict[]; readonly isComplete: boolean }
   >();
   /** The inputs shared by all groups at the last evaluation. When they change, every group is re-evaluated. */
-  private evaluatedWith: { readonly config: ClusterConfig; readonly witnesses: string } | null = null;
-  private conductedAtMonoMs: number | null = null;
+  #evaluatedWith: { readonly config: ClusterConfig; readonly witnesses: string } | null = null;
+  #conductedAtMonoMs: number | null = null;
   /** Why this witness's own configuration was refused, as last reported. */
-  private refusal: string | null = null;
+  #refusal: string | null = null;
 
   constructor(context: Context, parts: Parts) {
-    this.context = context;
-    this.parts = parts;
+    this.#context = context;
+    this.#parts = parts;
   }
 
   get groupsWithRouteSlots(): readonly string[] {
-    return this.slots.admitted;
+    return this.#slots.admitted;
   }
 
   /** Called on becoming leader, or on being confirmed as leader after a pause. Only views from now on count. */
   begin(): void {
-    this.leadingSince = this.context.moment;
-    this.evaluatedWith = null;
+    this.#leadingSince = this.#context.moment;
+    this.#evaluatedWith = null;
   }
 
   /** Called on losing leadership: running steps are cancelled and their outcomes are ignored. */
   end(): void {
-    this.leadingSince = null;
-    for (const key of this.running.values()) this.context.emit({ kind: "cancel", key });
-    this.running.clear();
-    this.stopping.clear();
-    this.mine.clear();
-    this.committedAtMs.clear();
-    this.outcomes.clear();
-    this.due.clear();
-    this.verdicts.clear();
-    this.slots = new RouteSlots();
-    this.ended = [];
+    this.#leadingSince = null;
+    for (const key of this.#running.values()) this.#context.emit({ kind: "cancel", key });
+    this.#running.clear();
+    this.#stopping.clear();
+    this.#mine.clear();
+    this.#committedAtMs.clear();
+    this.#outcomes.clear();
+    this.#due.clear();
+    this.#verdicts.clear();
+    this.#slots = new RouteSlots();
+    this.#ended = [];
   }
 
   /** The group's state has changed, or a witness's view of it has. */
   touch(group: string): void {
-    if (this.leadingSince === null) return;
-    this.verdicts.delete(group);
-    this.due.touch(group);
-    const { config } = this.context.state;
-    if (config !== null) for (const { id } of setOf(config, group)) this.due.touch(id);
+    if (this.#leadingSince === null) return;
+    this.#verdicts.delete(group);
+    this.#due.touch(group);
+    const { config } = this.#context.state;
+    if (config !== null) for (const { id } of setOf(config, group)) this.#due.touch(id);
   }
 
   /** An agent has reported, and a step may be waiting for that. */
   onAgentReport(): void {
-    this.due.touchWaiting();
+    this.#due.touchWaiting();
   }
 
   /** A command was applied. One that was not `accepted` has changed nothing, and may be malformed. */
   onApplied(command: Command, accepted: boolean): void {
-    if (this.leadingSince === null) return;
+    if (this.#leadingSince === null) return;
     const group = groupOfCommand(command);
     if (group !== null) this.touch(group);
     else if (command.kind === "observe" && accepted) {
@@ -171,112 +171,112 @@ export class Conductor {
       ["upgrade", "maintenance", "decide", "hosts_off"].includes(command.kind) ||
       isMemberCommand(command)
     )
-      this.evaluatedWith = null;
+      this.#evaluatedWith = null;
   }
 
   /** A `begin` was applied. If this leader wrote it during its current leadership, it runs the step. */
   onBegun(key: StepKey, leader: WitnessId, entryTerm: Term, ownTerm: Term): void {
-    if (this.leadingSince === null || leader !== this.context.self || entryTerm !== ownTerm) return;
-    this.mine.set(key.group, keyText(key));
-    this.committedAtMs.set(key.group, this.context.moment.nowMs);
-    this.outcomes.delete(key.group);
+    if (this.#leadingSince === null || leader !== this.#context.self || entryTerm !== ownTerm) return;
+    this.#mine.set(key.group, keyText(key));
+    this.#committedAtMs.set(key.group, this.#context.moment.nowMs);
+    this.#outcomes.delete(key.group);
   }
 
   /** A step that this leader ran has ended. */
   onActuated(key: StepKey, outcome: StepOutcome): void {
     const text = keyText(key);
-    this.running.delete(text);
-    this.stopping.delete(text);
-    if (this.mine.get(key.group) !== text) return;
-    this.outcomes.set(key.group, outcome);
-    this.ended.push(key.group);
+    this.#running.delete(text);
+    this.#stopping.delete(text);
+    if (this.#mine.get(key.group) !== text) return;
+    this.#outcomes.set(key.group, outcome);
+    this.#ended.push(key.group);
   }
 
   /** The witnesses' records, minus anything this leader cannot confirm is current. `of`: see `Views.currentRecords`. */
   currentRecords(of?: GroupConfig | null): CurrentRecords {
-    const sinceMonoMs = this.leadingSince?.monoMs ?? Number.POSITIVE_INFINITY;
-    const { state, moment } = this.context;
-    return this.parts.views.currentRecords(state.witnesses, sinceMonoMs, moment.monoMs, of);
+    const sinceMonoMs = this.#leadingSince?.monoMs ?? Number.POSITIVE_INFINITY;
+    const { state, moment } = this.#context;
+    return this.#parts.views.currentRecords(state.witnesses, sinceMonoMs, moment.monoMs, of);
   }
 
   /** Does everything that is due and returns the groups it evaluated. */
   conduct(): readonly GroupConfig[] {
-    const since = this.leadingSince;
+    const since = this.#leadingSince;
     if (since === null) return [];
-    const { config } = this.context.state;
-    this.configure();
+    const { config } = this.#context.state;
+    this.#configure();
     // A decision made now would follow the new configuration in the log but be based on the old one.
-    if (config === null || this.context.isProposed("configure")) return [];
-    this.touchDue(config);
-    this.observe(config, since.monoMs);
-    const groups = this.due.take().flatMap((id) => findGroup(config, id) ?? []);
-    for (const group of groups.sort(byPriority)) this.judge(config, group);
-    for (const group of this.slots.admit(config)) this.judge(config, group);
+    if (config === null || this.#context.isProposed("configure")) return [];
+    this.#touchDue(config);
+    this.#observe(config, since.monoMs);
+    const groups = this.#due.take().flatMap((id) => findGroup(config, id) ?? []);
+    for (const group of groups.sort(byPriority)) this.#judge(config, group);
+    for (const group of this.#slots.admit(config)) this.#judge(config, group);
     return groups;
   }
 
   /** Touches the groups that are due for a reason other than an event of their own. */
-  private touchDue(config: ClusterConfig): void {
-    const { monoMs } = this.context.moment;
-    const isTick = monoMs !== this.conductedAtMonoMs;
-    this.conductedAtMonoMs = monoMs;
-    if (isTick) this.due.touchWaiting();
+  #touchDue(config: ClusterConfig): void {
+    const { monoMs } = this.#context.moment;
+    const isTick = monoMs !== this.#conductedAtMonoMs;
+    this.#conductedAtMonoMs = monoMs;
+    if (isTick) this.#due.touchWaiting();
     // Each log entry costs a write on every witness, so the outcomes of many steps are processed as a batch.
-    if (isTick || this.ended.length >= this.running.size)
-      for (const group of this.ended.splice(0)) this.due.touch(group);
+    if (isTick || this.#ended.length >= this.#running.size)
+      for (const group of this.#ended.splice(0)) this.#due.touch(group);
     const witnesses = conditionOf(this.currentRecords(null));
-    if (this.evaluatedWith?.config === config && this.evaluatedWith.witnesses === witnesses) return;
-    if (this.evaluatedWith?.config !== config) {
-      this.parts.views.compareAll();
-      this.slots.forgetWaiting();
-      for (const group of this.mine.keys())
-        if (findGroup(config, group) === undefined) this.slots.release(group);
+    if (this.#evaluatedWith?.config === config && this.#evaluatedWith.witnesses === witnesses) return;
+    if (this.#evaluatedWith?.config !== config) {
+      this.#parts.views.compareAll();
+      this.#slots.forgetWaiting();
+      for (const group of this.#mine.keys())
+        if (findGroup(config, group) === undefined) this.#slots.release(group);
     }
-    const isOnlyConfig = this.evaluatedWith?.witnesses === witnesses;
-    this.evaluatedWith = { config, witnesses };
+    const isOnlyConfig = this.#evaluatedWith?.witnesses === witnesses;
+    this.#evaluatedWith = { config, witnesses };
     // Applying a large configuration is slow enough already. But moving groups must requeue for their route slots.
     const mayWait = (id: string): boolean =>
-      isOnlyConfig && this.context.state.groups[id]?.plan?.status !== "running";
+      isOnlyConfig && this.#context.state.groups[id]?.plan?.status !== "running";
     const ids = config.groups.map(({ id }) => id);
-    this.verdicts.clear();
-    this.due.touchSoon(ids.filter(mayWait));
+    this.#verdicts.clear();
+    this.#due.touchSoon(ids.filter(mayWait));
     for (const id of ids) if (!mayWait(id)) this.touch(id);
   }
 
   /** Does what the group needs next, and notes whether that may change with time. */
-  private judge(config: ClusterConfig, group: GroupConfig): void {
-    const { state, moment } = this.context;
+  #judge(config: ClusterConfig, group: GroupConfig): void {
+    const { state, moment } = this.#context;
     const current = state.groups[group.id];
-    this.due.setWaiting(group.id, current !== undefined);
-    if (current === undefined || this.context.isProposed(`group ${group.id}`)) return;
-    const lease = dueLease(state, group, current, this.parts.tickets);
-    if (lease !== null) return void this.context.propose(`group ${group.id}`, lease);
+    this.#due.setWaiting(group.id, current !== undefined);
+    if (current === undefined || this.#context.isProposed(`group ${group.id}`)) return;
+    const lease = dueLease(state, group, current, this.#parts.tickets);
+    if (lease !== null) return void this.#context.propose(`group ${group.id}`, lease);
     let isComplete = true;
     const present = {
       nowMs: moment.nowMs,
-      openWindows: this.context.openWindows,
-      isSilent: this.parts.panels.isSilent,
-      isOverdue: this.parts.panels.isOverdue,
+      openWindows: this.#context.openWindows,
+      isSilent: this.#parts.panels.isSilent,
+      isOverdue: this.#parts.panels.isOverdue,
     };
     const input = policyInputOf(state, group.id, present, (member, standing) => {
-      const judged = this.verdictsOf(config, member, standing);
+      const judged = this.#verdictsOf(config, member, standing);
       isComplete &&= judged.isComplete;
-      return { verdicts: judged.verdicts, heard: this.parts.views.newest(moment.monoMs, member.id) };
+      return { verdicts: judged.verdicts, heard: this.#parts.views.newest(moment.monoMs, member.id) };
     });
     if (input === null) return;
-    if (current.plan?.status === "running") return this.drive({ ...input, isComplete }, current.plan);
-    this.slots.release(group.id);
+    if (current.plan?.status === "running") return this.#drive({ ...input, isComplete }, current.plan);
+    this.#slots.release(group.id);
     // A partner's pending proposal may be the decision for all of them.
-    if (input.partners?.some((one) => this.context.isProposed(`group ${one.group.id}`))) return;
+    if (input.partners?.some((one) => this.#context.isProposed(`group ${one.group.id}`))) return;
     this.onEvaluation?.(input);
-    const isDone = this.decide(input, isComplete);
+    const isDone = this.#decide(input, isComplete);
     if (isDone && isAtRest(input) && current.ticket.ungated === undefined)
-      this.due.setWaiting(group.id, false);
+      this.#due.setWaiting(group.id, false);
   }
 
   /** Proposes what differs between the views of the witnesses and their records. */
-  private observe(config: ClusterConfig, sinceMonoMs: number): void {
-    const { state, moment } = this.context;
+  #observe(config: ClusterConfig, sinceMonoMs: number): void {
+    const { state, moment } = this.#context;
     const { viewTimeoutMs } = config.timings;
     const at = {
       monoMs: moment.monoMs,
@@ -287,18 +287,18 @@ export class Conductor {
     };
     for (const { id } of config.witnesses) {
       const key = `observe ${id}`;
-      if (this.context.isProposed(key)) continue;
-      const command = this.parts.views.dueCommand(id, state, at);
-      if (command !== null) this.context.propose(key, command);
+      if (this.#context.isProposed(key)) continue;
+      const command = this.#parts.views.dueCommand(id, state, at);
+      if (command !== null) this.#context.propose(key, command);
     }
   }
 
-  private verdictsOf(config: ClusterConfig, group: GroupConfig, current: GroupState) {
-    let judged = this.verdicts.get(group.id);
+  #verdictsOf(config: ClusterConfig, group: GroupConfig, current: GroupState) {
+    let judged = this.#verdicts.get(group.id);
     if (judged === undefined) {
       const { witnesses, isComplete } = this.currentRecords(group);
       judged = { verdicts: judgeGroup(config, group, witnesses, current), isComplete };
-      this.verdicts.set(group.id, judged);
+      this.#verdicts.set(group.id, judged);
     }
     return judged;
   }
@@ -308,58 +308,58 @@ export class Conductor {
    * or is not newer. Any witness can answer, because this depends only on replicated state.
    */
   configRefusal(): string | null {
-    const own = this.newerConfig();
-    return own === null ? null : this.refusalOf(own);
+    const own = this.#newerConfig();
+    return own === null ? null : this.#refusalOf(own);
   }
 
   /**
    * The command that installs this witness's local configuration; null if that is not newer than the replicated one.
    */
-  private newerConfig(): OwnConfig | null {
-    const { state, options } = this.context;
+  #newerConfig(): OwnConfig | null {
+    const { state, options } = this.#context;
     const { config, configHash: hash } = options;
     if (configSourceOf(state) === "cluster") return null;
     if (state.config !== null && state.config.version >= config.version) return null;
-    const founders = state.config === null ? this.parts.bootstrap.founders : [];
+    const founders = state.config === null ? this.#parts.bootstrap.founders : [];
     return {
       founders,
       command: { kind: "configure", config, hash, disks: founders.map(({ disk }) => disk) },
     };
   }
 
-  private refusalOf({ founders, command }: OwnConfig): string | null {
+  #refusalOf({ founders, command }: OwnConfig): string | null {
     const { config } = command;
-    const refusal = newConfigRefusal(this.context.state, config) ?? foundersRefusal(founders, config);
+    const refusal = newConfigRefusal(this.#context.state, config) ?? foundersRefusal(founders, config);
     if (refusal !== null) return refusal;
-    const older = this.parts.upgrade.waitsFor(command);
+    const older = this.#parts.upgrade.waitsFor(command);
     if (older === null) return null;
     // Only the leader hears from every member.
-    const which = this.leadingSince === null ? "`pointsman members` shows which one does not" : older;
+    const which = this.#leadingSince === null ? "`pointsman members` shows which one does not" : older;
     return `every member has to run the new release first (${which})`;
   }
 
   /** Proposes this leader's own configuration when it is newer than the replicated one. */
-  private configure(): void {
-    if (this.context.isProposed("configure")) return;
-    const own = this.newerConfig();
+  #configure(): void {
+    if (this.#context.isProposed("configure")) return;
+    const own = this.#newerConfig();
     if (own === null) return;
     const { config } = own.command;
-    const refusal = this.refusalOf(own);
-    if (refusal === null) this.context.propose("configure", own.command);
-    else if (refusal !== this.refusal) {
+    const refusal = this.#refusalOf(own);
+    if (refusal === null) this.#context.propose("configure", own.command);
+    else if (refusal !== this.#refusal) {
       const message = `the configuration of this leader, version ${config.version}, is not used: ${refusal}`;
-      this.context.warn("config_refused", message);
+      this.#context.warn("config_refused", message);
     }
-    this.refusal = refusal;
+    this.#refusal = refusal;
   }
 
   /**
    * Decides on a group without a running plan. `isComplete`: every witness that is not stale has been heard from in
    * this leadership. Returns true when there is nothing to write.
    */
-  private decide(input: PolicyInput, isComplete: boolean): boolean {
+  #decide(input: PolicyInput, isComplete: boolean): boolean {
     const { group, state: current } = input;
-    const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
+    const propose = (command: Command): void => void this.#context.propose(`group ${group.id}`, command);
     const serving = isComplete ? newServingSite(input) : null;
     if (serving !== null) {
       propose({ kind: "serving", group: group.id, ...serving });
@@ -373,8 +373,8 @@ export class Conductor {
       const leaving =
         decision.plan === "rollback" || decision.from === null ? [] : [input, ...(others ?? [])];
       // Ask about every group, because the first question starts that group's wait.
-      if (leaving.map((one) => this.parts.panels.mayLeave(one)).every(Boolean))
-        this.advance({ ...input, isComplete }, decideCommand(input, decision, "policy"));
+      if (leaving.map((one) => this.#parts.panels.mayLeave(one)).every(Boolean))
+        this.#advance({ ...input, isComplete }, decideCommand(input, decision, "policy"));
       return false;
     }
     // A leader that has not heard from everyone yet would report a problem when it merely lacks information.
@@ -409,22 +409,22 @@ export class Conductor {
   }
 
   /** Proposes a command of the group's plan, and those that can follow it at once. */
-  private advance(input: DriveInput, command: Command): void {
+  #advance(input: DriveInput, command: Command): void {
     const { config, group } = input;
-    if (!this.context.propose(`group ${group.id}`, command)) return;
-    const state = lookAhead(this.context, input.state, command);
+    if (!this.#context.propose(`group ${group.id}`, command)) return;
+    const state = lookAhead(this.#context, input.state, command);
     if (state?.plan == null) return;
     const verdicts = judgeGroup(config, group, this.currentRecords(group).witnesses, state);
-    this.drive({ ...input, state, verdicts }, state.plan);
+    this.#drive({ ...input, state, verdicts }, state.plan);
   }
 
   /** Does what the running plan needs next. */
-  private drive(input: DriveInput, plan: Plan): void {
+  #drive(input: DriveInput, plan: Plan): void {
     const { config, group } = input;
-    const { monoMs } = this.context.moment;
-    const leadingMs = monoMs - (this.leadingSince?.monoMs ?? monoMs);
-    const propose = (command: Command): void => this.advance(input, command);
-    const { tickets, panels, data } = this.parts;
+    const { monoMs } = this.#context.moment;
+    const leadingMs = monoMs - (this.#leadingSince?.monoMs ?? monoMs);
+    const propose = (command: Command): void => this.#advance(input, command);
+    const { tickets, panels, data } = this.#parts;
     const holders = tickets.judge(
       group,
       input.state,
@@ -433,10 +433,10 @@ export class Conductor {
       data,
     );
     const agents = { ...holders, fenced: () => (panels.hasStray(input.state) ? null : holders.fenced()) };
-    const seen = { ...input, agents, newSite: this.parts.newSite.judge(input, plan) };
-    const turns = turnsOf(this.context.state, config, plan);
-    const ended = this.outcomeOf(plan);
-    if (ended !== null || currentStep(plan)?.step !== "route") this.slots.release(group.id);
+    const seen = { ...input, agents, newSite: this.#parts.newSite.judge(input, plan) };
+    const turns = turnsOf(this.#context.state, config, plan);
+    const ended = this.#outcomeOf(plan);
+    if (ended !== null || currentStep(plan)?.step !== "route") this.#slots.release(group.id);
     // If discovery found nothing, the witnesses' observations decide the precheck.
     const hasLooked = ended?.key.step === "precheck" && ended.outcome.kind === "done";
     if (ended !== null && !hasLooked) {
@@ -457,33 +457,33 @@ export class Conductor {
     }
     const action = nextAction({
       ...seen,
-      judgeLoss: () => this.parts.data.judgeGrant(group, plan),
+      judgeLoss: () => this.#parts.data.judgeGrant(group, plan),
       hasLooked,
       turns,
-      me: this.context.self,
-      mine: (key) => this.mine.get(key.group) === keyText(key),
-      committedAtMs: this.committedAtMs.get(group.id),
+      me: this.#context.self,
+      mine: (key) => this.#mine.get(key.group) === keyText(key),
+      committedAtMs: this.#committedAtMs.get(group.id),
       takeoverMs: config.timings.electionMaxMs,
       // Uses the local monotonic clock: cluster time jumps when a new leader learns its predecessor's timestamps.
       leaderSinceMs: input.nowMs - leadingMs,
     });
     if (action.kind !== "begin" && action.kind !== "run" && action.kind !== "stop")
-      this.slots.release(group.id);
+      this.#slots.release(group.id);
     switch (action.kind) {
       case "begin":
-        if (this.noteRetries(input, plan, action.key, turns)) return;
+        if (this.#noteRetries(input, plan, action.key, turns)) return;
         // Hand over before a retry: on a slow link the retry is due as soon as the failure is committed.
-        if (this.parts.leadershipTransfer.yieldAfterFailure(group.id)) return;
-        if (action.key.step === "route" && !this.slots.acquire(group, action.key.attempt))
-          return this.due.setWaiting(group.id, false);
-        return propose({ kind: "begin", key: action.key, leader: this.context.self });
+        if (this.#parts.leadershipTransfer.yieldAfterFailure(group.id)) return;
+        if (action.key.step === "route" && !this.#slots.acquire(group, action.key.attempt))
+          return this.#due.setWaiting(group.id, false);
+        return propose({ kind: "begin", key: action.key, leader: this.#context.self });
       case "run":
-        return this.run(action.key, action.deadlineMs, plan, input);
+        return this.#run(action.key, action.deadlineMs, plan, input);
       case "stop":
-        return this.stop(action.key);
+        return this.#stop(action.key);
       case "finish":
         // An overdue step is abandoned: whatever is still running must not overlap with the next attempt.
-        this.abandon(action.key);
+        this.#abandon(action.key);
         return propose({ kind: "finish", key: action.key, outcome: action.outcome, next: action.next });
       case "grant":
         return propose({
@@ -504,25 +504,25 @@ export class Conductor {
           ...(action.because === undefined ? {} : { because: action.because }),
         });
       case "wait":
-        return this.noteSilentPrimary(input, plan);
+        return this.#noteSilentPrimary(input, plan);
     }
   }
 
   /** Notifies operators of a fence that has waited two leases for former panels: it has no deadline. */
-  private noteSilentPrimary(input: PolicyInput, plan: Plan): void {
+  #noteSilentPrimary(input: PolicyInput, plan: Plan): void {
     const { group, state, nowMs } = input;
     const { step, begunAtMs } = currentStep(plan) ?? {};
     const { waitMs = 0, stopMs = 0 } = state.ticket.lease ?? {};
     const isLate = nowMs - (begunAtMs ?? nowMs) > 2 * waitMs + stopMs;
     if (step !== "fence" || !isLate || state.notedCode === PRIMARY_SILENT) return;
     const isBlocked =
-      state.ticket.lease?.agents.some(this.parts.panels.isSilent) === true || hasUnknownPanels(state);
+      state.ticket.lease?.agents.some(this.#parts.panels.isSilent) === true || hasUnknownPanels(state);
     const why =
       straysOf(state)[0]?.message ??
-      (isBlocked && this.parts.panels.running(state).length > 0 ? whyPanelsRun(input, plan.to) : null);
+      (isBlocked && this.#parts.panels.running(state).length > 0 ? whyPanelsRun(input, plan.to) : null);
     if (why === null) return;
     const message = `the ${plan.kind} to ${plan.to} is waiting: ${why}`;
-    this.context.propose(`group ${group.id}`, {
+    this.#context.propose(`group ${group.id}`, {
       kind: "note",
       group: group.id,
       code: PRIMARY_SILENT,
@@ -535,10 +535,10 @@ export class Conductor {
    * Before attempt `key`, proposes a note that its step keeps failing, which notifies operators, or clears the note
    * about an earlier step so that this one can notify too. Returns false if neither is due.
    */
-  private noteRetries({ group, state }: PolicyInput, plan: Plan, key: StepKey, turns: number): boolean {
-    if (logVersionOf(this.context.state) < RETRY_NOTE_VERSION) return false;
+  #noteRetries({ group, state }: PolicyInput, plan: Plan, key: StepKey, turns: number): boolean {
+    if (logVersionOf(this.#context.state) < RETRY_NOTE_VERSION) return false;
     const note = (code: string | null, message: string): boolean =>
-      this.context.propose(`group ${group.id}`, {
+      this.#context.propose(`group ${group.id}`, {
         kind: "note",
         group: group.id,
         code,
@@ -550,42 +550,42 @@ export class Conductor {
     return message !== null && note(STEP_RETRIED, message);
   }
 
-  private run(key: StepKey, deadlineMs: number, plan: Plan, { group, state }: PolicyInput): void {
+  #run(key: StepKey, deadlineMs: number, plan: Plan, { group, state }: PolicyInput): void {
     const text = keyText(key);
-    if (this.running.has(text) || this.outcomes.has(key.group)) return;
+    if (this.#running.has(text) || this.#outcomes.has(key.group)) return;
     const step = plan.steps[plan.cursor];
     assert(
       step?.status === "begun" && step.step === key.step && step.attempt === key.attempt,
       () => `${text} runs, and the log has ${step?.step}, attempt ${step?.attempt}, ${step?.status}`,
     );
-    this.running.set(text, key);
+    this.#running.set(text, key);
     const former = state.outdated?.former === undefined ? {} : { formerRecords: state.outdated.former };
-    this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });
+    this.#context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });
   }
 
   /** Cancels a running step, once; its outcome arrives as usual. A step that never started ends immediately. */
-  private stop(key: StepKey): void {
+  #stop(key: StepKey): void {
     const text = keyText(key);
-    if (!this.running.has(text)) {
+    if (!this.#running.has(text)) {
       const message = "stopped before it ran; nothing was done";
       this.onActuated(key, { kind: "failed", code: "aborted", message, retriable: false, detail: "" });
-    } else if (!this.stopping.has(text)) {
-      this.stopping.add(text);
-      this.context.emit({ kind: "cancel", key });
+    } else if (!this.#stopping.has(text)) {
+      this.#stopping.add(text);
+      this.#context.emit({ kind: "cancel", key });
     }
   }
 
-  private abandon(key: StepKey): void {
-    this.stopping.delete(keyText(key));
-    if (this.running.delete(keyText(key))) this.context.emit({ kind: "cancel", key });
+  #abandon(key: StepKey): void {
+    this.#stopping.delete(keyText(key));
+    if (this.#running.delete(keyText(key))) this.#context.emit({ kind: "cancel", key });
   }
 
   /** The outcome of the plan's current step, if this leader ran it and it is not in the log yet. */
-  private outcomeOf(plan: Plan): { key: StepKey; record: StepRecord; outcome: StepOutcome } | null {
+  #outcomeOf(plan: Plan): { key: StepKey; record: StepRecord; outcome: StepOutcome } | null {
     const record = plan.steps[plan.cursor];
     if (record === undefined || record.status !== "begun") return null;
     const key = { group: plan.group, epoch: plan.epoch, step: record.step, attempt: record.attempt };
-    const outcome = this.mine.get(key.group) === keyText(key) ? this.outcomes.get(key.group) : undefined;
+    const outcome = this.#mine.get(key.group) === keyText(key) ? this.#outcomes.get(key.group) : undefined;
     return outcome === undefined ? null : { key, record, outcome };
   }
 }

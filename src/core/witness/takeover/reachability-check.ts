@@ -22,72 +22,73 @@ interface Heard<T> {
 }
 
 export class RollCall {
-  private readonly context: WitnessContext;
+  readonly #context: WitnessContext;
   /** Lists whom to call. */
-  private state: State = EMPTY_STATE;
-  private sinceMonoMs = 0;
-  private untilMonoMs = Number.NEGATIVE_INFINITY;
-  private calledAtMonoMs = Number.NEGATIVE_INFINITY;
+  #state: State = EMPTY_STATE;
+  #sinceMonoMs = 0;
+  #untilMonoMs = Number.NEGATIVE_INFINITY;
+  #calledAtMonoMs = Number.NEGATIVE_INFINITY;
   /** The disk that each witness sent any message from. An older release does not answer the call itself. */
-  private readonly disks = new Map<WitnessId, Heard<string>>();
-  private readonly answers = new Map<WitnessId, Heard<RollCallAnswer>>();
-  private readonly agents = new Map<string, Heard<AgentReport>>();
+  readonly #disks = new Map<WitnessId, Heard<string>>();
+  readonly #answers = new Map<WitnessId, Heard<RollCallAnswer>>();
+  readonly #agents = new Map<string, Heard<AgentReport>>();
 
   constructor(context: WitnessContext) {
-    this.context = context;
+    this.#context = context;
   }
 
   /** Longer than an election, and than any lease that this witness helped to grant. Unit: ms. */
   get lengthMs(): number {
-    const { timings } = this.context;
-    const terms = leaseTerms(this.state.config?.timings ?? timings);
+    const { timings } = this.#context;
+    const terms = leaseTerms(this.#state.config?.timings ?? timings);
     return Math.max(2 * timings.electionMaxMs, grantorWaitMs(terms) + 2 * terms.renewEveryMs);
   }
 
-  private get isCalling(): boolean {
-    return this.context.monoMs < this.untilMonoMs;
+  get #isCalling(): boolean {
+    return this.#context.monoMs < this.#untilMonoMs;
   }
 
   /** Starts or continues the calls. Returns whether they have gone on for long enough. */
   keepCalling(state: State): boolean {
-    const { monoMs } = this.context;
-    this.state = state;
-    if (!this.isCalling) this.sinceMonoMs = monoMs;
-    this.untilMonoMs = monoMs + CALLING_MS;
-    return monoMs - this.sinceMonoMs >= this.lengthMs;
+    const { monoMs } = this.#context;
+    this.#state = state;
+    if (!this.#isCalling) this.#sinceMonoMs = monoMs;
+    this.#untilMonoMs = monoMs + CALLING_MS;
+    return monoMs - this.#sinceMonoMs >= this.lengthMs;
   }
 
   /** `hasStalled`: this witness was paused, so it has not been listening. */
   onTick(hasStalled: boolean): void {
-    const { monoMs, timings, role } = this.context;
-    if (hasStalled || role.leader !== null) this.sinceMonoMs = monoMs;
-    if (!this.isCalling || role.leader !== null || monoMs - this.calledAtMonoMs < timings.heartbeatMs) return;
-    this.calledAtMonoMs = monoMs;
-    for (const witness of this.others) this.context.send(witness, { kind: "roll_call" });
+    const { monoMs, timings, role } = this.#context;
+    if (hasStalled || role.leader !== null) this.#sinceMonoMs = monoMs;
+    if (!this.#isCalling || role.leader !== null || monoMs - this.#calledAtMonoMs < timings.heartbeatMs)
+      return;
+    this.#calledAtMonoMs = monoMs;
+    for (const witness of this.others) this.#context.send(witness, { kind: "roll_call" });
   }
 
   onCalled(from: WitnessId): void {
-    this.context.send(from, this.ownAnswer());
+    this.#context.send(from, this.#ownAnswer());
   }
 
   onAnswer(from: WitnessId, answer: RollCallAnswer): void {
-    this.note(this.answers, from, answer);
+    this.#note(this.#answers, from, answer);
   }
 
   onAnyMessage(from: WitnessId, disk: string): void {
-    this.note(this.disks, from, disk);
+    this.#note(this.#disks, from, disk);
   }
 
   onAgentReport(report: AgentReport): void {
-    this.note(this.agents, report.agent, report);
+    this.#note(this.#agents, report.agent, report);
   }
 
-  private note<K, T>(heard: Map<K, Heard<T>>, key: K, value: T): void {
-    if (this.isCalling) heard.set(key, { value, atMonoMs: this.context.monoMs });
+  #note<K, T>(heard: Map<K, Heard<T>>, key: K, value: T): void {
+    if (this.#isCalling) heard.set(key, { value, atMonoMs: this.#context.monoMs });
   }
 
-  private recent<K, T>(heard: ReadonlyMap<K, Heard<T>>, withinMs = this.lengthMs): ReadonlyMap<K, T> {
-    const { monoMs } = this.context;
+  #recent<K, T>(heard: ReadonlyMap<K, Heard<T>>, withinMs = this.lengthMs): ReadonlyMap<K, T> {
+    const { monoMs } = this.#context;
     return new Map(
       [...heard].flatMap(([key, { value, atMonoMs }]) =>
         monoMs - atMonoMs < withinMs ? [[key, value]] : [],
@@ -97,38 +98,38 @@ export class RollCall {
 
   /** The other members. */
   get others(): readonly WitnessId[] {
-    const { self } = this.context;
-    return [...new Set(this.state.members.map(({ witness }) => witness))].filter(
+    const { self } = this.#context;
+    return [...new Set(this.#state.members.map(({ witness }) => witness))].filter(
       (witness) => witness !== self,
     );
   }
 
   get answering(): readonly WitnessId[] {
-    const disks = this.recent(this.disks);
+    const disks = this.#recent(this.#disks);
     return this.others.filter((witness) => disks.has(witness));
   }
 
   /** The highest node id in use. A takeover that was interrupted may have left one that no log knows. */
   get highestNode(): NodeId {
-    const nodes = [...this.recent(this.answers).values()].map(({ node }) => node);
-    return nodeId(Math.max(this.context.raft.adopted.node, ...nodes));
+    const nodes = [...this.#recent(this.#answers).values()].map(({ node }) => node);
+    return nodeId(Math.max(this.#context.raft.adopted.node, ...nodes));
   }
 
   /** By agent: the last report of those that are not silent. */
   get reports(): ReadonlyMap<string, AgentReport> {
-    return this.recent(this.agents);
+    return this.#recent(this.#agents);
   }
 
   /** Why this witness must not take over, with the remedy; null: it may. */
   objection(): string | null {
-    const { self, raft } = this.context;
-    const own = this.ownAnswer();
-    const answers = new Map(this.recent(this.answers)).set(self, own);
-    const disks = new Map(this.recent(this.disks)).set(self, raft.disk);
+    const { self, raft } = this.#context;
+    const own = this.#ownAnswer();
+    const answers = new Map(this.#recent(this.#answers)).set(self, own);
+    const disks = new Map(this.#recent(this.#disks)).set(self, raft.disk);
     for (const [witness, { leader }] of answers)
       if (leader !== null)
         return `${witness} still has a leader, ${leader}: ask ${witness} with --address, and use \`pointsman switchover\``;
-    const voters = votersOf(this.state);
+    const voters = votersOf(this.#state);
     const able = voters.filter(
       ({ witness, disk }) =>
         disks.has(witness) &&
@@ -151,8 +152,8 @@ export class RollCall {
     return null;
   }
 
-  private ownAnswer(): RollCallAnswer {
-    const { raft, role } = this.context;
+  #ownAnswer(): RollCallAnswer {
+    const { raft, role } = this.#context;
     const { lastIndex, recovering } = raft.status();
     return {
       kind: "roll_call_answer",

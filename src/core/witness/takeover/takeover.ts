@@ -50,18 +50,18 @@ type Outcome = Omit<TakeoverGroupReport, "group">;
 const GROUPS_MAX = 3;
 
 export class TakeoverHandler {
-  private readonly context: WitnessContext;
-  private readonly parts: Parts;
+  readonly #context: WitnessContext;
+  readonly #parts: Parts;
 
   constructor(context: WitnessContext, parts: Parts) {
-    this.context = context;
-    this.parts = parts;
+    this.#context = context;
+    this.#parts = parts;
   }
 
   answer(request: TakeoverRequest): AdminResponse {
     // A message in this very step may have brought a leader.
-    this.parts.generations.settle();
-    const { state, self, role, raft, isStopping } = this.context;
+    this.#parts.generations.settle();
+    const { state, self, role, raft, isStopping } = this.#context;
     // Entries that are not known to be committed may have been, and may have taken effect.
     const known = role.leader === null ? raft.latestState : state;
     if ("error" in known) return refusal(`${known.error}: upgrade ${self}`);
@@ -74,23 +74,23 @@ export class TakeoverHandler {
     const sites = config.sites.map(({ id }) => id);
     if (!sites.includes(request.to))
       return refuse("unknown_site", `no site ${request.to} is configured; there are: ${sites.join(", ")}`);
-    if (raft.isInstalling) return this.waiting(request);
+    if (raft.isInstalling) return this.#waiting(request);
     const isAlone = votersOf(state).every(({ node }) => node === raft.adopted.node);
     const isUnfinished = Object.values(state.groups).some(({ takeover }) => takeover !== undefined);
     const isWanted = isUnfinished || request.confirmed !== undefined;
     if (state.takeover !== undefined && isAlone && isWanted && !raft.status().recovering)
-      return this.moveGroups(request);
+      return this.#moveGroups(request);
     if (role.leader !== null)
       return refusal(`the cluster has a leader, ${role.leader}: move groups with \`pointsman switchover\``);
-    if (!this.parts.rollCall.keepCalling(known)) return this.waiting(request);
-    const objection = this.parts.rollCall.objection();
-    return objection === null ? this.begin(request, known, config) : refusal(objection);
+    if (!this.#parts.rollCall.keepCalling(known)) return this.#waiting(request);
+    const objection = this.#parts.rollCall.objection();
+    return objection === null ? this.#begin(request, known, config) : refusal(objection);
   }
 
   /** Reports what a takeover would do and, once that is confirmed, makes this witness the only voter. */
-  private begin(request: TakeoverRequest, known: State, config: ClusterConfig): AdminResponse {
-    const { raft, self, wallMs } = this.context;
-    const { rollCall, detector, preflights } = this.parts;
+  #begin(request: TakeoverRequest, known: State, config: ClusterConfig): AdminResponse {
+    const { raft, self, wallMs } = this.#context;
+    const { rollCall, detector, preflights } = this.#parts;
     const { reports } = rollCall;
     const { epochsAhead, outdated } = signsOfLaterSwitches(known, reports, preflights);
     const strays = unknownServers(known, reports);
@@ -103,9 +103,9 @@ export class TakeoverHandler {
     };
     const firstState = (staysAt: ReadonlyMap<string, SiteId>, hostsOff: readonly string[]): State =>
       takenOver(known, config, { ...own, epochsAhead, outdated, staysAt, hostsOff, by: request.by, wallMs });
-    const witnesses = { [self]: ownRecord(this.context, detector) };
-    const staysAt = servingSites(this.inputsOf({ ...firstState(new Map(), []), witnesses }), reports);
-    const inputs = this.inputsOf({ ...firstState(staysAt, []), witnesses });
+    const witnesses = { [self]: ownRecord(this.#context, detector) };
+    const staysAt = servingSites(this.#inputsOf({ ...firstState(new Map(), []), witnesses }), reports);
+    const inputs = this.#inputsOf({ ...firstState(staysAt, []), witnesses });
     const groups = inputs.map((input) => ({
       group: input.group.id,
       ...withStrangers(preview(input, request), input.group.id, known, reports),
@@ -118,34 +118,34 @@ export class TakeoverHandler {
           GROUPS_MAX,
         ),
       );
-    const confirmation = this.confirmationOf(inputs, request, (agent) => !reports.has(agent));
-    if (request.confirmed === undefined) return this.report("ready", groups, confirmation);
+    const confirmation = this.#confirmationOf(inputs, request, (agent) => !reports.has(agent));
+    if (request.confirmed === undefined) return this.#report("ready", groups, confirmation);
     const unvouched = notVouchedFor(confirmation, request.confirmed);
     if (unvouched !== null) return refuse("outdated", `${unvouched}; nothing was done`);
-    this.parts.generations.found(firstState(staysAt, confirmation.agents));
-    return this.waiting(request);
+    this.#parts.generations.found(firstState(staysAt, confirmation.agents));
+    return this.#waiting(request);
   }
 
   /** As the only voter: starts the switches that are due, and reports on all groups. */
-  private moveGroups(request: TakeoverRequest): AdminResponse {
-    const { state, isReady, awakeMs, self } = this.context;
-    const { tickets, panels } = this.parts;
+  #moveGroups(request: TakeoverRequest): AdminResponse {
+    const { state, isReady, awakeMs, self } = this.#context;
+    const { tickets, panels } = this.#parts;
     const leadingMs = awakeMs - (tickets.leadingSinceMonoMs ?? awakeMs);
     // By then every agent within reach has shut its gate, and the others count as silent.
     const hasListened = leadingMs > grantorWaitMs(tickets.terms) + tickets.terms.renewEveryMs;
     const own = lookup(state.witnesses, self);
-    if (!isReady || !hasListened || own?.stale !== false || own.abstaining) return this.waiting(request);
-    const inputs = this.inputsOf(state);
-    const groups = inputs.map((input) => ({ group: input.group.id, ...this.move(input, request) }));
+    if (!isReady || !hasListened || own?.stale !== false || own.abstaining) return this.#waiting(request);
+    const inputs = this.#inputsOf(state);
+    const groups = inputs.map((input) => ({ group: input.group.id, ...this.#move(input, request) }));
     const isRunning = groups.some(({ stage }) => stage === "running");
     const stage = request.confirmed === undefined ? "ready" : isRunning ? "running" : "ended";
-    return this.report(stage, groups, this.confirmationOf(inputs, request, panels.isSilent));
+    return this.#report(stage, groups, this.#confirmationOf(inputs, request, panels.isSilent));
   }
 
-  private move(input: PolicyInput, request: TakeoverRequest): Outcome {
+  #move(input: PolicyInput, request: TakeoverRequest): Outcome {
     const { state } = input;
     const { confirmed, by } = request;
-    const { isSilent } = this.parts.panels;
+    const { isSilent } = this.#parts.panels;
     if (input.group.mode === "observe") return preview(input, request);
     if (state.takeover === undefined) {
       const hold = state.mode === "hold" ? `, and the group stays on hold (${state.holdReason})` : "";
@@ -169,7 +169,7 @@ export class TakeoverHandler {
     const move = judgeTakeover(input, request);
     if (typeof move === "string") return { stage: "blocked", message: move };
     const members = [input, ...(input.partners ?? [])];
-    const needed = this.confirmationOf(members, request, isSilent);
+    const needed = this.#confirmationOf(members, request, isSilent);
     const unvouched = notVouchedFor(needed, confirmed);
     if (unvouched !== null) return { stage: "blocked", message: unvouched };
     const waiting = members.find((one) => hasUnknownPanels(one.state));
@@ -179,24 +179,24 @@ export class TakeoverHandler {
       const agents = needed.agents.filter(
         (agent) => isStray(agent) || former.some(({ off }) => !off?.includes(agent)),
       );
-      if (agents.length > 0 && !this.context.isProposed("hosts_off"))
-        this.context.propose("hosts_off", { kind: "hosts_off", agents, by });
+      if (agents.length > 0 && !this.#context.isProposed("hosts_off"))
+        this.#context.propose("hosts_off", { kind: "hosts_off", agents, by });
       const message =
         "waiting for the agents to confirm that they do not serve. If this lasts, see `pointsman agents`";
       return { stage: "running", message };
     }
-    if (!members.some(({ group }) => this.context.isProposed(`group ${group.id}`)))
-      this.context.propose(`group ${state.id}`, decideCommand(input, move, by));
+    if (!members.some(({ group }) => this.#context.isProposed(`group ${group.id}`)))
+      this.#context.propose(`group ${state.id}`, decideCommand(input, move, by));
     return { stage: "running", message: "starting" };
   }
 
-  private inputsOf(state: State): readonly PolicyInput[] {
-    const { nowMs } = this.context.moment;
+  #inputsOf(state: State): readonly PolicyInput[] {
+    const { nowMs } = this.#context.moment;
     return Object.keys(state.groups).flatMap((id) => policyInputOf(state, id, { nowMs }) ?? []);
   }
 
   /** The lost majority may have made any site primary, so every one that cannot speak for itself must be off. */
-  private confirmationOf(
+  #confirmationOf(
     inputs: readonly PolicyInput[],
     { to }: TakeoverRequest,
     isSilent: (agent: string) => boolean,
@@ -213,21 +213,21 @@ export class TakeoverHandler {
       if (group.fence.kind === "agent") continue;
       for (const { site } of group.sites) if (site !== to && !isUpForAll(input, site)) sites.add(site);
     }
-    return { sites: [...sites], agents: [...agents], index: this.context.state.appliedIndex };
+    return { sites: [...sites], agents: [...agents], index: this.#context.state.appliedIndex };
   }
 
-  private waiting({ confirmed }: TakeoverRequest): AdminResponse {
-    const nothing = { sites: [], agents: [], index: this.context.state.appliedIndex };
-    return this.report(confirmed === undefined ? "calling" : "running", [], nothing);
+  #waiting({ confirmed }: TakeoverRequest): AdminResponse {
+    const nothing = { sites: [], agents: [], index: this.#context.state.appliedIndex };
+    return this.#report(confirmed === undefined ? "calling" : "running", [], nothing);
   }
 
-  private report(
+  #report(
     stage: TakeoverReport["stage"],
     groups: TakeoverReport["groups"],
     confirmation: TakeoverConfirmation,
   ): AdminResponse {
-    const { self, state, isLeader } = this.context;
-    const { rollCall } = this.parts;
+    const { self, state, isLeader } = this.#context;
+    const { rollCall } = this.#parts;
     const isCalled = stage === "ready" && !isLeader;
     const answering = isCalled ? rollCall.answering : [];
     const report: TakeoverReport = {

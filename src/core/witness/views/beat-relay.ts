@@ -4,27 +4,29 @@ import { BEAT_AGES_MAX } from "../../model/heartbeat.js";
 import { BEATS_SINCE_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { WitnessContext } from "../witness-context.js";
 
-export class BeatRelay {
-  private readonly context: Pick<WitnessContext, "self" | "state" | "monoMs" | "timings" | "send">;
-  private readonly detector: Pick<Detector, "takeBeatAges">;
-  private repeatedAtMonoMs = Number.NEGATIVE_INFINITY;
+type Context = Pick<WitnessContext, "self" | "state" | "monoMs" | "timings" | "send">;
 
-  constructor(context: BeatRelay["context"], detector: BeatRelay["detector"]) {
-    this.context = context;
-    this.detector = detector;
+export class BeatRelay {
+  readonly #context: Context;
+  readonly #detector: Pick<Detector, "takeBeatAges">;
+  #repeatedAtMonoMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: Context, detector: Pick<Detector, "takeBeatAges">) {
+    this.#context = context;
+    this.#detector = detector;
   }
 
   /** Resends all beats once per view interval, to cover lost messages and restarted witnesses. */
   onTick(): void {
-    const { self, state, monoMs, timings } = this.context;
+    const { self, state, monoMs, timings } = this.#context;
     if (logVersionOf(state) < BEATS_SINCE_VERSION) return;
-    const isRepeat = monoMs - this.repeatedAtMonoMs >= timings.viewIntervalMs;
-    if (isRepeat) this.repeatedAtMonoMs = monoMs;
-    const all = this.detector.takeBeatAges(isRepeat ? "all" : "new", monoMs);
+    const isRepeat = monoMs - this.#repeatedAtMonoMs >= timings.viewIntervalMs;
+    if (isRepeat) this.#repeatedAtMonoMs = monoMs;
+    const all = this.#detector.takeBeatAges(isRepeat ? "all" : "new", monoMs);
     for (let at = 0; at < all.length; at += BEAT_AGES_MAX) {
       const ages = all.slice(at, at + BEAT_AGES_MAX);
       for (const { id } of state.config?.witnesses ?? [])
-        if (id !== self) this.context.send(id, { kind: "beats", ages });
+        if (id !== self) this.#context.send(id, { kind: "beats", ages });
     }
   }
 }

@@ -34,44 +34,51 @@ interface Probed {
 }
 
 export class ClientProbes {
-  private readonly context: WitnessContext;
-  private readonly detector: Pick<Detector, "touch" | "ownProbes">;
-  private readonly pace = new ProbePace();
-  private config: ClusterConfig | null = null;
-  private probed = new Map<string, Probed>();
-  private turns: readonly Probed[] = [];
-  private turn = 0;
-  private probes = 0;
-  private hasHadLeader = false;
+  readonly #context: WitnessContext;
+  readonly #detector: Pick<Detector, "touch" | "ownProbes">;
+  readonly #pace = new ProbePace();
+  #config: ClusterConfig | null = null;
+  #probed = new Map<string, Probed>();
+  #turns: readonly Probed[] = [];
+  #turn = 0;
+  #probes = 0;
+  #hasHadLeader = false;
 
-  constructor(context: WitnessContext, detector: ClientProbes["detector"]) {
-    this.context = context;
-    this.detector = detector;
+  constructor(context: WitnessContext, detector: Pick<Detector, "touch" | "ownProbes">) {
+    this.#context = context;
+    this.#detector = detector;
   }
 
   /** By group; only those that have a client check. */
   get all(): ReadonlyMap<string, Probed> {
-    const { config } = this.context.state;
-    if (config !== this.config && config !== null) this.configure(config);
-    return this.probed;
+    const { config } = this.#context.state;
+    if (config !== this.#config && config !== null) this.#configure(config);
+    return this.#probed;
   }
 
   onTick(stalled: boolean, busy = 0): void {
-    const { context, all } = this;
-    this.hasHadLeader ||= context.role.leader !== null;
+    const context = this.#context;
+    const { all } = this;
+    this.#hasHadLeader ||= context.role.leader !== null;
     for (const { group, watch } of stalled ? all.values() : []) {
       watch.forget("this witness was paused", context.monoMs);
-      this.detector.touch(group.id);
+      this.#detector.touch(group.id);
     }
-    for (let left = all.size, allowed = this.pace.onTick(busy); left > 0 && allowed > 0; left--) {
-      this.turn = (this.turn + 1) % all.size;
-      const one = this.turns[this.turn];
-      if (one === undefined || this.awaitsNames(one) || !one.watch.start(this.probes, context.monoMs))
+    for (let left = all.size, allowed = this.#pace.onTick(busy); left > 0 && allowed > 0; left--) {
+      this.#turn = (this.#turn + 1) % all.size;
+      const one = this.#turns[this.#turn];
+      if (one === undefined || this.awaitsNames(one) || !one.watch.start(this.#probes, context.monoMs))
         continue;
       // The allow lists know a secret by its object in the current configuration.
       const { probe: spec, timeoutMs } = one.group.client ?? one.watch.check;
-      context.emit({ kind: "probe", target: clientKey(one.group.id), probe: this.probes++, spec, timeoutMs });
-      this.detector.touch(one.group.id);
+      context.emit({
+        kind: "probe",
+        target: clientKey(one.group.id),
+        probe: this.#probes++,
+        spec,
+        timeoutMs,
+      });
+      this.#detector.touch(one.group.id);
       allowed--;
     }
   }
@@ -79,8 +86,8 @@ export class ClientProbes {
   onProbed(target: TargetKey, probe: number, result: ProbeResult): void {
     const one = this.all.get(groupOfTarget(target));
     if (one === undefined) return;
-    one.watch.onResult(probe, result, (sentMs, failingMs) => this.explain(one, sentMs, failingMs));
-    this.detector.touch(one.group.id);
+    one.watch.onResult(probe, result, (sentMs, failingMs) => this.#explain(one, sentMs, failingMs));
+    this.#detector.touch(one.group.id);
   }
 
   /** What this witness's view of the group gains. */
@@ -100,7 +107,7 @@ export class ClientProbes {
 
   /** The group's names are about to be created. A resolver that was asked too early could deny them for an hour. */
   awaitsNames({ group, addedAtMonoMs }: Probed): boolean {
-    const { state, monoMs } = this.context;
+    const { state, monoMs } = this.#context;
     if (monoMs - addedAtMonoMs > group.stabilityMs + PLANNED_MS) return false;
     const current = lookup(state.groups, group.id);
     const isStarting =
@@ -108,18 +115,18 @@ export class ClientProbes {
     return isStarting && current?.mode === "automatic" && group.route.some(isZoneRoute);
   }
 
-  private explain(
+  #explain(
     { group, watch, recordsAtMonoMs }: Probed,
     sentMs: number,
     failingMs: number,
   ): ExpectedFailure | null {
-    const { state, moment, wallMs } = this.context;
+    const { state, moment, wallMs } = this.#context;
     const { plan, ticket, observed } = lookup(state.groups, group.id) ?? {};
     if (plan == null || state.config === null)
       return watch.hasPassed || observed?.site != null ? null : "start";
     // After a restart, cluster time resumes at the last entry, which may be a move of weeks ago.
     const byWallMs = plan.startedAtMs + wallMs - (plan.startedWallMs ?? wallMs);
-    const nowMs = this.hasHadLeader ? moment.nowMs : Math.max(moment.nowMs, byWallMs);
+    const nowMs = this.#hasHadLeader ? moment.nowMs : Math.max(moment.nowMs, byWallMs);
     const ageMs = (atMs: number): number => nowMs - (moment.monoMs - sentMs) - atMs;
     const isMoving = plan.kind !== "failover" && (plan.status === "running" || plan.status === "rolled_back");
     // A rollback shares the allowance of the move that it undoes.
@@ -127,7 +134,7 @@ export class ClientProbes {
     if (isMoving && spentMs < PLANNED_MS) return plan.kind === "initial" ? "start" : "move";
     // Caches are not the cause if the new address would not help.
     if (
-      this.detector
+      this.#detector
         .ownProbes(state, group)
         .some(({ site, opinion }) => site === ticket?.site && opinion === "down")
     )
@@ -142,15 +149,15 @@ export class ClientProbes {
   }
 
   /** An unchanged check keeps its opinion. */
-  private configure(config: ClusterConfig): void {
-    const { monoMs, options, timings } = this.context;
+  #configure(config: ClusterConfig): void {
+    const { monoMs, options, timings } = this.#context;
     const recordsOf = (group?: GroupConfig): string =>
       JSON.stringify(group?.sites.map(({ records }) => records));
-    this.turns = config.groups.flatMap((group): Probed[] => {
+    this.#turns = config.groups.flatMap((group): Probed[] => {
       if (group.client === undefined) return [];
-      const old = this.probed.get(group.id);
+      const old = this.#probed.get(group.id);
       if (old?.group === group) return [old];
-      const before = (this.config && findGroup(this.config, group.id)) ?? group;
+      const before = (this.#config && findGroup(this.#config, group.id)) ?? group;
       const recordsAtMonoMs =
         recordsOf(before) === recordsOf(group) ? (old?.recordsAtMonoMs ?? -Infinity) : monoMs;
       if (old !== undefined && JSON.stringify(old.watch.check) === JSON.stringify(group.client))
@@ -165,11 +172,11 @@ export class ClientProbes {
         },
       ];
     });
-    this.config = config;
-    this.probed = new Map(this.turns.map((one) => [one.group.id, one]));
-    this.pace.configure(
+    this.#config = config;
+    this.#probed = new Map(this.#turns.map((one) => [one.group.id, one]));
+    this.#pace.configure(
       timings.tickMs,
-      this.turns.map(({ watch }) => watch.check.intervalMs),
+      this.#turns.map(({ watch }) => watch.check.intervalMs),
     );
   }
 }

@@ -16,71 +16,73 @@ const CHECKS_PER_TICK = 4;
 /** Each group without a primary adds this much to the interval between a group's discoveries. Unit: ms. */
 const REPEAT_PER_GROUP_MS = 100;
 
-export class PrimaryDiscovery {
-  private readonly context: Pick<WitnessContext, "state" | "monoMs" | "emit">;
-  private readonly detector: Pick<Detector, "foundByAgent" | "touch">;
-  private readonly askedMs = new Map<string, number>();
-  private readonly found = new Map<string, { readonly look: Look; readonly wasObserved: boolean }>();
-  /** The groups in that configuration that had no primary at the last tick, longest waiting first. */
-  private open: { readonly config: ClusterConfig; groups: readonly GroupConfig[] } | null = null;
+type Context = Pick<WitnessContext, "state" | "monoMs" | "emit">;
 
-  constructor(context: PrimaryDiscovery["context"], detector: PrimaryDiscovery["detector"]) {
-    this.context = context;
-    this.detector = detector;
+export class PrimaryDiscovery {
+  readonly #context: Context;
+  readonly #detector: Pick<Detector, "foundByAgent" | "touch">;
+  readonly #askedMs = new Map<string, number>();
+  readonly #found = new Map<string, { readonly look: Look; readonly wasObserved: boolean }>();
+  /** The groups in that configuration that had no primary at the last tick, longest waiting first. */
+  #open: { readonly config: ClusterConfig; groups: readonly GroupConfig[] } | null = null;
+
+  constructor(context: Context, detector: Pick<Detector, "foundByAgent" | "touch">) {
+    this.#context = context;
+    this.#detector = detector;
   }
 
   onTick(): void {
-    const { state, monoMs } = this.context;
+    const { state, monoMs } = this.#context;
     const { config } = state;
     if (config === null) return;
-    if (this.open?.config !== config) {
-      this.open = { config, groups: config.groups };
-      this.askedMs.clear();
+    if (this.#open?.config !== config) {
+      this.#open = { config, groups: config.groups };
+      this.#askedMs.clear();
     }
-    const open = this.open.groups.filter(({ id }) => this.isOpen(id));
+    const open = this.#open.groups.filter(({ id }) => this.#isOpen(id));
     const repeatMs = Math.max(REPEAT_MS, REPEAT_PER_GROUP_MS * open.length);
-    const isDue = ({ id }: GroupConfig): boolean => monoMs - (this.askedMs.get(id) ?? -repeatMs) >= repeatMs;
+    const isDue = ({ id }: GroupConfig): boolean => monoMs - (this.#askedMs.get(id) ?? -repeatMs) >= repeatMs;
     const due = open.slice(0, CHECKS_PER_TICK).filter(isDue);
     for (const group of due) {
-      this.askedMs.set(group.id, monoMs);
-      this.context.emit({ kind: "look", group });
+      this.#askedMs.set(group.id, monoMs);
+      this.#context.emit({ kind: "look", group });
     }
-    this.open.groups = [...open.filter((group) => !due.includes(group)), ...due];
+    this.#open.groups = [...open.filter((group) => !due.includes(group)), ...due];
   }
 
   onLooked(look: Look): void {
-    this.found.set(look.group, { look, wasObserved: this.isObserved(look.group) });
-    this.detector.touch(look.group);
+    this.#found.set(look.group, { look, wasObserved: this.#isObserved(look.group) });
+    this.#detector.touch(look.group);
   }
 
   /** The latest discovery result (at most one), if the group has never had a primary. */
   looksAt(group: string): readonly Look[] {
-    const { look, wasObserved } = this.found.get(group) ?? {};
-    if (look === undefined || !this.isOpen(group)) return [];
+    const { look, wasObserved } = this.#found.get(group) ?? {};
+    if (look === undefined || !this.#isOpen(group)) return [];
     // Until a group is enabled, people move it by hand.
-    if (wasObserved && !this.isObserved(group)) return [];
-    return [{ ...look, signs: [...look.signs, ...this.atHosts(group)] }];
+    if (wasObserved && !this.#isObserved(group)) return [];
+    return [{ ...look, signs: [...look.signs, ...this.#atHosts(group)] }];
   }
 
-  private atHosts(id: string): readonly ServingSign[] {
-    const { config } = this.context.state;
+  #atHosts(id: string): readonly ServingSign[] {
+    const { config } = this.#context.state;
     const group = config === null ? undefined : findGroup(config, id);
     if (group === undefined) return [];
     return group.sites.flatMap(({ site }) =>
       agentsAt(group, site).flatMap((agent) => {
-        const text = this.detector.foundByAgent(agent, id);
+        const text = this.#detector.foundByAgent(agent, id);
         return text === undefined ? [] : [{ site, text: `the host of agent ${agent} ${text}` }];
       }),
     );
   }
 
-  private isObserved(id: string): boolean {
-    const { config } = this.context.state;
+  #isObserved(id: string): boolean {
+    const { config } = this.#context.state;
     return config !== null && findGroup(config, id)?.mode === "observe";
   }
 
-  private isOpen(group: string): boolean {
-    const current = this.context.state.groups[group];
+  #isOpen(group: string): boolean {
+    const current = this.#context.state.groups[group];
     return current !== undefined && current.ticket.site === null;
   }
 }

@@ -8,19 +8,19 @@ import type { WitnessContext } from "../witness-context.js";
 const PER_SECOND = 12;
 
 export class ExtraTicks {
-  private readonly context: Pick<WitnessContext, "monoMs" | "emit">;
-  private recent: readonly { readonly atMonoMs: number; readonly askedAtMonoMs: number }[] = [];
+  readonly #context: Pick<WitnessContext, "monoMs" | "emit">;
+  #recent: readonly { readonly atMonoMs: number; readonly askedAtMonoMs: number }[] = [];
 
-  constructor(context: ExtraTicks["context"]) {
-    this.context = context;
+  constructor(context: Pick<WitnessContext, "monoMs" | "emit">) {
+    this.#context = context;
   }
 
   request(dueMonoMs: number): void {
-    const { monoMs } = this.context;
+    const { monoMs } = this.#context;
     const atMonoMs = Math.ceil(Math.max(dueMonoMs, monoMs + 1));
-    const recent = this.recent.filter(({ askedAtMonoMs }) => monoMs - askedAtMonoMs < 1000);
+    const recent = this.#recent.filter(({ askedAtMonoMs }) => monoMs - askedAtMonoMs < 1000);
     if (recent.length >= PER_SECOND || recent.some((one) => one.atMonoMs === atMonoMs)) return;
-    this.recent = [...recent, { atMonoMs, askedAtMonoMs: monoMs }];
-    this.context.emit({ kind: "wake", atMonoMs });
+    this.#recent = [...recent, { atMonoMs, askedAtMonoMs: monoMs }];
+    this.#context.emit({ kind: "wake", atMonoMs });
   }
 }

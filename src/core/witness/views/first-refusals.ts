@@ -11,38 +11,40 @@ import { logVersionOf, PROBE_AGAIN_VERSION } from "../../model/log-version.js";
 import { PROBE_AGAIN_MAX } from "../../model/observation.js";
 import type { WitnessContext } from "../witness-context.js";
 
-export class FirstRefusals {
-  private readonly context: Pick<WitnessContext, "self" | "state" | "monoMs" | "send" | "emit">;
-  private readonly detector: Pick<Detector, "takeRefused">;
-  private sentAtMonoMs: number | null = null;
-  private readonly toPrompt = new Set<string>();
+type Context = Pick<WitnessContext, "self" | "state" | "monoMs" | "send" | "emit">;
 
-  constructor(context: FirstRefusals["context"], detector: FirstRefusals["detector"]) {
-    this.context = context;
-    this.detector = detector;
+export class FirstRefusals {
+  readonly #context: Context;
+  readonly #detector: Pick<Detector, "takeRefused">;
+  #sentAtMonoMs: number | null = null;
+  readonly #toPrompt = new Set<string>();
+
+  constructor(context: Context, detector: Pick<Detector, "takeRefused">) {
+    this.#context = context;
+    this.#detector = detector;
   }
 
   /** Agents are asked a tick after the refusal, because a report in the same tick would not count as later. */
   onTick(): void {
     this.send();
-    for (const agent of this.toPrompt) this.context.emit({ kind: "prompt_agent", agent });
-    this.toPrompt.clear();
+    for (const agent of this.#toPrompt) this.#context.emit({ kind: "prompt_agent", agent });
+    this.#toPrompt.clear();
   }
 
   /** Sends at most once per tick. Targets that do not fit are left to the regular probes. */
   send(): void {
-    const { self, state, monoMs } = this.context;
-    if (monoMs === this.sentAtMonoMs) return;
-    const targets = this.detector.takeRefused().slice(0, PROBE_AGAIN_MAX);
-    for (const agent of targets.flatMap((target) => this.agentsElsewhere(target))) this.toPrompt.add(agent);
+    const { self, state, monoMs } = this.#context;
+    if (monoMs === this.#sentAtMonoMs) return;
+    const targets = this.#detector.takeRefused().slice(0, PROBE_AGAIN_MAX);
+    for (const agent of targets.flatMap((target) => this.#agentsElsewhere(target))) this.#toPrompt.add(agent);
     if (targets.length === 0 || logVersionOf(state) < PROBE_AGAIN_VERSION) return;
-    this.sentAtMonoMs = monoMs;
+    this.#sentAtMonoMs = monoMs;
     for (const { id } of state.config?.witnesses ?? [])
-      if (id !== self) this.context.send(id, { kind: "probe_again", targets });
+      if (id !== self) this.#context.send(id, { kind: "probe_again", targets });
   }
 
-  private agentsElsewhere(target: TargetKey): readonly string[] {
-    const { config } = this.context.state;
+  #agentsElsewhere(target: TargetKey): readonly string[] {
+    const { config } = this.#context.state;
     const group = config === null ? undefined : findGroup(config, groupOfTarget(target));
     if (group === undefined) return [];
     const failing = watchedOf(group).find(({ key }) => key === target)?.site;

@@ -23,16 +23,16 @@ interface Pace extends Record<Change, { readonly dueMs: number; readonly pauseMs
 
 /** For the view of one witness. */
 export class NewReasons {
-  private paces = new Map<TargetKey, Pace>();
-  private scanAtMonoMs = 0;
+  #paces = new Map<TargetKey, Pace>();
+  #scanAtMonoMs = 0;
 
   /** At most `max` observations to write now. */
   takeDue(record: WitnessRecord, groups: Iterable<GroupView>, monoMs: number, max: number): Observation[] {
-    if (monoMs < this.scanAtMonoMs) return [];
-    this.scanAtMonoMs = monoMs + SCAN_EVERY_MS;
+    if (monoMs < this.#scanAtMonoMs) return [];
+    this.#scanAtMonoMs = monoMs + SCAN_EVERY_MS;
     const after = (pauseMs: number): Pace[Change] => ({ dueMs: monoMs + pauseMs, pauseMs });
-    const before = this.paces;
-    this.paces = new Map();
+    const before = this.#paces;
+    this.#paces = new Map();
     const due: Observation[] = [];
     for (const { observations } of groups)
       for (const seen of observations) {
@@ -42,7 +42,7 @@ export class NewReasons {
         const known = before.get(seen.target);
         const { words, numbers } = FIRST_PAUSE_MS;
         const pace = known?.index === index ? known : { index, words: after(words), numbers: after(numbers) };
-        this.paces.set(seen.target, pace);
+        this.#paces.set(seen.target, pace);
         const text = withoutLatestResults(seen.evidence.text);
         const change = changeOf(evidence.text, text);
         if (change === null || monoMs < pace[change].dueMs || due.length >= max) continue;

@@ -55,24 +55,28 @@ interface Schedule {
   found: { readonly faults: readonly Fault[]; readonly epoch: Epoch; readonly atMonoMs: number } | null;
 }
 
-export class PreflightSchedule {
-  private readonly context: Pick<WitnessContext, "state" | "monoMs" | "timings" | "preflightMs" | "emit">;
-  private readonly detector: Pick<Detector, "faultsOfAgent" | "hasServices" | "whyNoVerdict" | "touch">;
-  private config: ClusterConfig | null = null;
-  private schedules = new Map<string, Schedule>();
-  private turn = 0;
-  private diskFaults: readonly Fault[] = [];
-  private readonly expiring = new Map<TargetKey, { readonly text: string; readonly seenMs: number }>();
+type Health = Pick<Detector, "faultsOfAgent" | "hasServices" | "whyNoVerdict" | "touch">;
 
-  constructor(context: PreflightSchedule["context"], detector: PreflightSchedule["detector"]) {
-    this.context = context;
-    this.detector = detector;
+type Context = Pick<WitnessContext, "state" | "monoMs" | "timings" | "preflightMs" | "emit">;
+
+export class PreflightSchedule {
+  readonly #context: Context;
+  readonly #detector: Health;
+  #config: ClusterConfig | null = null;
+  #schedules = new Map<string, Schedule>();
+  #turn = 0;
+  #diskFaults: readonly Fault[] = [];
+  readonly #expiring = new Map<TargetKey, { readonly text: string; readonly seenMs: number }>();
+
+  constructor(context: Context, detector: Health) {
+    this.#context = context;
+    this.#detector = detector;
   }
 
   onTick(): void {
-    const config = this.follow();
+    const config = this.#follow();
     if (config === null) return;
-    const { state, monoMs, timings, preflightMs } = this.context;
+    const { state, monoMs, timings, preflightMs } = this.#context;
     const { groups } = config;
     const perTick = (within: number): number =>
       Math.ceil((groups.length * timings.tickMs) / (within * preflightMs));
@@ -81,15 +85,15 @@ export class PreflightSchedule {
       scans > 0 && starts > 0;
       scans--
     ) {
-      this.turn = (this.turn + 1) % groups.length;
-      const id = groups[this.turn]?.id ?? "";
-      const [schedule, current] = [this.schedules.get(id), lookup(state.groups, id)];
+      this.#turn = (this.#turn + 1) % groups.length;
+      const id = groups[this.#turn]?.id ?? "";
+      const [schedule, current] = [this.#schedules.get(id), lookup(state.groups, id)];
       if (schedule === undefined || !isSettled(current) || monoMs < schedule.dueMs) continue;
       schedule.dueMs = monoMs + preflightMs;
       starts--;
       const { routed, lastEpoch } = current;
       const { group } = schedule;
-      this.context.emit({
+      this.#context.emit({
         kind: "preflight",
         group,
         primary: current.ticket.site,
@@ -102,9 +106,9 @@ export class PreflightSchedule {
   }
 
   onResult(result: PreflightResult): void {
-    const config = this.follow();
-    const { state, monoMs, preflightMs } = this.context;
-    const [schedule, current] = [this.schedules.get(result.group), lookup(state.groups, result.group)];
+    const config = this.#follow();
+    const { state, monoMs, preflightMs } = this.#context;
+    const [schedule, current] = [this.#schedules.get(result.group), lookup(state.groups, result.group)];
     if (schedule === undefined) return;
     if (
       !isSettled(current) ||
@@ -128,39 +132,39 @@ export class PreflightSchedule {
       found?.epoch === result.epoch && found.faults.length === faults.length && !faults.some(isNew);
     if (isSame && monoMs - found.atMonoMs < SHARES.reword * preflightMs) return;
     schedule.found = { faults, epoch: result.epoch, atMonoMs: monoMs };
-    this.detector.touch(result.group);
+    this.#detector.touch(result.group);
   }
 
   /** A certificate's warning stays for a while: servers of a pool may differ, and each change is a log write. */
   onProbed(target: TargetKey, { expiring: text }: ProbeResult): void {
-    const { monoMs, preflightMs } = this.context;
-    const known = this.expiring.get(target);
+    const { monoMs, preflightMs } = this.#context;
+    const known = this.#expiring.get(target);
     if (known !== undefined && known.text !== text && monoMs - known.seenMs < preflightMs) return;
-    if (text === undefined) this.expiring.delete(target);
-    else this.expiring.set(target, { text, seenMs: monoMs });
+    if (text === undefined) this.#expiring.delete(target);
+    else this.#expiring.set(target, { text, seenMs: monoMs });
   }
 
   /** This witness's disk has a new fault, or (null) none any more. It concerns every group. */
   onDiskFault(text: string | null): void {
     const fault = { step: "precheck", site: null, stops: "this_witness", code: DISK_FAULT } as const;
-    this.diskFaults = text === null ? [] : [{ ...fault, message: cutFaultText(text) }];
-    for (const id of this.schedules.keys()) this.detector.touch(id);
+    this.#diskFaults = text === null ? [] : [{ ...fault, message: cutFaultText(text) }];
+    for (const id of this.#schedules.keys()) this.#detector.touch(id);
   }
 
   /** The group's entry in the view: one report, or none if there is nothing to report. */
   reportsOf(id: string): readonly Preflight[] {
-    this.follow();
-    const schedule = this.schedules.get(id);
+    this.#follow();
+    const schedule = this.#schedules.get(id);
     if (schedule === undefined) return [];
     const { group, found } = schedule;
     const own = found?.faults ?? [];
     const faults = [
-      ...this.diskFaults,
+      ...this.#diskFaults,
       ...own,
-      ...this.atHosts(group),
-      ...this.ofMissingServices(group),
-      ...this.ofChecks(group),
-      ...this.ofCertificates(group),
+      ...this.#atHosts(group),
+      ...this.#ofMissingServices(group),
+      ...this.#ofChecks(group),
+      ...this.#ofCertificates(group),
     ];
     if (found === null && faults.length === 0) return [];
     const since = found !== null && own.length > 0 ? found.epoch : epoch(0);
@@ -168,12 +172,12 @@ export class PreflightSchedule {
   }
 
   /** The checks that give this witness no verdict, the required ones first. */
-  private ofChecks({ id, sites }: GroupConfig): readonly Fault[] {
+  #ofChecks({ id, sites }: GroupConfig): readonly Fault[] {
     return sites.flatMap(({ site, targets }) => {
       const faults: Fault[] = [];
       for (const target of targets) {
         const key = targetKey(id, site, target.id);
-        const why = this.detector.whyNoVerdict(key);
+        const why = this.#detector.whyNoVerdict(key);
         if (why !== null)
           faults[isRequiredOfPrimary(target) ? "unshift" : "push"](noVerdictFault(key, site, why));
       }
@@ -181,10 +185,10 @@ export class PreflightSchedule {
     });
   }
 
-  private ofCertificates({ id, sites, client }: GroupConfig): readonly Fault[] {
-    if (this.expiring.size === 0) return [];
+  #ofCertificates({ id, sites, client }: GroupConfig): readonly Fault[] {
+    if (this.#expiring.size === 0) return [];
     const faultOf = (key: TargetKey, site: SiteId | null): Fault[] => {
-      const text = this.expiring.get(key)?.text;
+      const text = this.#expiring.get(key)?.text;
       if (text === undefined) return [];
       const message = `${key}: ${text}`;
       return [{ step: "precheck", site, stops: "nobody", code: SERVICE_CERTIFICATE, message }];
@@ -197,9 +201,9 @@ export class PreflightSchedule {
     return [...bySite, client === undefined ? [] : faultOf(clientKey(id), null)].flatMap(worstFaults);
   }
 
-  private atHosts(group: GroupConfig): readonly Fault[] {
+  #atHosts(group: GroupConfig): readonly Fault[] {
     if (group.fence.kind !== "agent") return [];
-    const faultsOf = (agent: string, site: SiteId) => this.detector.faultsOfAgent(agent, group.id, site);
+    const faultsOf = (agent: string, site: SiteId) => this.#detector.faultsOfAgent(agent, group.id, site);
     const hasCapableAgent = (site: SiteId): boolean =>
       agentsAt(group, site).some((agent) => !faultsOf(agent, site).some(({ blocks }) => blocks));
     return group.sites.flatMap(({ site, anyAgent }) =>
@@ -220,10 +224,10 @@ export class PreflightSchedule {
   }
 
   /** Services that were added at one site and forgotten at another. */
-  private ofMissingServices(group: GroupConfig): readonly Fault[] {
+  #ofMissingServices(group: GroupConfig): readonly Fault[] {
     if (stopMsOf(group) === 0) return [];
     const listsAt = (site: SiteId) =>
-      agentsAt(group, site).map((agent) => this.detector.hasServices(agent, group.id));
+      agentsAt(group, site).map((agent) => this.#detector.hasServices(agent, group.id));
     if (!group.sites.some(({ site }) => listsAt(site).includes(true))) return [];
     return group.sites
       .filter(({ site }) => listsAt(site).every((has) => has === false))
@@ -234,14 +238,14 @@ export class PreflightSchedule {
   }
 
   /** Picks up a new configuration and rechecks the groups that it changes. Returns the configuration. */
-  private follow(): ClusterConfig | null {
-    const { config } = this.context.state;
-    if (config === null || config === this.config) return config;
-    const before = this.config;
-    this.config = config;
-    this.schedules = new Map(
+  #follow(): ClusterConfig | null {
+    const { config } = this.#context.state;
+    if (config === null || config === this.#config) return config;
+    const before = this.#config;
+    this.#config = config;
+    this.#schedules = new Map(
       config.groups.map((group): [string, Schedule] => {
-        const kept = this.schedules.get(group.id);
+        const kept = this.#schedules.get(group.id);
         const old = before === null ? undefined : findGroup(before, group.id);
         if (kept !== undefined && (old === group || JSON.stringify(old) === JSON.stringify(group)))
           return [group.id, { ...kept, group }];

@@ -60,28 +60,28 @@ interface ObserverParts {
 }
 
 export class ViewExchange {
-  private readonly context: WitnessContext;
-  private readonly observer: ObserverParts;
-  private readonly smallView: number;
-  private sentAtMonoMs = Number.NEGATIVE_INFINITY;
+  readonly #context: WitnessContext;
+  readonly #observer: ObserverParts;
+  readonly #smallView: number;
+  #sentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** When a change was last sent. The clock moves only with a tick. */
-  private changedAtMonoMs = Number.NEGATIVE_INFINITY;
+  #changedAtMonoMs = Number.NEGATIVE_INFINITY;
   /** The leader has changed, and has not been sent the view yet. */
-  private isLeaderNew = false;
-  private sentToNewLeaderAtMonoMs = Number.NEGATIVE_INFINITY;
-  private splitting: { readonly config: ClusterConfig; readonly splitter: ViewSplitter } | null = null;
+  #isLeaderNew = false;
+  #sentToNewLeaderAtMonoMs = Number.NEGATIVE_INFINITY;
+  #splitting: { readonly config: ClusterConfig; readonly splitter: ViewSplitter } | null = null;
   /** A peer is missing the changes after this sequence number; and when they were last resent. */
-  private missingAfterSeq: number | null = null;
-  private resentAtMonoMs = Number.NEGATIVE_INFINITY;
+  #missingAfterSeq: number | null = null;
+  #resentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** Until then a large transmission may still be in flight. */
-  private arrivedByMonoMs = Number.NEGATIVE_INFINITY;
+  #arrivedByMonoMs = Number.NEGATIVE_INFINITY;
   /** What is left of `PAUSE_TICKS`. */
-  private ticksToWait = 0;
+  #ticksToWait = 0;
 
   constructor(context: WitnessContext, observer: ObserverParts) {
-    this.context = context;
-    this.observer = observer;
-    this.smallView = context.options.smallView ?? SMALL_VIEW;
+    this.#context = context;
+    this.#observer = observer;
+    this.#smallView = context.options.smallView ?? SMALL_VIEW;
   }
 
   /**
@@ -89,66 +89,66 @@ export class ViewExchange {
    * in a row.
    */
   onNewLeader(): void {
-    this.isLeaderNew = true;
+    this.#isLeaderNew = true;
   }
 
   /**
    * Asks for parts that have been missing for a whole tick: the other parts of their transmission have arrived by now.
    */
   onTick(): void {
-    const { monoMs, timings, isLeader } = this.context;
-    if (this.ticksToWait > 0) this.ticksToWait--;
-    for (const request of this.observer.views.takeRequests(monoMs - timings.tickMs - 1))
-      for (const to of isLeader ? this.others() : [request.witness])
-        this.context.send(to, { kind: "view_request", request });
+    const { monoMs, timings, isLeader } = this.#context;
+    if (this.#ticksToWait > 0) this.#ticksToWait--;
+    for (const request of this.#observer.views.takeRequests(monoMs - timings.tickMs - 1))
+      for (const to of isLeader ? this.#others() : [request.witness])
+        this.#context.send(to, { kind: "view_request", request });
   }
 
   /** An opinion has changed, and may be sent now. */
   get hasChangeToSend(): boolean {
-    if (!this.observer.detector.changed || this.context.monoMs === this.changedAtMonoMs) return false;
-    return this.isSmall || this.mayUseParts;
+    if (!this.#observer.detector.changed || this.#context.monoMs === this.#changedAtMonoMs) return false;
+    return this.#isSmall || this.#mayUseParts;
   }
 
-  private get isSmall(): boolean {
-    return allWatched(this.observer.detector.config).length <= this.smallView;
+  get #isSmall(): boolean {
+    return allWatched(this.#observer.detector.config).length <= this.#smallView;
   }
 
-  private get mayUseParts(): boolean {
-    return logVersionOf(this.context.state) >= VIEW_PARTS_VERSION;
+  get #mayUseParts(): boolean {
+    return logVersionOf(this.#context.state) >= VIEW_PARTS_VERSION;
   }
 
   /** Sends the view of this witness if that is due; returns whether a leader, which keeps its own, has a new one. */
   update(): boolean {
-    const { self, monoMs, timings, role, state } = this.context;
+    const { self, monoMs, timings, role, state } = this.#context;
     // No leader can use it yet, and a cluster that is starting has enough to do.
-    if (state.config === null && !this.isSmall) return false;
-    const splitter = this.isSmall || !this.mayUseParts ? null : this.splitter();
-    if (this.ticksToWait > 0) return false;
-    const isForNewLeader = this.isLeaderNew && monoMs !== this.sentToNewLeaderAtMonoMs;
-    if (isForNewLeader) [this.isLeaderNew, this.sentToNewLeaderAtMonoMs] = [false, monoMs];
-    const isDue = isForNewLeader || monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;
+    if (state.config === null && !this.#isSmall) return false;
+    const splitter = this.#isSmall || !this.#mayUseParts ? null : this.#splitter();
+    if (this.#ticksToWait > 0) return false;
+    const isForNewLeader = this.#isLeaderNew && monoMs !== this.#sentToNewLeaderAtMonoMs;
+    if (isForNewLeader) [this.#isLeaderNew, this.#sentToNewLeaderAtMonoMs] = [false, monoMs];
+    const isDue = isForNewLeader || monoMs - this.#sentAtMonoMs >= timings.viewIntervalMs;
     const isAsked =
-      this.missingAfterSeq !== null && monoMs - this.resentAtMonoMs >= timings.viewIntervalMs / 2;
+      this.#missingAfterSeq !== null && monoMs - this.#resentAtMonoMs >= timings.viewIntervalMs / 2;
     if (!isDue && !isAsked && !this.hasChangeToSend) return false;
-    if (this.observer.detector.takeChanged()) this.changedAtMonoMs = monoMs;
-    const afterSeq = isAsked ? this.missingAfterSeq : null;
-    if (isAsked) [this.missingAfterSeq, this.resentAtMonoMs] = [null, monoMs];
+    if (this.#observer.detector.takeChanged()) this.#changedAtMonoMs = monoMs;
+    const afterSeq = isAsked ? this.#missingAfterSeq : null;
+    if (isAsked) [this.#missingAfterSeq, this.#resentAtMonoMs] = [null, monoMs];
     const isWhole = splitter === null;
     // Parts of other groups are repeated at their own pace, however much changes.
-    if (isDue || isWhole) this.sentAtMonoMs = monoMs;
-    const messages = isWhole ? [this.whole()] : this.parts(splitter, afterSeq, isDue);
+    if (isDue || isWhole) this.#sentAtMonoMs = monoMs;
+    const messages = isWhole ? [this.#whole()] : this.#parts(splitter, afterSeq, isDue);
     const count = messages.reduce((sum, message) => sum + observationsInPart(message), 0);
     // A part that was really lost has to be repeated before this witness counts as stale.
     if (count > LARGE_TRANSMISSION)
-      this.arrivedByMonoMs = monoMs + Math.min(ARRIVAL_MS * count, timings.viewTimeoutMs / 2);
+      this.#arrivedByMonoMs = monoMs + Math.min(ARRIVAL_MS * count, timings.viewTimeoutMs / 2);
     const { leader } = role;
     // Kept in any role: a follower's reports need it, and a new leader could ask nobody for its own parts.
-    for (const message of messages) this.keep(message);
+    for (const message of messages) this.#keep(message);
     if (leader === self) return true;
     // Every receiver relays it to the leader. A large cluster does this only if the leader is unknown here.
-    const others = this.others();
+    const others = this.#others();
     for (const to of leader !== null && others.length >= RELAY_MAX ? [leader] : others)
-      for (const message of messages) this.send(to, message);
+      for (const message of messages) this.#send(to, message);
     return false;
   }
 
@@ -158,38 +158,39 @@ export class ViewExchange {
    * report that every failover is waiting.
    */
   heard(): readonly HeardView[] {
-    const { self, role, isLeader, monoMs, timings } = this.context;
-    const newest = this.observer.views.newest(monoMs);
+    const { self, role, isLeader, monoMs, timings } = this.#context;
+    const newest = this.#observer.views.newest(monoMs);
     if (isLeader || role.leader === null) return newest;
     const recent = newest.filter(({ ageMs }) => ageMs < timings.viewTimeoutMs);
-    const missing = this.others().filter((id) => !recent.some(({ witness }) => witness === id));
+    const missing = this.#others().filter((id) => !recent.some(({ witness }) => witness === id));
     const unheard = recent.find(({ witness }) => witness === self)?.unheard ?? [];
     const guess = { ageMs: timings.viewTimeoutMs, unheard, looks: [], isMissing: true } as const;
     return [...recent, ...missing.map((witness) => ({ witness, ...guess }))];
   }
 
-  private whole(): ViewMessage {
-    const { detector, discovery } = this.observer;
-    this.splitting = null;
+  #whole(): ViewMessage {
+    const { detector, discovery } = this.#observer;
+    this.#splitting = null;
     const looks = detector.config.groups.flatMap(({ id }) => discovery.looksAt(id));
-    const preflights = detector.config.groups.flatMap(({ id }) => this.observer.preflights.reportsOf(id));
-    const clients = detector.config.groups.flatMap(({ id }) => this.observer.clientProbes.observationsOf(id));
+    const preflights = detector.config.groups.flatMap(({ id }) => this.#observer.preflights.reportsOf(id));
+    const clients = detector.config.groups.flatMap(({ id }) =>
+      this.#observer.clientProbes.observationsOf(id),
+    );
     return { kind: "view", view: withClients(withPreflights(detector.view(looks), preflights), clients) };
   }
 
-  private parts(splitter: ViewSplitter, afterSeq: number | null, isDue: boolean): readonly ViewMessage[] {
-    const { detector } = this.observer;
-    const { smallView } = this;
-    const sizes = { repeat: isDue ? smallView : 0, size: PART_FACTOR * smallView };
+  #parts(splitter: ViewSplitter, afterSeq: number | null, isDue: boolean): readonly ViewMessage[] {
+    const { detector } = this.#observer;
+    const sizes = { repeat: isDue ? this.#smallView : 0, size: PART_FACTOR * this.#smallView };
     return splitter
       .split(detector.nextHeader(), { touched: detector.takeTouched(), afterSeq, ...sizes })
       .map((part) => ({ kind: "view_part", part }));
   }
 
-  private splitter(): ViewSplitter {
-    const { config } = this.observer.detector;
-    if (this.splitting?.config !== config) this.splitting = { config, splitter: this.splitterFor(config) };
-    return this.splitting.splitter;
+  #splitter(): ViewSplitter {
+    const { config } = this.#observer.detector;
+    if (this.#splitting?.config !== config) this.#splitting = { config, splitter: this.#splitterFor(config) };
+    return this.#splitting.splitter;
   }
 
   /**
@@ -197,11 +198,11 @@ export class ViewExchange {
    * a large transmission, all do: the leader may have dropped parts of the older version, and its request for them
    * would be ignored.
    */
-  private splitterFor(config: ClusterConfig): ViewSplitter {
-    const { detector, discovery, preflights } = this.observer;
-    const { splitting } = this;
+  #splitterFor(config: ClusterConfig): ViewSplitter {
+    const { detector, discovery, preflights } = this.#observer;
+    const splitting = this.#splitting;
     const groups = config.groups.map(({ id }) => id);
-    const takesRequests = this.context.monoMs >= this.arrivedByMonoMs;
+    const takesRequests = this.#context.monoMs >= this.#arrivedByMonoMs;
     if (takesRequests && splitting?.config.groups.every(({ id }) => findGroup(config, id) !== undefined)) {
       const changed = config.groups.filter((group) => {
         const old = findGroup(splitting.config, group.id);
@@ -216,13 +217,13 @@ export class ViewExchange {
       }
     }
     if (allWatched(config).length > LARGE_TRANSMISSION) {
-      const { viewTimeoutMs, tickMs } = this.context.timings;
-      this.ticksToWait = Math.min(PAUSE_TICKS, Math.floor((PAUSE_SHARE_MAX * viewTimeoutMs) / tickMs));
+      const { viewTimeoutMs, tickMs } = this.#context.timings;
+      this.#ticksToWait = Math.min(PAUSE_TICKS, Math.floor((PAUSE_SHARE_MAX * viewTimeoutMs) / tickMs));
     }
     return new ViewSplitter(groups, (group) =>
       withClients(
         withPreflights(detector.viewOf(group, discovery.looksAt(group)), preflights.reportsOf(group)),
-        this.observer.clientProbes.observationsOf(group),
+        this.#observer.clientProbes.observationsOf(group),
       ),
     );
   }
@@ -233,7 +234,7 @@ export class ViewExchange {
    * sees must not wait for that link.
    */
   onView(from: WitnessId, message: ViewMessage): boolean {
-    const { self, raft, role, state } = this.context;
+    const { self, raft, role, state } = this.#context;
     const { witness, configVersion } = message.kind === "view" ? message.view : message.part;
     if (witness === self || raft.nodeOf(witness) === null) return false;
     // Such a view is never written: if it counted as heard, a leader would wait for it forever.
@@ -242,38 +243,38 @@ export class ViewExchange {
     if (isOutdated && lookup(state.witnesses, witness)?.stale !== true) return false;
     const { leader } = role;
     if (isOutdated && leader === self && from !== witness)
-      this.observer.onOutdatedView(witness, configVersion, from);
-    const isNew = !isOutdated && this.keep(message);
-    if (witness === from && leader !== null && leader !== self && leader !== from) this.send(leader, message);
+      this.#observer.onOutdatedView(witness, configVersion, from);
+    const isNew = !isOutdated && this.#keep(message);
+    if (witness === from && leader !== null && leader !== self && leader !== from)
+      this.#send(leader, message);
     return isNew;
   }
 
   /** A peer is missing parts of a view. The leader's request is relayed, as the view was. */
   onRequest(from: WitnessId, request: ViewRequest): void {
-    const { self, raft, role, options, monoMs } = this.context;
+    const { self, raft, role, options, monoMs } = this.#context;
     if (request.witness !== self) {
       if (from === role.leader && raft.nodeOf(request.witness) !== null)
-        this.context.send(request.witness, { kind: "view_request", request });
-    } else if (request.incarnation === options.incarnation && monoMs >= this.arrivedByMonoMs)
-      this.missingAfterSeq = Math.min(request.afterSeq, this.missingAfterSeq ?? request.afterSeq);
+        this.#context.send(request.witness, { kind: "view_request", request });
+    } else if (request.incarnation === options.incarnation && monoMs >= this.#arrivedByMonoMs)
+      this.#missingAfterSeq = Math.min(request.afterSeq, this.#missingAfterSeq ?? request.afterSeq);
   }
 
-  private keep(message: ViewMessage): boolean {
-    const { views } = this.observer;
-    const { context } = this;
+  #keep(message: ViewMessage): boolean {
+    const { views } = this.#observer;
     return message.kind === "view"
-      ? views.onView(message.view, context.monoMs)
-      : views.onPart(message.part, context.monoMs);
+      ? views.onView(message.view, this.#context.monoMs)
+      : views.onPart(message.part, this.#context.monoMs);
   }
 
   /** Full parts come in bursts and must not delay heartbeats. */
-  private send(to: WitnessId, message: ViewMessage): void {
-    const urgent = observationsInPart(message) < PART_FACTOR * this.smallView;
-    this.context.emit({ kind: "send", to, message, urgent });
+  #send(to: WitnessId, message: ViewMessage): void {
+    const urgent = observationsInPart(message) < PART_FACTOR * this.#smallView;
+    this.#context.emit({ kind: "send", to, message, urgent });
   }
 
-  private others(): readonly WitnessId[] {
-    const { self, state, options } = this.context;
+  #others(): readonly WitnessId[] {
+    const { self, state, options } = this.#context;
     return (state.config ?? options.config).witnesses.flatMap(({ id }) => (id === self ? [] : [id]));
   }
 }

@@ -44,19 +44,19 @@ export function isSameContent(a: ViewContent, b: ViewContent): boolean {
 
 /** The sender's side, for a list of groups that can only grow. */
 export class ViewSplitter {
-  private groups: readonly string[];
-  private readonly viewOf: (group: string) => GroupView;
+  #groups: readonly string[];
+  readonly #viewOf: (group: string) => GroupView;
   /** Each group as it was when it last changed. */
-  private readonly sent = new Map<string, NumberedGroupView>();
-  private readonly reconfigured = new Set<string>();
-  private firstSeq: number | null = null;
-  private checksum = 0;
+  readonly #sent = new Map<string, NumberedGroupView>();
+  readonly #reconfigured = new Set<string>();
+  #firstSeq: number | null = null;
+  #checksum = 0;
   /** Where in `groups` the next repetition begins. */
-  private repeatAt = 0;
+  #repeatAt = 0;
 
   constructor(groups: readonly string[], viewOf: (group: string) => GroupView) {
-    this.groups = groups;
-    this.viewOf = viewOf;
+    this.#groups = groups;
+    this.#viewOf = viewOf;
   }
 
   /**
@@ -65,8 +65,8 @@ export class ViewSplitter {
    * evidence may come from different checks.
    */
   reconfigure(groups: readonly string[], changed: readonly string[]): void {
-    this.groups = groups;
-    for (const group of changed) this.reconfigured.add(group);
+    this.#groups = groups;
+    for (const group of changed) this.#reconfigured.add(group);
   }
 
   /**
@@ -86,33 +86,34 @@ export class ViewSplitter {
   ): ViewPart[] {
     const chosen = new Map<string, NumberedGroupView>();
     const viewOf = (group: string): GroupView =>
-      header.abstaining && !this.reconfigured.has(group)
-        ? withSuspended(this.viewOf(group), this.sent.get(group))
-        : this.viewOf(group);
-    for (const group of this.firstSeq === null ? this.groups : [...this.reconfigured, ...what.touched]) {
-      const [before, now] = [this.sent.get(group), viewOf(group)];
-      if (!this.reconfigured.delete(group) && before !== undefined && isSameContent(before, now)) continue;
+      header.abstaining && !this.#reconfigured.has(group)
+        ? withSuspended(this.#viewOf(group), this.#sent.get(group))
+        : this.#viewOf(group);
+    for (const group of this.#firstSeq === null ? this.#groups : [...this.#reconfigured, ...what.touched]) {
+      const [before, now] = [this.#sent.get(group), viewOf(group)];
+      if (!this.#reconfigured.delete(group) && before !== undefined && isSameContent(before, now)) continue;
       const numbered = { ...now, changedSeq: header.seq };
-      this.checksum += header.seq - (before?.changedSeq ?? 0);
-      this.sent.set(group, numbered);
+      this.#checksum += header.seq - (before?.changedSeq ?? 0);
+      this.#sent.set(group, numbered);
       chosen.set(group, numbered);
     }
-    this.firstSeq ??= header.seq;
+    this.#firstSeq ??= header.seq;
     const again = (group: string): number => {
       const view = chosen.get(group) ?? {
         ...viewOf(group),
-        changedSeq: this.sent.get(group)?.changedSeq ?? 0,
+        changedSeq: this.#sent.get(group)?.changedSeq ?? 0,
       };
       chosen.set(group, view);
       return view.observations.length;
     };
     if (what.afterSeq !== null)
-      for (const { group, changedSeq } of this.sent.values()) if (changedSeq > what.afterSeq) again(group);
-    for (let left = what.repeat, turns = this.groups.length; left > 0 && turns > 0; turns--) {
-      left -= again(this.groups[this.repeatAt] ?? "");
-      this.repeatAt = (this.repeatAt + 1) % this.groups.length;
+      for (const { group, changedSeq } of this.#sent.values()) if (changedSeq > what.afterSeq) again(group);
+    for (let left = what.repeat, turns = this.#groups.length; left > 0 && turns > 0; turns--) {
+      left -= again(this.#groups[this.#repeatAt] ?? "");
+      this.#repeatAt = (this.#repeatAt + 1) % this.#groups.length;
     }
-    const { firstSeq, checksum } = this;
+    const firstSeq = this.#firstSeq;
+    const checksum = this.#checksum;
     return inBatches(chosen.values(), what.size).map((groups) => ({ ...header, firstSeq, checksum, groups }));
   }
 }
@@ -156,49 +157,54 @@ export interface JoinedView {
 /** The receiver's side, for the parts of one incarnation that have the same `firstSeq`. */
 export class ViewJoiner {
   readonly firstSeq: number;
-  private readonly changedSeqs = new Map<string, number>();
-  private checksum = 0;
-  private readonly arrived = new Map<string, GroupView>();
+  readonly #changedSeqs = new Map<string, number>();
+  #checksum = 0;
+  readonly #arrived = new Map<string, GroupView>();
   /** A part of the latest transmission. */
-  private latest: { readonly part: ViewPart; readonly atMonoMs: number };
+  #latest: { readonly part: ViewPart; readonly atMonoMs: number };
   /** The last complete transmission; 0: none. */
-  private completeSeq = 0;
+  #completeSeq = 0;
   /** When the view was first found incomplete since the last request; null if it has not been. */
-  private missingSinceMonoMs: number | null = null;
+  #missingSinceMonoMs: number | null = null;
 
   constructor(part: ViewPart, monoMs: number) {
     this.firstSeq = part.firstSeq;
-    this.latest = { part, atMonoMs: monoMs };
+    this.#latest = { part, atMonoMs: monoMs };
   }
 
   /** Adds a part. Returns the view if the part completes a newer one. */
   add(part: ViewPart, monoMs: number): JoinedView | null {
-    if (part.seq <= this.completeSeq) return null;
-    if (part.seq > this.latest.part.seq) this.latest = { part, atMonoMs: monoMs };
+    if (part.seq <= this.#completeSeq) return null;
+    if (part.seq > this.#latest.part.seq) this.#latest = { part, atMonoMs: monoMs };
     for (const view of part.groups) {
-      const before = this.changedSeqs.get(view.group) ?? 0;
-      if (view.changedSeq < before || this.changedSeqs.size >= GROUPS_MAX) continue;
-      this.checksum += view.changedSeq - before;
-      this.changedSeqs.set(view.group, view.changedSeq);
-      this.arrived.set(view.group, view);
+      const before = this.#changedSeqs.get(view.group) ?? 0;
+      if (view.changedSeq < before || this.#changedSeqs.size >= GROUPS_MAX) continue;
+      this.#checksum += view.changedSeq - before;
+      this.#changedSeqs.set(view.group, view.changedSeq);
+      this.#arrived.set(view.group, view);
     }
-    const { part: header, atMonoMs } = this.latest;
-    if (this.checksum !== header.checksum) {
-      this.missingSinceMonoMs ??= monoMs;
+    const { part: header, atMonoMs } = this.#latest;
+    if (this.#checksum !== header.checksum) {
+      this.#missingSinceMonoMs ??= monoMs;
       return null;
     }
-    const joined = { header, groups: [...this.arrived.values()], isWhole: this.completeSeq === 0, atMonoMs };
-    this.arrived.clear();
-    this.completeSeq = header.seq;
-    this.missingSinceMonoMs = null;
+    const joined = {
+      header,
+      groups: [...this.#arrived.values()],
+      isWhole: this.#completeSeq === 0,
+      atMonoMs,
+    };
+    this.#arrived.clear();
+    this.#completeSeq = header.seq;
+    this.#missingSinceMonoMs = null;
     return joined;
   }
 
   /** What to ask the sender for, if something has been missing since `byMonoMs`; once, until another part comes. */
   takeRequest(byMonoMs: number): ViewRequest | null {
-    if (this.missingSinceMonoMs === null || this.missingSinceMonoMs > byMonoMs) return null;
-    this.missingSinceMonoMs = null;
-    const { witness, incarnation } = this.latest.part;
-    return { witness, incarnation, afterSeq: this.completeSeq };
+    if (this.#missingSinceMonoMs === null || this.#missingSinceMonoMs > byMonoMs) return null;
+    this.#missingSinceMonoMs = null;
+    const { witness, incarnation } = this.#latest.part;
+    return { witness, incarnation, afterSeq: this.#completeSeq };
   }
 }

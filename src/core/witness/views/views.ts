@@ -63,57 +63,57 @@ const OBSERVE_MAX = 512;
 const PREFLIGHTS_MAX = 64;
 
 export class Views {
-  private readonly senders = new Map<WitnessId, Sender>();
-  private readonly joiners = new Map<WitnessId, ViewJoiner>();
-  private readonly heard = new Map<WitnessId, Heard>();
-  private readonly silenceMs: number;
-  private readonly onChanged: (group: string) => void;
+  readonly #senders = new Map<WitnessId, Sender>();
+  readonly #joiners = new Map<WitnessId, ViewJoiner>();
+  readonly #heard = new Map<WitnessId, Heard>();
+  readonly #silenceMs: number;
+  readonly #onChanged: (group: string) => void;
 
   /**
    * `silenceMs`: an incarnation that sends no view for this long may have ended, since views are sent at a fixed
    * interval. `onChanged` is called for each group whose view changed at some witness.
    */
   constructor(silenceMs: number, onChanged: (group: string) => void = () => undefined) {
-    this.silenceMs = silenceMs;
-    this.onChanged = onChanged;
+    this.#silenceMs = silenceMs;
+    this.#onChanged = onChanged;
   }
 
   /** Takes in a whole view that arrived at `monoMs`. Returns false for one that is out of date. */
   onView(view: View, monoMs: number): boolean {
-    if (this.isOvertaken(view) || !this.admits(view, monoMs)) return false;
-    this.joiners.delete(view.witness);
-    this.take({ header: view, groups: byGroup(view), isWhole: true, atMonoMs: monoMs });
+    if (this.#isOvertaken(view) || !this.#admits(view, monoMs)) return false;
+    this.#joiners.delete(view.witness);
+    this.#take({ header: view, groups: byGroup(view), isWhole: true, atMonoMs: monoMs });
     return true;
   }
 
   /** Takes in a part of a view. Returns whether it has completed a newer view. */
   onPart(part: ViewPart, monoMs: number): boolean {
-    const isOvertaken = this.isOvertaken(part);
-    if (!this.admits(part, monoMs)) return false;
-    let joiner = this.joiners.get(part.witness);
+    const isOvertaken = this.#isOvertaken(part);
+    if (!this.#admits(part, monoMs)) return false;
+    let joiner = this.#joiners.get(part.witness);
     if (joiner?.firstSeq !== part.firstSeq) {
       if (isOvertaken) return false;
       joiner = new ViewJoiner(part, monoMs);
-      this.joiners.set(part.witness, joiner);
+      this.#joiners.set(part.witness, joiner);
     }
     const joined = joiner.add(part, monoMs);
-    if (joined !== null) this.take(joined);
+    if (joined !== null) this.#take(joined);
     return joined !== null;
   }
 
   /** What to ask other witnesses for, because parts of their views have been missing since `byMonoMs`. */
   takeRequests(byMonoMs: number): readonly ViewRequest[] {
-    return [...this.joiners.values()].flatMap((joiner) => joiner.takeRequest(byMonoMs) ?? []);
+    return [...this.#joiners.values()].flatMap((joiner) => joiner.takeRequest(byMonoMs) ?? []);
   }
 
-  private isOvertaken({ witness, incarnation, seq }: ViewHeader): boolean {
-    const known = this.senders.get(witness);
+  #isOvertaken({ witness, incarnation, seq }: ViewHeader): boolean {
+    const known = this.#senders.get(witness);
     return known?.incarnation === incarnation && seq <= known.seq;
   }
 
   /** Whether the header is from the witness's current incarnation. It may make a different incarnation current. */
-  private admits({ witness, incarnation, seq }: ViewHeader, monoMs: number): boolean {
-    const known = this.senders.get(witness);
+  #admits({ witness, incarnation, seq }: ViewHeader, monoMs: number): boolean {
+    const known = this.#senders.get(witness);
     let formerIncarnations = known?.formerIncarnations ?? [];
     if (known === undefined || known.incarnation === incarnation) {
       if (known !== undefined && seq <= known.seq) return true;
@@ -121,26 +121,26 @@ export class Views {
       // Incarnations have no order. A late view of a former one may come first, or last, and look like a new one; then
       // the one that keeps sending is the current one.
       const former = formerIncarnations.find((each) => each.incarnation === incarnation);
-      const isSilent = monoMs - known.atMonoMs > this.silenceMs;
+      const isSilent = monoMs - known.atMonoMs > this.#silenceMs;
       if (former !== undefined && (!isSilent || seq <= former.seq)) return false;
       const others = formerIncarnations.filter((each) => each !== former);
       const replaced = { incarnation: known.incarnation, seq: known.seq };
       formerIncarnations = [...others, replaced].slice(-FORMER_INCARNATIONS_MAX);
-      this.joiners.delete(witness);
+      this.#joiners.delete(witness);
     }
-    this.senders.set(witness, { incarnation, seq, atMonoMs: monoMs, formerIncarnations });
+    this.#senders.set(witness, { incarnation, seq, atMonoMs: monoMs, formerIncarnations });
     return true;
   }
 
-  private take({ header, groups, isWhole, atMonoMs }: JoinedView): void {
-    const heard = this.heard.get(header.witness) ?? {
+  #take({ header, groups, isWhole, atMonoMs }: JoinedView): void {
+    const heard = this.#heard.get(header.witness) ?? {
       header,
       atMonoMs,
       groups: new Map(),
       unwritten: new Set(),
       reasons: new NewReasons(),
     };
-    this.heard.set(header.witness, heard);
+    this.#heard.set(header.witness, heard);
     const before = heard.groups;
     heard.header = header;
     heard.atMonoMs = atMonoMs;
@@ -150,12 +150,12 @@ export class Views {
       heard.groups.set(view.group, view);
       if (old !== undefined && isSameContent(old, view)) continue;
       heard.unwritten.add(view.group);
-      this.onChanged(view.group);
+      this.#onChanged(view.group);
     }
     for (const group of isWhole ? before.keys() : []) {
       if (heard.groups.has(group)) continue;
       heard.unwritten.delete(group);
-      this.onChanged(group);
+      this.#onChanged(group);
     }
   }
 
@@ -163,7 +163,7 @@ export class Views {
    * Compares every group again, because something other than this leader's `dueCommand` may have changed the records.
    */
   compareAll(): void {
-    for (const { groups, unwritten } of this.heard.values())
+    for (const { groups, unwritten } of this.#heard.values())
       for (const group of groups.keys()) unwritten.add(group);
   }
 
@@ -184,10 +184,10 @@ export class Views {
     let isComplete = true;
     const witnesses: Record<string, WitnessRecord> = {};
     for (const [id, record] of Object.entries(records)) {
-      const heard = this.heard.get(record.witness);
+      const heard = this.#heard.get(record.witness);
       const isHeard = heard !== undefined && heard.atMonoMs >= sinceMonoMs;
       if (record.stale) {
-        if (isHeard && monoMs - heard.atMonoMs <= this.silenceMs) isComplete = false;
+        if (isHeard && monoMs - heard.atMonoMs <= this.#silenceMs) isComplete = false;
         witnesses[id] = record;
       } else if (isHeard) {
         const current = withoutOutdated(record, heard, of);
@@ -208,7 +208,7 @@ export class Views {
     { version, timings }: ClusterConfig,
     monoMs: number,
   ): Observation | undefined {
-    const view = this.heard.get(witness);
+    const view = this.#heard.get(witness);
     if (view === undefined || monoMs - view.atMonoMs > timings.viewTimeoutMs) return undefined;
     if ((view.header.configVersion ?? 0) < version) return undefined;
     return view.groups.get(groupOfTarget(target))?.observations.find((one) => one.target === target);
@@ -216,7 +216,7 @@ export class Views {
 
   /** The newest view of each witness: of one group, or of all. */
   newest(monoMs: number, group?: string): readonly HeardView[] {
-    return [...this.heard.values()].map(({ header: { witness, configVersion }, groups, atMonoMs }) => {
+    return [...this.#heard.values()].map(({ header: { witness, configVersion }, groups, atMonoMs }) => {
       const { unheard = [], looks = [] } = (group === undefined ? ofAll(groups) : groups.get(group)) ?? {};
       const [anyGroup] = groups.values();
       const disk = anyGroup?.preflights?.[0]?.faults.some(isDiskFault) ? { hasDiskFault: true } : {};
@@ -241,7 +241,7 @@ export class Views {
   ): Command | null {
     const record = state.witnesses[witness];
     if (record === undefined) return null;
-    const heard = this.heard.get(witness);
+    const heard = this.#heard.get(witness);
     const lastMs = Math.max(heard?.atMonoMs ?? Number.NEGATIVE_INFINITY, at.sinceMonoMs);
     if (at.monoMs - lastMs > at.viewTimeoutMs) return record.stale ? null : { kind: "stale", witness };
     if (heard === undefined || at.monoMs - heard.atMonoMs > at.viewTimeoutMs) return null;

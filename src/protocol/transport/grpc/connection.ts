@@ -94,49 +94,49 @@ export class Connection {
   closedAtMs = 0;
   lastAckMs: number | null = null;
   lastWriteMs: number;
-  private readonly options: ConnectionOptions;
+  readonly #options: ConnectionOptions;
   /** Each cancels one attempt at TCP's handshake. */
-  private readonly attempts: (() => void)[] = [];
-  private readonly repeater: NodeJS.Timeout | undefined;
-  private readonly credentials: Credentials | null;
+  readonly #attempts: (() => void)[] = [];
+  readonly #repeater: NodeJS.Timeout | undefined;
+  readonly #credentials: Credentials | null;
   /** The credentials that the other side presented; null while connecting. */
-  private proof: Proof | null = null;
-  private socket: Socket | null = null;
-  private session: ClientHttp2Session | null = null;
-  private stream: ClientHttp2Stream | null = null;
-  private blocked = false;
-  private inFlight: InFlight[] = [];
-  private inFlightBytes = 0;
-  private ackedFrames = 0;
-  private readonly reader: MessageReader;
+  #proof: Proof | null = null;
+  #socket: Socket | null = null;
+  #session: ClientHttp2Session | null = null;
+  #stream: ClientHttp2Stream | null = null;
+  #blocked = false;
+  #inFlight: InFlight[] = [];
+  #inFlightBytes = 0;
+  #ackedFrames = 0;
+  readonly #reader: MessageReader;
 
   constructor(options: ConnectionOptions) {
-    this.options = options;
+    this.#options = options;
     this.address = options.address;
-    this.reader = new MessageReader(options.method.answerBytes);
+    this.#reader = new MessageReader(options.method.answerBytes);
     this.dialledAtMs = options.nowMs();
     this.lastWriteMs = this.dialledAtMs;
     this.stageMs = this.dialledAtMs;
-    this.credentials = options.secure?.credentials ?? null;
-    this.attempt();
+    this.#credentials = options.secure?.credentials ?? null;
+    this.#attempt();
     // The kernel repeats a lost SYN only after a second. The first attempt goes on, since the path may just be slow.
-    if (options.repeatMs !== undefined) this.repeater = setInterval(() => this.attempt(), options.repeatMs);
+    if (options.repeatMs !== undefined) this.#repeater = setInterval(() => this.#attempt(), options.repeatMs);
   }
 
   /** True once TCP's handshake has succeeded. */
   get wasAnswered(): boolean {
-    return this.socket !== null;
+    return this.#socket !== null;
   }
 
   /** True when a new connection would have newer credentials, or TLS where this one has none. */
   get isOutdated(): boolean {
-    return this.options.secure?.isOutdated(this.credentials) ?? false;
+    return this.#options.secure?.isOutdated(this.#credentials) ?? false;
   }
 
   /** Closes the connection if the other side's credentials are no longer accepted; true if it stays open. */
   checkPeer(): boolean {
-    const reason = this.proof === null ? null : (this.options.secure?.refusalOf(this.proof) ?? null);
-    if (reason !== null) this.end({ kind: "distrusted", reason });
+    const reason = this.#proof === null ? null : (this.#options.secure?.refusalOf(this.#proof) ?? null);
+    if (reason !== null) this.#end({ kind: "distrusted", reason });
     return this.state !== "closed";
   }
 
@@ -145,19 +145,19 @@ export class Connection {
    * flight.
    */
   canTake(bytes: number): boolean {
-    if (this.stream === null || this.state === "closed" || this.blocked) return false;
-    if (this.inFlight.length === 0) return true;
-    return this.inFlight.length < WINDOW_FRAMES && this.inFlightBytes + bytes <= WINDOW_BYTES;
+    if (this.#stream === null || this.state === "closed" || this.#blocked) return false;
+    if (this.#inFlight.length === 0) return true;
+    return this.#inFlight.length < WINDOW_FRAMES && this.#inFlightBytes + bytes <= WINDOW_BYTES;
   }
 
   /** Writes one frame; only after `canTake`. */
   write(frame: Buffer, item: Outgoing | null): void {
-    if (this.stream === null || this.state === "closed") return;
-    const nowMs = this.options.nowMs();
-    this.inFlight.push({ frame, item, writtenMs: nowMs });
-    this.inFlightBytes += frame.length;
+    if (this.#stream === null || this.state === "closed") return;
+    const nowMs = this.#options.nowMs();
+    this.#inFlight.push({ frame, item, writtenMs: nowMs });
+    this.#inFlightBytes += frame.length;
     this.lastWriteMs = nowMs;
-    this.blocked = !this.stream.write(frameMessage(frame));
+    this.#blocked = !this.#stream.write(frameMessage(frame));
   }
 
   /**
@@ -165,14 +165,14 @@ export class Connection {
    * acknowledged. Unit: ms.
    */
   waitedMs(nowMs: number): number {
-    const oldest = this.inFlight[0];
+    const oldest = this.#inFlight[0];
     if (oldest === undefined) return 0;
-    return Math.max(0, nowMs - oldest.writtenMs - this.inFlightBytes / MIN_BANDWIDTH);
+    return Math.max(0, nowMs - oldest.writtenMs - this.#inFlightBytes / MIN_BANDWIDTH);
   }
 
   /** What was written and never acknowledged, oldest first. */
   unacknowledged(): readonly InFlight[] {
-    return this.inFlight;
+    return this.#inFlight;
   }
 
   /**
@@ -180,148 +180,148 @@ export class Connection {
    * closed already.
    */
   close(reason: string, kind: "lost" | "spared" = "lost"): void {
-    this.end({ kind, reason });
+    this.#end({ kind, reason });
   }
 
-  private attempt(): void {
-    const { address, lookup, dialMs } = this.options;
+  #attempt(): void {
+    const { address, lookup, dialMs } = this.#options;
     const stop = dial({ to: address, lookup, timeoutMs: dialMs }, (result) => {
-      if (result instanceof Error) this.lose(result.message);
-      else this.onTcp(result);
+      if (result instanceof Error) this.#lose(result.message);
+      else this.#onTcp(result);
     });
-    this.attempts.push(stop);
-    if (this.attempts.length > ATTEMPTS_MAX) this.attempts.splice(1, 1)[0]?.();
+    this.#attempts.push(stop);
+    if (this.#attempts.length > ATTEMPTS_MAX) this.#attempts.splice(1, 1)[0]?.();
   }
 
-  private stopDialling(): void {
-    clearInterval(this.repeater);
-    for (const stop of this.attempts.splice(0)) stop();
+  #stopDialling(): void {
+    clearInterval(this.#repeater);
+    for (const stop of this.#attempts.splice(0)) stop();
   }
 
-  private onTcp(tcp: Socket): void {
-    const { secure, nowMs } = this.options;
-    this.stopDialling();
-    this.socket = tcp;
+  #onTcp(tcp: Socket): void {
+    const { secure, nowMs } = this.#options;
+    this.#stopDialling();
+    this.#socket = tcp;
     this.stageMs = nowMs();
-    if (this.credentials === null) return this.open(tcp, { kind: "plain" });
+    if (this.#credentials === null) return this.#open(tcp, { kind: "plain" });
     const onHandshake = (result: Handshake): void => {
       if (this.state === "closed") return;
       this.stageMs = nowMs();
-      if (result.kind !== "failed") return this.open(socket, result);
+      if (result.kind !== "failed") return this.#open(socket, result);
       secure?.onHandshakeFailed();
-      this.lose(result.what);
+      this.#lose(result.what);
     };
-    const socket = startHandshake(tcp, this.credentials, onHandshake, secure?.kind);
-    this.socket = socket;
+    const socket = startHandshake(tcp, this.#credentials, onHandshake, secure?.kind);
+    this.#socket = socket;
   }
 
-  private open(socket: Socket, proof: Proof): void {
-    this.proof = proof;
+  #open(socket: Socket, proof: Proof): void {
+    this.#proof = proof;
     if (!this.checkPeer()) return;
-    socket.on("error", (error) => this.lose(error.message));
-    socket.on("close", () => this.lose("connection closed"));
+    socket.on("error", (error) => this.#lose(error.message));
+    socket.on("close", () => this.#lose("connection closed"));
     // The address is already dialled, and may not be valid in a URL: host names that end in a number are not.
     const session = connectHttp2("http://pointsman", {
       createConnection: () => socket,
       settings: { enablePush: false },
     });
-    session.on("error", (error) => this.lose(error.message));
-    session.on("close", () => this.lose("session closed"));
+    session.on("error", (error) => this.#lose(error.message));
+    session.on("close", () => this.#lose("session closed"));
     session.on("goaway", (_code: number, _last: number, data?: Buffer) => {
       const details = oneLine(data?.toString() ?? "", 1000);
-      if (refusalReason(details) === null) this.lose("the peer closed the connection");
-      else this.end({ kind: "refused", details });
+      if (refusalReason(details) === null) this.#lose("the peer closed the connection");
+      else this.#end({ kind: "refused", details });
     });
     const stream = session.request({
       ":method": "POST",
-      ":path": this.options.method.path,
+      ":path": this.#options.method.path,
       "content-type": "application/grpc+proto",
       te: "trailers",
       "user-agent": "pointsman",
     });
     stream.on("response", (headers) => {
-      if (headers[":status"] !== 200) this.lose(`HTTP status ${String(headers[":status"])}: not a witness`);
+      if (headers[":status"] !== 200) this.#lose(`HTTP status ${String(headers[":status"])}: not a witness`);
       // A response without a body carries its status in the headers.
-      else this.onStatus(headers["grpc-status"], headers["grpc-message"]);
+      else this.#onStatus(headers["grpc-status"], headers["grpc-message"]);
     });
-    stream.on("trailers", (headers) => this.onStatus(headers["grpc-status"], headers["grpc-message"]));
+    stream.on("trailers", (headers) => this.#onStatus(headers["grpc-status"], headers["grpc-message"]));
     stream.on("data", (chunk: Buffer) => {
       try {
-        this.onData(chunk);
+        this.#onData(chunk);
       } catch (thrown) {
-        this.lose(`its answer could not be processed: ${String(thrown)}`);
+        this.#lose(`its answer could not be processed: ${String(thrown)}`);
       }
     });
-    stream.on("drain", () => this.onDrain());
-    stream.on("error", (error) => this.lose(error.message));
-    stream.on("close", () => this.lose("stream closed"));
-    this.session = session;
-    this.stream = stream;
+    stream.on("drain", () => this.#onDrain());
+    stream.on("error", (error) => this.#lose(error.message));
+    stream.on("close", () => this.#lose("stream closed"));
+    this.#session = session;
+    this.#stream = stream;
     this.state = "open";
-    this.write(this.options.hello(this.credentials), null);
-    if (!this.blocked) this.options.onWritable();
+    this.write(this.#options.hello(this.#credentials), null);
+    if (!this.#blocked) this.#options.onWritable();
   }
 
-  private onDrain(): void {
-    this.blocked = false;
-    if (this.state !== "closed") this.options.onWritable();
+  #onDrain(): void {
+    this.#blocked = false;
+    if (this.state !== "closed") this.#options.onWritable();
   }
 
   /** The peer's final status. It arrives while our half of the stream is open, so nothing else would end the stream. */
-  private onStatus(code: unknown, message: unknown): void {
+  #onStatus(code: unknown, message: unknown): void {
     if (code === undefined) return;
     const details = percentDecoded(typeof message === "string" ? message : "");
     if (Number(code) === GRPC_OK || Number(code) === GRPC_UNAVAILABLE)
-      this.lose(`the peer ended the stream: ${details}`);
-    else this.end({ kind: "refused", details: details === "" ? `gRPC status ${String(code)}` : details });
+      this.#lose(`the peer ended the stream: ${details}`);
+    else this.#end({ kind: "refused", details: details === "" ? `gRPC status ${String(code)}` : details });
   }
 
-  private onData(chunk: Buffer): void {
-    this.reader.read(chunk, (answer) => {
+  #onData(chunk: Buffer): void {
+    this.#reader.read(chunk, (answer) => {
       if (this.state === "closed") return;
-      const ack = this.options.method.readAnswer(answer, this.credentials !== null);
-      if (ack.kind === "ok") this.onAck(ack.value.frames, ack.value.heldMs);
-      else this.lose(`not an acknowledgement: ${ack.reason}`);
+      const ack = this.#options.method.readAnswer(answer, this.#credentials !== null);
+      if (ack.kind === "ok") this.#onAck(ack.value.frames, ack.value.heldMs);
+      else this.#lose(`not an acknowledgement: ${ack.reason}`);
     });
-    if (this.reader.flaw !== null) this.lose("not an acknowledgement");
+    if (this.#reader.flaw !== null) this.#lose("not an acknowledgement");
   }
 
-  private onAck(frames: number, heldMs: number): void {
-    const count = frames - this.ackedFrames;
+  #onAck(frames: number, heldMs: number): void {
+    const count = frames - this.#ackedFrames;
     // A peer may only acknowledge what was written to it.
-    if (count < 0 || count > this.inFlight.length) {
-      this.lose("acknowledgement of frames never sent");
+    if (count < 0 || count > this.#inFlight.length) {
+      this.#lose("acknowledgement of frames never sent");
       return;
     }
-    const nowMs = this.options.nowMs();
-    for (const { frame, writtenMs } of this.inFlight.splice(0, count)) {
-      this.inFlightBytes -= frame.length;
-      this.options.roundTrips.add(Math.max(0, nowMs - writtenMs - heldMs));
+    const nowMs = this.#options.nowMs();
+    for (const { frame, writtenMs } of this.#inFlight.splice(0, count)) {
+      this.#inFlightBytes -= frame.length;
+      this.#options.roundTrips.add(Math.max(0, nowMs - writtenMs - heldMs));
     }
-    this.ackedFrames = frames;
+    this.#ackedFrames = frames;
     this.lastAckMs = nowMs;
-    if (this.state === "open") this.options.secure?.onAccepted(this.credentials);
+    if (this.state === "open") this.#options.secure?.onAccepted(this.#credentials);
     this.state = "proven";
-    this.options.onAck();
-    this.options.onWritable();
+    this.#options.onAck();
+    this.#options.onWritable();
   }
 
-  private lose(reason: string): void {
-    this.end({ kind: "lost", reason });
+  #lose(reason: string): void {
+    this.#end({ kind: "lost", reason });
   }
 
-  private end(end: ConnectionEnd): void {
+  #end(end: ConnectionEnd): void {
     if (this.state === "closed") return;
     if (this.state !== "proven" && end.kind !== "spared")
-      this.options.secure?.onFailed(this.credentials, end.kind === "refused" ? end.details : end.reason);
+      this.#options.secure?.onFailed(this.#credentials, end.kind === "refused" ? end.details : end.reason);
     this.state = "closed";
-    this.closedAtMs = this.options.nowMs();
+    this.closedAtMs = this.#options.nowMs();
     // Keep the error listeners: closing streams and sockets may still emit errors.
-    this.stream?.close(constants.NGHTTP2_CANCEL);
-    this.session?.destroy();
-    this.stopDialling();
-    this.socket?.destroy();
-    this.options.onClosed(end);
+    this.#stream?.close(constants.NGHTTP2_CANCEL);
+    this.#session?.destroy();
+    this.#stopDialling();
+    this.#socket?.destroy();
+    this.#options.onClosed(end);
   }
 }
 

@@ -76,13 +76,13 @@ const CONTENT_TYPE = "application/grpc+proto";
 
 /** Serves the sockets that are handed to it. */
 export class GrpcServer {
-  private readonly options: GrpcServerOptions;
-  private readonly http: Http2Server;
+  readonly #options: GrpcServerOptions;
+  readonly #http: Http2Server;
   /** Sessions on which a first message was accepted. */
-  private readonly known = new WeakSet<object>();
+  readonly #known = new WeakSet<object>();
 
   constructor(options: GrpcServerOptions) {
-    this.options = options;
+    this.#options = options;
     const http = {
       maxSessionMemory: SESSION_MB,
       maxHeaderListPairs: HEADERS_MAX,
@@ -91,11 +91,11 @@ export class GrpcServer {
         enablePush: false,
       },
     };
-    this.http = createServer(http);
-    this.http.on("stream", (stream, headers) => {
+    this.#http = createServer(http);
+    this.#http.on("stream", (stream, headers) => {
       stream.on("error", () => {});
       try {
-        this.onStream(stream, headers);
+        this.#onStream(stream, headers);
       } catch (thrown) {
         // Responding on a stream that the other side has already reset throws.
         if (!stream.destroyed && !stream.closed) options.onFault(remoteOf(stream), thrown);
@@ -103,23 +103,23 @@ export class GrpcServer {
       }
     });
     // Bad input from an unauthenticated client ends only its own connection.
-    this.http.on("sessionError", () => {});
-    this.http.on("session", (session) => session.on("error", () => {}));
+    this.#http.on("sessionError", () => {});
+    this.#http.on("session", (session) => session.on("error", () => {}));
   }
 
   /** Serves gRPC on an accepted connection. The caller closes it. */
   serve(socket: Socket): void {
-    this.http.emit("connection", socket);
+    this.#http.emit("connection", socket);
   }
 
-  private onStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+  #onStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     const { session } = stream;
     if (session === undefined) return;
     // A client's streams have odd numbers, each higher than the last.
-    if ((stream.id ?? 0) >= 2 * UNAUTHENTICATED_STREAMS_MAX && !this.known.has(session))
+    if ((stream.id ?? 0) >= 2 * UNAUTHENTICATED_STREAMS_MAX && !this.#known.has(session))
       return session.destroy();
     const path = headers[":path"] ?? "";
-    const method = Object.hasOwn(this.options.methods, path) ? this.options.methods[path] : undefined;
+    const method = Object.hasOwn(this.#options.methods, path) ? this.#options.methods[path] : undefined;
     if (!headers["content-type"]?.startsWith("application/grpc")) {
       stream.respond({ ":status": 415 }, { endStream: true });
     } else if (method === undefined) {
@@ -128,7 +128,7 @@ export class GrpcServer {
         { ":status": 200, "content-type": CONTENT_TYPE, ...trailersOf(status) },
         { endStream: true },
       );
-    } else method(new ServedStream(stream, this.options, () => this.known.add(session)));
+    } else method(new ServedStream(stream, this.#options, () => this.#known.add(session)));
   }
 }
 
@@ -150,78 +150,78 @@ export function turnAway(socket: Socket, why: string): void {
 
 class ServedStream implements ByteStream {
   readonly remote: string;
-  private readonly stream: ServerHttp2Stream;
-  private readonly options: GrpcServerOptions;
-  private readonly onFirst: () => void;
-  private readonly reader = new MessageReader(FIRST_FRAME_BYTES);
-  private listener: StreamListener | null = null;
-  private status: StreamStatus = { code: GRPC_STATUS.ok, details: "" };
+  readonly #stream: ServerHttp2Stream;
+  readonly #options: GrpcServerOptions;
+  readonly #onFirst: () => void;
+  readonly #reader = new MessageReader(FIRST_FRAME_BYTES);
+  #listener: StreamListener | null = null;
+  #status: StreamStatus = { code: GRPC_STATUS.ok, details: "" };
 
   constructor(stream: ServerHttp2Stream, options: GrpcServerOptions, onFirst: () => void) {
-    this.stream = stream;
-    this.options = options;
-    this.onFirst = onFirst;
+    this.#stream = stream;
+    this.#options = options;
+    this.#onFirst = onFirst;
     this.remote = remoteOf(stream);
     stream.respond({ ":status": 200, "content-type": CONTENT_TYPE }, { waitForTrailers: true });
-    stream.on("wantTrailers", () => this.guard(() => stream.sendTrailers(trailersOf(this.status))));
+    stream.on("wantTrailers", () => this.#guard(() => stream.sendTrailers(trailersOf(this.#status))));
   }
 
   get isFull(): boolean {
-    return this.stream.writableNeedDrain;
+    return this.#stream.writableNeedDrain;
   }
 
   listen(listener: StreamListener): void {
-    this.listener = listener;
-    const onEnd = (): void => this.guard(() => this.leave());
-    this.stream.on("data", (piece: Buffer) => this.guard(() => this.onData(piece)));
-    this.stream.on("drain", () => this.guard(() => this.listener?.onDrain?.()));
-    this.stream.on("end", onEnd);
-    this.stream.on("close", onEnd);
+    this.#listener = listener;
+    const onEnd = (): void => this.#guard(() => this.#leave());
+    this.#stream.on("data", (piece: Buffer) => this.#guard(() => this.#onData(piece)));
+    this.#stream.on("drain", () => this.#guard(() => this.#listener?.onDrain?.()));
+    this.#stream.on("end", onEnd);
+    this.#stream.on("close", onEnd);
   }
 
   write(message: Uint8Array): void {
-    if (!this.stream.writableEnded && !this.stream.destroyed) this.stream.write(frameMessage(message));
+    if (!this.#stream.writableEnded && !this.#stream.destroyed) this.#stream.write(frameMessage(message));
   }
 
   end(status?: StreamStatus): void {
-    this.listener = null;
-    if (status !== undefined) this.status = status;
-    if (this.stream.writableEnded || this.stream.destroyed) return;
-    this.stream.end();
+    this.#listener = null;
+    if (status !== undefined) this.#status = status;
+    if (this.#stream.writableEnded || this.#stream.destroyed) return;
+    this.#stream.end();
     // Stop reading, so that the other side can send no more than its flow-control window allows.
-    this.stream.pause();
+    this.#stream.pause();
     // Its half may still be open. An immediate reset would overtake the status.
-    const timer = setTimeout(() => this.stream.destroy(), CLOSE_GRACE_MS).unref();
-    this.stream.once("close", () => clearTimeout(timer));
+    const timer = setTimeout(() => this.#stream.destroy(), CLOSE_GRACE_MS).unref();
+    this.#stream.once("close", () => clearTimeout(timer));
   }
 
-  private onData(piece: Buffer): void {
-    this.reader.read(piece, (message) => {
-      this.listener?.onMessage(message);
+  #onData(piece: Buffer): void {
+    this.#reader.read(piece, (message) => {
+      this.#listener?.onMessage(message);
       // If the first message was invalid, the owner has ended the stream.
-      if (this.listener === null || this.reader.limit !== FIRST_FRAME_BYTES) return;
-      this.reader.limit = this.options.messageBytes;
-      this.onFirst();
+      if (this.#listener === null || this.#reader.limit !== FIRST_FRAME_BYTES) return;
+      this.#reader.limit = this.#options.messageBytes;
+      this.#onFirst();
     });
-    const { flaw } = this.reader;
-    if (flaw !== null && this.listener !== null) this.leave(statusOf(flaw));
+    const { flaw } = this.#reader;
+    if (flaw !== null && this.#listener !== null) this.#leave(statusOf(flaw));
   }
 
   /** Tells the owner that the stream is over. With a status, we end it. */
-  private leave(status?: StreamStatus): void {
-    const { listener } = this;
-    this.listener = null;
+  #leave(status?: StreamStatus): void {
+    const listener = this.#listener;
+    this.#listener = null;
     if (status !== undefined) this.end(status);
     listener?.onEnd();
   }
 
   /** Runs an action triggered by the other side's data. An exception there would otherwise crash the process. */
-  private guard(action: () => void): void {
+  #guard(action: () => void): void {
     try {
       action();
     } catch (thrown) {
-      this.options.onFault(this.remote, thrown);
-      this.leave({ code: GRPC_STATUS.internal, details: "internal error; see the witness's log" });
+      this.#options.onFault(this.remote, thrown);
+      this.#leave({ code: GRPC_STATUS.internal, details: "internal error; see the witness's log" });
     }
   }
 }

@@ -45,7 +45,7 @@ class Follower {
     },
   );
   readonly cuts: Extract<Effect, { kind: "compact" }>[] = [];
-  private last = 0;
+  #last = 0;
 
   /** The leader's log goes on with that, and all of it is committed. */
   hear(command: Command): void {
@@ -53,7 +53,7 @@ class Follower {
     const context = encodeEnvelope(envelope);
     const changes = isMemberCommand(command) ? confChangeOf(this.replica.state, command) : [];
     const isChange = isMemberCommand(command);
-    const index = logIndex(++this.last);
+    const index = logIndex(++this.#last);
     const entry: Entry = {
       term: term(1),
       index,
@@ -65,9 +65,9 @@ class Follower {
     const previous = { index: logIndex(index - 1), logTerm: term(index === 1 ? 0 : 1) };
     const common = { type: "MsgApp", from: LEADER, to: nodeId(1), term: term(1) } as const;
     this.replica.onMessage(message({ ...common, ...previous, entries: [entry] }));
-    this.settle();
+    this.#settle();
     this.replica.onMessage(message({ ...common, index, logTerm: term(1), commit: index }));
-    this.settle();
+    this.#settle();
   }
 
   /** Enough for a snapshot to be due. */
@@ -75,7 +75,7 @@ class Follower {
     for (let i = 0; i < 3; i++) this.hear({ kind: "noop", data: "x".repeat(SNAPSHOT_BYTES / 2) });
   }
 
-  private settle(): void {
+  #settle(): void {
     for (let left = 10; left > 0; left--)
       for (const effect of this.replica.drain().effects) {
         if (effect.kind === "persist") this.replica.onPersisted(effect.write);

@@ -16,7 +16,7 @@ class Sender {
   readonly opinions = new Map<string, Opinion>(GROUPS.map((group) => [group, "up"]));
   /** What it saw at each sending. */
   readonly had = new Map<number, string>();
-  private readonly incarnation: number;
+  readonly #incarnation: number;
   readonly splitter = new ViewSplitter(GROUPS, (group): GroupView => {
     const opinion = this.opinions.get(group) ?? "unknown";
     return {
@@ -28,7 +28,7 @@ class Sender {
   });
 
   constructor(incarnation = 1) {
-    this.incarnation = incarnation;
+    this.#incarnation = incarnation;
   }
 
   send(
@@ -39,7 +39,7 @@ class Sender {
     for (const [group, opinion] of changes) this.opinions.set(group, opinion);
     const seq = this.had.size + 1;
     this.had.set(seq, [...this.opinions.values()].join());
-    const header = { witness: witnessId("w-a"), incarnation: this.incarnation, seq, abstaining: false };
+    const header = { witness: witnessId("w-a"), incarnation: this.#incarnation, seq, abstaining: false };
     return this.splitter.split(header, {
       touched: changes.map(([group]) => group),
       afterSeq,

@@ -15,13 +15,13 @@ class Mysql extends Instance implements Server {
   readonly settings: object;
   readonly home = HOME;
   readonly program: string;
-  private readonly place: ServerPlace;
+  readonly #place: ServerPlace;
 
   constructor(kind: ProductName, place: ServerPlace) {
     const { host, site, bin, addresses } = place;
     const options = `server_id=${site === "a" ? 1 : 2} report_host=${site} bind_address=0.0.0.0`;
     super({ kind, bin, home: HOME, outside: host.outside(HOME), options, run: (words) => host.run(words) });
-    this.place = place;
+    this.#place = place;
     this.program = basename(PRODUCTS[kind].server);
     this.settings = {
       [kind]: { ...this.keys, hosts: { a: `${addresses.a}:${PORT}`, b: `${addresses.b}:${PORT}` } },
@@ -30,23 +30,23 @@ class Mysql extends Instance implements Server {
 
   async copy(from: HostName): Promise<void> {
     await this.install();
-    await this.replicate(this.place.addresses[from], PORT);
+    await this.replicate(this.#place.addresses[from], PORT);
   }
 
   async shutDown(): Promise<void> {
-    this.place.host.kill(this.program, "SIGTERM");
+    this.#place.host.kill(this.program, "SIGTERM");
   }
 
   kill(): void {
-    assert.ok(this.place.host.kill(this.program) > 0, "the database was not running");
+    assert.ok(this.#place.host.kill(this.program) > 0, "the database was not running");
   }
 
   async destroy(): Promise<void> {
-    await until("the database ends", () => this.place.host.kill(this.program) === 0);
+    await until("the database ends", () => this.#place.host.kill(this.program) === 0);
   }
 
   async restartReadOnly(): Promise<void> {
-    const { host } = this.place;
+    const { host } = this.#place;
     const pids = host.processes(this.program);
     await this.sql("SHUTDOWN");
     await until("the database ends", () => !host.processes(this.program).some((pid) => pids.includes(pid)));
@@ -54,7 +54,7 @@ class Mysql extends Instance implements Server {
   }
 
   dropStandby(): Promise<void> {
-    return this.disconnect("command LIKE 'Binlog Dump%'");
+    return this.#disconnect("command LIKE 'Binlog Dump%'");
   }
 
   async impair(defect: Defect): Promise<() => Promise<void>> {
@@ -68,7 +68,7 @@ class Mysql extends Instance implements Server {
       case "unpromotable": {
         // RESET REPLICA needs this privilege. A connection keeps the ones that it began with.
         const change = (text: string): Promise<void> =>
-          this.secretly(text).then(() => this.disconnect("user = 'pointsman' AND host = 'localhost'"));
+          this.secretly(text).then(() => this.#disconnect("user = 'pointsman' AND host = 'localhost'"));
         await change("REVOKE RELOAD ON *.* FROM pointsman@localhost");
         return () => change("GRANT RELOAD ON *.* TO pointsman@localhost");
       }
@@ -89,7 +89,7 @@ class Mysql extends Instance implements Server {
     const finds = async (query: string): Promise<boolean> =>
       `${(await connection?.query(query))?.[0]}` !== "";
     const isCloning = (): boolean => logs("Clone removing all user data for provisioning: Finished");
-    const isLoading = (): boolean => this.place.host.processes("mariadb").length > 0;
+    const isLoading = (): boolean => this.#place.host.processes("mariadb").length > 0;
     // A flashback is too short to be seen among the processes.
     const isUndoing = (): boolean => readFileSync(this.file(".pointsman"), "utf8").includes("rebuilding");
     const signs: Record<Activity, () => boolean | Promise<boolean>> = {
@@ -99,7 +99,7 @@ class Mysql extends Instance implements Server {
       copy: this.isMysql ? isCloning : isLoading,
     };
     const everyMs = connection === null ? 10 : 1;
-    await until(`a ${activity} at ${this.place.site}`, signs[activity], {
+    await until(`a ${activity} at ${this.#place.site}`, signs[activity], {
       everyMs,
       timeoutMs: 45_000,
     }).finally(() => connection?.destroy());
@@ -118,7 +118,7 @@ class Mysql extends Instance implements Server {
     return { ids, filling: (await this.sql("SELECT CRC32(text) FROM shop.filling ORDER BY id")).join() };
   }
 
-  private async disconnect(condition: string): Promise<void> {
+  async #disconnect(condition: string): Promise<void> {
     const ids = await this.sql(`SELECT id FROM information_schema.processlist WHERE ${condition}`);
     assert.notDeepEqual(ids, []);
     // One may have ended meanwhile.

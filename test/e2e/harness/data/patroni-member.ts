@@ -26,20 +26,20 @@ function parametersOf(settings: string): object {
 export class PatroniMember extends Postgresql {
   override readonly settings: object;
   readonly otherLog: string;
-  private readonly bin: string;
-  private readonly name: string;
-  private readonly address: string;
-  private readonly etcd: ChildProcess | null = null;
-  private peer: PatroniMember | null = null;
+  readonly #bin: string;
+  readonly #name: string;
+  readonly #address: string;
+  readonly #etcd: ChildProcess | null = null;
+  #peer: PatroniMember | null = null;
 
   /** With a name and an address, it is a further member of its site. */
   constructor(place: ServerPlace, name: string = place.site, address = place.addresses[place.site]) {
     super({ ...place, bin: POSTGRESQL.versions["debian"] ?? "" });
     const { host, site, bin, addresses } = place;
-    [this.bin, this.name, this.address] = [bin, name, address];
+    [this.#bin, this.#name, this.#address] = [bin, name, address];
     this.settings = { patroni: { config: FILE, data: DATA, bin, hosts: addresses } };
     this.otherLog = host.outside(`${DATA}.log`);
-    this.configure(other(site));
+    this.#configure(other(site));
     if (name !== site) return;
     const url = `http://${address}:${ETCD_PORT}`;
     const words = [
@@ -47,12 +47,16 @@ export class PatroniMember extends Postgresql {
       `--listen-client-urls=${url}`,
       `--advertise-client-urls=${url}`,
     ];
-    this.etcd = spawn("setpriv", ["--pdeathsig=KILL", "nsenter", `--net=${host.network}`, "etcd", ...words], {
-      stdio: "ignore",
-    });
+    this.#etcd = spawn(
+      "setpriv",
+      ["--pdeathsig=KILL", "nsenter", `--net=${host.network}`, "etcd", ...words],
+      {
+        stdio: "ignore",
+      },
+    );
   }
 
-  private configure(standbyOf: HostName | null): void {
+  #configure(standbyOf: HostName | null): void {
     const { host, site, bin, addresses } = this.place;
     const parameters = {
       wal_keep_size: "128MB",
@@ -60,11 +64,11 @@ export class PatroniMember extends Postgresql {
       wal_receiver_timeout: "15s",
     };
     const file = {
-      name: this.name,
+      name: this.#name,
       scope: site,
       etcd3: { host: `${addresses[site]}:${ETCD_PORT}` },
       watchdog: { mode: "off" },
-      restapi: { listen: `0.0.0.0:${API_PORT}`, connect_address: `${this.address}:${API_PORT}` },
+      restapi: { listen: `0.0.0.0:${API_PORT}`, connect_address: `${this.#address}:${API_PORT}` },
       bootstrap: {
         initdb: ["no-locale"],
         dcs: {
@@ -78,7 +82,7 @@ export class PatroniMember extends Postgresql {
       },
       postgresql: {
         listen: `*:${PORT}`,
-        connect_address: `${this.address}:${PORT}`,
+        connect_address: `${this.#address}:${PORT}`,
         data_dir: DATA,
         bin_dir: bin,
         use_unix_socket: true,
@@ -95,17 +99,17 @@ export class PatroniMember extends Postgresql {
   }
 
   override async create(): Promise<void> {
-    await this.bootstrap(null);
+    await this.#bootstrap(null);
     await this.sql(REQUIRED.sql.replace(/CREATE ROLE.*/, "GRANT pg_checkpoint TO pointsman;") + OWN.sql);
   }
 
   override copy(from: HostName): Promise<void> {
-    return this.bootstrap(from);
+    return this.#bootstrap(from);
   }
 
-  private async bootstrap(standbyOf: HostName | null): Promise<void> {
+  async #bootstrap(standbyOf: HostName | null): Promise<void> {
     const { host, addresses, site } = this.place;
-    this.configure(standbyOf);
+    this.#configure(standbyOf);
     const health = ["etcdctl", `--endpoints=${addresses[site]}:${ETCD_PORT}`, "endpoint", "health"];
     await until("etcd answers", () => host.run(health).then(() => true));
     await this.start();
@@ -119,7 +123,7 @@ export class PatroniMember extends Postgresql {
       ...AS_OWNER,
       "sh",
       "-c",
-      `setsid -f ${this.bin}/patroni ${FILE} >>${DATA}.log 2>&1`,
+      `setsid -f ${this.#bin}/patroni ${FILE} >>${DATA}.log 2>&1`,
     ]);
     await until("Patroni starts PostgreSQL", () => this.sql("SELECT 1"), { everyMs: 100, timeoutMs: 60_000 });
   }
@@ -137,10 +141,10 @@ export class PatroniMember extends Postgresql {
   }
 
   override async destroy(): Promise<void> {
-    await this.peer?.destroy();
+    await this.#peer?.destroy();
     // The agent of a further member would start it again.
     for (const program of ["node", "keepalived", "patroni"]) this.place.host.kill(program);
-    if (this.etcd?.kill("SIGKILL")) await once(this.etcd, "exit");
+    if (this.#etcd?.kill("SIGKILL")) await once(this.#etcd, "exit");
     await super.destroy();
   }
 
@@ -148,14 +152,14 @@ export class PatroniMember extends Postgresql {
   override async promote(): Promise<void> {
     await this.alter("RESET synchronous_standby_names");
     await this.patch({ postgresql: { pre_promote: null } });
-    await until("Patroni has loaded that", () => !this.loaded.includes("pre_promote"));
+    await until("Patroni has loaded that", () => !this.#loaded.includes("pre_promote"));
     await this.patch({ standby_cluster: null });
     await until("Patroni promotes", () => this.isWritable());
   }
 
   /** Unless it has to ask the agent, Patroni leaves a leader read-only only in a standby cluster. */
   override async restartReadOnly(): Promise<void> {
-    if (this.loaded.includes("pre_promote")) return super.restartReadOnly();
+    if (this.#loaded.includes("pre_promote")) return super.restartReadOnly();
     await this.patch({ standby_cluster: { restore_command: "false" } });
     await until("Patroni demotes", async () => !(await this.isWritable()));
   }
@@ -179,13 +183,13 @@ export class PatroniMember extends Postgresql {
   }
 
   control(...words: string[]): Promise<void> {
-    return this.place.host.run([...AS_OWNER, join(this.bin, "patronictl"), "-c", FILE, ...words]);
+    return this.place.host.run([...AS_OWNER, join(this.#bin, "patronictl"), "-c", FILE, ...words]);
   }
 
   /** Adds a member to this one's cluster, and destroys it with this one. */
   addPeer(name: string, host: Host, address: string, managementAddress: string): PatroniMember {
-    this.peer = new PatroniMember({ ...this.place, bin: this.bin, host, managementAddress }, name, address);
-    return this.peer;
+    this.#peer = new PatroniMember({ ...this.place, bin: this.#bin, host, managementAddress }, name, address);
+    return this.#peer;
   }
 
   /** The members' roles, by name, as the DCS has them. */
@@ -195,7 +199,7 @@ export class PatroniMember extends Postgresql {
     return Object.fromEntries(members.map(({ name, role }) => [name, role]));
   }
 
-  private get loaded(): string {
+  get #loaded(): string {
     return readFileSync(this.place.host.outside(`${DATA}/patroni.dynamic.json`), "utf8");
   }
 

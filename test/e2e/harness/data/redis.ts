@@ -49,17 +49,17 @@ class Redis implements Server {
   readonly log: string;
   readonly home = HOME;
   readonly program: string;
-  private readonly place: ServerPlace;
+  readonly #place: ServerPlace;
 
   constructor(kind: string, place: ServerPlace) {
     const { host, site, bin, addresses } = place;
-    this.place = place;
+    this.#place = place;
     this.program = `${kind}-server`;
     const hosts = { a: `${addresses.a}:${PORT}`, b: `${addresses.b}:${PORT}` };
     const secretFile = `${HOME}/secret`;
     this.settings = { [kind]: { data: DATA, config: CONFIG, bin, hosts, user: "pointsman", secretFile } };
     this.log = host.outside(`${HOME}/server.log`);
-    mkdirSync(this.file(""), { recursive: true });
+    mkdirSync(this.#file(""), { recursive: true });
     writeFileSync(this.log, "");
     writeFileSync(host.outside(secretFile), PASSWORD, { mode: 0o600 });
     writeFileSync(host.outside(CONFIG), `${REQUIRED}${OWN}syslog-ident ${site}\n`);
@@ -72,28 +72,28 @@ class Redis implements Server {
   }
 
   async copy(from: HostName): Promise<void> {
-    appendFileSync(this.place.host.outside(CONFIG), `replicaof ${this.place.addresses[from]} ${PORT}\n`);
+    appendFileSync(this.#place.host.outside(CONFIG), `replicaof ${this.#place.addresses[from]} ${PORT}\n`);
     await this.start();
     await until("the replica streams", async () => /link_status:up/.test(await this.call("INFO")));
   }
 
   async start(...words: string[]): Promise<void> {
-    const { host, bin } = this.place;
+    const { host, bin } = this.#place;
     const asOwner = ["setpriv", "--reuid=redis", "--regid=redis", "--init-groups"];
     await host.run([...asOwner, join(bin, this.program), CONFIG, "--daemonize", "yes", ...words]);
     await until("the database answers", () => this.call("PING"));
   }
 
   async shutDown(): Promise<void> {
-    this.place.host.kill(this.program, "SIGTERM");
+    this.#place.host.kill(this.program, "SIGTERM");
   }
 
   kill(): void {
-    assert.ok(this.place.host.kill(this.program) > 0, "the database was not running");
+    assert.ok(this.#place.host.kill(this.program) > 0, "the database was not running");
   }
 
   async destroy(): Promise<void> {
-    await until("the database ends", () => this.place.host.kill(this.program) === 0, { everyMs: 5 });
+    await until("the database ends", () => this.#place.host.kill(this.program) === 0, { everyMs: 5 });
   }
 
   async promote(): Promise<void> {
@@ -107,12 +107,12 @@ class Redis implements Server {
   }
 
   erase(): void {
-    for (const name of readdirSync(this.file(""))) rmSync(this.file(name), { recursive: true });
+    for (const name of readdirSync(this.#file(""))) rmSync(this.#file(name), { recursive: true });
   }
 
   eraseLog(): void {
-    for (const name of readdirSync(this.file("appendonlydir")))
-      if (name.endsWith(".incr.aof")) rmSync(this.file(`appendonlydir/${name}`));
+    for (const name of readdirSync(this.#file("appendonlydir")))
+      if (name.endsWith(".incr.aof")) rmSync(this.#file(`appendonlydir/${name}`));
   }
 
   async outrunStandby(): Promise<void> {
@@ -130,7 +130,7 @@ class Redis implements Server {
   }
 
   async refuseLogins(): Promise<() => Promise<void>> {
-    const client = await open(this.place.managementAddress);
+    const client = await open(this.#place.managementAddress);
     const [, before] = (await client.call("CONFIG", "GET", "maxclients")) as [string, string];
     await client.call("CONFIG", "SET", "maxclients", 1);
     return async () => {
@@ -156,7 +156,7 @@ class Redis implements Server {
         if (!SIGNS[activity].test(readFileSync(this.log).toString("utf8", from))) return;
         resolve();
         watcher.close();
-      }).on("close", () => reject(new Error(`no ${activity} at ${this.place.site}`)));
+      }).on("close", () => reject(new Error(`no ${activity} at ${this.#place.site}`)));
     });
   }
 
@@ -180,12 +180,12 @@ class Redis implements Server {
   }
 
   async call<T = string>(name: string, ...words: string[]): Promise<T> {
-    const client = await open(this.place.managementAddress);
+    const client = await open(this.#place.managementAddress);
     return client.call(name, ...words).finally(() => client.disconnect()) as Promise<T>;
   }
 
-  private file(name: string): string {
-    return this.place.host.outside(join(DATA, name));
+  #file(name: string): string {
+    return this.#place.host.outside(join(DATA, name));
   }
 }
 

@@ -21,14 +21,14 @@ const LAST_RECORD_MS = 6000;
 
 /** An administrator's restore of the primary, step by step. */
 class Restore {
-  private readonly scene: DataScene;
-  private readonly site: HostName;
-  private readonly extent: Extent;
-  private readonly putBack: () => Promise<void>;
-  private restoredAtMs = Number.POSITIVE_INFINITY;
+  readonly #scene: DataScene;
+  readonly #site: HostName;
+  readonly #extent: Extent;
+  readonly #putBack: () => Promise<void>;
+  #restoredAtMs = Number.POSITIVE_INFINITY;
 
   private constructor(scene: DataScene, site: HostName, extent: Extent, putBack: () => Promise<void>) {
-    [this.scene, this.site, this.extent, this.putBack] = [scene, site, extent, putBack];
+    [this.#scene, this.#site, this.#extent, this.#putBack] = [scene, site, extent, putBack];
   }
 
   /** Takes the snapshot, and outdates it. Without the hold, the group would move before the server is back. */
@@ -48,17 +48,18 @@ class Restore {
   }
 
   stop(): Promise<void> {
-    const { scene, site, extent } = this;
-    return whenCaughtUp(scene, () => (extent === "host" ? powerOff : stopDatabase)(scene, site));
+    return whenCaughtUp(this.#scene, () =>
+      (this.#extent === "host" ? powerOff : stopDatabase)(this.#scene, this.#site),
+    );
   }
 
   /** Starts the older database, and waits until Pointsman has recognised it. */
   async start(): Promise<void> {
-    const { scene, site } = this;
-    await this.putBack();
-    this.restoredAtMs = clockMs();
-    if (this.extent === "host") await boot(scene, site);
-    else startUnderAgent(scene, site);
+    const site = this.#site;
+    await this.#putBack();
+    this.#restoredAtMs = clockMs();
+    if (this.#extent === "host") await boot(this.#scene, site);
+    else startUnderAgent(this.#scene, site);
     await this.refusedUntil("status says that the database has gone back in time", (report) =>
       /has gone back in time/.test(dataAt(report, site)?.unfit ?? ""),
     );
@@ -66,12 +67,13 @@ class Restore {
 
   /** Fails as soon as the older database acknowledges a row, even past the gate. */
   async refusedUntil(what: string, holds: (report: GroupReport) => boolean): Promise<void> {
-    const { scene, site, restoredAtMs } = this;
+    const scene = this.#scene;
+    const restoredAtMs = this.#restoredAtMs;
     const hasServed = (): boolean =>
-      scene.writers.acks.some((ack) => ack.site === site && ack.sentMs > restoredAtMs);
+      scene.writers.acks.some((ack) => ack.site === this.#site && ack.sentMs > restoredAtMs);
     await scene.see(what, (report) => hasServed() || holds(report));
     if (!hasServed()) return;
-    await assertServesAll(scene, site);
+    await assertServesAll(scene, this.#site);
     assert.fail("the restored database has acknowledged a row");
   }
 
@@ -86,7 +88,8 @@ class Restore {
   }
 
   async failsOver(to: HostName): Promise<void> {
-    const { scene, restoredAtMs } = this;
+    const scene = this.#scene;
+    const restoredAtMs = this.#restoredAtMs;
     await this.refusedUntil(`${to} takes over`, () => !!scene.writers.latest("outside", to, restoredAtMs));
     await assertServesAll(scene, to);
     await scene.allowNoLoss();

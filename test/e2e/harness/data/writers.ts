@@ -12,7 +12,7 @@ const WRITERS: readonly Writer[] = ["outside", ...HOSTS];
 
 export class Writers {
   acks: Ack[] = [];
-  private readonly children = new Map<Writer, ChildProcess>();
+  readonly #children = new Map<Writer, ChildProcess>();
 
   constructor(network: TicketsNetwork, client: string) {
     const options: SpawnOptions = { stdio: ["ignore", "ignore", "inherit", "ipc"] };
@@ -23,13 +23,13 @@ export class Writers {
           ? network.spawnClient(process.execPath, words(VIP), options)
           : network.lab.spawn(HOST[writer], process.execPath, words("127.0.0.1"), options);
       child.on("message", (ack) => this.acks.push(ack as Ack));
-      this.children.set(writer, child);
+      this.#children.set(writer, child);
     }
   }
 
   /** Lets these write, and pauses the others. */
   run(only = WRITERS): void {
-    for (const [writer, child] of this.children) {
+    for (const [writer, child] of this.#children) {
       assert.ok(child.connected, `the writer ${writer} has died`);
       child.send(only.includes(writer));
     }

@@ -85,29 +85,29 @@ export class Lab {
   /** Has terminal.log, client.log, mail.log, and each machine's journal as NAME/units.log. */
   readonly directory = mkdtempSync(join(process.env["LAB_LOGS"] ?? tmpdir(), "pointsman-lab-"));
   readonly machines = new Map<string, Machine>();
-  private readonly net = NetLab.create({ sites: ROUTER + NAMES.length, carriers: 0 });
-  private readonly key = execFileSync("tsig-keygen", ["-a", "hmac-sha256", "pointsman"], {
+  readonly #net = NetLab.create({ sites: ROUTER + NAMES.length, carriers: 0 });
+  readonly #key = execFileSync("tsig-keygen", ["-a", "hmac-sha256", "pointsman"], {
     encoding: "utf8",
   });
   /** The key's secret, in base64. */
-  readonly secret = /secret "(.*)"/.exec(this.key)?.[1] ?? "";
+  readonly secret = /secret "(.*)"/.exec(this.#key)?.[1] ?? "";
   /** The visits before this one have been judged or excused. */
-  private judged = 0;
+  #judged = 0;
 
   /** Runs `body` in a new lab, and removes that. */
   static async with(options: LabOptions, body: (lab: Lab) => Promise<void>): Promise<void> {
     const lab = new Lab();
     try {
-      await lab.start(options);
+      await lab.#start(options);
       await body(lab);
     } catch (error) {
       for (const name of lab.machines.keys())
-        console.error(lab.lines(`${name}/units.log`).slice(-4).join("\n"));
-      console.error(lab.lines("terminal.log").slice(-30).join("\n"));
+        console.error(lab.#lines(`${name}/units.log`).slice(-4).join("\n"));
+      console.error(lab.#lines("terminal.log").slice(-30).join("\n"));
       throw error;
     } finally {
       for (const machine of lab.machines.values()) machine.powerOff();
-      lab.net.destroy();
+      lab.#net.destroy();
       if (process.env["LAB_LOGS"] === undefined)
         process.once("exit", () => rmSync(lab.directory, { recursive: true, force: true }));
     }
@@ -120,20 +120,20 @@ export class Lab {
   /** Boots a new machine, installs the package, and brings the DNS key. */
   async add(name: MachineName, addresses?: readonly string[]): Promise<Machine> {
     const number = ROUTER + 1 + NAMES.indexOf(name);
-    const host = await Host.boot(this.net, number, join(this.directory, name));
-    const machine = new Machine(name, this.net, number, host);
+    const host = await Host.boot(this.#net, number, join(this.directory, name));
+    const machine = new Machine(name, this.#net, number, host);
     this.machines.set(name, machine);
     await machine.switchOn(addresses);
     machine.write("/tmp/pointsman.deb", packagedDeb());
     await machine.run("dpkg --install /tmp/pointsman.deb; rm /tmp/pointsman.deb; ! command -v node");
-    machine.write(KEY_FILE, this.key, 0o600);
+    machine.write(KEY_FILE, this.#key, 0o600);
     machine.write(TRUSTED, readFileSync(join(this.directory, "mail-ca.crt")));
     return machine;
   }
 
   /** The whole zone, by a transfer. */
   zone(): string {
-    const records = this.net.run(ROUTER, "dig", [`@${NAME_SERVER}`, "+noall", "+answer", ZONE, "AXFR"]);
+    const records = this.#net.run(ROUTER, "dig", [`@${NAME_SERVER}`, "+noall", "+answer", ZONE, "AXFR"]);
     assert.match(records, /SOA/);
     return records;
   }
@@ -141,28 +141,28 @@ export class Lab {
   /** Changes the name's record, as a person would. */
   point(address: string): void {
     const input = `server ${NAME_SERVER}\nzone ${ZONE}\ndel ${NAME} A\nadd ${NAME} 30 A ${address}\nsend\n`;
-    this.net.run(ROUTER, "nsupdate", ["-y", `hmac-sha256:pointsman:${this.secret}`], { input });
+    this.#net.run(ROUTER, "nsupdate", ["-y", `hmac-sha256:pointsman:${this.secret}`], { input });
   }
 
   mails(): readonly Mail[] {
-    return this.lines("mail.log").map((line) => JSON.parse(line));
+    return this.#lines("mail.log").map((line) => JSON.parse(line));
   }
 
   /** Waits until that site serves the customer steadily, and returns the visits since the last call. */
   async servedBy(site: string): Promise<readonly Visit[]> {
-    const known = this.lines("client.log").length;
+    const known = this.#lines("client.log").length;
     const look = (): readonly Visit[] | false => {
-      const visits: Visit[] = this.lines("client.log")
-        .slice(this.judged)
+      const visits: Visit[] = this.#lines("client.log")
+        .slice(this.#judged)
         .map((line) => JSON.parse(line));
-      const latest = visits.slice(known - this.judged).slice(-30);
+      const latest = visits.slice(known - this.#judged).slice(-30);
       const isSteady = latest.length === 30 && latest.every((visit) => visit.site === site);
       return (
         isSteady && latest.some(({ connection, waiting }) => connection === "kept" && waiting === 0) && visits
       );
     };
     const visits = await until(`${site} serves the customer`, look, { everyMs: 500 });
-    this.judged += visits.length;
+    this.#judged += visits.length;
     return visits;
   }
 
@@ -176,13 +176,14 @@ export class Lab {
     );
   }
 
-  private lines(file: string): string[] {
+  #lines(file: string): string[] {
     const path = join(this.directory, file);
     return existsSync(path) ? readFileSync(path, "utf8").split("\n").slice(0, -1) : [];
   }
 
-  private async start({ service, machines, ttl = 30 }: LabOptions): Promise<void> {
-    const { net, directory } = this;
+  async #start({ service, machines, ttl = 30 }: LabOptions): Promise<void> {
+    const net = this.#net;
+    const { directory } = this;
     const routers = new Set(Object.values(MACHINES).flat().map(routerOf));
     const script = [
       "sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.default.rp_filter=0",
@@ -207,7 +208,7 @@ export class Lab {
     net.spawn(ROUTER, process.execPath, [outside, directory, service], {
       stdio: ["ignore", "ignore", "inherit"],
     });
-    await until("the customer asks", () => this.lines("client.log").length > 0);
+    await until("the customer asks", () => this.#lines("client.log").length > 0);
     for (const site of ["a", "b"] as const) {
       const machine = await this.add(`web-${site}`);
       machine.write("/etc/nginx/nginx.conf", shop(site));

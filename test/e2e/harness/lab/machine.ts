@@ -25,41 +25,41 @@ printf '[Unit]\\nWants=systemd-journald.service dbus.service log.service\\n' >> 
 
 export class Machine extends Systemd {
   readonly name: MachineName;
-  private readonly net: NetLab;
-  private readonly number: number;
-  private readonly directory: string;
+  readonly #net: NetLab;
+  readonly #number: number;
+  readonly #directory: string;
 
   constructor(name: MachineName, net: NetLab, number: number, host: Host) {
     super(host, prepare(name));
     this.name = name;
-    this.net = net;
-    this.number = number;
-    this.directory = host.directory;
+    this.#net = net;
+    this.#number = number;
+    this.#directory = host.directory;
   }
 
   /** Boots with only its own addresses and no firewall rules. `addresses` can be those of a lost machine. */
   async switchOn(addresses: readonly string[] = MACHINES[this.name]): Promise<void> {
-    const { net, number } = this;
+    const number = this.#number;
     for (const [at, address] of addresses.entries()) {
-      const peer = `peer eth${at} address 02:00:00:00:0${number}:0${at} netns ${net.namespace(number)}`;
-      this.ip(
+      const peer = `peer eth${at} address 02:00:00:00:0${number}:0${at} netns ${this.#net.namespace(number)}`;
+      this.#ip(
         ROUTER,
         `link add m${number}e${at} group ${number} master ${bridgeOf(address)} up type veth ${peer}`,
       );
-      this.ip(number, `addr add ${address}/24 dev eth${at}\nlink set eth${at} up`);
-      if (at === 0) this.ip(number, `route add default via ${routerOf(address)}`);
+      this.#ip(number, `addr add ${address}/24 dev eth${at}\nlink set eth${at} up`);
+      if (at === 0) this.#ip(number, `route add default via ${routerOf(address)}`);
     }
-    net.run(number, "nft", ["flush", "ruleset"]);
+    this.#net.run(number, "nft", ["flush", "ruleset"]);
     await this.boot();
     const enter = `exec env -i PATH=${PATH} HOME=/root TERM="$TERM" nsenter ${this.entering.join(" ")} bash "$@"`;
-    writeFileSync(join(this.directory, "shell"), `#!/bin/sh\n${enter}\n`, { mode: 0o755 });
+    writeFileSync(join(this.#directory, "shell"), `#!/bin/sh\n${enter}\n`, { mode: 0o755 });
   }
 
   /** A power cut: the machine answers nothing, not even with a reset. */
   switchOff(): void {
-    this.ip(ROUTER, `link del group ${this.number}`);
+    this.#ip(ROUTER, `link del group ${this.#number}`);
     this.powerOff();
-    writeFileSync(join(this.directory, "shell"), `#!/bin/sh\necho '${this.name} is off' >&2\nexit 1\n`);
+    writeFileSync(join(this.#directory, "shell"), `#!/bin/sh\necho '${this.name} is off' >&2\nexit 1\n`);
   }
 
   async reboot(): Promise<void> {
@@ -70,7 +70,7 @@ export class Machine extends Systemd {
 
   /** Pulls its cables, or puts them back. */
   plug(isIn: boolean): void {
-    this.ip(ROUTER, `link set group ${this.number} ${isIn ? "up" : "down"}`);
+    this.#ip(ROUTER, `link set group ${this.#number} ${isIn ? "up" : "down"}`);
   }
 
   /** Starts a command line; when that ends, it goes into the lab's terminal.log. */
@@ -80,7 +80,7 @@ export class Machine extends Systemd {
     void terminal.ended.then((exit) => {
       const end = `(exit ${exit}; ${Date.now() - began.getTime()} ms from ${began.toISOString()})`;
       appendFileSync(
-        join(this.directory, "../terminal.log"),
+        join(this.#directory, "../terminal.log"),
         `${this.name}# ${line}\n${terminal.output}${end}\n`,
       );
     });
@@ -98,7 +98,7 @@ export class Machine extends Systemd {
     await this.type(`pointsman ${verb}`).ended;
   }
 
-  private ip(number: number, lines: string): void {
-    this.net.run(number, "ip", ["-batch", "-"], { input: `${lines}\n` });
+  #ip(number: number, lines: string): void {
+    this.#net.run(number, "ip", ["-batch", "-"], { input: `${lines}\n` });
   }
 }

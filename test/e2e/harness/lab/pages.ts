@@ -6,7 +6,7 @@ import { THIS } from "../../../upgrade/packages.js";
 import type { Machine } from "./machine.js";
 
 export class Pages {
-  private readonly commands: { page: string; text: string; isUsed: boolean }[];
+  readonly #commands: { page: string; text: string; isUsed: boolean }[];
 
   /** Reads every page in that folder of the manual. */
   constructor(folder: string, except: readonly string[] = []) {
@@ -14,7 +14,7 @@ export class Pages {
     const pages = readdirSync(path)
       .map((file) => file.replace(".md", ""))
       .filter((page) => !except.includes(page));
-    this.commands = pages.flatMap((page) => {
+    this.#commands = pages.flatMap((page) => {
       const found = readFileSync(join(path, `${page}.md`), "utf8").matchAll(
         /```(?:sh|console)\n(.*?)```|`((?:sudo )?pointsman [^`]*)`/gs,
       );
@@ -28,7 +28,7 @@ export class Pages {
 
   /** The first block or command of the page that contains `part`. */
   take(page: string, part: string): string {
-    const command = this.commands.find((one) => one.page === page && one.text.includes(part));
+    const command = this.#commands.find((one) => one.page === page && one.text.includes(part));
     assert.ok(command !== undefined, `${page} has no command with "${part}"`);
     command.isUsed = true;
     return command.text;
@@ -52,7 +52,7 @@ export class Pages {
 
   expectAllUsed(): void {
     assert.deepEqual(
-      this.commands.filter(({ isUsed }) => !isUsed),
+      this.#commands.filter(({ isUsed }) => !isUsed),
       [],
     );
   }

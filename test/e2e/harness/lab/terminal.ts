@@ -16,7 +16,7 @@ export class Terminal {
   readonly line: string;
   /** Presses Ctrl-C. */
   readonly interrupt: () => void;
-  private printed = "";
+  #printed = "";
 
   /** `entering`: the options of `nsenter`. */
   constructor(entering: readonly string[], line: string, answer: Answerer) {
@@ -30,7 +30,7 @@ export class Terminal {
     child.stdin.on("error", () => undefined);
     child.stdout.setEncoding("utf8").on("data", (text: string) => {
       silence.refresh();
-      this.printed += text;
+      this.#printed += text;
       const lines = this.output.split("\n");
       const reply = lines.length > answered ? answer(lines.at(-1) ?? "") : undefined;
       if (reply === undefined) return;
@@ -45,7 +45,7 @@ export class Terminal {
 
   /** Without the lines that were overwritten. */
   get output(): string {
-    return stripVTControlCharacters(this.printed)
+    return stripVTControlCharacters(this.#printed)
       .replace(/\r+\n/g, "\n")
       .replace(/.*\r(?!$)/g, "");
   }

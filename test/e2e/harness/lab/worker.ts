@@ -17,17 +17,17 @@ function listServices(host: Machine, isListed: boolean): void {
 }
 
 export class Worker {
-  private readonly hosts: readonly Machine[];
-  private readonly incidents: Pages;
-  private overlaps = 0;
+  readonly #hosts: readonly Machine[];
+  readonly #incidents: Pages;
+  #overlaps = 0;
 
   constructor(hosts: readonly Machine[], incidents: Pages) {
-    this.hosts = hosts;
-    this.incidents = incidents;
+    this.#hosts = hosts;
+    this.#incidents = incidents;
   }
 
   async install(): Promise<void> {
-    for (const host of this.hosts) {
+    for (const host of this.#hosts) {
       await host.addUnits({ [UNIT]: "[Service]\nExecStart=/bin/sleep infinity" });
       listServices(host, true);
       await new Pages("guides").type(host, "services", "agent units");
@@ -36,32 +36,32 @@ export class Worker {
 
   sample(): void {
     // A move may fall between two reads, so each host is read twice.
-    if ([...this.hosts, ...this.hosts].every((host) => host.hasProcesses(UNIT))) this.overlaps += 1;
+    if ([...this.#hosts, ...this.#hosts].every((host) => host.hasProcesses(UNIT))) this.#overlaps += 1;
   }
 
   async runsOnlyAt(primary: Machine): Promise<void> {
     await until(`the worker runs at ${primary.name}`, () => primary.hasProcesses(UNIT));
     this.sample();
-    assert.equal(this.overlaps, 0);
+    assert.equal(this.#overlaps, 0);
   }
 
   async startByHand(host: Machine): Promise<void> {
     await assert.rejects(host.run(`systemctl start ${UNIT}`));
     listServices(host, false);
-    await this.incidents.type(host, "by-hand", "agent units");
+    await this.#incidents.type(host, "by-hand", "agent units");
     await host.run(`systemctl start ${UNIT}`);
     await this.runsOnlyAt(host);
   }
 
   async putBack(host: Machine): Promise<void> {
     listServices(host, true);
-    await this.incidents.type(host, "by-hand", "agent units");
+    await this.#incidents.type(host, "by-hand", "agent units");
   }
 
   async rebind(oldCluster: string): Promise<void> {
-    for (const host of this.hosts) {
+    for (const host of this.#hosts) {
       await until("the worker has stopped", () => !host.hasProcesses(UNIT));
-      await this.incidents.type(host, "restore", "agent units", { shop: oldCluster });
+      await this.#incidents.type(host, "restore", "agent units", { shop: oldCluster });
     }
   }
 }

@@ -77,19 +77,19 @@ export interface DeploymentOptions {
 export class Deployment extends Watched {
   /** Files that are shown and kept with the units' logs, by name. */
   readonly otherLogs = new Map<string, string>();
-  private readonly directory = temporaryDirectory("deployed");
-  private readonly hosts = new Map<Place, Host>();
-  private readonly units = new Map<string, Unit>();
-  private readonly systemds = new Map<HostName, Systemd>();
+  readonly #directory = temporaryDirectory("deployed");
+  readonly #hosts = new Map<Place, Host>();
+  readonly #units = new Map<string, Unit>();
+  readonly #systemds = new Map<HostName, Systemd>();
   /** Kept, because a handshake for each question would be a load of its own. */
-  private readonly connections = new Map<Place, Promise<AdminConnection>>();
+  readonly #connections = new Map<Place, Promise<AdminConnection>>();
 
   /** Resolves when the processes are started; `ready` waits for the cluster. */
   static async create(options: DeploymentOptions): Promise<Deployment> {
     const deployment = new Deployment(TicketsNetwork.create(options.others));
-    process.once("exit", deployment.removeFiles);
+    process.once("exit", deployment.#removeFiles);
     try {
-      await deployment.setUp(options);
+      await deployment.#setUp(options);
       return deployment;
     } catch (error) {
       await deployment.destroy();
@@ -98,29 +98,29 @@ export class Deployment extends Watched {
   }
 
   host(place: Place): Host {
-    return this.hosts.get(place) ?? assert.fail(place);
+    return this.#hosts.get(place) ?? assert.fail(place);
   }
 
   witness(place: Place): Unit {
-    return this.units.get(`w-${place}`) ?? assert.fail(place);
+    return this.#units.get(`w-${place}`) ?? assert.fail(place);
   }
 
   agent(host: HostName): Unit {
-    return this.units.get(`agent-${host}`) ?? assert.fail(host);
+    return this.#units.get(`agent-${host}`) ?? assert.fail(host);
   }
 
   service(host: HostName): Unit {
-    return this.units.get(`service-${host}`) ?? assert.fail(host);
+    return this.#units.get(`service-${host}`) ?? assert.fail(host);
   }
 
   /** Takes the place of `agent` and `service`, with `underSystemd`. */
   systemd(host: HostName): Systemd {
-    return this.systemds.get(host) ?? assert.fail(host);
+    return this.#systemds.get(host) ?? assert.fail(host);
   }
 
   /** Sets up a further machine as a second host of that site. Its agent is not started. */
   async addHost(name: string, number: number, site: HostName): Promise<{ host: Host; agent: Unit }> {
-    const { host, agent } = await this.bootFurther(name, number, site);
+    const { host, agent } = await this.#bootFurther(name, number, site);
     await this.certify(name, host);
     const file = "/etc/pointsman/agent.yaml";
     const model = parse(readFileSync(this.host(site).outside(file), "utf8"));
@@ -131,7 +131,7 @@ export class Deployment extends Watched {
 
   /** Sets up a further machine with a copy of that host's files and agent's state. Its agent is not started. */
   async cloneHost(name: string, number: number, original: HostName): Promise<{ host: Host; agent: Unit }> {
-    const { host, agent } = await this.bootFurther(name, number, original);
+    const { host, agent } = await this.#bootFurther(name, number, original);
     for (const folder of ["/etc/pointsman", "/var/lib/pointsman-agent"])
       cpSync(this.host(original).outside(folder), host.outside(folder), { recursive: true });
     return { host, agent };
@@ -146,8 +146,8 @@ export class Deployment extends Watched {
 
   /** Asks one witness. Throws when it gives no word. */
   async ask(place: Place, request: AdminRequest, timeoutMs = 5000): Promise<AdminResponse> {
-    const kept = this.connections.get(place) ?? this.connect(place);
-    this.connections.set(place, kept);
+    const kept = this.#connections.get(place) ?? this.connect(place);
+    this.#connections.set(place, kept);
     try {
       return await (await kept).request(request, timeoutMs);
     } catch (error) {
@@ -229,7 +229,7 @@ export class Deployment extends Watched {
 
   /** The ends of the logs, for when something went wrong. */
   tails(lines = 20): string {
-    const parts = this.logs.map(([name, log]) => {
+    const parts = this.#logs.map(([name, log]) => {
       if (!existsSync(log)) return `--- ${name} has no log`;
       return `--- ${name}\n${readFileSync(log, "utf8").trimEnd().split("\n").slice(-lines).join("\n")}`;
     });
@@ -239,29 +239,29 @@ export class Deployment extends Watched {
   async destroy(): Promise<void> {
     this.stopWatching();
     for (const place of PLACES) this.disconnect(place);
-    await Promise.all([...this.units.values()].map((unit) => unit.powerOff()));
-    for (const systemd of this.systemds.values()) systemd.powerOff();
+    await Promise.all([...this.#units.values()].map((unit) => unit.powerOff()));
+    for (const systemd of this.#systemds.values()) systemd.powerOff();
     this.network.destroy();
-    process.off("exit", this.removeFiles);
-    this.removeFiles();
+    process.off("exit", this.#removeFiles);
+    this.#removeFiles();
   }
 
-  private get logs(): readonly (readonly [name: string, file: string])[] {
-    const typedAt = [...this.hosts].filter(([, { transcript }]) => existsSync(transcript));
+  get #logs(): readonly (readonly [name: string, file: string])[] {
+    const typedAt = [...this.#hosts].filter(([, { transcript }]) => existsSync(transcript));
     return [
-      ...[...this.units, ...this.systemds].map(([name, { log }]) => [name, log] as const),
+      ...[...this.#units, ...this.#systemds].map(([name, { log }]) => [name, log] as const),
       ...this.otherLogs,
       ...typedAt.map(([place, { transcript }]) => [`terminal-${place}`, transcript] as const),
     ];
   }
 
   /** POINTSMAN_E2E_KEEP names a directory that gets the logs first. */
-  private readonly removeFiles = (): void => {
+  readonly #removeFiles = (): void => {
     const keep = process.env["POINTSMAN_E2E_KEEP"];
-    for (const [name, log] of this.logs)
+    for (const [name, log] of this.#logs)
       if (keep !== undefined && existsSync(log))
-        cpSync(log, join(keep, basename(this.directory), `${name}.log`));
-    rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
+        cpSync(log, join(keep, basename(this.#directory), `${name}.log`));
+    rmSync(this.#directory, { recursive: true, force: true, maxRetries: 5 });
   };
 
   /** A new connection, which the caller closes. */
@@ -271,15 +271,15 @@ export class Deployment extends Watched {
   }
 
   disconnect(place: Place): void {
-    this.connections.get(place)?.then(
+    this.#connections.get(place)?.then(
       (connection) => connection.close(),
       () => {},
     );
-    this.connections.delete(place);
+    this.#connections.delete(place);
   }
 
   get tlsFolder(): string {
-    return join(this.directory, "pointsman-tls");
+    return join(this.#directory, "pointsman-tls");
   }
 
   get identityFile(): string {
@@ -290,22 +290,18 @@ export class Deployment extends Watched {
     return `${this.network.lab.managementAddress(PLACE[place])}:${ADMIN_PORT}`;
   }
 
-  private async bootFurther(
-    name: string,
-    number: number,
-    like: HostName,
-  ): Promise<{ host: Host; agent: Unit }> {
-    const host = await Host.boot(this.network.lab, number, join(this.directory, name));
+  async #bootFurther(name: string, number: number, like: HostName): Promise<{ host: Host; agent: Unit }> {
+    const host = await Host.boot(this.network.lab, number, join(this.#directory, name));
     host.install(this.host(like).root);
     this.network.join(number);
     const agent = new Unit(host, `agent-${name}`, () => host.unitFile("pointsman-agent.service"));
-    this.units.set(`agent-${name}`, agent);
+    this.#units.set(`agent-${name}`, agent);
     return { host, agent };
   }
 
-  private async setUp(options: DeploymentOptions): Promise<void> {
+  async #setUp(options: DeploymentOptions): Promise<void> {
     const { root, delayMs, edit, diskOfC, unprivileged, underSystemd, service } = options;
-    const { directory } = this;
+    const directory = this.#directory;
     const { lab } = this.network;
     this.network.join(PLACE.c);
     if (delayMs !== undefined) await lab.delay(delayMs);
@@ -335,12 +331,12 @@ export class Deployment extends Watched {
     for (const place of PLACES) {
       const disk = place === "c" && diskOfC !== undefined ? mkdtempSync(join(diskOfC, "lib-")) : undefined;
       const host = await Host.boot(lab, PLACE[place], join(directory, place), disk);
-      this.hosts.set(place, host);
+      this.#hosts.set(place, host);
       host.install(root);
       const copy = (from: string, to: string): void =>
         cpSync(join(directory, from), host.outside(`/etc/pointsman/${to}`), { recursive: true });
       const add = (name: string, file: () => string): void =>
-        void this.units.set(name, new Unit(host, name, file));
+        void this.#units.set(name, new Unit(host, name, file));
       const rule = `iifname mgmt tcp dport { ${ADMIN_PORT}, ${DASHBOARD_PORT} } dnat to ${address(place)}`;
       const input = `table ip admin { chain in { type nat hook prerouting priority -100; ${rule}; }; }`;
       lab.run(PLACE[place], "nft", ["-f", "-"], { input });
@@ -356,7 +352,7 @@ export class Deployment extends Watched {
       copy(`agent-${place}.yaml`, "agent.yaml");
       copy(`pointsman-tls/agent-${place}`, "tls");
       if (underSystemd !== undefined) {
-        this.systemds.set(place, new Systemd(host));
+        this.#systemds.set(place, new Systemd(host));
         await this.systemd(place).boot();
         await underSystemd(this, place);
         continue;
@@ -366,7 +362,7 @@ export class Deployment extends Watched {
     }
     await service?.setUp(this);
     const start = (host: HostName): Promise<unknown> =>
-      this.systemds.get(host)?.run("systemctl enable --now pointsman-agent") ??
+      this.#systemds.get(host)?.run("systemctl enable --now pointsman-agent") ??
       Promise.all([service === undefined && this.service(host).start(), this.agent(host).start()]);
     // In the order of the commands that `init` prints.
     await Promise.all(HOSTS.map(start));

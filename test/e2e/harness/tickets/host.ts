@@ -27,13 +27,13 @@ export class Host {
   root = "";
   /** Stands for the user and the group `pointsman`. */
   witnessUid = 0;
-  private readonly state: string;
-  private readonly keeper: ChildProcess;
+  readonly #state: string;
+  readonly #keeper: ChildProcess;
 
   private constructor(directory: string, state: string, keeper: ChildProcess) {
     this.directory = directory;
-    this.state = state;
-    this.keeper = keeper;
+    this.#state = state;
+    this.#keeper = keeper;
   }
 
   /** `state`: the folder that becomes its /var/lib. */
@@ -69,7 +69,7 @@ export class Host {
   /** Where this process finds what the host sees below /etc/pointsman, /run or /var/lib. */
   outside(path: string): string {
     return path.startsWith("/var/lib/")
-      ? join(this.state, path.slice("/var/lib/".length))
+      ? join(this.#state, path.slice("/var/lib/".length))
       : join(this.directory, path);
   }
 
@@ -79,7 +79,7 @@ export class Host {
     // A package has its dependencies beside it, a checkout inside.
     const isPackage = basename(dirname(root)) === "node_modules";
     const places = isPackage ? [dirname(root), modules] : [root, join(modules, "pointsman")];
-    execFileSync("nsenter", this.entering(["mount", "--bind", ...places]));
+    execFileSync("nsenter", this.#entering(["mount", "--bind", ...places]));
     this.root = root;
   }
 
@@ -91,7 +91,7 @@ export class Host {
   /** Starts a program with `pointsman` in its path; the child's pid is the program's own. */
   spawn(words: readonly string[], options: SpawnOptions): ChildProcess {
     const PATH = `${join(this.directory, "bin")}:${process.env["PATH"]}`;
-    return spawn("nsenter", this.entering(words), { ...options, env: { PATH, ...options.env } });
+    return spawn("nsenter", this.#entering(words), { ...options, env: { PATH, ...options.env } });
   }
 
   /** Runs a program to its end, and throws with its output if it fails. */
@@ -105,7 +105,7 @@ export class Host {
 
   /** The pids of what was started on this host and still runs; with `program`, only those of that name. */
   processes(program?: string): number[] {
-    const mounts = readlinkSync(`/proc/${this.keeper.pid}/ns/mnt`);
+    const mounts = readlinkSync(`/proc/${this.#keeper.pid}/ns/mnt`);
     const isWanted = (pid: number): boolean => {
       try {
         if (readlinkSync(`/proc/${pid}/ns/mnt`) !== mounts) return false;
@@ -116,7 +116,7 @@ export class Host {
     };
     return readdirSync("/proc")
       .map(Number)
-      .filter((pid) => pid > 0 && pid !== this.keeper.pid && isWanted(pid));
+      .filter((pid) => pid > 0 && pid !== this.#keeper.pid && isWanted(pid));
   }
 
   /** Signals each of `processes`, and returns how many there were. */
@@ -134,7 +134,7 @@ export class Host {
 
   /** The file of its network namespace. */
   get network(): string {
-    return `/proc/${this.keeper.pid}/ns/net`;
+    return `/proc/${this.#keeper.pid}/ns/net`;
   }
 
   /** What was typed at this host, and what it printed. */
@@ -158,7 +158,7 @@ export class Host {
     return { exit, output };
   }
 
-  private entering(words: readonly string[]): string[] {
-    return ["--target", String(this.keeper.pid), "--mount", "--net", "--", ...words];
+  #entering(words: readonly string[]): string[] {
+    return ["--target", String(this.#keeper.pid), "--mount", "--net", "--", ...words];
   }
 }

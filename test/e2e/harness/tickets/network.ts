@@ -25,17 +25,17 @@ let count = 0;
 
 export class TicketsNetwork {
   readonly lab: NetLab;
-  private readonly middle: string;
-  private readonly client: string;
-  private readonly children = new Set<ChildProcess>();
-  private destroyed = false;
-  private readonly onExit = (): void => this.destroy();
+  readonly #middle: string;
+  readonly #client: string;
+  readonly #children = new Set<ChildProcess>();
+  #destroyed = false;
+  readonly #onExit = (): void => this.destroy();
 
   private constructor(lab: NetLab) {
     this.lab = lab;
     count += 1;
-    this.middle = `pml${process.pid}-tix${count}m`;
-    this.client = `pml${process.pid}-tix${count}c`;
+    this.#middle = `pml${process.pid}-tix${count}m`;
+    this.#client = `pml${process.pid}-tix${count}c`;
   }
 
   /**
@@ -44,9 +44,9 @@ export class TicketsNetwork {
    */
   static create(others = 0): TicketsNetwork {
     const network = new TicketsNetwork(NetLab.create({ sites: 3 + others, management: true }));
-    process.once("exit", network.onExit);
+    process.once("exit", network.#onExit);
     try {
-      network.build();
+      network.#build();
     } catch (error) {
       network.destroy();
       throw error;
@@ -67,24 +67,24 @@ export class TicketsNetwork {
 
   /** Starts a program on the clients' machine; killed with the network. */
   spawnClient(command: string, args: readonly string[], options: SpawnOptions = {}): ChildProcess {
-    return this.adopt(spawn("ip", ["netns", "exec", this.client, command, ...args], options));
+    return this.#adopt(spawn("ip", ["netns", "exec", this.#client, command, ...args], options));
   }
 
   /** Starts a program on the router; killed with the network. */
   spawnRouter(command: string, args: readonly string[], options: SpawnOptions = {}): void {
-    this.adopt(spawn("ip", ["netns", "exec", this.middle, command, ...args], options));
+    this.#adopt(spawn("ip", ["netns", "exec", this.#middle, command, ...args], options));
   }
 
   /** Pulls a host's cable out of the segment, or puts it back. */
   plug(host: HostName, isIn: boolean): void {
-    ip(["-n", this.middle, "link", "set", `h${HOST[host]}`, isIn ? "up" : "down"]);
+    ip(["-n", this.#middle, "link", "set", `h${HOST[host]}`, isIn ? "up" : "down"]);
   }
 
   /** Cuts the segment behind a host's switch, so that its own link stays up, or joins it again. */
   bridge(host: HostName | number, isJoined: boolean): void {
     ip([
       "-n",
-      this.middle,
+      this.#middle,
       "link",
       "set",
       `h${numberOf(host)}`,
@@ -95,8 +95,8 @@ export class TicketsNetwork {
   /** Puts a machine on the segment. The tie-breaker needs that for its client check. */
   join(number: number): void {
     const inside = this.lab.namespace(number);
-    ip(["-n", this.middle, "link", "add", `h${number}`, "type", "veth", "peer", "lan0", "netns", inside]);
-    ip(["-n", this.middle, "link", "set", `h${number}`, "master", "br0", "up"]);
+    ip(["-n", this.#middle, "link", "add", `h${number}`, "type", "veth", "peer", "lan0", "netns", inside]);
+    ip(["-n", this.#middle, "link", "set", `h${number}`, "master", "br0", "up"]);
     ip(["-n", inside, "addr", "add", `10.60.0.${number}/24`, "dev", "lan0"]);
     ip(["-n", inside, "link", "set", "lan0", "up"]);
     ip(["-n", inside, "route", "add", "10.61.0.0/24", "via", "10.60.0.254"]);
@@ -104,7 +104,7 @@ export class TicketsNetwork {
 
   /** Lays a line from the clients' machine straight to a machine. */
   addLine(number: number): void {
-    const { client } = this;
+    const client = this.#client;
     const inside = this.lab.namespace(number);
     const { near, far } = TicketsNetwork.lineTo(number);
     const line = `line${number}`;
@@ -119,11 +119,11 @@ export class TicketsNetwork {
   }
 
   destroy(): void {
-    if (this.destroyed) return;
-    this.destroyed = true;
-    process.off("exit", this.onExit);
-    for (const child of this.children) child.kill("SIGKILL");
-    for (const name of [this.client, this.middle]) {
+    if (this.#destroyed) return;
+    this.#destroyed = true;
+    process.off("exit", this.#onExit);
+    for (const child of this.#children) child.kill("SIGKILL");
+    for (const name of [this.#client, this.#middle]) {
       try {
         ip(["netns", "del", name]);
       } catch {
@@ -133,14 +133,15 @@ export class TicketsNetwork {
     this.lab.destroy();
   }
 
-  private adopt(child: ChildProcess): ChildProcess {
-    this.children.add(child);
-    child.once("exit", () => this.children.delete(child));
+  #adopt(child: ChildProcess): ChildProcess {
+    this.#children.add(child);
+    child.once("exit", () => this.#children.delete(child));
     return child;
   }
 
-  private build(): void {
-    const { middle, client } = this;
+  #build(): void {
+    const middle = this.#middle;
+    const client = this.#client;
     for (const name of [middle, client]) {
       ip(["netns", "add", name]);
       ip(["-n", name, "link", "set", "lo", "up"]);

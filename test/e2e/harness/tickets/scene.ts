@@ -68,12 +68,12 @@ export interface SceneOptions {
 
 export class TicketsScene extends Watched {
   readonly cluster: Cluster;
-  private readonly options: SceneOptions;
+  readonly #options: SceneOptions;
 
   private constructor(network: TicketsNetwork, cluster: Cluster, options: SceneOptions) {
     super(network);
     this.cluster = cluster;
-    this.options = options;
+    this.#options = options;
   }
 
   static async create(options: SceneOptions): Promise<TicketsScene> {
@@ -114,7 +114,7 @@ export class TicketsScene extends Watched {
       for (const host of HOSTS) {
         scene.startService(host);
         const holds = options.holds?.(host) ?? { addresses: { address: `${VIP}/24`, interface: "lan0" } };
-        scene.writeAgent(host, { ...holds, ...options.hooks });
+        scene.#writeAgent(host, { ...holds, ...options.hooks });
         if (options.tls === true) scene.showAgentItsFolder(host);
         if (options.agentsInside !== true) scene.startAgent(host);
       }
@@ -136,13 +136,13 @@ export class TicketsScene extends Watched {
   }
 
   /** Writes the agent's file of a host. */
-  private writeAgent(host: HostName, holds: Section): void {
+  #writeAgent(host: HostName, holds: Section): void {
     const directory = join(this.cluster.directory, `agent-${host}`);
     mkdirSync(directory, { recursive: true });
     const witnesses = Object.fromEntries(this.cluster.witnesses.map(({ id, peer }) => [id, peer]));
     const parts = { cluster: "e2e", site: host, data: directory, witnesses, groups: { [GROUP]: holds } };
     writeFileSync(this.agentFile(host), stringify(parts));
-    writeFileSync(this.clockFile(host), "+0");
+    writeFileSync(this.#clockFile(host), "+0");
   }
 
   /** From its next start the agent treats its folder of certificates as it does the usual directory. */
@@ -169,20 +169,20 @@ export class TicketsScene extends Watched {
   /** Starts the agent of a host as a process of its own. */
   startAgent(host: HostName): void {
     const words = [COMMAND, "agent", "--config", this.agentFile(host)];
-    const machine = hostMachine(this.network.lab, HOST[host], this.options.root);
+    const machine = hostMachine(this.network.lab, HOST[host], this.#options.root);
     const faked = {
       LD_PRELOAD: FAKETIME,
-      FAKETIME_TIMESTAMP_FILE: this.clockFile(host),
+      FAKETIME_TIMESTAMP_FILE: this.#clockFile(host),
       FAKETIME_NO_CACHE: "1",
       FAKETIME_DONT_FAKE_MONOTONIC: "1",
     };
-    this.cluster.startProgram(`agent-${host}`, machine, words, this.options.fakeClocks ? faked : {});
+    this.cluster.startProgram(`agent-${host}`, machine, words, this.#options.fakeClocks ? faked : {});
   }
 
   /** Sets the wall clock that the agent of a host sees, by so many seconds. */
   stepClock(host: HostName, seconds: number): void {
-    assert.ok(this.options.fakeClocks, "stepClock needs a scene with fakeClocks");
-    writeFileSync(this.clockFile(host), `${seconds < 0 ? "" : "+"}${seconds}`);
+    assert.ok(this.#options.fakeClocks, "stepClock needs a scene with fakeClocks");
+    writeFileSync(this.#clockFile(host), `${seconds < 0 ? "" : "+"}${seconds}`);
   }
 
   /** Waits until everything runs, nothing is under way, and either host could take over; gives who is primary. */
@@ -245,7 +245,7 @@ export class TicketsScene extends Watched {
     return join(this.cluster.directory, `agent-${host}.yaml`);
   }
 
-  private clockFile(host: HostName): string {
+  #clockFile(host: HostName): string {
     return join(this.cluster.directory, `clock-${host}`);
   }
 }

@@ -90,22 +90,23 @@ export function skipWithoutSystemd(): string | false {
 export class Systemd {
   /** What all units printed. */
   readonly log: string;
-  private readonly host: Host;
-  private readonly prepare: string;
-  private readonly cgroup = `${CGROUPS}/pointsman-test-${randomUUID()}`;
+  readonly #host: Host;
+  readonly #prepare: string;
+  readonly #cgroup = `${CGROUPS}/pointsman-test-${randomUUID()}`;
   /** Of process 1, as this process sees it; null while the host is off. */
-  private pid: number | null = null;
+  #pid: number | null = null;
 
   /** `prepare` replaces the installation of the checkout. */
   constructor(host: Host, prepare = WITH_CHECKOUT) {
-    this.prepare = prepare;
-    this.host = host;
+    this.#prepare = prepare;
+    this.#host = host;
     this.log = join(host.directory, "units.log");
   }
 
   async boot(): Promise<void> {
-    const { host, cgroup, log } = this;
-    mkdirSync(cgroup);
+    const host = this.#host;
+    const { log } = this;
+    mkdirSync(this.#cgroup);
     process.once("exit", this.powerOff);
     const output = openSync(log, "a");
     const child = host.spawn(["sh", "-c", POWER_ON], {
@@ -116,16 +117,16 @@ export class Systemd {
         NODE: process.execPath,
         LOG: log,
         BOOT,
-        PREPARE: this.prepare,
+        PREPARE: this.#prepare,
       },
     });
     closeSync(output);
     await once(child, "spawn");
-    writeFileSync(`${cgroup}/cgroup.procs`, String(child.pid));
+    writeFileSync(`${this.#cgroup}/cgroup.procs`, String(child.pid));
     child.stdin?.end("\n");
     const find = (): number | undefined =>
-      child.exitCode === null ? this.processes("init.scope").find((pid) => pid !== child.pid) : 0;
-    this.pid = (await until("systemd starts", find)) || assert.fail(readFileSync(log, "utf8"));
+      child.exitCode === null ? this.#processes("init.scope").find((pid) => pid !== child.pid) : 0;
+    this.#pid = (await until("systemd starts", find)) || assert.fail(readFileSync(log, "utf8"));
     await until("the host has booted", () => this.run("systemctl is-active multi-user.target"));
   }
 
@@ -138,13 +139,13 @@ export class Systemd {
   /** Ends every process at once. The files outside /run and /tmp are kept. */
   readonly powerOff = (): void => {
     process.off("exit", this.powerOff);
-    this.pid = null;
-    if (existsSync(this.cgroup)) execFileSync("sh", ["-ec", POWER_OFF, this.cgroup]);
+    this.#pid = null;
+    if (existsSync(this.#cgroup)) execFileSync("sh", ["-ec", POWER_OFF, this.#cgroup]);
   };
 
   /** The options of `nsenter` that lead into the host, until its next boot. */
   get entering(): readonly string[] {
-    return ["--target", String(this.init), "--mount", "--pid", "--net", "--uts", "--ipc"];
+    return ["--target", String(this.#init), "--mount", "--pid", "--net", "--uts", "--ipc"];
   }
 
   /** Runs a command line as root. Resolves with its output, or rejects with that if it fails. */
@@ -163,7 +164,7 @@ export class Systemd {
 
   /** Where this process finds a path of the host. */
   outside(path: string): string {
-    return `/proc/${this.init}/root${path}`;
+    return `/proc/${this.#init}/root${path}`;
   }
 
   read(path: string): string {
@@ -184,21 +185,21 @@ export class Systemd {
 
   /** Asks the kernel, not systemd. */
   hasProcesses(service: string): boolean {
-    return this.processes(`system.slice/${service}`).length > 0;
+    return this.#processes(`system.slice/${service}`).length > 0;
   }
 
   /** Asks the kernel, not systemd. */
   isMounted(path: string): boolean {
-    return this.pid !== null && readFileSync(`/proc/${this.pid}/mounts`, "utf8").includes(` ${path} `);
+    return this.#pid !== null && readFileSync(`/proc/${this.#pid}/mounts`, "utf8").includes(` ${path} `);
   }
 
-  private get init(): number {
-    return this.pid ?? assert.fail("the host is off");
+  get #init(): number {
+    return this.#pid ?? assert.fail("the host is off");
   }
 
-  private processes(cgroup: string): readonly number[] {
+  #processes(cgroup: string): readonly number[] {
     try {
-      return readFileSync(`${this.cgroup}/${cgroup}/cgroup.procs`, "utf8").match(/\d+/g)?.map(Number) ?? [];
+      return readFileSync(`${this.#cgroup}/${cgroup}/cgroup.procs`, "utf8").match(/\d+/g)?.map(Number) ?? [];
     } catch {
       // systemd removes the control group of a stopped unit.
       return [];

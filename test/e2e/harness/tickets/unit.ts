@@ -19,70 +19,70 @@ const NOT_FOLLOWED =
 export class Unit {
   /** What its processes printed. */
   readonly log: string;
-  private readonly host: Host;
-  private readonly name: string;
-  private readonly file: () => string;
+  readonly #host: Host;
+  readonly #name: string;
+  readonly #file: () => string;
   /** After a reload it is no child of this process. */
-  private mainPid: number | null = null;
+  #mainPid: number | null = null;
 
   constructor(host: Host, name: string, file: () => string) {
-    this.host = host;
-    this.name = name;
-    this.file = file;
+    this.#host = host;
+    this.#name = name;
+    this.#file = file;
     this.log = join(host.directory, `${name}.log`);
   }
 
   get isRunning(): boolean {
-    return this.mainPid !== null && isAlive(this.mainPid);
+    return this.#mainPid !== null && isAlive(this.#mainPid);
   }
 
   /** `systemctl start`: resolves when the process exists, not when it is ready. */
   async start(): Promise<void> {
-    assert.ok(!this.isRunning, `${this.name} runs already`);
+    assert.ok(!this.isRunning, `${this.#name} runs already`);
     assert.equal(
-      NOT_FOLLOWED.exec(this.file())?.[0],
+      NOT_FOLLOWED.exec(this.#file())?.[0],
       undefined,
-      `${this.name} has a setting that is not followed`,
+      `${this.#name} has a setting that is not followed`,
     );
-    const child = this.run(this.setting("ExecStart") ?? "");
+    const child = this.#run(this.#setting("ExecStart") ?? "");
     await once(child, "spawn");
-    this.mainPid = child.pid ?? null;
+    this.#mainPid = child.pid ?? null;
   }
 
   /** `systemctl stop`. */
   stop(): Promise<void> {
-    return this.end(this.setting("KillSignal") ?? "SIGTERM");
+    return this.#end(this.#setting("KillSignal") ?? "SIGTERM");
   }
 
   /** `systemctl restart`, which does not wait for RestartSec. */
   async restart(): Promise<void> {
-    await this.end(this.setting("RestartKillSignal") ?? this.setting("KillSignal") ?? "SIGTERM");
+    await this.#end(this.#setting("RestartKillSignal") ?? this.#setting("KillSignal") ?? "SIGTERM");
     await this.start();
   }
 
   /** `systemctl reload-or-restart`. */
   async reload(): Promise<void> {
-    const line = this.setting("ExecReload");
+    const line = this.#setting("ExecReload");
     if (line === undefined) return this.restart();
     const before = this.pid();
-    const [exit] = await once(this.run(line.replaceAll("$MAINPID", String(before))), "exit");
-    assert.equal(exit, 0, `the reload of ${this.name} failed`);
-    this.mainPid = Number(readFileSync(this.host.outside(this.setting("PIDFile") ?? ""), "utf8"));
-    assert.notEqual(this.pid(), before, `the reload of ${this.name} left the old process`);
-    await until(`the old process of ${this.name} is gone`, () => !isAlive(before));
+    const [exit] = await once(this.#run(line.replaceAll("$MAINPID", String(before))), "exit");
+    assert.equal(exit, 0, `the reload of ${this.#name} failed`);
+    this.#mainPid = Number(readFileSync(this.#host.outside(this.#setting("PIDFile") ?? ""), "utf8"));
+    assert.notEqual(this.pid(), before, `the reload of ${this.#name} left the old process`);
+    await until(`the old process of ${this.#name} is gone`, () => !isAlive(before));
   }
 
   /** kill -9 of the main process, and the restart that follows. */
   async crash(): Promise<void> {
-    assert.match(this.setting("Restart") ?? "no", /^(always|on-failure)$/);
-    await this.end("SIGKILL");
-    await sleep(timeSpanMs(this.setting("RestartSec") ?? "100ms"));
+    assert.match(this.#setting("Restart") ?? "no", /^(always|on-failure)$/);
+    await this.#end("SIGKILL");
+    await sleep(timeSpanMs(this.#setting("RestartSec") ?? "100ms"));
     await this.start();
   }
 
   /** Ends it at once and for good, if it runs. */
   async powerOff(): Promise<void> {
-    if (this.isRunning) await this.end("SIGKILL");
+    if (this.isRunning) await this.#end("SIGKILL");
   }
 
   /** `systemctl kill --kill-whom=main`. */
@@ -91,47 +91,47 @@ export class Unit {
   }
 
   pid(): number {
-    assert.ok(this.mainPid !== null && this.isRunning, `${this.name} does not run`);
-    return this.mainPid;
+    assert.ok(this.#mainPid !== null && this.isRunning, `${this.#name} does not run`);
+    return this.#mainPid;
   }
 
-  private setting(key: string): string | undefined {
-    return [...this.file().matchAll(new RegExp(`^${key}=(.*)$`, "gm"))].at(-1)?.[1];
+  #setting(key: string): string | undefined {
+    return [...this.#file().matchAll(new RegExp(`^${key}=(.*)$`, "gm"))].at(-1)?.[1];
   }
 
-  private run(line: string): ChildProcess {
-    const pairs = wordsOf(this.setting("Environment") ?? "").map((word) => word.split(/=(.*)/, 2));
-    const state = this.setting("StateDirectory");
-    const uid = this.setting("User") === undefined ? 0 : this.host.witnessUid;
+  #run(line: string): ChildProcess {
+    const pairs = wordsOf(this.#setting("Environment") ?? "").map((word) => word.split(/=(.*)/, 2));
+    const state = this.#setting("StateDirectory");
+    const uid = this.#setting("User") === undefined ? 0 : this.#host.witnessUid;
     if (state !== undefined) {
-      const folder = this.host.outside(`/var/lib/${state}`);
-      mkdirSync(folder, { recursive: true, mode: this.setting("StateDirectoryMode") ?? "0755" });
+      const folder = this.#host.outside(`/var/lib/${state}`);
+      mkdirSync(folder, { recursive: true, mode: this.#setting("StateDirectoryMode") ?? "0755" });
       chownSync(folder, uid, uid);
     }
     const user = uid === 0 ? [] : ["setpriv", `--reuid=${uid}`, `--regid=${uid}`, "--clear-groups"];
-    const nice = this.setting("Nice");
+    const nice = this.#setting("Nice");
     const words = [...(nice === undefined ? [] : ["nice", "-n", nice]), ...user, ...wordsOf(line)];
     const output = openSync(this.log, "a");
     const env = Object.fromEntries(pairs) as Record<string, string>;
-    const child = this.host.spawn(words, { stdio: ["ignore", output, output], env, detached: true });
+    const child = this.#host.spawn(words, { stdio: ["ignore", output, output], env, detached: true });
     closeSync(output);
     return child;
   }
 
   /** KillMode=mixed: the signal goes to the main process, and what it leaves is killed. */
-  private async end(signal: string): Promise<void> {
+  async #end(signal: string): Promise<void> {
     const pid = this.pid();
     process.kill(pid, signal);
-    const timeoutMs = timeSpanMs(this.setting("TimeoutStopSec") ?? "90");
-    await until(`${this.name} ends after ${signal}`, () => !isAlive(pid), { everyMs: 2, timeoutMs });
+    const timeoutMs = timeSpanMs(this.#setting("TimeoutStopSec") ?? "90");
+    await until(`${this.#name} ends after ${signal}`, () => !isAlive(pid), { everyMs: 2, timeoutMs });
     try {
       process.kill(-pid, "SIGKILL");
     } catch {
       // It has left nothing.
     }
-    this.mainPid = null;
-    const pidFile = this.setting("PIDFile");
-    if (pidFile !== undefined) rmSync(this.host.outside(pidFile), { force: true });
+    this.#mainPid = null;
+    const pidFile = this.#setting("PIDFile");
+    if (pidFile !== undefined) rmSync(this.#host.outside(pidFile), { force: true });
   }
 }
 

@@ -34,8 +34,8 @@ export class Watched {
   /** What each host's kernel answered, in order. */
   readonly kernels: Readonly<Record<HostName, Answer[]>> = { a: [], b: [] };
   /** When the client's attempts without an answer began. */
-  private readonly missedMs: number[] = [];
-  private readonly watchers: ChildProcess[] = [];
+  readonly #missedMs: number[] = [];
+  readonly #watchers: ChildProcess[] = [];
 
   protected constructor(network: TicketsNetwork) {
     this.network = network;
@@ -43,7 +43,7 @@ export class Watched {
 
   /** Changes how often the client connects. */
   pace(everyMs: number): void {
-    for (const { stdin } of this.watchers) stdin?.write(`${everyMs}\n`);
+    for (const { stdin } of this.#watchers) stdin?.write(`${everyMs}\n`);
   }
 
   /** Waits until the client is answered by that host; gives the first answer to an attempt after `sinceMs`. */
@@ -73,41 +73,41 @@ export class Watched {
     const isPast = (ms = 0): boolean => ms > span.toMs + 1000;
     await until(
       "the client has told of every attempt",
-      () => isPast(this.answers.at(-1)?.sinceMs) || isPast(this.missedMs.at(-1)),
+      () => isPast(this.answers.at(-1)?.sinceMs) || isPast(this.#missedMs.at(-1)),
     );
-    return Math.round(unansweredMs(this.answers, this.missedMs, span));
+    return Math.round(unansweredMs(this.answers, this.#missedMs, span));
   }
 
   /** Asks a further machine's kernel for that address from now on. The list grows with its answers. */
   watchKernel(number: number, address: string): readonly Answer[] {
     const answers: Answer[] = [];
     this.network.addLine(number);
-    this.ping(number, address, answers);
+    this.#ping(number, address, answers);
     return answers;
   }
 
   protected stopWatching(): void {
-    for (const watcher of this.watchers) watcher.kill("SIGKILL");
+    for (const watcher of this.#watchers) watcher.kill("SIGKILL");
   }
 
   /** `address`: what the client connects to, or `own`: the addresses of both hosts, side by side. */
   protected watch(address: string): void {
     if (address === "own") {
       for (const host of HOSTS)
-        this.connectTo(TicketsNetwork.address(host), [this.answers, this.kernels[host]]);
+        this.#connectTo(TicketsNetwork.address(host), [this.answers, this.kernels[host]]);
       return;
     }
-    this.connectTo(address, [this.answers]);
-    for (const host of HOSTS) this.ping(host, address, this.kernels[host]);
+    this.#connectTo(address, [this.answers]);
+    for (const host of HOSTS) this.#ping(host, address, this.kernels[host]);
   }
 
   /** The kernel answers by itself, so a host whose every process is frozen is seen, too. */
-  private ping(host: HostName | number, address: string, answers: Answer[]): void {
+  #ping(host: HostName | number, address: string, answers: Answer[]): void {
     const { near } = TicketsNetwork.lineTo(host);
     const ping = this.network.spawnClient("ping", ["-D", "-n", "-i", "0.02", "-I", near, address], {
       stdio: ["ignore", "pipe", "ignore"],
     });
-    this.listen(ping, (line) => {
+    this.#listen(ping, (line) => {
       const match = /^\[(\d+\.\d+)\] \d+ bytes from .* time=([\d.]+) ms/.exec(line);
       if (match === null) return;
       const atMs = Number(match[1]) * 1000 + FROM_WALL_MS;
@@ -116,19 +116,19 @@ export class Watched {
   }
 
   /** A client that connects every 20 ms; its answers go to each of `lists`. */
-  private connectTo(address: string, lists: readonly Answer[][]): void {
+  #connectTo(address: string, lists: readonly Answer[][]): void {
     const client = this.network.spawnClient(process.execPath, [CLIENT, address, String(PORT)], {
       stdio: ["pipe", "pipe", "inherit"],
     });
-    this.listen(client, (line) => {
+    this.#listen(client, (line) => {
       const [sinceMs, atMs, from] = line.split(" ");
-      if (from === undefined) this.missedMs.push(Number(sinceMs));
+      if (from === undefined) this.#missedMs.push(Number(sinceMs));
       else for (const list of lists) list.push({ sinceMs: Number(sinceMs), atMs: Number(atMs), from });
     });
   }
 
-  private listen(child: ChildProcess, onLine: (line: string) => void): void {
-    this.watchers.push(child);
+  #listen(child: ChildProcess, onLine: (line: string) => void): void {
+    this.#watchers.push(child);
     if (child.stdout !== null) createInterface({ input: child.stdout }).on("line", onLine);
   }
 }
