@@ -14,7 +14,7 @@ const TEXT = "x".repeat(500);
 const NAME = "n".repeat(63);
 const EXERCISE = "x".repeat(16 * 1024);
 /** A client that abandons its request does so within this time. Unit: ms. */
-const PATIENCE_MS = 500;
+const TIMEOUT_MS = 500;
 /** As in core/witness/requests/pending-requests.ts. */
 const WAITING_MAX = 1024;
 /** Waits until a quorum has confirmed the leader. */
@@ -48,7 +48,7 @@ export class Flood {
         if (isExercise) this.#exercises--;
       });
       if (!isExercise && this.#dice.chance(0.5))
-        this.#world.agenda.in(this.#dice.between(0, PATIENCE_MS), () => this.#world.abandon(process, id));
+        this.#world.agenda.in(this.#dice.between(0, TIMEOUT_MS), () => this.#world.abandon(process, id));
     }
   }
 

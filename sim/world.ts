@@ -126,7 +126,7 @@ export interface WorldOptions {
 
 const DISK_MS = [0, 5] as const;
 /** Time after which a lost snapshot is reported as failed. */
-const SNAPSHOT_PATIENCE_MS = 2000;
+const SNAPSHOT_TIMEOUT_MS = 2000;
 /** Estimated size of a snapshot without its history, and of each history record. Unit: bytes. */
 const SNAPSHOT_BYTES = [4000, 300] as const;
 /** Maximum time that a probe waits. Unit: ms. */
@@ -274,7 +274,7 @@ export class World {
     process.incarnation++;
     process.paused = false;
     process.seen = null;
-    process.writer = new DiskWriter(process.disk, found.judgement, restored, {
+    process.writer = new DiskWriter(process.disk, found.verification, restored, {
       agenda: this.agenda,
       dice: process.dice,
       latencyMs: () => process.diskMs ?? this.diskMs,
@@ -681,7 +681,7 @@ export class World {
       tell(true);
     };
     this.network.send(process.id, to, whole, bytes);
-    this.agenda.in(SNAPSHOT_PATIENCE_MS, () => tell(false));
+    this.agenda.in(SNAPSHOT_TIMEOUT_MS, () => tell(false));
   }
 }
 

@@ -19,7 +19,7 @@ const POLL_MS = 50;
 /** A host that has reached the leader for this long has heard it, shut its gate and stopped its services. Unit: ms. */
 const IN_TOUCH_MS = 5000;
 /** The roll call before a takeover listens for longer than this. Unit: ms. */
-const ROLL_CALL_MS = 1200;
+const REACHABILITY_MS = 1200;
 
 /** What the one-primary checker may excuse. */
 export interface Excuses {
@@ -180,7 +180,7 @@ export class Conditions implements Excuses {
     this.#founded.add(era);
     this.founders.push(process);
     this.#current = era;
-    const sinceMs = this.#world.agenda.nowMs - ROLL_CALL_MS;
+    const sinceMs = this.#world.agenda.nowMs - REACHABILITY_MS;
     for (const host of this.#hosts.all)
       if ((this.#factsOf(host).heardAtMs.get(process) ?? 0) < sinceMs) this.#unreach(host);
     this.#forgetOriginals();

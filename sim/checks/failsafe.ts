@@ -7,7 +7,7 @@
  */
 import type { AgentEffect, AgentInput } from "../../src/core/agent/contract.js";
 import type { AgentGroupReply, AgentReport } from "../../src/core/model/agent.js";
-import { compareFloors, failsafeOf, NO_FLOOR } from "../../src/core/model/failsafe.js";
+import { compareVersions, failsafeOf, NO_VERSION } from "../../src/core/model/failsafe.js";
 import { holderTimerMs, LEASE_DEFAULTS, type LeaseTerms } from "../../src/core/model/lease.js";
 import { EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import type { Host } from "../hosts/host.js";
@@ -151,7 +151,7 @@ export class FailsafeCheck {
     if (
       panel === undefined ||
       reply.panel === undefined ||
-      compareFloors(reply.floor ?? NO_FLOOR, floor) !== 0
+      compareVersions(reply.floor ?? NO_VERSION, floor) !== 0
     )
       return null;
     const listed = this.#state.config?.groups

@@ -24,11 +24,11 @@ export function watchMoves(world: World): void {
       for (const group of Object.values(state.groups)) {
         const earlier = before.groups[group.id];
         if (earlier === undefined || earlier === group) continue;
-        const flaw =
+        const error =
           logVersionOf(state) < 3 && group.moves !== undefined
             ? `has moves at log version ${logVersionOf(state)}`
             : (lostMove(earlier, group) ?? (logVersionOf(before) < 3 ? null : missingMove(earlier, group)));
-        if (flaw !== null) throw new Violation(NAME, `at ${process.id}, ${group.id} ${flaw}`);
+        if (error !== null) throw new Violation(NAME, `at ${process.id}, ${group.id} ${error}`);
       }
     },
   });

@@ -7,7 +7,7 @@
 
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
-import { hasUnknownPanels } from "../../src/core/model/failsafe.js";
+import { hasUnknownMembers } from "../../src/core/model/failsafe.js";
 import type { State } from "../../src/core/model/state.js";
 import type { Entry } from "../../src/core/raft/types.js";
 import type { Host } from "../hosts/host.js";
@@ -117,7 +117,8 @@ function checkGrants({ groups }: State, { granted }: Era, hosts: () => readonly 
   for (const group of Object.values(groups)) {
     const { id, ticket } = group;
     // A restored ticket may name the wrong site, and gives no lease yet.
-    if (ticket.unconfirmed === true || (ticket.grantEpoch !== undefined && hasUnknownPanels(group))) continue;
+    if (ticket.unconfirmed === true || (ticket.grantEpoch !== undefined && hasUnknownMembers(group)))
+      continue;
     if (ticket.status !== "held" || ticket.epoch <= (granted.get(id) ?? 0)) continue;
     granted.set(id, ticket.epoch);
     const others = openAt(hosts(), id).filter((site) => site !== ticket.site);

@@ -4,7 +4,7 @@
  *
  * Obstacles are verified against the simulated world, by an independent implementation of the rules.
  */
-import { judgeGroup } from "../../src/core/health/health.js";
+import { evaluateGroup } from "../../src/core/health/health.js";
 import {
   type ClusterConfig,
   findGroup,
@@ -79,7 +79,7 @@ export function watchReadiness(world: World, play: FaultPlayer): void {
     }
     // The previous state determines what was reported until now.
     if (was.plan?.status !== "done" || !play.isCalmSince(world.agenda.nowMs - NOTICED_MS)) return;
-    const verdicts = judgeGroup(former.config, group, former.witnesses, was);
+    const verdicts = evaluateGroup(former.config, group, former.witnesses, was);
     if (verdicts.some(({ site, verdict }) => site === was.ticket.site && verdict === "down")) return;
     const input = policyInputOf(former, id, { nowMs: state.clusterTimeMs });
     if (input === null) return;

@@ -4,13 +4,13 @@
  * The agent's orders take time and run one after the other. A SIGSTOP may fall between any two of them; the rest run
  * when the process resumes. A killed agent's pending orders may or may not run. The kernel keeps running in any case.
  */
-import { Holder } from "../../src/core/agent/agent.js";
+import { Agent } from "../../src/core/agent/agent.js";
 import { mayStartBypassed } from "../../src/core/agent/bypass.js";
 import type { AgentEffect, AgentInput, Memory } from "../../src/core/agent/contract.js";
-import type { HandoverNote } from "../../src/core/agent/note.js";
+import type { HandoverState } from "../../src/core/agent/handover-state.js";
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { AgentReport } from "../../src/core/model/agent.js";
-import type { PanelMessage } from "../../src/core/model/failsafe.js";
+import type { FailsafeMessage } from "../../src/core/model/failsafe.js";
 import { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import { MachineClock } from "../world/clock.js";
@@ -45,7 +45,7 @@ export interface Surroundings {
   /** The agent reports to every witness. */
   report(host: Host, report: AgentReport): void;
   /** The agent sends to another one, over every path. */
-  send(host: Host, message: PanelMessage): void;
+  send(host: Host, message: FailsafeMessage): void;
   /** A gate may have opened, or a service started. */
   changed(host: Host, effect: AgentEffect | null): void;
   /** The agent has taken an input; none of the effects is performed yet. */
@@ -104,10 +104,10 @@ export class Host {
   #isUnable = false;
   readonly #around: Surroundings;
   readonly #dice: Dice;
-  #holder: Holder | null = null;
+  #holder: Agent | null = null;
   #incarnation = 0;
   /** Left by the last process, if it handed over. */
-  #note: HandoverNote | null = null;
+  #note: HandoverState | null = null;
   #isStopped = false;
   /** A SIGSTOP that falls between deciding on a deadline and writing it. */
   #midStep: "due" | "frozen" | null = null;
@@ -271,7 +271,7 @@ export class Host {
     const incarnation = this.#incarnation;
     const unleased = [...this.services].filter(([, one]) => one.untilMonoMs === Number.POSITIVE_INFINITY);
     this.incarnation = this.#dice.between(1, 1e9);
-    this.#holder = new Holder({
+    this.#holder = new Agent({
       agent: this.agent,
       site: this.site,
       incarnation: this.incarnation,
@@ -294,7 +294,7 @@ export class Host {
       this.#note = null;
     }
     this.isSuccessor = this.#note !== null;
-    const doors = [...this.gates].flatMap(([group, gate]) => {
+    const openGates = [...this.gates].flatMap(([group, gate]) => {
       const door = gate.door(this.#around.agenda.nowMs);
       return door === null ? [] : [[group, door] as const];
     });
@@ -307,7 +307,7 @@ export class Host {
       kind: "restored",
       monoMs: this.#monoMs,
       memory: this.memory,
-      doors: Object.fromEntries(doors),
+      openGates: Object.fromEntries(openGates),
       ...(bypassed.length > 0 && { bypassed }),
       deadlines: Object.fromEntries([...this.services].map(([group, one]) => [group, one.untilMonoMs])),
       databases: Object.fromEntries(

@@ -4,7 +4,7 @@ import type { AgentEffect, Memory } from "../../src/core/agent/contract.js";
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { AgentReport } from "../../src/core/model/agent.js";
 import { findGroup, type GroupConfig } from "../../src/core/model/config.js";
-import type { PanelMessage } from "../../src/core/model/failsafe.js";
+import type { FailsafeMessage } from "../../src/core/model/failsafe.js";
 import { agentsAt, leaseTerms, needsOneAgent } from "../../src/core/model/lease.js";
 import { FAILSAFE_VERSION } from "../../src/core/model/log-version.js";
 import type { Process, World } from "../world.js";
@@ -17,7 +17,7 @@ import { runPowerOffHooks } from "./power.js";
 
 /** A report from that agent, or something on its way to it. */
 export interface Packet {
-  readonly kind: "report" | "reply" | PanelMessage["kind"];
+  readonly kind: "report" | "reply" | FailsafeMessage["kind"];
   readonly agent: string;
 }
 
@@ -165,12 +165,12 @@ export class Hosts {
   }
 
   /** Directly, and through every witness that runs, whether or not there is a leader. */
-  #send(world: World, from: Host, message: PanelMessage): void {
+  #send(world: World, from: Host, message: FailsafeMessage): void {
     for (const to of this.#named(message.to))
       if (from.cutFrom !== "all" && to.cutFrom !== "all") this.#sendTo(world, from, to, message);
   }
 
-  #sendTo(world: World, from: Host, to: Host, message: PanelMessage): void {
+  #sendTo(world: World, from: Host, to: Host, message: FailsafeMessage): void {
     const { network, agenda } = world;
     const [here, there] = [`site ${from.site}`, `site ${to.site}`];
     const arrive = (isDirect: boolean): void =>

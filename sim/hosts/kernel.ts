@@ -5,7 +5,7 @@
  * Timers use the machine's monotonic clock, which stops during sleep, and may fire late by the allowed slack. A second
  * condition, on the wall clock, closes a slot that expired while the machine slept.
  */
-import type { OpenDoor, Slot } from "../../src/core/agent/contract.js";
+import type { OpenGate, Slot } from "../../src/core/agent/contract.js";
 import { KERNEL_SLACK_MS } from "../../src/core/model/lease.js";
 import type { Dice } from "../dice.js";
 import type { MachineClock } from "../world/clock.js";
@@ -55,7 +55,7 @@ export class KernelGate {
   }
 
   /** The door that lets traffic in now, as a new process reads it. */
-  door(nowMs: number): OpenDoor | null {
+  door(nowMs: number): OpenGate | null {
     const slot = this.#slots[0].isOpen ? 0 : 1;
     const { endsAtMonoMs, endsAtWallMs } = this.#slots[slot];
     const leftMs = Math.min(endsAtMonoMs - this.#clock.monoMs(nowMs), endsAtWallMs - this.#wallMs(nowMs));

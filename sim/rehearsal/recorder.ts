@@ -6,7 +6,7 @@
  * The cluster state is read from the witness that has applied the most, so that a lagging witness does not turn time
  * back. All times are virtual.
  */
-import { judgeGroup } from "../../src/core/health/health.js";
+import { evaluateGroup } from "../../src/core/health/health.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { Opinion } from "../../src/core/model/observation.js";
 import type { AuditRecord, Plan, State, StepName } from "../../src/core/model/state.js";
@@ -233,7 +233,7 @@ export class Recorder implements Recording {
       if (now.ticket !== was?.ticket) this.#onTicket(group.id, now.ticket);
       if (now.plan !== was?.plan && now.plan !== null) this.#onPlan(group.id, now.plan);
       if (after.witnesses === before?.witnesses && after.config === before.config) continue;
-      for (const { site, verdict } of judgeGroup(after.config, group, after.witnesses, now))
+      for (const { site, verdict } of evaluateGroup(after.config, group, after.witnesses, now))
         this.#onVerdict(group.id, site, verdict);
     }
   }

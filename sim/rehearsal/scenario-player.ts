@@ -25,7 +25,7 @@ type Played = Exclude<ScenarioEvent, { readonly verb: "expect" | "end" }>;
 
 /** A refused write is repeated until it is accepted, as a person would do. */
 const ASK_AGAIN_MS = 300;
-const ASK_PATIENCE_MS = 15_000;
+const ASK_TIMEOUT_MS = 15_000;
 /** Between the restarts of two witnesses for a new configuration; each is down for half of it. */
 const ROLL_MS = 4000;
 
@@ -263,9 +263,8 @@ export class ScenarioPlayer {
   #ask(request: AdminRequest, sinceMs = this.#world.agenda.nowMs): void {
     const { agenda, processes } = this.#world;
     const again = (): void => {
-      if (agenda.nowMs - sinceMs < ASK_PATIENCE_MS)
-        agenda.in(ASK_AGAIN_MS, () => this.#ask(request, sinceMs));
-      else this.onRefused(`${request.kind}: no witness accepted it within ${ASK_PATIENCE_MS / 1000} s`);
+      if (agenda.nowMs - sinceMs < ASK_TIMEOUT_MS) agenda.in(ASK_AGAIN_MS, () => this.#ask(request, sinceMs));
+      else this.onRefused(`${request.kind}: no witness accepted it within ${ASK_TIMEOUT_MS / 1000} s`);
     };
     const leads = processes.find(({ witness, paused }) => !paused && witness?.leaderContactAgeMs(0) === 0);
     const target = leads ?? processes.find(({ witness, paused }) => !paused && witness !== null);

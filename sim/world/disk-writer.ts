@@ -7,10 +7,10 @@
 import type { LogIndex, Term } from "../../src/core/base/ids.js";
 import type { Entry } from "../../src/core/raft/types.js";
 import type { Adopted, Effect, StateSnapshot } from "../../src/core/witness/contract.js";
-import type { Judgement } from "../../src/format/judge.js";
 import { type LogChange, LogEnd, type MarkedState } from "../../src/format/log-end.js";
 import { digestOf, encodeMark, type Mark } from "../../src/format/mark.js";
 import type { StartupState } from "../../src/format/startup-state.js";
+import type { Verification } from "../../src/format/verify-storage.js";
 import type { Dice } from "../dice.js";
 import type { Agenda } from "./agenda.js";
 import type { Disk } from "./disk.js";
@@ -56,12 +56,12 @@ export class DiskWriter {
   #isOver = false;
   #isSettling = false;
 
-  constructor(disk: Disk, judgement: Judgement, restored: StartupState, world: WriterWorld) {
+  constructor(disk: Disk, verification: Verification, restored: StartupState, world: WriterWorld) {
     this.#disk = disk;
     this.#world = world;
-    this.#mark = judgement.mark;
-    this.#markBytes = encodeMark(judgement.mark);
-    this.#log = new LogEnd(judgement.mark, judgement.log, restored.hardState.commit);
+    this.#mark = verification.mark;
+    this.#markBytes = encodeMark(verification.mark);
+    this.#log = new LogEnd(verification.mark, verification.log, restored.hardState.commit);
     this.#entries = restored.entries;
   }
 

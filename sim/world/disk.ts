@@ -9,12 +9,12 @@ import type { Entry, HardState } from "../../src/core/raft/types.js";
 import type { Adopted, StateSnapshot } from "../../src/core/witness/contract.js";
 import { decodeEntryKey, encodeEntry, entryKey, NO_HASH } from "../../src/format/entry-codec.js";
 import { encodeIdentity } from "../../src/format/identity.js";
-import { type Judgement, judge, NOWHERE } from "../../src/format/judge.js";
 import type { LogChange } from "../../src/format/log-end.js";
 import { encodeMark, type Place } from "../../src/format/mark.js";
 import { type Origin, readSnapshotBytes, SnapshotEncoder } from "../../src/format/snapshot-codec.js";
 import { type StartupState, startupStateFrom } from "../../src/format/startup-state.js";
 import { StorageError } from "../../src/format/storage-error.js";
+import { NOWHERE, type Verification, verifyStorage } from "../../src/format/verify-storage.js";
 import type { Dice } from "../dice.js";
 import { Violation } from "../violation.js";
 
@@ -98,7 +98,7 @@ export class Disk {
   }
 
   /** Reads the disk at startup. Null: the directory must not be used, and the witness does not come up. */
-  open(): { readonly judgement: Judgement; readonly restored: StartupState } | null {
+  open(): { readonly verification: Verification; readonly restored: StartupState } | null {
     this.#damages.clear();
     const identity = { ...this.#owner, diskId: this.id, adopted: this.adopted };
     const rows = [...(this.#rows ?? [])].filter(([index]) => index < this.#badRow).sort(([a], [b]) => a - b);
@@ -112,9 +112,9 @@ export class Disk {
       const snapshot = this.#read(file);
       return snapshot === null ? [] : [{ ...file, snapshot }];
     });
-    let judgement: Judgement;
+    let verification: Verification;
     try {
-      judgement = judge({
+      verification = verifyStorage({
         identity,
         slots: this.#slots,
         log: this.#rows === null ? null : log,
@@ -126,24 +126,24 @@ export class Disk {
       if (this.isSound) throw new Violation("S2 CrashIsNoLoss", `${this.#owner.witness}: ${thrown.message}`);
       return null;
     }
-    if (judgement.kind !== "sound") this.#rebuild(judgement);
-    const place = judgement.snapshot;
+    if (verification.kind !== "sound") this.#rebuild(verification);
+    const place = verification.snapshot;
     const snapshot = files.find(({ index }) => index === place?.index)?.snapshot ?? null;
-    const restored = startupStateFrom(judgement, {
+    const restored = startupStateFrom(verification, {
       snapshot,
       adopted: this.adopted,
       fresh: false,
       notices: [],
     });
-    this.#mark = encodeMark(judgement.mark);
+    this.#mark = encodeMark(verification.mark);
     this.#slots = [this.#mark, this.#mark];
     this.#snapshots = this.#snapshots.filter(({ index }) => index <= (place?.index ?? 0));
     this.isRecovering = restored.recovering !== null;
-    this.see(judgement.mark.hardState, restored.base, restored.entries);
-    return { judgement, restored };
+    this.see(verification.mark.hardState, restored.base, restored.entries);
+    return { verification, restored };
   }
 
-  #rebuild({ mark, log, reason }: Judgement): void {
+  #rebuild({ mark, log, reason }: Verification): void {
     if (this.isSound) throw new Violation("S2 CrashIsNoLoss", `${this.#owner.witness}: ${reason}`);
     this.#undo = [];
     this.#badRow = Number.POSITIVE_INFINITY;

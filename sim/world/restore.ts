@@ -34,7 +34,7 @@ export function restoreOnto(
     const { disk, dice } = world.process(id);
     const found = disk.open();
     if (found === null) throw new Error(`the disk of ${id} cannot be used`);
-    const writer = new DiskWriter(disk, found.judgement, found.restored, {
+    const writer = new DiskWriter(disk, found.verification, found.restored, {
       agenda: world.agenda,
       dice,
       latencyMs: () => [0, 0],

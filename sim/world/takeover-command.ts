@@ -5,13 +5,13 @@ import type { TakeoverReport, TakeoverRequest } from "../../src/core/model/takeo
 import type { Process, World } from "../world.js";
 
 const POLL_MS = 200;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 export interface TakeoverCommand {
   readonly to: string;
   readonly despiteChecks?: boolean;
   /** The operator interrupts the command after this long. */
-  readonly patienceMs?: number;
+  readonly timeoutMs?: number;
   /** Called between the question and its answer. */
   readonly onAsked?: (report: TakeoverReport) => void;
 }
@@ -22,9 +22,9 @@ export function takeOver(
   at: Process,
   command: TakeoverCommand,
 ): TakeoverReport | Refusal | null {
-  const { to, despiteChecks = false, patienceMs = PATIENCE_MS, onAsked } = command;
+  const { to, despiteChecks = false, timeoutMs = TIMEOUT_MS, onAsked } = command;
   let request: TakeoverRequest = { kind: "takeover", to: siteId(to), despiteChecks, by: "ann" };
-  for (let waitedMs = 0; waitedMs < patienceMs; waitedMs += POLL_MS) {
+  for (let waitedMs = 0; waitedMs < timeoutMs; waitedMs += POLL_MS) {
     const answers: AdminResponse[] = [];
     world.request(at, request, (answer) => answers.push(answer));
     world.run(POLL_MS);

@@ -16,7 +16,7 @@ export const GROUP = "shop";
 const ANSWER_MS = 1500;
 const RETRY_MS = 300;
 /** How long a change is tried before the operator turns to something else. Unit: ms. */
-const PATIENCE_MS = 8000;
+const TIMEOUT_MS = 8000;
 
 export class Operator {
   readonly scene: Scene;
@@ -83,7 +83,7 @@ export class Operator {
   /** Tries until it is done, or the operator loses patience. Returns whether it is done. */
   persist(isDone: () => boolean, attempt: () => void): boolean {
     const { world } = this.scene;
-    for (const untilMs = world.agenda.nowMs + PATIENCE_MS; !isDone(); world.runUntil(isDone, RETRY_MS)) {
+    for (const untilMs = world.agenda.nowMs + TIMEOUT_MS; !isDone(); world.runUntil(isDone, RETRY_MS)) {
       if (world.agenda.nowMs > untilMs) return false;
       attempt();
     }

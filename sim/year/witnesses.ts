@@ -188,7 +188,7 @@ export class Witnesses {
     for (let attempt = 0; attempt < ATTEMPTS && inService.length > 0; attempt++) {
       const to =
         inService.find((site) => attempt === 0 && hosts.open(GROUP).includes(site)) ?? dice.pick(inService);
-      takeOver(world, at, { to, despiteChecks: attempt > 0, patienceMs: COMMAND_MS });
+      takeOver(world, at, { to, despiteChecks: attempt > 0, timeoutMs: COMMAND_MS });
       const groups = Object.values(at.witness?.state.groups ?? {});
       if (isStarted() && groups.every(({ takeover }) => takeover === undefined)) break;
       operator.calm();

@@ -12,9 +12,9 @@ import { readFileSync, readlinkSync } from "node:fs";
 import type { AgentConfig } from "../config/agent-file.js";
 import { withWitnesses } from "../config/agent-witnesses.js";
 import { commandsOfAgent } from "../config/commands.js";
-import { Holder } from "../core/agent/agent.js";
+import { Agent } from "../core/agent/agent.js";
 import type { AgentEvent } from "../core/agent/contract.js";
-import type { HandoverNote } from "../core/agent/note.js";
+import type { HandoverState } from "../core/agent/handover-state.js";
 import { lookup } from "../core/model/group.js";
 import { withDeadline } from "../io/deadline.js";
 import type { Log } from "../io/log/log.js";
@@ -29,6 +29,7 @@ import { claimName } from "./agent-name.js";
 import { Balancers } from "./balancers.js";
 import { forgetRemovedDatabases, HostedDatabase, openDatabases } from "./databases.js";
 import { EpochFile, epochPath, newGroups, type OpenedEpochs } from "./epoch-file.js";
+import { loadHandover, saveHandover, tryDisk } from "./handover-file.js";
 import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
 import { addressesFound, followAddresses } from "./host/found-addresses.js";
@@ -38,7 +39,6 @@ import { hostMs } from "./host/route.js";
 import { watchProcess } from "./host/watch-process.js";
 import { Links } from "./links.js";
 import { loadMembers, saveMembers } from "./members-file.js";
-import { loadNote, saveNote, tryDisk } from "./note-file.js";
 import { AgentRuntime } from "./runtime.js";
 
 /** Fine enough for the shortest lease that a configuration may have. Unit: ms. */
@@ -141,10 +141,10 @@ export async function startAgent(
       config,
       groups.map(({ group }) => group),
     );
-    const { turn, doors, bypassed = [] } = await host.start(fresh);
+    const { turn, openGates, bypassed = [] } = await host.start(fresh);
     const deadlines: Record<string, number> = {};
     for (const [group, services] of host.services) deadlines[group] = await services.adopt();
-    const saved = loadNote(config, turn);
+    const saved = loadHandover(config, turn);
     if (saved !== null) host.inherit(saved.host);
     // The writer of a note has made its epochs durable.
     const epochs = await (saved === null ? EpochFile.open : EpochFile.read)(dataDir, { cluster, agent });
@@ -153,7 +153,7 @@ export async function startAgent(
       log.info({ event: "balancer", group, epoch }, `${group}: ${message} (epoch ${epoch})`),
     );
     for (const problem of await balancers.prepare()) log.warn({ code: "balancer_failed" }, problem);
-    const isResuming = saved !== null || doors.size > 0;
+    const isResuming = saved !== null || openGates.size > 0;
     const until =
       groups.length === 0 || bypassed.length > 0
         ? ""
@@ -166,7 +166,7 @@ export async function startAgent(
       [...opened].map(([group, one]) => [group, new HostedDatabase(config, group, one, log)]),
     );
     const parts = { host, databases, balancers, epochs, release, found, tls, pins, links, incarnation };
-    return run(config, log, { ...parts, doors, bypassed, deadlines, note: saved?.note });
+    return run(config, log, { ...parts, openGates, bypassed, deadlines, note: saved?.note });
   } catch (thrown) {
     links?.transport.close();
     // Until then the host may be another process's.
@@ -188,22 +188,22 @@ interface Parts {
   readonly incarnation: number;
   /** What served the groups here until now. */
   readonly found: Readonly<Record<string, string>>;
-  readonly doors: HostStart["doors"];
+  readonly openGates: HostStart["openGates"];
   readonly bypassed: readonly string[];
   readonly deadlines: Readonly<Record<string, number>>;
-  readonly note: HandoverNote | undefined;
+  readonly note: HandoverState | undefined;
 }
 
 function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const { host, databases, balancers, epochs, release, tls, pins, links } = parts;
-  const { found, incarnation, doors, deadlines, note } = parts;
+  const { found, incarnation, openGates, deadlines, note } = parts;
   const { agent, site, groups } = config;
   const { transport } = links;
   const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
   const unleased = Object.keys(deadlines).filter((group) => deadlines[group] === Number.POSITIVE_INFINITY);
   const running = Object.fromEntries(unleased.map((group) => [group, "runs the group's services"]));
   const id = hostId();
-  const holder = new Holder({
+  const holder = new Agent({
     agent,
     site,
     incarnation,
@@ -253,7 +253,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const stopWatching = watchFiles(tls.files, log);
   let stopClock = (): void => undefined;
   let isStopping = false;
-  const close = async (code: number, last?: HandoverNote): Promise<void> => {
+  const close = async (code: number, last?: HandoverState): Promise<void> => {
     stopClock();
     clearTimeout(headStart);
     preflight.stop();
@@ -314,8 +314,8 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     bypassed: parts.bypassed,
     deadlines,
     databases: Object.fromEntries([...databases].map(([group, one]) => [group, one.adopt()])),
-    doors: Object.fromEntries(
-      [...doors].map(([group, { slot, untilMs }]) => [
+    openGates: Object.fromEntries(
+      [...openGates].map(([group, { slot, untilMs }]) => [
         group,
         { slot, leftMs: Math.floor(untilMs - hostMs()) },
       ]),
@@ -343,7 +343,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
       preflight.start();
       watchProcesses(config, runtime, preflight, log, ending.signal);
     },
-    note !== undefined || doors.size > 0 ? HEAD_START_MS : 0,
+    note !== undefined || openGates.size > 0 ? HEAD_START_MS : 0,
   );
   return {
     ended,
@@ -362,12 +362,12 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
 async function leave(
   config: AgentConfig,
   host: LinuxHost,
-  note: HandoverNote | null,
+  note: HandoverState | null,
   log: Log,
 ): Promise<void> {
   try {
     const left = await host.leave();
-    if (left !== null && note !== null) saveNote(config, { host: left, note });
+    if (left !== null && note !== null) saveHandover(config, { host: left, note });
   } catch (thrown) {
     const message = `${messageOf(thrown)}. The next process takes over the open gates, but needs a leader to renew them`;
     log.error({ code: codeOf(thrown) ?? "internal" }, message);

@@ -4,13 +4,13 @@
  * Invariants: the holder is never re-entered; a due tick is delivered before any other input, so that a process notices
  * that it was paused; at most one write of the highest epochs is in flight, and the newest waits.
  */
-import type { Holder } from "../core/agent/agent.js";
+import type { Agent } from "../core/agent/agent.js";
 import type { AgentEffect, AgentEvent, AgentInput, Memory } from "../core/agent/contract.js";
 import type { DataJob } from "../core/agent/data-job.js";
-import type { HandoverNote } from "../core/agent/note.js";
+import type { HandoverState } from "../core/agent/handover-state.js";
 import { assert } from "../core/base/assert.js";
 import type { AgentReport } from "../core/model/agent.js";
-import type { PanelMessage } from "../core/model/failsafe.js";
+import type { FailsafeMessage } from "../core/model/failsafe.js";
 import { EXIT_SOFTWARE } from "../runtime/failure.js";
 import type { HostedDatabase } from "./databases.js";
 import type { Host } from "./host/contract.js";
@@ -24,10 +24,10 @@ export interface AgentWorld {
   /** A write failed, and is tried again. */
   onDiskFailed(thrown: unknown): void;
   report(report: AgentReport): void;
-  send(message: PanelMessage, address: string | null): void;
+  send(message: FailsafeMessage, address: string | null): void;
   publish(event: AgentEvent): void;
   /** Called once. `thrown` is what broke, if something did. `note`: it has handed over. */
-  halt(code: number, reason: string, thrown: unknown, note?: HandoverNote): void;
+  halt(code: number, reason: string, thrown: unknown, note?: HandoverState): void;
 }
 
 /** Two clocks of the host (core/agent/contract.ts, `tick`). Unit: ms. */
@@ -44,7 +44,7 @@ const REJOIN_GRACE_MS = 5_000;
 type RunKind = "hook" | DataJob["kind"];
 
 export class AgentRuntime {
-  readonly #holder: Holder;
+  readonly #holder: Agent;
   readonly #world: AgentWorld;
   readonly #waiting: AgentInput[] = [];
   /** Hooks and database jobs, by run. */
@@ -57,7 +57,7 @@ export class AgentRuntime {
   /** A handover waits for the runs. */
   #isHandoverDue = false;
 
-  constructor(holder: Holder, world: AgentWorld) {
+  constructor(holder: Agent, world: AgentWorld) {
     this.#holder = holder;
     this.#world = world;
   }
@@ -204,7 +204,7 @@ export class AgentRuntime {
     this.#isWriting = false;
   }
 
-  #halt(code: number, reason: string, thrown: unknown, note?: HandoverNote): void {
+  #halt(code: number, reason: string, thrown: unknown, note?: HandoverState): void {
     if (this.#isHalted) return;
     this.#isHalted = true;
     for (const { kind, controller } of this.#runs.values()) if (kind !== "stop") controller.abort();

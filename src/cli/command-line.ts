@@ -10,13 +10,13 @@ import { AdminError } from "../client/error.js";
 import { TlsFileError } from "../io/tls/credentials.js";
 import { checkResult } from "../text/summary.js";
 import type { Cli } from "../text/terminal.js";
-import { loadVerbs, programWith } from "./command-table.js";
+import { loadCommands, programWith } from "./command-table.js";
 import { CliError, cliErrorOf, EXIT } from "./exit-codes.js";
 
 /** Runs one command line, and returns the exit code. */
 export async function run(cli: Cli, argv: readonly string[]): Promise<number> {
   try {
-    await programWith(await loadVerbs(argv[0]), cli).parseAsync(argv, { from: "user" });
+    await programWith(await loadCommands(argv[0]), cli).parseAsync(argv, { from: "user" });
     return cli.exit;
   } catch (error) {
     if (error instanceof CommanderError) {

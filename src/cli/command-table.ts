@@ -9,7 +9,7 @@ import { packageVersion } from "../version.js";
 import { exitCodeHelp } from "./exit-codes.js";
 import { everydayHelp } from "./help.js";
 
-export interface Verb {
+export interface CommandEntry {
   /** Its section in the help. */
   readonly heading: string;
   /** `user`: who runs the command, for the audit. */
@@ -17,7 +17,7 @@ export interface Verb {
 }
 
 /** By heading and name, in the order of the help. */
-const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
+const COMMANDS: Record<string, Record<string, () => Promise<CommandEntry["register"]>>> = {
   "Inspect the cluster:": {
     status: async () => (await import("./commands/status.js")).registerStatus,
     explain: async () => (await import("./commands/explain.js")).registerExplain,
@@ -68,24 +68,24 @@ const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
     completion: async () => {
       const { registerCompletion } = await import("./commands/completion.js");
       return (program, cli) =>
-        registerCompletion(program, cli, async (verb) => programWith(await loadVerbs(verb), cli));
+        registerCompletion(program, cli, async (entry) => programWith(await loadCommands(entry), cli));
     },
   },
 };
 
 /** The verb of that name. If there is none, all verbs, for the help and for suggestions after a typo. */
-export function loadVerbs(name?: string): Promise<Verb[]> {
-  const all = Object.entries(VERBS).flatMap(([heading, verbs]) =>
-    Object.entries(verbs).map(([verb, load]) => ({ heading, verb, load })),
+export function loadCommands(name?: string): Promise<CommandEntry[]> {
+  const all = Object.entries(COMMANDS).flatMap(([heading, entries]) =>
+    Object.entries(entries).map(([entry, load]) => ({ heading, entry, load })),
   );
-  const named = all.filter(({ verb }) => verb === name);
+  const named = all.filter(({ entry }) => entry === name);
   return Promise.all(
     (named.length > 0 ? named : all).map(async ({ heading, load }) => ({ heading, register: await load() })),
   );
 }
 
 /** The program with these verbs, ready to parse. Parsing throws `CommanderError` and `CliError`. */
-export function programWith(verbs: readonly Verb[], cli: Cli): Command {
+export function programWith(entries: readonly CommandEntry[], cli: Cli): Command {
   const program = new Command("pointsman")
     .description(
       "Failover between datacentres. Witnesses agree on which site is primary; their leader moves the traffic.",
@@ -104,7 +104,7 @@ export function programWith(verbs: readonly Verb[], cli: Cli): Command {
     program.args.includes("--all") ? wholeHelp(context) + exitCodeHelp() : everydayHelp(program);
   const user = currentUser(cli);
 
-  for (const { heading, register } of verbs) register(program.commandsGroup(heading), cli, user);
+  for (const { heading, register } of entries) register(program.commandsGroup(heading), cli, user);
   return program;
 }
 

@@ -29,8 +29,8 @@ const EVERYDAY: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 };
 
 export function everydayHelp({ commands }: Command): string {
-  const sections = Object.entries(EVERYDAY).flatMap(([heading, verbs]) => [
-    ...Object.entries(verbs)
+  const sections = Object.entries(EVERYDAY).flatMap(([heading, entries]) => [
+    ...Object.entries(entries)
       .filter(([verb]) => commands.some((command) => command.name() === verb))
       .map((row, at) => [at === 0 ? heading : "", ...row]),
     [],

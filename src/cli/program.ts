@@ -1,11 +1,11 @@
 /** The whole command line, to inspect without running it: tests compare it with the manual and the last release. */
 import type { Command } from "commander";
 import type { Cli } from "../text/terminal.js";
-import { loadVerbs, programWith } from "./command-table.js";
+import { loadCommands, programWith } from "./command-table.js";
 
-const verbs = await loadVerbs();
+const entries = await loadCommands();
 
 /** The program with all its verbs, ready to parse. Parsing throws `CommanderError` and `CliError`. */
 export function buildProgram(cli: Cli): Command {
-  return programWith(verbs, cli);
+  return programWith(entries, cli);
 }

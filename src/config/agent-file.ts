@@ -329,7 +329,7 @@ export async function loadAgentConfig(path: string, use: ConfigUse = "check"): P
 export function parseAgentConfig(text: string, file: string, use: ConfigUse = "check"): AgentConfigResult {
   const document = readDocument(text, file, (value) => readAgentConfig(value, []));
   if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
-  const findings = [...document.doubts];
+  const findings = [...document.warnings];
   const config = readAgentConfig(document.value, findings);
   const problems = inOrder(withPlacesOfKeys(findings, agentFileSchema).map(document.locate));
   if (config === null || findings.some((finding) => isError(finding, use)))

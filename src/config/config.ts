@@ -75,7 +75,7 @@ export function parseConfig(
     version !== undefined && isObject(value) ? { ...value, version } : value;
   const document = readDocument(text, file, (value) => readConfig(numbered(value), []));
   if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
-  const findings = [...document.doubts];
+  const findings = [...document.warnings];
   const config = readConfig(numbered(document.value), findings);
   if (config !== null) findings.push(...checkReplicatedSize(config));
   if (config === null || findings.some((finding) => isError(finding, use)))

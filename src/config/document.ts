@@ -54,7 +54,7 @@ export interface ConfigDocument {
   /** Plain mappings, lists and scalars. */
   readonly value: unknown;
   /** Text that parses but is probably a mistake. A check rejects it, startup warns about it. */
-  readonly doubts: readonly Finding[];
+  readonly warnings: readonly Finding[];
   /** Adds file, line and column to a finding: those of the nearest part of its path that appears in the text. */
   locate(finding: Finding): ConfigProblem;
   /** The line of a path, or of its nearest ancestor; 1-based. `offset`: that of a finding which has no path. */
@@ -68,7 +68,7 @@ type Reading = ConfigDocument | { readonly problems: ConfigProblem[] };
  *
  * No-break spaces outside quotes are read as spaces (plain-text.ts). Earlier releases kept them, and a file that they
  * accepted must not change its meaning. For such kinds of file, `meaningOf` gives what a start makes of a value, or
- * null if it rejects it. Where the two readings differ, the earlier one is used, and listed in `doubts`.
+ * null if it rejects it. Where the two readings differ, the earlier one is used, and listed in `warnings`.
  */
 export function readDocument(
   written: string,
@@ -94,7 +94,7 @@ export function readDocument(
   const message = `there is ${characterName(text.charAt(offset))} here, and one of them became part of a value`;
   const remedy =
     "Type plain spaces instead, and delete invisible characters. If one is meant, put its value in quotes.";
-  return { ...literal, doubts: [...literal.doubts, suspicionAt(offset, message, remedy)] };
+  return { ...literal, warnings: [...literal.warnings, suspicionAt(offset, message, remedy)] };
 }
 
 function suspicionAt(offset: number, message: string, remedy: string): Finding {
@@ -107,7 +107,7 @@ function readYaml(text: string, file: string): Reading {
   let document: Document.Parsed;
   let value: unknown;
   const targets = new Map<Alias, Node>();
-  const doubts: Finding[] = [];
+  const warnings: Finding[] = [];
   const refusal = ({ offset, message, remedy }: SyntaxFault, code: ProblemCode = "syntax"): ConfigProblem => {
     const { line, col } = lines.linePos(offset);
     return problemAt(file, line, col, code, message, remedy);
@@ -140,7 +140,7 @@ function readYaml(text: string, file: string): Reading {
     }
     const copied = isMap(document.contents) ? null : copyingFault(text);
     if (copied !== null) return { problems: [refusal(copied)] };
-    const { repeated, faults } = refusedParts(document, text, targets, doubts);
+    const { repeated, faults } = refusedParts(document, text, targets, warnings);
     const problems = [
       ...repeated.map((fault) => refusal(fault, "duplicate_key")),
       ...faults.map((fault) => refusal(fault)),
@@ -157,12 +157,12 @@ function readYaml(text: string, file: string): Reading {
   }
   if (document.directives.yaml.version === "1.1") {
     const message = "asks for YAML 1.1, in which `no` is false and 010 is 8";
-    doubts.push(
+    warnings.push(
       suspicionAt(Math.max(0, text.search(/^%YAML/m)), message, "Delete the line: the file is YAML 1.2."),
     );
   }
   const pairs: PairsOf = new Map();
-  return documentOf(file, text, value, doubts, lines, (steps) =>
+  return documentOf(file, text, value, warnings, lines, (steps) =>
     offsetOf(document.contents, steps, targets, pairs),
   );
 }
@@ -176,7 +176,7 @@ function documentOf(
   file: string,
   text: string,
   value: unknown,
-  doubts: readonly Finding[],
+  warnings: readonly Finding[],
   lines: LineCounter,
   findOffset: (steps: Path) => number | null,
 ): ConfigDocument {
@@ -186,7 +186,7 @@ function documentOf(
   };
   return {
     value,
-    doubts,
+    warnings,
     locate(finding) {
       const { steps, shown, value: written } = writtenPlace(value, finding.path);
       const { line, col } = at(steps, finding.offset);
@@ -313,13 +313,13 @@ function repeatedKeys({ items }: YAMLMap): SyntaxFault[] {
 
 /**
  * Repeated keys, and parts of YAML that would surprise: keys that are not strings, merge keys, a key that poisons
- * prototypes. Puts what each alias means into `targets`, and values in typographic quotes into `doubts`.
+ * prototypes. Puts what each alias means into `targets`, and values in typographic quotes into `warnings`.
  */
 function refusedParts(
   document: Document.Parsed,
   text: string,
   targets: Map<Alias, Node>,
-  doubts: Finding[],
+  warnings: Finding[],
 ): { readonly repeated: SyntaxFault[]; readonly faults: SyntaxFault[] } {
   const repeated: SyntaxFault[] = [];
   const faults: SyntaxFault[] = [];
@@ -334,9 +334,9 @@ function refusedParts(
       if (node.anchor !== undefined) anchors.set(node.anchor, node);
       // `&quot;text&quot;` is an anchor without a value.
       if (/^(quot|lt|nbsp|#\d+);/.test(node.anchor ?? ""))
-        doubts.push(suspicionAt(startOf(node) ?? 0, ...HTML_ENTITIES));
+        warnings.push(suspicionAt(startOf(node) ?? 0, ...HTML_ENTITIES));
       if (isScalar(node) && node.type === "PLAIN" && /^[“”„‘’«]/.test(node.source ?? ""))
-        doubts.push(suspicionAt(startOf(node) ?? 0, ...TYPOGRAPHIC_QUOTES));
+        warnings.push(suspicionAt(startOf(node) ?? 0, ...TYPOGRAPHIC_QUOTES));
     },
     Alias(_, alias) {
       const target = anchors.get(alias.source);

@@ -36,16 +36,16 @@ const LIMITED = `ulimit -S -t ${VALIDATION_CPU_S_MAX} 2>/dev/null; exec "$0" "$@
 
 /**
  * What `loadConfig` ("cluster") or `loadAgentConfig` ("agent") makes of the file at `path` for a start. Never rejects.
- * `patienceMs`: how long each attempt may take.
+ * `waitMs`: how long each attempt may take.
  */
 export async function loadInChild<K extends keyof ConfigFiles>(
   kind: K,
   path: string,
-  patienceMs: readonly number[] = VALIDATION_MS_MAX,
+  waitMs: readonly number[] = VALIDATION_MS_MAX,
 ): Promise<ConfigFiles[K]> {
   const text = await readConfigText(path);
   if (typeof text !== "string") return { kind: "refused", errors: [text] };
-  return parseInChild(kind, text, path, { patienceMs });
+  return parseInChild(kind, text, path, { waitMs });
 }
 
 /** The same for a text; `path` is only a name for messages. `version`: of a "change". */
@@ -54,17 +54,17 @@ export async function parseInChild<K extends keyof ConfigFiles>(
   text: string,
   path: string,
   {
-    patienceMs = VALIDATION_MS_MAX,
+    waitMs = VALIDATION_MS_MAX,
     version = 1,
-  }: { readonly patienceMs?: readonly number[]; readonly version?: number } = {},
+  }: { readonly waitMs?: readonly number[]; readonly version?: number } = {},
 ): Promise<ConfigFiles[K]> {
-  for (const timeoutMs of patienceMs) {
+  for (const timeoutMs of waitMs) {
     const end = await runChild(kind, text, [path, String(version)], timeoutMs);
     if (end.kind === "answer") return end.result;
     if (end.kind === "absent") return await parseInProcess(kind, text, path, version);
     if (end.kind === "too_costly") return { kind: "refused", errors: [refusal(path, end.what)] };
   }
-  const seconds = patienceMs.map((ms) => ms / 1000).join(" and ");
+  const seconds = waitMs.map((ms) => ms / 1000).join(" and ");
   const errors = [refusal(path, `was not checked within ${seconds} s, because this machine is too busy`)];
   return { kind: "refused", errors };
 }

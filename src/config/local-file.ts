@@ -96,7 +96,7 @@ type LocalFile = z.output<typeof localFileSchema>;
 export function parseLocalConfig(text: string, file: string): LocalConfigResult {
   const document = readDocument(text, file);
   if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
-  const findings = [...document.doubts];
+  const findings = [...document.warnings];
   const read = parseSection(localFileSchema, document.value, [], findings);
   if (read === null || findings.length > 0)
     return { kind: "refused", errors: inOrder(findings.map(document.locate)) };

@@ -11,8 +11,8 @@ import { type LogIndex, logIndex, NO_NODE, type NodeId, type Term } from "../cor
 import type { Entry, HardState } from "../core/raft/types.js";
 import { equalBytes } from "./bytes.js";
 import { encodeEntry, entryKey, hashEntry, hashPlace } from "./entry-codec.js";
-import type { VerifiedLog } from "./judge.js";
 import type { Mark, Place, Position, Recovering } from "./mark.js";
+import type { VerifiedLog } from "./verify-storage.js";
 
 /** One change of a batch; `delete` removes the entries from `from` to `to`, inclusive. */
 export type LogChange =

@@ -2,8 +2,8 @@
 import { type LogIndex, logIndex, type Term } from "../core/base/ids.js";
 import type { Entry, HardState } from "../core/raft/types.js";
 import type { Adopted, StateSnapshot } from "../core/witness/contract.js";
-import type { Judgement } from "./judge.js";
 import type { Mark, Place } from "./mark.js";
+import type { Verification } from "./verify-storage.js";
 
 /** What was read back, every byte of it verified. */
 export interface StartupState {
@@ -41,10 +41,10 @@ export interface StartupState {
 
 /** Builds the startup state from a validation result. `rest` supplies the other fields. */
 export function startupStateFrom(
-  judgement: Judgement,
+  verification: Verification,
   rest: Pick<StartupState, "snapshot" | "adopted" | "fresh" | "notices">,
 ): StartupState {
-  const { mark, log, kind, reason } = judgement;
+  const { mark, log, kind, reason } = verification;
   const why =
     kind === "recovering" && reason !== null
       ? reason

@@ -80,19 +80,19 @@ export function currentFacts({ staleAfterMs }: DataReport, { facts, ageMs }: Sit
 export function withoutDataReasons(report: GroupReport): GroupReport {
   const { data, readiness, standing } = report;
   if (data === undefined || data.source === null) return report;
-  const told = data.sites.filter((one) => currentFacts(data, one) !== null);
-  const answers = told.flatMap(({ site }) => fitnessAt(report, site)?.answer ?? []);
+  const shown = data.sites.filter((one) => currentFacts(data, one) !== null);
+  const answers = shown.flatMap(({ site }) => fitnessAt(report, site)?.answer ?? []);
   const brief = <T extends { readonly message: string }>(one: T): T => ({
     ...one,
     message: answers.reduce(withoutQuoted, one.message),
   });
-  const isTold = ({ code, message }: Obstacle): boolean =>
-    told.some(({ facts, rejoinFailure }) =>
+  const isShown = ({ code, message }: Obstacle): boolean =>
+    shown.some(({ facts, rejoinFailure }) =>
       code === REJOIN_WAITS ? facts?.diverged?.isWaiting : rejoinFailure && isRejoinFailure(message),
     );
   // Witnesses that disagree are news.
   const isRepeat = (one: TargetVerdict): boolean =>
-    told.some(({ site }) => fitnessAt(report, site) === one) &&
+    shown.some(({ site }) => fitnessAt(report, site) === one) &&
     one.verdict !== "unknown" &&
     (one.up.length === 0 || one.down.length === 0);
   return {
@@ -103,7 +103,7 @@ export function withoutDataReasons(report: GroupReport): GroupReport {
       readiness: {
         ...readiness,
         obstacles: readiness.obstacles.map(brief),
-        warnings: readiness.warnings.filter((one) => !isTold(one)),
+        warnings: readiness.warnings.filter((one) => !isShown(one)),
       },
     }),
   };

@@ -18,13 +18,13 @@ import { isElection, isLed } from "./service.js";
 import { clusterWarnings, UNRECOGNIZED_WARNING } from "./warnings.js";
 import { listed, span } from "./words.js";
 
-export interface Finding {
+export interface StatusAlarm {
   readonly level: "warning" | "critical";
   readonly text: string;
 }
 
 /** All problems, worst first, apart from `unservedLines`, which go before them. */
-export function findingsOf(status: StatusReport): Finding[] {
+export function findingsOf(status: StatusReport): StatusAlarm[] {
   if (!isLed(status)) {
     const inUse = formatInUse(status.groups.map(({ failsafe }) => failsafe));
     const text = `there is no leader, so nothing fails over (${lastHeard(status)})${inUse === null ? "" : `; ${inUse}`}`;
@@ -56,7 +56,7 @@ export function groupFindings(
   report: GroupReport,
   nowMs: number,
   conditions = diagnose(report, nowMs),
-): Finding[] {
+): StatusAlarm[] {
   return [
     ...conditions.filter(isAlarm).map((one) => ({ level: one.severity, text: describe(one, report, nowMs) })),
     ...(hasUnrecognized(report) ? [warning(UNRECOGNIZED_WARNING)] : []),
@@ -132,5 +132,5 @@ export function isTroubled(report: GroupReport): boolean {
   );
 }
 
-const warning = (text: string): Finding => ({ level: "warning", text });
-const critical = (text: string): Finding => ({ level: "critical", text });
+const warning = (text: string): StatusAlarm => ({ level: "warning", text });
+const critical = (text: string): StatusAlarm => ({ level: "critical", text });

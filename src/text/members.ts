@@ -1,7 +1,7 @@
 /** The output of `pointsman members`: the members, their replication progress, and any running change. Pure. */
 import type { MemberProgress, MemberReport, MembersReport } from "../core/model/admin.js";
 import type { Member } from "../core/model/members.js";
-import { isCaughtUp } from "../core/state-machine/judge-members.js";
+import { isCaughtUp } from "../core/state-machine/validate-members.js";
 import { SEE_STATUS } from "./leaderless.js";
 import { type Cell, columns } from "./table.js";
 import { type Paint, printable } from "./terminal.js";

@@ -37,22 +37,22 @@ export function unservedOf(report: GroupReport, status: StatusReport): Unserved 
   const { group, clients, ownProbes, failsafe } = report;
   const failed = failedClientCheck(report);
   if (failed !== null || clients?.state === "served" || isLed(status) || isElection(status)) return failed;
-  const doubt = (verdict: Unserved["verdict"], evidence: string): Unserved => ({
+  const unserved = (verdict: Unserved["verdict"], evidence: string): Unserved => ({
     group: group.id,
     verdict,
     evidence,
   });
   const probe = ownProbes?.find(({ site }) => site === (group.ticket.site ?? group.observed?.site));
   if (probe?.opinion === "down")
-    return doubt(
+    return unserved(
       "probably not served",
       `${status.witness} sees its last primary, ${probe.site}, down (${withoutOdds(probe.text)})`,
     );
   if (group.ticket.status === "revoked")
-    return doubt("possibly not served", "the leader was lost while no site was primary");
+    return unserved("possibly not served", "the leader was lost while no site was primary");
   if (group.observed !== undefined) return null;
   if (failsafe === undefined || failsafe.state === "in_use" || failsafe.state === "available") return null;
-  return doubt(
+  return unserved(
     "possibly not served",
     "its agents need a leader to let traffic in, because the failsafe is not in use",
   );

@@ -122,7 +122,7 @@ function groupLines(
       head,
       ...indent([...clients, ...observedLines(withShortReasons(whole), observed, status, paint)], 2),
     ];
-  const isFailsafeTold = hasLeader
+  const isFailsafeShown = hasLeader
     ? ["available", "pending", "off"].includes(failsafe?.state ?? "") ||
       readiness?.warnings.some(({ code }) => code === "failsafe_unavailable")
     : failsafe?.state === "in_use";
@@ -135,7 +135,7 @@ function groupLines(
           ...failingChecks(report, status.witnesses, status.clusterTimeMs).map(paint.yellow),
         ]
       : [...pastLines(report, status, paint), ...renderOwnProbes(report, status, paint)]),
-    ...(isFailsafeTold ? [] : failsafeLines(report, status, paint)),
+    ...(isFailsafeShown ? [] : failsafeLines(report, status, paint)),
     ...(hasLeader ? shortDataLines(whole, paint) : dataLines(whole, paint)),
   ];
   return [head, ...indent(lines, 2)];
@@ -150,16 +150,17 @@ function observedLines(
   const { standing, readiness } = report;
   const { members, witnesses, clusterTimeMs } = status;
   // `nextSetupStep` asks for the missing witnesses and agents.
-  const told = ["observing", ...(members.length < WITNESSES_MIN ? ["no_majority"] : [])];
-  const obstacles = readiness?.obstacles.filter(({ code }) => !told.includes(code)) ?? [];
-  const isTold = standing.code === "would_fail_over" || obstacles.some(({ code }) => code === "primary_down");
+  const shown = ["observing", ...(members.length < WITNESSES_MIN ? ["no_majority"] : [])];
+  const obstacles = readiness?.obstacles.filter(({ code }) => !shown.includes(code)) ?? [];
+  const isShown =
+    standing.code === "would_fail_over" || obstacles.some(({ code }) => code === "primary_down");
   const sites = report.sites.map((at) => ({
     ...at,
     targets: at.targets.filter((one) => !isAwaitedAgent(one)),
   }));
   const problems = [
     ...groupWarnings(report, clusterTimeMs),
-    ...(standing.noteworthy && !isTold ? [standing.message] : []),
+    ...(standing.noteworthy && !isShown ? [standing.message] : []),
     ...obstacles.map((one) => formatObstacle({ ...one, message: withoutPrimaryDown(one.message) })),
     ...dataPoints(report).flatMap(({ tone, text }) => (tone === "care" ? `database at ${text}` : [])),
   ];
@@ -197,12 +198,12 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
     standing.action === "plan"
       ? [awaited && `it goes on when ${awaited}`, blockedBy].filter((text) => text !== undefined)
       : [`${withoutPrimaryDown(withoutHold(group, standing.message))} [${standing.code}]`];
-  const told =
+  const shown =
     group.mode === "hold" ? [...warnings, ...(isAtRest ? [] : why)] : [...(isAtRest ? [] : why), ...warnings];
-  const lines = told.map((text) => paint.yellow(`! ${text}`));
+  const lines = shown.map((text) => paint.yellow(`! ${text}`));
   if (plan === null || (plan.status === "done" && outcomeOf(report, nowMs) === null)) return lines;
   if (plan.status !== "done" || plan.kind === "rollback") {
-    const [first = "", ...rest] = renderPlan(plan, nowMs, paint, told.join("\n"));
+    const [first = "", ...rest] = renderPlan(plan, nowMs, paint, shown.join("\n"));
     return [...lines, first, ...indent(rest, 2)];
   }
   const mayReturn =
@@ -225,11 +226,11 @@ function readinessLines(
   if (readiness === undefined) return [`failover: ${formatFailover(report, status.clusterTimeMs, false)}`];
   const { state, to, outage, needsApproval, cautions: [caution, ...more] = [] } = readiness;
   const lacksStandby = isStandbyShown && outcomeOf(report, status.clusterTimeMs) !== null;
-  const isTold = ({ code, message }: Obstacle): boolean =>
+  const isShown = ({ code, message }: Obstacle): boolean =>
     message === standing.message ||
     ["hold", "plan_running"].includes(code) ||
     (code === "no_candidate" && lacksStandby);
-  const obstacles = readiness.obstacles.filter((one) => !isTold(one));
+  const obstacles = readiness.obstacles.filter((one) => !isShown(one));
   const [first = "", ...rest] = renderReadiness(
     { ...readiness, obstacles, cautions: [] },
     paint,

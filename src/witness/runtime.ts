@@ -22,7 +22,7 @@ import {
 } from "../core/model/admin.js";
 import type { AgentReply } from "../core/model/agent.js";
 import type { AlarmResult, DeliveryResult } from "../core/model/notify.js";
-import type { Look, ProbeResult } from "../core/model/observation.js";
+import type { Discovery, ProbeResult } from "../core/model/observation.js";
 import type { Fault } from "../core/model/readiness.js";
 import type { AuditRecord, State, StepOutcome } from "../core/model/state.js";
 import { NO_GROUPS } from "../core/model/status-filter.js";
@@ -47,7 +47,7 @@ export interface World {
   promptAgent(agent: string): void;
   /** `onClosed`: the target has ended the connection that was kept open afterwards. */
   probe(effect: Extract<Effect, { kind: "probe" }>, onClosed: () => void): Promise<ProbeResult>;
-  look(effect: Extract<Effect, { kind: "look" }>): Promise<Look>;
+  look(effect: Extract<Effect, { kind: "look" }>): Promise<Discovery>;
   /** Null: no result yet; the core asks again. */
   preflight(effect: Extract<Effect, { kind: "preflight" }>): Promise<readonly Fault[] | null>;
   actuate(effect: Extract<Effect, { kind: "actuate" | "update_records" }>): Promise<StepOutcome>;

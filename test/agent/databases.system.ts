@@ -11,7 +11,7 @@ import { DatabaseGuard } from "../../src/agent/database-guard.js";
 import { forgetRemovedDatabases, HostedDatabase } from "../../src/agent/databases.js";
 import { AgentRuntime } from "../../src/agent/runtime.js";
 import type { AgentConfig } from "../../src/config/agent-file.js";
-import { Holder } from "../../src/core/agent/agent.js";
+import { Agent } from "../../src/core/agent/agent.js";
 import { epoch, logIndex, siteId } from "../../src/core/base/ids.js";
 import type { DataFacts } from "../../src/core/model/data.js";
 import { LEASE_DEFAULTS } from "../../src/core/model/lease.js";
@@ -184,7 +184,7 @@ test("a handover cancels a long rejoin, and waits for its end", options, async (
   ];
   const obey = async (): Promise<null> => null;
   const runtime: AgentRuntime = new AgentRuntime(
-    new Holder({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] }),
+    new Agent({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] }),
     {
       host: {
         arm: obey,

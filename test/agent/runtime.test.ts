@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AgentRuntime, type AgentWorld } from "../../src/agent/runtime.js";
-import { Holder } from "../../src/core/agent/agent.js";
+import { Agent } from "../../src/core/agent/agent.js";
 import { epoch, logIndex, siteId } from "../../src/core/base/ids.js";
 import type { AgentReport } from "../../src/core/model/agent.js";
 import { done as succeeded } from "../../src/io/outcome.js";
@@ -20,7 +20,7 @@ function stage(
   };
   const reports: AgentReport[] = [];
   const runtime: AgentRuntime = new AgentRuntime(
-    new Holder({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] }),
+    new Agent({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] }),
     {
       host: {
         runServices: async () => null,

@@ -1,7 +1,7 @@
 /** A command line loads only its own verb, and cannot tell the difference. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadVerbs, programWith } from "../../src/cli/command-table.js";
+import { loadCommands, programWith } from "../../src/cli/command-table.js";
 import { buildProgram } from "../../src/cli/program.js";
 import { terminal } from "../../src/text/terminal.js";
 import { run } from "./command.js";
@@ -11,7 +11,7 @@ const whole = buildProgram(cli);
 
 test("each verb is loaded alone under its name, with the same options", async () => {
   for (const verb of whole.commands) {
-    const { commands } = programWith(await loadVerbs(verb.name()), cli);
+    const { commands } = programWith(await loadCommands(verb.name()), cli);
     assert.deepEqual(
       commands.map((one) => one.helpInformation()),
       [verb.helpInformation()],
@@ -21,7 +21,7 @@ test("each verb is loaded alone under its name, with the same options", async ()
 
 test("any other first word gets all verbs", async () => {
   for (const word of [undefined, "help", "--help", "stauts", "constructor"])
-    assert.equal((await loadVerbs(word)).length, whole.commands.length, word);
+    assert.equal((await loadCommands(word)).length, whole.commands.length, word);
 });
 
 test("the help fits one screen, however it is asked for", async () => {

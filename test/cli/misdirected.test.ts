@@ -9,7 +9,7 @@ import { FAULT_FACTS_VERSION, THIS_RELEASE } from "../../src/core/model/log-vers
 import { worstFaults } from "../../src/core/model/readiness.js";
 import { encodeValue, TYPE, txtRdata } from "../../src/io/dns/rdata.js";
 import { encodeEpochMark } from "../../src/kinds/routes/zone/epoch.js";
-import { findNameFaults } from "../../src/kinds/routes/zone/judge-names.js";
+import { findNameFaults } from "../../src/kinds/routes/zone/name-faults.js";
 import { findCnameConflict } from "../../src/kinds/routes/zone/other-records.js";
 import { checkStatus } from "../../src/text/summary.js";
 import { cluster } from "./simulated-cluster.js";

@@ -39,7 +39,7 @@ for (const [kind, path, verdict] of files) {
 async function loadBy(
   script: string,
   path: string,
-  patienceMs?: readonly number[],
+  waitMs?: readonly number[],
 ): Promise<ConfigFiles["cluster"]> {
   const { execPath } = process;
   const instead = join(directory, "node");
@@ -47,7 +47,7 @@ async function loadBy(
   await chmod(instead, 0o755);
   process.execPath = instead;
   try {
-    return await loadInChild("cluster", path, patienceMs);
+    return await loadInChild("cluster", path, waitMs);
   } finally {
     process.execPath = execPath;
   }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { differencesOf } from "../../src/config/difference.js";
-import { configFlaw } from "../../src/core/model/config-shape.js";
+import { configError } from "../../src/core/model/config-shape.js";
 import { THIS_RELEASE } from "../../src/core/model/log-version.js";
 import { formatProblem } from "../../src/schema/problem.js";
 import { atNewAddress } from "../../src/witness/steps/address-probe.js";
@@ -29,7 +29,7 @@ for (const [check, fields] of NEW)
     const { probe } = targetOf(check);
     assert.deepEqual({ ...probe, ...fields }, probe);
     const { config, hash } = accept(withCheck(check));
-    assert.equal(configFlaw(JSON.parse(JSON.stringify(config))), null);
+    assert.equal(configError(JSON.parse(JSON.stringify(config))), null);
     assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash }), 5);
   });
 
@@ -117,7 +117,7 @@ test("any, all and atLeast are one kind of check, whose parts are judged as sing
   const parts = "[{ tcp: h:1 }, { grpc: { address: h:2, tls: { verify: false } } }, { tcp: h:3 }]";
   const needed = [`any: ${parts}`, `all: ${parts}`, `atLeast: 2, of: ${parts}`].map((check) => {
     const { config, hash, warnings } = accept(withCheck(check));
-    assert.equal(configFlaw(JSON.parse(JSON.stringify(config))), null);
+    assert.equal(configError(JSON.parse(JSON.stringify(config))), null);
     assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash }), 7);
     assert.deepEqual(warnings.find(({ code }) => code === "tls_unverified")?.path.slice(-3), [
       1,
@@ -141,7 +141,7 @@ test("a heartbeat has its own period and no confirm, and needs log version 8, as
   const { weight, required } = targetOf("tcp: h:1, weight: 20");
   assert.deepEqual([weight, required], [20, false]);
   for (const { config, hash } of [accept(heartbeat), accept(withCheck("tcp: h:1, weight: 20"))]) {
-    assert.equal(configFlaw(JSON.parse(JSON.stringify(config))), null);
+    assert.equal(configError(JSON.parse(JSON.stringify(config))), null);
     assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash }), 8);
   }
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EMPTY_STATE, type State } from "../../src/core/model/state.js";
-import { itemsOf } from "../../src/witness/config/judge.js";
+import { itemsOf } from "../../src/witness/config/validate.js";
 import { accept, refuse, targetOf, withCheck } from "./fixture.js";
 
 const COLD = "tcp: 10.1.0.10:80, required: primary";

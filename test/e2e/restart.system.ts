@@ -86,13 +86,13 @@ test("an agent that is replaced keeps its gate open", { skip: skipTickets() }, a
       (await promisify(execFile)("ip", [...inside, "nft", "--handle", ...words])).stdout;
     const table = (): Promise<string> => nft("list", "table", "inet", `pointsman-e2e-${host}`);
     const built = (await table()).split("\n")[0];
-    const doorOf = async (): Promise<string | undefined> => /@lease-\S+/.exec(await table())?.[0];
+    const openingOf = async (): Promise<string | undefined> => /@lease-\S+/.exec(await table())?.[0];
     const play = (name: string, body: () => Promise<void>): Promise<void> =>
       act(t, name, async () => {
         const fromMs = clockMs();
         await body();
-        const door = await doorOf();
-        await until("the lease is renewed", async () => (await doorOf()) !== door);
+        const door = await openingOf();
+        await until("the lease is renewed", async () => (await openingOf()) !== door);
         await scene.served(host);
         t.diagnostic(`${name}: longest wait for an answer ${scene.outageMs({ fromMs, toMs: clockMs() })} ms`);
         assert.equal(scene.gates(host).shut, 0, scene.beforeShut(host));

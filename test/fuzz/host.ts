@@ -5,6 +5,7 @@ import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer, isIP } from "node:net";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
+import { loadHandover } from "../../src/agent/handover-file.js";
 import { Addresses } from "../../src/agent/host/addresses.js";
 import { BirdRoute } from "../../src/agent/host/bird.js";
 import { gateFeatures } from "../../src/agent/host/gate-features.js";
@@ -12,14 +13,13 @@ import { readListing } from "../../src/agent/host/gate-listing.js";
 import { HostError } from "../../src/agent/host/host-error.js";
 import { NftShell } from "../../src/agent/host/nft-shell.js";
 import { hostMs } from "../../src/agent/host/route.js";
-import { loadNote } from "../../src/agent/note-file.js";
 import { chronySlewPpm, timesyncdSlewPpm } from "../../src/cli/check/clock-rate.js";
-import { isHandoverNote } from "../../src/core/agent/note.js";
+import { isHandoverState } from "../../src/core/agent/handover-state.js";
 import { LEASE_DEFAULTS } from "../../src/core/model/lease.js";
 import {
   BIRD_ANSWER_MAX,
+  HANDOVER_BYTES_MAX,
   NFT_ANSWER_MAX,
-  NOTE_BYTES_MAX,
   TOOL_OUTPUT_BYTES_MAX,
 } from "../../src/io/limits/host.js";
 import { anyText, damagedJson, nested, run } from "./damage.js";
@@ -218,11 +218,11 @@ export const readers = [
     inputs: anyText(fc.constant(null).map(savedNote), ["null", "{}", "[]", '"', "1e999", "-1"]),
     call: (text) => {
       writeFileSync("handover.json", text);
-      return loadNote(OWNER, 7);
+      return loadHandover(OWNER, 7);
     },
-    holds: (saved) => assert.ok(saved === null || (saved.host.turn === 7 && isHandoverNote(saved.note))),
+    holds: (saved) => assert.ok(saved === null || (saved.host.turn === 7 && isHandoverState(saved.note))),
     worst: { "lists in each other": (size) => nested(size) },
-    limit: NOTE_BYTES_MAX,
+    limit: HANDOVER_BYTES_MAX,
     withinMs: 2000,
     weight: 10,
   }),

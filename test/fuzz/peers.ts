@@ -182,7 +182,7 @@ function messagesIn(bytes: Buffer, cuts: readonly number[]): readonly string[] {
   const borders = [0, ...cuts.map((cut) => Math.min(cut, bytes.length)).sort((a, b) => a - b), bytes.length];
   for (const [i, from] of borders.entries())
     stream.read(bytes.subarray(from, borders[i + 1]), (message) => found.push(message.toString("hex")));
-  return [...found, String(stream.flaw)];
+  return [...found, String(stream.error)];
 }
 
 const FROM = { from: witnessId("w1"), incarnation: 5, disk: "d", logVersion: 0 };

@@ -21,10 +21,10 @@ import { apply } from "../../src/core/state-machine/apply.js";
 import { applyEntry } from "../../src/core/state-machine/apply-entry.js";
 import { decodeEntry, encodeEntry, entryKey, hashEntry, NO_HASH } from "../../src/format/entry-codec.js";
 import { type DiskIdentity, decodeIdentity, encodeIdentity } from "../../src/format/identity.js";
-import { judge, NOWHERE } from "../../src/format/judge.js";
 import { decodeMark, encodeMark, type Mark } from "../../src/format/mark.js";
 import { readSnapshotBytes, SnapshotEncoder, type SnapshotHeader } from "../../src/format/snapshot-codec.js";
 import { StorageError } from "../../src/format/storage-error.js";
+import { NOWHERE, verifyStorage } from "../../src/format/verify-storage.js";
 import { tableProblem } from "../../src/witness/storage/table-check.js";
 import { config, decideCommand, group, Log } from "../core/model/fixture.js";
 import { entries, entry, hardState, IDENTITY, open, readBack, snapshotAt } from "../witness/storage/disk.js";
@@ -228,7 +228,7 @@ function judgeDisk({ log, slots, mark: sequence, lost, row: [at, changes], snaps
     ([key, value], i) => [key, i === at ? damage(value, changes) : value] as const,
   );
   const bytesOf = (n: number | null): Uint8Array | null => (n === null ? null : encodeMark(markOf(n, TEN)));
-  return judge({
+  return verifyStorage({
     identity: DISK,
     slots: [bytesOf(slots[0]), bytesOf(slots[1])],
     log: {

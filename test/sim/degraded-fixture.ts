@@ -36,7 +36,7 @@ export function degrade(world: World, ...sites: string[]): void {
   world.run(LONG_MS);
 }
 
-export function standingOf(world: World): string {
+export function hostStatusOf(world: World): string {
   const leader = world.processes.find(leads)?.witness ?? assert.fail("nobody leads");
   const { code, message } = reportOf(leader.state, "shop", leader.present())?.standing ?? {};
   return `${code}: ${message}`;

@@ -1,7 +1,7 @@
 /** Degraded sites in virtual time: failbacks, holds, approvals, failed moves and linked groups. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ask, degrade, groupOf, LONG_MS, settled, standingOf } from "./degraded-fixture.js";
+import { ask, degrade, groupOf, hostStatusOf, LONG_MS, settled } from "./degraded-fixture.js";
 
 test("a failure shorter than the stability moves nothing", () => {
   const world = settled();
@@ -17,7 +17,7 @@ test("a failback waits until the preferred site is healthy again", () => {
   degrade(world, "a");
   world.run(LONG_MS);
   assert.equal(groupOf(world).lastEpoch, 2);
-  assert.match(standingOf(world), /^failback_waits: .*site a is degraded/);
+  assert.match(hostStatusOf(world), /^failback_waits: .*site a is degraded/);
   world.outside.set("shop/a/db", "up");
   world.run(LONG_MS);
   assert.equal(groupOf(world).ticket.site, "a");
@@ -40,7 +40,7 @@ test("a hold stops the move", () => {
   const world = settled();
   ask(world, "hold");
   degrade(world, "a");
-  assert.match(standingOf(world), /^hold_blocks: .*without the hold: switchover to b/);
+  assert.match(hostStatusOf(world), /^hold_blocks: .*without the hold: switchover to b/);
 });
 
 test("in mode `approve` the move waits for a person", () => {

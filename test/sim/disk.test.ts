@@ -38,7 +38,7 @@ async function openSimulated(disk: Disk): Promise<OpenDisk> {
   const found = disk.open();
   assert.ok(found !== null);
   const agenda = new Agenda();
-  const writer = new DiskWriter(disk, found.judgement, found.restored, {
+  const writer = new DiskWriter(disk, found.verification, found.restored, {
     agenda,
     dice: new Dice(1, "disk"),
     latencyMs: () => [1, 5],

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import type { Packet } from "../../sim/hosts/hosts.js";
-import { Holder } from "../../src/core/agent/agent.js";
+import { Agent } from "../../src/core/agent/agent.js";
 import type { AgentInput } from "../../src/core/agent/contract.js";
 import { siteId } from "../../src/core/base/ids.js";
 import { targetKey } from "../../src/core/model/config.js";
@@ -495,7 +495,7 @@ scenario(
     scene.crash("b-1");
     scene.begin();
     // The core is deterministic, so the same inputs give the same memory.
-    const snapshot = new Holder({ agent: "b-1", site: siteId("b"), incarnation, groups: ["shop"] });
+    const snapshot = new Agent({ agent: "b-1", site: siteId("b"), incarnation, groups: ["shop"] });
     for (const input of past) snapshot.step(input);
     const heal = loseMemberAfterFloor(scene);
     scene.hosts.onStep = ({ agent }, input) => {

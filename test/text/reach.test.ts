@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex, witnessId } from "../../src/core/base/ids.js";
-import { judgeGroup } from "../../src/core/health/health.js";
+import { evaluateGroup } from "../../src/core/health/health.js";
 import type { RecordedObservation, WitnessRecord } from "../../src/core/model/state.js";
 import { renderReach } from "../../src/text/reach.js";
 import { configOf, targetOf } from "../core/health/fixture.js";
@@ -29,7 +29,7 @@ function rendered(views: string): string[] {
   );
   const byName = Object.fromEntries(records.map((record) => [record.witness, record]));
   return renderReach(
-    CONFIG.groups.flatMap((group) => judgeGroup(CONFIG, group, byName)),
+    CONFIG.groups.flatMap((group) => evaluateGroup(CONFIG, group, byName)),
     records,
     MEMBERS,
   );

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as epochFiles from "../../src/agent/epoch-file.js";
+import type * as noteFiles from "../../src/agent/handover-file.js";
 import type * as memberFiles from "../../src/agent/members-file.js";
-import type * as noteFiles from "../../src/agent/note-file.js";
 import type { readBackup } from "../../src/client/backup-file.js";
 import { witnessId } from "../../src/core/base/ids.js";
 import { THIS_RELEASE } from "../../src/core/model/log-version.js";
@@ -83,13 +83,15 @@ async function pinnedWitnesses(root: string, directory: string): Promise<unknown
 
 /** The note that an agent left for its successor. It counts only until a reboot, so it is dated to this boot first. */
 async function handoverNote(root: string, dataDir: string): Promise<unknown> {
-  const { loadNote } = await moduleOf<typeof noteFiles>(root, "agent/note-file.js");
+  const { loadHandover } = await moduleOf<typeof noteFiles>(root, "agent/handover-file.js");
   const path = join(dataDir, "handover.json");
   const saved = JSON.parse(readFileSync(path, "utf8"));
   const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
   writeFileSync(path, JSON.stringify({ ...saved, boot }));
   const { cluster, agent, site, host } = saved;
-  return plain(loadNote({ cluster, agent, site, dataDir }, host.turn) ?? assert.fail(`${path} is ignored`));
+  return plain(
+    loadHandover({ cluster, agent, site, dataDir }, host.turn) ?? assert.fail(`${path} is ignored`),
+  );
 }
 
 /** The members that an agent has learned of. They count only for the cluster and addresses that its file named. */

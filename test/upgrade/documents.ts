@@ -55,7 +55,7 @@ function* changesOf(document: unknown, changeEvery: number): Generator<string> {
 }
 
 /** What became of the documents: how many the release took, and which of them this build refuses. */
-export interface Judged {
+export interface Evaluated {
   readonly taken: number;
   readonly refused: readonly string[];
 }
@@ -64,7 +64,11 @@ export interface Judged {
  * Judges the release's examples, and changes of them, as it and the build in `now` would at a start. One value in
  * `changeEvery` is changed.
  */
-export async function compareDocuments(release: Released, now: string, changeEvery: number): Promise<Judged> {
+export async function compareDocuments(
+  release: Released,
+  now: string,
+  changeEvery: number,
+): Promise<Evaluated> {
   const judges = await Promise.all(
     [installReleased(release).root, now].map(async (root) => {
       const { parseConfig } = await moduleOf<typeof clusterFiles>(root, "drivers/config/config.js");

@@ -7,9 +7,9 @@ import { parseLocalConfig } from "../../src/config/local-file.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import { EMPTY_STATE } from "../../src/core/model/state.js";
 import type { StartupState } from "../../src/format/startup-state.js";
-import { itemsOf, refusalOfItems, runningRefusal } from "../../src/witness/config/judge.js";
 import { storedConfig } from "../../src/witness/config/stored.js";
 import { tryHere } from "../../src/witness/config/try-here.js";
+import { itemsOf, refusalOfItems, runningRefusal } from "../../src/witness/config/validate.js";
 import { continueWithout } from "../../src/witness/servers.js";
 import { ANY_ROUTE, configure } from "./steps/fixture.js";
 

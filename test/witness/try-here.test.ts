@@ -4,8 +4,8 @@ import { test } from "node:test";
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { ProbeResult } from "../../src/core/model/observation.js";
 import { EMPTY_STATE, type State } from "../../src/core/model/state.js";
-import { itemsOf } from "../../src/witness/config/judge.js";
 import { type TrialTools, tryHere } from "../../src/witness/config/try-here.js";
+import { itemsOf } from "../../src/witness/config/validate.js";
 import { accept, GOOD } from "../config/fixture.js";
 
 const { config: before } = accept(GOOD);

@@ -144,11 +144,11 @@ export class Addresses {
         const message = `${where} was configured there by somebody else, and is left alone; the gate guards it. Only the agent of the primary site should add it: hand it over (docs/start/first-cluster.md)`;
         refused.push(new HostError("hands_address_foreign", message));
       } else if (owner !== undefined && owner.isAlive !== false) {
-        const doubt =
+        const warning =
           owner.isAlive === true
             ? ""
             : `. If no host has it, the network answers (proxy ARP, ARP suppression): this host can tell the two apart only with an address of its own in that network on ${one.interface}, and with the program ping`;
-        const message = `${where} is not taken, because the host ${owner.hardware} answers for it. Find that host (ip neigh), and remove the address there${doubt}`;
+        const message = `${where} is not taken, because the host ${owner.hardware} answers for it. Find that host (ip neigh), and remove the address there${warning}`;
         refused.push(new HostError("hands_address_in_use", message));
       } else {
         free.push(one);

@@ -14,7 +14,7 @@ import type { GateRules } from "./gate-rules.js";
 import { plain } from "./neighbours.js";
 
 /** A door that stays open. */
-export interface AdoptedDoor {
+export interface AdoptedGate {
   readonly slot: Slot;
   /** When it stops admitting traffic, on the host's monotonic clock (`hostMs`). Unit: ms. */
   readonly untilMs: number;
@@ -23,7 +23,7 @@ export interface AdoptedDoor {
 }
 
 export interface Adoption {
-  readonly doors: ReadonlyMap<string, AdoptedDoor>;
+  readonly openGates: ReadonlyMap<string, AdoptedGate>;
   /** The listed groups that were changed or removed since, and the addresses that their gates guard. */
   readonly outdated: ReadonlyMap<string, readonly GuardedAddress[]>;
 }
@@ -35,7 +35,7 @@ export function adoptionOf(
   at: { readonly hostMs: number; readonly wallMs: number },
 ): Adoption {
   const wanted = new Map(groups.map((group) => [group.group, group]));
-  const doors = new Map<string, AdoptedDoor>();
+  const openGates = new Map<string, AdoptedGate>();
   const outdated = new Map<string, readonly GuardedAddress[]>();
   for (const [name, { addresses, door }] of listing.groups) {
     const group = wanted.get(name);
@@ -46,9 +46,9 @@ export function adoptionOf(
     if (!isSame || door === null) continue;
     const untilWallMs = door.untilWallMs ?? at.wallMs + door.timerMs;
     const leftMs = Math.min(door.timerMs, untilWallMs - at.wallMs);
-    if (leftMs > 0) doors.set(name, { slot: door.slot, untilMs: at.hostMs + leftMs, untilWallMs });
+    if (leftMs > 0) openGates.set(name, { slot: door.slot, untilMs: at.hostMs + leftMs, untilWallMs });
   }
-  return { doors, outdated };
+  return { openGates, outdated };
 }
 
 /** One for each group, and one for the rules as a whole, which another release or kernel may write differently. */

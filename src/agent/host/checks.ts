@@ -294,9 +294,9 @@ async function unexpectedOwnerFault(one: VirtualAddress, hardware: string): Prom
   if (await answersDirectly(one)) return blocking("hands_address_in_use", `${answers}. ${remedy}`);
   // A host on the same network takes the address when nobody answers its ping (addresses.ts).
   if (await isNear(one)) return null;
-  const doubt = "If it is a router (proxy ARP), give this host an address of its own in that network";
+  const advice = "If it is a router (proxy ARP), give this host an address of its own in that network";
   return warning(
     "hands_address_in_use",
-    `${answers}; the address is not taken while it does. ${remedy}. ${doubt}`,
+    `${answers}; the address is not taken while it does. ${remedy}. ${advice}`,
   );
 }

@@ -8,7 +8,7 @@
  */
 import type { AgentEffect, HookOrder } from "../../core/agent/contract.js";
 import type { StepOutcome } from "../../core/model/state.js";
-import type { AdoptedDoor } from "./adoption.js";
+import type { AdoptedGate } from "./adoption.js";
 import type { HostError } from "./host-error.js";
 
 /**
@@ -18,7 +18,7 @@ import type { HostError } from "./host-error.js";
 export type OnProblem = (group: string | null, error: HostError) => void;
 
 /** What a process that hands over tells its successor about the host. */
-export interface HostNote {
+export interface HostHandover {
   /** The turn that it left in the gate's table. */
   readonly turn: number;
   /** The watchdog device that it left running. */
@@ -32,7 +32,7 @@ export interface HostStart {
   /** The turn that it took over; null: there was no table. */
   readonly turn: number | null;
   /** By group: the doors that it adopted. */
-  readonly doors: ReadonlyMap<string, AdoptedDoor>;
+  readonly openGates: ReadonlyMap<string, AdoptedGate>;
   /** The groups whose traffic it leaves alone. */
   readonly bypassed?: readonly string[];
 }
@@ -53,7 +53,7 @@ export interface Host {
    */
   start(fresh?: readonly string[]): Promise<HostStart>;
   /** After `start`: ends what the previous process left running and this one's file no longer names. */
-  inherit(note: HostNote): void;
+  inherit(note: HostHandover): void;
   /** Resolves when the timer runs in the kernel: only then may the lease be requested. Null, or what went wrong. */
   arm(order: Order<"arm">): Promise<string | null>;
   /** Null, or what keeps the group from being served here: the gate, an address that another host has, a route. */
@@ -88,5 +88,5 @@ export interface Host {
    * Instead of `stop`: finishes the changes of the gate, and leaves gates, addresses and routes to a successor or to
    * the end of their leases. Null: this agent has no gate.
    */
-  leave(): Promise<HostNote | null>;
+  leave(): Promise<HostHandover | null>;
 }

@@ -15,7 +15,7 @@ export interface GuardedAddress {
 }
 
 /** The door that a gate's chain lets traffic through. */
-export interface ListedDoor {
+export interface ListedOpening {
   readonly slot: Slot;
   /** What was left of its timer; 0: it has run out. Unit: ms. */
   readonly timerMs: number;
@@ -25,7 +25,7 @@ export interface ListedDoor {
 
 export interface ListedGroup {
   readonly addresses: readonly GuardedAddress[];
-  readonly door: ListedDoor | null;
+  readonly door: ListedOpening | null;
   readonly isBypassed?: true;
 }
 
@@ -39,7 +39,7 @@ export interface GateListing {
 /** The lines of a table's sets and chains, by name. */
 type Table = Record<"set" | "chain", Map<string, string[]>>;
 
-const DOOR = /^meta protocol @(\S+)(?: meta time < "(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)")? return$/;
+const OPENING = /^meta protocol @(\S+)(?: meta time < "(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)")? return$/;
 const GUARD = /^iifname "([^"\s]+)" ip6? daddr (?:\{ ([^{}]+) \}|(\S+)) jump gate-(\S+)$/;
 const EXPIRES = / expires (?:(\d+)h)?(?:(\d+)m(?!s))?(?:(\d+)s)?(?:(\d+)ms)?(?=[, ]|$)/;
 
@@ -53,7 +53,7 @@ export function readListing(text: string): GateListing {
     const group = name.slice("gate-".length);
     groups.set(group, {
       addresses: [],
-      door: doorOf(group, rules, sets),
+      door: openingOf(group, rules, sets),
       ...(rules[0] === "return" && { isBypassed: true }),
     });
   }
@@ -97,8 +97,8 @@ function tablesIn(text: string): Map<GateFamily, Table> {
   return tables;
 }
 
-function doorOf(group: string, rules: readonly string[], sets: Table["set"]): ListedDoor | null {
-  const [, set = "", day, time] = DOOR.exec(rules[0] ?? "") ?? [];
+function openingOf(group: string, rules: readonly string[], sets: Table["set"]): ListedOpening | null {
+  const [, set = "", day, time] = OPENING.exec(rules[0] ?? "") ?? [];
   const slot = ([0, 1] as const).find((one) => leaseSet(group, one) === set);
   if (slot === undefined || rules.length !== 2 || rules[1] !== "drop") return null;
   const untilWallMs = day === undefined ? null : Date.parse(`${day}T${time}Z`) || 0;

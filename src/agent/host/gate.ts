@@ -21,7 +21,7 @@ import { randomInt } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
-import { type AdoptedDoor, adoptionOf, fingerprints, isBuiltFrom } from "./adoption.js";
+import { type AdoptedGate, adoptionOf, fingerprints, isBuiltFrom } from "./adoption.js";
 import { batches, type Enqueue, oneAtATime, type Waiting } from "./batches.js";
 import { askNft, gateFeatures, refusedHost, tryRules } from "./gate-features.js";
 import { type GateListing, type GuardedAddress, readListing } from "./gate-listing.js";
@@ -66,7 +66,7 @@ export interface GateStart {
   /** The turn that it took over; null: there was no table. */
   readonly turn: number | null;
   /** By group. All other gates are shut. */
-  readonly doors: ReadonlyMap<string, AdoptedDoor>;
+  readonly openGates: ReadonlyMap<string, AdoptedGate>;
 }
 
 /**
@@ -278,28 +278,28 @@ export class Gate {
 
   async #takeOver(): Promise<GateStart> {
     const turn = await this.#takeTurn();
-    if (turn === null) return { features: await this.#installAll(), turn, doors: new Map() };
-    const { listing, doors } = await this.#survey();
+    if (turn === null) return { features: await this.#installAll(), turn, openGates: new Map() };
+    const { listing, openGates } = await this.#survey();
     for (const [name, { isBypassed }] of listing.groups) if (!isBypassed) this.#bypassed.delete(name);
-    const features = await this.#keepTables(listing, doors);
-    if (features === null) return { features: await this.#installAll(), turn, doors: new Map() };
+    const features = await this.#keepTables(listing, openGates);
+    if (features === null) return { features: await this.#installAll(), turn, openGates: new Map() };
     for (const [name, { door }] of listing.groups) if (door !== null) this.#open.set(name, door.slot);
-    return { features, turn, doors };
+    return { features, turn, openGates };
   }
 
   /** Reads the tables, shuts the gates that cannot be adopted, and clears what is behind outdated ones. */
-  async #survey(): Promise<{ listing: GateListing; doors: GateStart["doors"] }> {
+  async #survey(): Promise<{ listing: GateListing; openGates: GateStart["openGates"] }> {
     const at = { hostMs: hostMs(), wallMs: this.#wallMs() };
     const listing = readListing(
       await this.#ask(FAMILIES.map((family) => `list table ${family} ${this.#table}`).join("\n")),
     );
-    const { doors, outdated } = adoptionOf(listing, this.#options.groups, at);
+    const { openGates, outdated } = adoptionOf(listing, this.#options.groups, at);
     const others = [...listing.groups].flatMap(([name, { door }]) =>
-      door === null || doors.has(name) ? [] : [name],
+      door === null || openGates.has(name) ? [] : [name],
     );
     if (others.length > 0) await this.#change(endTimers(this.#table, listing.tables, others));
     await retryLost(async () => this.#options.clear?.([...outdated.values()].flat()));
-    return { listing, doors };
+    return { listing, openGates };
   }
 
   /**
@@ -322,18 +322,18 @@ export class Gate {
   }
 
   /** Brings the listed tables up to date without shutting these doors. Null: they have to be installed again. */
-  async #keepTables(listing: GateListing, doors: GateStart["doors"]): Promise<GateFeatures | null> {
+  async #keepTables(listing: GateListing, openGates: GateStart["openGates"]): Promise<GateFeatures | null> {
     const { groups } = this.#options;
     const rulesWith = (features: GateFeatures): GateRules => new GateRules(this.#table, groups, features);
     // Tables that were built with every feature prove that the kernel has them, which saves the probes.
     if (isBuiltFrom(listing, rulesWith(ALL_FEATURES))) this.#features = ALL_FEATURES;
     const probed = await this.#probe();
-    const kept = groups.filter(({ group }) => doors.has(group));
+    const kept = groups.filter(({ group }) => openGates.has(group));
     for (const rules of [rulesWith(probed), rulesWith({ ...probed, egress: false })]) {
       if (!isBuiltFrom(listing, rules)) {
         if (kept.length === 0) return null;
         const reopen = kept.flatMap((group) => {
-          const door = doors.get(group.group);
+          const door = openGates.get(group.group);
           return door === undefined ? [] : rules.open(group, door.slot, door.untilWallMs);
         });
         const text = [

@@ -8,7 +8,7 @@ import type { HostFault } from "../../core/model/readiness.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import { removeLeftovers } from "./addresses.js";
 import { BirdRoute } from "./bird.js";
-import type { Host, HostNote, HostStart, OnProblem } from "./contract.js";
+import type { Host, HostHandover, HostStart, OnProblem } from "./contract.js";
 import { Gate } from "./gate.js";
 import { runAgentHook } from "./hooks.js";
 import { HostError } from "./host-error.js";
@@ -66,9 +66,9 @@ export class LinuxHost implements Host {
 
   async start(fresh: readonly string[] = []): Promise<HostStart> {
     // An agent that only changes balancers needs no nftables.
-    if (this.#groups.size === 0) return { turn: await this.#gate.dismantle(), doors: new Map() };
+    if (this.#groups.size === 0) return { turn: await this.#gate.dismantle(), openGates: new Map() };
     // The gate comes first: once it is ours, the rest may take its time.
-    const { features, turn, doors } = await this.#gate.start(fresh);
+    const { features, turn, openGates } = await this.#gate.start(fresh);
     const bypassed = fresh.filter((name) => this.isBypassed(name));
     const { egress, time } = features;
     if (!egress)
@@ -78,22 +78,22 @@ export class LinuxHost implements Host {
     if (!time)
       this.#weak("a host that wakes up from sleep may serve for a moment: preventing that needs Linux 5.4");
     for (const [name, group] of this.#groups) {
-      const door = doors.get(name);
+      const door = openGates.get(name);
       if (door !== undefined) group.adopt(door.untilMs);
       else if (!this.isBypassed(name)) group.start();
     }
     if (this.#config.groups.flatMap(ownAddresses).length > 0) prepareLauncher();
-    if (this.#watchdog === null) return { turn, doors, bypassed };
+    if (this.#watchdog === null) return { turn, openGates, bypassed };
     await this.#watchdog.start();
     this.#feeding = setInterval(() => {
       // If a lease has expired and its gate is not confirmed shut, only a reset is certain to stop traffic.
       if (![...this.#groups.values(), ...this.services.values()].some((one) => one.isOverdue))
         this.#watchdog?.feed();
     }, FEED_MS);
-    return { turn, doors, bypassed };
+    return { turn, openGates, bypassed };
   }
 
-  inherit({ watchdog, bird }: HostNote): void {
+  inherit({ watchdog, bird }: HostHandover): void {
     const report = (error: HostError): void => this.#onProblem(null, error);
     if (watchdog !== null && watchdog !== this.#config.watchdog) {
       const former = new Watchdog(watchdog);
@@ -182,7 +182,7 @@ export class LinuxHost implements Host {
     await Promise.all([...this.#groups.values()].map((group) => group.idle()));
   }
 
-  async leave(): Promise<HostNote | null> {
+  async leave(): Promise<HostHandover | null> {
     if (this.#groups.size === 0) return null;
     const groups = [...this.#groups.values()];
     const turn = await this.#gate.leave();
@@ -199,7 +199,7 @@ export class LinuxHost implements Host {
     return [...this.services.values()].some(({ mayRun }) => mayRun);
   }
 
-  #bird(): HostNote["bird"] {
+  #bird(): HostHandover["bird"] {
     return this.#config.groups
       .flatMap(({ routes }) => routes)
       .flatMap((route) =>

@@ -35,7 +35,7 @@ export interface Owner {
   readonly isAlive: boolean | null;
 }
 
-export interface Answer {
+export interface NeighbourReply {
   /** In `plain` form. */
   readonly address: string;
   readonly hardware: string;
@@ -61,7 +61,7 @@ export function isUncontested(one: VirtualAddress): boolean {
 export async function findStrangers(
   addresses: readonly VirtualAddress[],
   expected: readonly string[],
-): Promise<Answer[]> {
+): Promise<NeighbourReply[]> {
   const asked = await withoutStatic(addresses);
   await probe(asked, ANSWER_MS);
   const strangers = await answersFor(asked, expected);
@@ -72,7 +72,7 @@ export async function findStrangers(
 }
 
 /** After a brief `askNeighbours`: waits the full time, and returns who has answered by then. */
-export async function lateAnswers(addresses: readonly VirtualAddress[]): Promise<Answer[]> {
+export async function lateAnswers(addresses: readonly VirtualAddress[]): Promise<NeighbourReply[]> {
   await pause(ANSWER_MS);
   const answers = await answersFor(addresses.filter((one) => hasNeighbours(one.interface)));
   // By now the network may have reflected this host's own announcement.
@@ -102,7 +102,7 @@ export async function askNeighbours(
 async function answersFor(
   asked: readonly VirtualAddress[],
   expected: readonly string[] = [],
-): Promise<Answer[]> {
+): Promise<NeighbourReply[]> {
   if (asked.length === 0) return [];
   const answers = await ipShow(
     asked.map((one) => `neigh show to ${placeOf(one)}`),

@@ -9,7 +9,7 @@ import { renderExplanation } from "../render/explain.js";
 import { ask, expectKind } from "../request/ask.js";
 import { type ClientOptions, groupArgument, withClientOptions } from "../request/options.js";
 
-interface Answer {
+interface ExplainResult {
   readonly explanation: Explanation;
   readonly status: StatusReport | null;
 }
@@ -27,7 +27,7 @@ export function registerExplain(program: Command, cli: Cli): void {
       const { explanation } = expectKind(response, "explain");
       // The same witness's status adds the evidence behind each opinion; the explanation is valid without it.
       const status = options.json ? null : await statusOf(request, group, deadline.leftMs);
-      return { explanation, status } satisfies Answer;
+      return { explanation, status } satisfies ExplainResult;
     });
     const { explanation, status } = answer;
     if (options.json) return cli.json(explanation);

@@ -6,7 +6,7 @@ import { parseConfig } from "../../config/config.js";
 import { type Difference, differencesOf, isSame } from "../../config/difference.js";
 import { withVersionLine } from "../../config/stored-text.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { configFlaw } from "../../core/model/config-shape.js";
+import { configError } from "../../core/model/config-shape.js";
 import { oneLine } from "../../io/log/printable.js";
 import type { ConfigReport } from "../../protocol/admin/wire-config.js";
 import { formatProblem } from "../../schema/problem.js";
@@ -101,13 +101,13 @@ export function settingsOf({ witness, settings }: Pick<ConfigReport, "witness" |
   } catch {
     throw unreadable(witness, "it is missing, or is not JSON");
   }
-  const flaw = configFlaw(value);
-  if (flaw !== null) throw unreadable(witness, flaw);
+  const error = configError(value);
+  if (error !== null) throw unreadable(witness, error);
   return value as ClusterConfig;
 }
 
-function unreadable(witness: string, flaw: string): CliError {
-  const message = `the configuration that ${witness} sent cannot be read (${flaw}): use the command from the same release as that witness`;
+function unreadable(witness: string, error: string): CliError {
+  const message = `the configuration that ${witness} sent cannot be read (${error}): use the command from the same release as that witness`;
   return new CliError(EXIT.internal, "internal", oneLine(message, 500));
 }
 

@@ -16,19 +16,25 @@ import { AgentPace } from "../model/agent-pace.js";
 import { lookup } from "../model/group.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/lease.js";
 import { cutFaultText, FAULTS_MAX, type HostFault } from "../model/readiness.js";
+import { AgentContext } from "./agent-context.js";
 import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, withBypass } from "./bypass.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
 import { Database } from "./database.js";
 import { Gate } from "./gate.js";
-import { HolderContext } from "./holder-context.js";
-import { forNote, fromNote, type HandoverNote, type NotedReply, type PromisesNote } from "./note.js";
+import {
+  forHandover,
+  fromHandover,
+  type HandoverState,
+  type NotedReply,
+  type PromisesHandover,
+} from "./handover-state.js";
 import { Orders } from "./orders.js";
-import { PanelExchange, type PanelGroup } from "./panel-exchange.js";
+import { type FailsafeGroup, PromiseExchange } from "./promise-exchange.js";
 import { Promises } from "./promises.js";
 import { Services } from "./services.js";
 import { Watches, type WatchRule } from "./watches.js";
 
-export interface HolderOptions {
+export interface AgentCoreOptions {
   /** Its name in the configuration. */
   readonly agent: string;
   /** The site of its host. */
@@ -59,7 +65,7 @@ export interface GateStatus {
 }
 
 /** A group whose ticket this host may hold. */
-interface HeldGroup extends PanelGroup {
+interface HeldGroup extends FailsafeGroup {
   readonly orders: Orders;
   readonly watches: Watches;
   readonly services: Services | undefined;
@@ -88,16 +94,16 @@ const NOTHING: GroupMemory = { seen: NONE, own: NONE };
 /** After a longer suspend the gates are closed, because this host cannot know what happened meanwhile. */
 const SUSPEND_MAX_MS = 50;
 /** How long a stop waits for the gates to close; after that they are left to expire. */
-const STOP_PATIENCE_MS = 3_000;
+const STOP_TIMEOUT_MS = 3_000;
 /** An overdue renewal is repeated this many times as often as reports are, to catch a link or a peer that returns. */
 const OVERDUE_REPEATS = 4;
 
-export class Holder {
-  readonly #options: HolderOptions;
-  readonly #context = new HolderContext();
+export class Agent {
+  readonly #options: AgentCoreOptions;
+  readonly #context = new AgentContext();
   readonly #pace = new AgentPace();
   #groups: readonly HeldGroup[] = [];
-  #exchange: PanelExchange;
+  #exchange: PromiseExchange;
   #terms: LeaseTerms = LEASE_DEFAULTS.wan;
   #found: Readonly<Record<string, string>>;
   #monoMs = 0;
@@ -116,13 +122,13 @@ export class Holder {
   #handingOverUntilMonoMs: number | null = null;
   #isHalted = false;
 
-  constructor(options: HolderOptions) {
+  constructor(options: AgentCoreOptions) {
     this.#options = options;
     this.#found = options.found ?? {};
-    this.#exchange = new PanelExchange(options, this.#context, [], 0);
+    this.#exchange = new PromiseExchange(options, this.#context, [], 0);
   }
 
-  #heldGroup(id: string, restored: Restored, note?: PromisesNote): HeldGroup {
+  #heldGroup(id: string, restored: Restored, note?: PromisesHandover): HeldGroup {
     const { site, incarnation } = this.#options;
     const memory = lookup(restored.memory, id) ?? NOTHING;
     const untilMonoMs = lookup(restored.deadlines ?? {}, id) ?? this.#monoMs;
@@ -150,7 +156,7 @@ export class Holder {
   }
 
   /** The status of each group, for display. */
-  get standing(): readonly GateStatus[] {
+  get leaseState(): readonly GateStatus[] {
     return this.#groups.map(({ id, gate, memory }) => ({
       group: id,
       serving: gate.serving(this.#monoMs),
@@ -210,7 +216,7 @@ export class Holder {
           .find(({ id }) => id === input.group)
           ?.watches.onWatched(input.watch, input.absent, monoMs);
       case "stop":
-        this.#stoppingUntilMonoMs ??= monoMs + STOP_PATIENCE_MS;
+        this.#stoppingUntilMonoMs ??= monoMs + STOP_TIMEOUT_MS;
         return this.#closeAll("the agent was asked to stop");
       case "hand_over":
         if (this.#handingOverUntilMonoMs === null) for (const { gate } of this.#groups) gate.renewNow();
@@ -223,7 +229,7 @@ export class Holder {
 
   /** Adopts the doors that are open, closes every other gate, and continues from the predecessor's note. */
   #onRestored(restored: Restored): void {
-    const { monoMs, doors = {}, note } = restored;
+    const { monoMs, openGates = {}, note } = restored;
     assert(this.#groups.length === 0, "restored twice");
     this.#monoMs = monoMs;
     this.#startedAtMonoMs = monoMs;
@@ -231,15 +237,15 @@ export class Holder {
     this.#terms = note?.terms ?? this.#terms;
     const noted = new Map(note?.groups.map((one) => [one.group, one]));
     this.#groups = this.#options.groups.map((id) => this.#heldGroup(id, restored, noted.get(id)?.promises));
-    this.#exchange = new PanelExchange(this.#options, this.#context, this.#groups, monoMs);
+    this.#exchange = new PromiseExchange(this.#options, this.#context, this.#groups, monoMs);
     for (const group of this.#groups) {
-      const door = lookup(doors, group.id);
+      const door = lookup(openGates, group.id);
       const { own } = group.memory;
       if (restored.bypassed?.includes(group.id)) group.gate.bypass();
       else if (door === undefined || own === NONE) group.gate.close("a new incarnation of the agent begins");
       else group.gate.adopt(door, own, monoMs);
       const reply = noted.get(group.id)?.reply ?? null;
-      if (reply !== null) this.#onGroupReply(group, this.#placed(group, fromNote(reply)));
+      if (reply !== null) this.#onGroupReply(group, this.#placed(group, fromHandover(reply)));
     }
   }
 
@@ -432,7 +438,7 @@ export class Holder {
       this.#runDatabase(group);
       this.#runServices(group);
       const isServing = group.gate.serving(monoMs) !== null && group.services?.isStarted !== false;
-      if (group.watches.judge(monoMs, isServing)) this.#context.isReportDue = true;
+      if (group.watches.evaluate(monoMs, isServing)) this.#context.isReportDue = true;
     }
     const isOverdue = this.#groups.some(({ gate }) => gate.isOverdue(monoMs, terms));
     const everyMs = terms.renewEveryMs / (isOverdue ? OVERDUE_REPEATS : 1);
@@ -556,10 +562,10 @@ export class Holder {
     this.#isHalted = true;
     const groups = this.#groups.map(({ id, reply, promises }) => ({
       group: id,
-      reply: reply === null ? null : forNote(reply),
+      reply: reply === null ? null : forHandover(reply),
       promises: promises.note(monoMs),
     }));
-    const note: HandoverNote = { heardIndex, terms, groups };
+    const note: HandoverState = { heardIndex, terms, groups };
     this.#context.emit({
       kind: "halt",
       reason: "handed over; open gates stay open until their leases expire",

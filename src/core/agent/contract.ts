@@ -17,11 +17,11 @@
 import type { Epoch } from "../base/ids.js";
 import type { AgentReply, AgentReport, PeerAgent } from "../model/agent.js";
 import type { DataFacts } from "../model/data.js";
-import type { PanelMessage } from "../model/failsafe.js";
+import type { FailsafeMessage } from "../model/failsafe.js";
 import type { HostFault } from "../model/readiness.js";
 import type { PlanKind, StepOutcome } from "../model/state.js";
 import type { DataJob } from "./data-job.js";
-import type { HandoverNote } from "./note.js";
+import type { HandoverState } from "./handover-state.js";
 
 /** One of a gate's two slots. */
 export type Slot = 0 | 1;
@@ -30,7 +30,7 @@ export type Slot = 0 | 1;
 export const TICK_MAX_MS = 60;
 
 /** A door that an earlier process left open, and that still lets traffic in. */
-export interface OpenDoor {
+export interface OpenGate {
   readonly slot: Slot;
   /** Time until it stops doing so. Unit: ms. */
   readonly leftMs: number;
@@ -53,17 +53,17 @@ export interface GroupMemory {
 export type AgentInput =
   /**
    * First input of an incarnation, once no earlier process can change the gate any more. `memory`: what the last
-   * `persist` wrote; empty on a blank disk. `doors`: by group; the gates of all other groups are closed. `note`: from
-   * the process just before this one, if it handed over and nothing has touched the gate since.
+   * `persist` wrote; empty on a blank disk. `openGates`: by group; the gates of all other groups are closed. `note`:
+   * from the process just before this one, if it handed over and nothing has touched the gate since.
    */
   | {
       readonly kind: "restored";
       readonly monoMs: number;
       readonly memory: Memory;
-      readonly doors?: Readonly<Record<string, OpenDoor>>;
+      readonly openGates?: Readonly<Record<string, OpenGate>>;
       /** The groups whose gates are bypassed instead (bypass.ts). */
       readonly bypassed?: readonly string[];
-      readonly note?: HandoverNote;
+      readonly note?: HandoverState;
       /** By group: the services' deadline, on the clock of `monoMs`; infinite if they ran before any lease. */
       readonly deadlines?: Readonly<Record<string, number>>;
       /**
@@ -80,7 +80,7 @@ export type AgentInput =
   /** The leader's reply, passed on by a witness. */
   | { readonly kind: "reply"; readonly reply: AgentReply }
   /** From another agent, including copies that took another path. `isDirect`: no witness relayed it. */
-  | { readonly kind: "message"; readonly message: PanelMessage; readonly isDirect: boolean }
+  | { readonly kind: "message"; readonly message: FailsafeMessage; readonly isDirect: boolean }
   /** A link to a witness or an agent works again: what was sent over it may have been lost. */
   | { readonly kind: "reconnected" }
   /** A witness is waiting for a report. */
@@ -160,7 +160,7 @@ export type AgentEffect =
    * To another agent, over every path: through each witness, and directly. An ask goes to `address` unless that
    * is null, and a promise returns over the connections that its holder has opened. It may be lost.
    */
-  | { readonly kind: "send"; readonly message: PanelMessage; readonly address: string | null }
+  | { readonly kind: "send"; readonly message: FailsafeMessage; readonly address: string | null }
   /** Run the agent's hook of that name; if it has none, report success at once. */
   | { readonly kind: "hook"; readonly run: number; readonly hook: HookOrder }
   /** Stop that hook or job if possible: it is no longer needed. */
@@ -170,7 +170,7 @@ export type AgentEffect =
    * Stop the process. Without a note, every gate is closed, or could not be closed and will expire. With one, finish
    * the kernel operations already given, leave gates, addresses and routes in place, and save the note last of all.
    */
-  | { readonly kind: "halt"; readonly reason: string; readonly note?: HandoverNote };
+  | { readonly kind: "halt"; readonly reason: string; readonly note?: HandoverState };
 
 /** What is passed to a hook in its environment. */
 export interface HookOrder {

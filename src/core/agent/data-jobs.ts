@@ -3,8 +3,8 @@
 import type { DataFacts } from "../model/data.js";
 import { cutFaultText } from "../model/readiness.js";
 import type { StepOutcome } from "../model/state.js";
+import type { AgentContext } from "./agent-context.js";
 import type { DataJob } from "./data-job.js";
-import type { HolderContext } from "./holder-context.js";
 import { isSameSites } from "./synced-sites.js";
 
 type Kind = DataJob["kind"];
@@ -21,11 +21,11 @@ interface Failure {
 
 export class DataJobs {
   readonly #group: string;
-  readonly #context: HolderContext;
+  readonly #context: AgentContext;
   #current: { readonly run: number; readonly job: DataJob; isCancelled: boolean } | null = null;
   readonly #failures = new Map<Kind, Failure>();
 
-  constructor(group: string, context: HolderContext) {
+  constructor(group: string, context: AgentContext) {
     this.#group = group;
     this.#context = context;
   }

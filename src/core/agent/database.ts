@@ -23,19 +23,19 @@ import { describeBehind, describeImpostor, describeWaiting } from "../model/data
 import { LastReading } from "../model/last-reading.js";
 import { cutFaultText, type HostFault } from "../model/readiness.js";
 import type { StepKey, StepOutcome } from "../model/state.js";
+import type { AgentContext } from "./agent-context.js";
 import { Confirmations } from "./confirmations.js";
 import type { HookOrder } from "./contract.js";
 import type { DataJob } from "./data-job.js";
 import { checkedOutcome, DataJobs } from "./data-jobs.js";
 import { Followers } from "./followers.js";
-import type { HolderContext } from "./holder-context.js";
-import type { NotedReply } from "./note.js";
+import type { NotedReply } from "./handover-state.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
 import { SyncedSites } from "./synced-sites.js";
-import { PATIENCE_MS, Upstream } from "./upstream.js";
+import { TIMEOUT_MS, Upstream } from "./upstream.js";
 
 /** What the rest of the agent knows about the group. */
-export interface DataStanding {
+export interface DataLeaseState {
   /** When the running lease of the held epoch ends; null: there is none. */
   readonly leaseEndMonoMs: number | null;
   /** As in `GroupMemory`. */
@@ -68,7 +68,7 @@ const NEW_LEADER: StepOutcome = {
 
 export class Database {
   readonly #self: Identity;
-  readonly #context: HolderContext;
+  readonly #context: AgentContext;
   readonly #jobs: DataJobs;
   readonly #synced: SyncedSites;
   readonly #check: PromotionCheck;
@@ -99,7 +99,7 @@ export class Database {
   #step: { readonly key: StepKey; outcome: StepOutcome | null } | null = null;
   #verified: DataClaim["verified"];
 
-  constructor(self: Identity, untilMonoMs: number, context: HolderContext) {
+  constructor(self: Identity, untilMonoMs: number, context: AgentContext) {
     this.#self = self;
     this.#context = context;
     this.#untilMonoMs = untilMonoMs;
@@ -305,7 +305,7 @@ export class Database {
   }
 
   #noteRestart(role: DataFacts["role"], monoMs: number): void {
-    const isRestarting = role === "stopped" || monoMs - (this.#restartingAtMonoMs ?? PAST) < PATIENCE_MS;
+    const isRestarting = role === "stopped" || monoMs - (this.#restartingAtMonoMs ?? PAST) < TIMEOUT_MS;
     if (!isRestarting || role === "primary" || this.#jobs.running?.kind === "promote")
       this.#restartingAtMonoMs = null;
     else if (role !== "unknown") this.#restartingAtMonoMs = monoMs;
@@ -324,7 +324,7 @@ export class Database {
     const job = this.#jobs.jobOf(run);
     if (job === undefined) return;
     this.onRead(facts, monoMs);
-    const outcome = this.#check.judge(job, checkedOutcome(job, reported, facts), this.#known);
+    const outcome = this.#check.evaluate(job, checkedOutcome(job, reported, facts), this.#known);
     // The operator may now be putting the newer files back.
     if (this.#check.behind !== undefined && this.#stopped !== null) this.#stopped.isByOthers = true;
     const { isCancelled } = this.#jobs;
@@ -346,22 +346,22 @@ export class Database {
   }
 
   /** Does what is due after every input. */
-  update(monoMs: number, standing: DataStanding): void {
+  update(monoMs: number, leaseState: DataLeaseState): void {
     const jobs = this.#jobs;
-    if (this.#isSpare) this.#spareIn = standing.own;
+    if (this.#isSpare) this.#spareIn = leaseState.own;
     if (jobs.running?.kind === "stop") return;
-    if (this.#check.needsStop || this.#isStopDue(monoMs, standing)) return this.#stop(monoMs);
+    if (this.#check.needsStop || this.#isStopDue(monoMs, leaseState)) return this.#stop(monoMs);
     if (jobs.failureOf("inspect") !== undefined && this.#isComplete) {
       this.#check.behind = undefined;
       jobs.forget("inspect");
     }
-    this.#followLease(monoMs, standing);
+    this.#followLease(monoMs, leaseState);
     if (jobs.running !== undefined) {
-      if (this.#isObsolete(jobs.running, standing)) jobs.cancel();
+      if (this.#isObsolete(jobs.running, leaseState)) jobs.cancel();
       return;
     }
-    if (this.#facts === UNREAD || this.#obey(standing)) return;
-    const job = this.#wanted(monoMs, standing).find(({ kind }) => jobs.mayTry(kind, monoMs));
+    if (this.#facts === UNREAD || this.#obey(leaseState)) return;
+    const job = this.#wanted(monoMs, leaseState).find(({ kind }) => jobs.mayTry(kind, monoMs));
     if (job?.kind === "inspect") this.#check.onBegun(this.#known);
     if (job?.kind === "sync") this.#synced.onSyncBegun();
     // The group may get its `data` back before this job has ended.
@@ -369,7 +369,7 @@ export class Database {
     if (job !== undefined) jobs.start(job);
   }
 
-  #isStopDue(monoMs: number, { leaseEndMonoMs, own }: DataStanding): boolean {
+  #isStopDue(monoMs: number, { leaseEndMonoMs, own }: DataLeaseState): boolean {
     const reply = this.#reply;
     const data = this.#data;
     const untilMonoMs = this.#untilMonoMs;
@@ -399,7 +399,7 @@ export class Database {
     this.#jobs.start({ kind: "stop", graceMs });
   }
 
-  #followLease(monoMs: number, { leaseEndMonoMs, order }: DataStanding): void {
+  #followLease(monoMs: number, { leaseEndMonoMs, order }: DataLeaseState): void {
     const data = this.#data;
     const facts = this.#facts;
     const followers = this.#followers;
@@ -429,7 +429,7 @@ export class Database {
     return data.source === undefined ? this.#facts.role === "primary" : this.#isSource;
   }
 
-  #isObsolete(job: DataJob, { own, order }: DataStanding): boolean {
+  #isObsolete(job: DataJob, { own, order }: DataLeaseState): boolean {
     if (job.kind === "rejoin") return job.from !== this.#upstream.wanted(this.#reply, own);
     if (job.kind === "drain") return order?.key.step !== "drain";
     if (job.kind === "verify") return this.#isAnyLost(this.#facts.waitsFor);
@@ -442,7 +442,7 @@ export class Database {
   }
 
   /** Starts the job for an attempt that has had none yet. */
-  #obey({ order, leaseEndMonoMs }: DataStanding): boolean {
+  #obey({ order, leaseEndMonoMs }: DataLeaseState): boolean {
     if (order === undefined || !this.#hasPartIn(order.key) || isSameAttempt(this.#step?.key, order.key))
       return false;
     const { key, to } = order;
@@ -471,7 +471,7 @@ export class Database {
   }
 
   /** The jobs that it needs, the most urgent first. */
-  #wanted(monoMs: number, { leaseEndMonoMs, serving, own }: DataStanding): readonly DataJob[] {
+  #wanted(monoMs: number, { leaseEndMonoMs, serving, own }: DataLeaseState): readonly DataJob[] {
     const data = this.#data;
     const facts = this.#facts;
     const stopped = this.#stopped;
@@ -482,7 +482,7 @@ export class Database {
         leaseEndMonoMs === null ? facts.following !== undefined : facts.role === "primary" || this.#isSpare;
       return this.#reply !== null && isSafe ? [{ kind: "release" }] : [];
     }
-    const isRecent = stopped !== null && monoMs - stopped.atMonoMs < PATIENCE_MS;
+    const isRecent = stopped !== null && monoMs - stopped.atMonoMs < TIMEOUT_MS;
     if (stopped?.isByOthers === true && (isRecent || data.isOnHold)) return [];
     if (leaseEndMonoMs !== null && this.#isPromoted) return this.#wantedAsPrimary(data, serving);
     if (leaseEndMonoMs !== null && this.#mayResume) {
@@ -508,7 +508,7 @@ export class Database {
     if (followers === null || facts.role !== "primary") return [];
     // Adding a site can take long, so it waits for the jobs that a plan needs, unless that plan is stuck.
     const isTried = verified?.epoch === this.#reply?.held;
-    const isFree = isTried || (serving === null && followers.watchedMs > PATIENCE_MS);
+    const isFree = isTried || (serving === null && followers.watchedMs > TIMEOUT_MS);
     const mayWait = isSynchronous && facts.whyAsynchronous === undefined;
     const sites = this.#synced.due(facts, followers, mayWait && isFree && !isLeaving);
     const isVerifyDue =

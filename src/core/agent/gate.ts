@@ -18,8 +18,8 @@ import { assert } from "../base/assert.js";
 import { type Epoch, epoch } from "../base/ids.js";
 import type { AgentGroupReply, LeaseRequest } from "../model/agent.js";
 import { holderTimerMs, type LeaseTerms } from "../model/lease.js";
-import type { OpenDoor, Slot } from "./contract.js";
-import type { HolderContext } from "./holder-context.js";
+import type { AgentContext } from "./agent-context.js";
+import type { OpenGate, Slot } from "./contract.js";
 
 interface Lease {
   readonly slot: Slot;
@@ -54,7 +54,7 @@ const SUCCESSES = 3;
 
 export class Gate {
   readonly group: string;
-  readonly #context: HolderContext;
+  readonly #context: AgentContext;
   /** The lease that holds the gate open. */
   #open: Lease | null = null;
   /** Granted and not open: it waits for the promotion, or for the kernel. */
@@ -74,7 +74,7 @@ export class Gate {
   #bypassing: number | null = null;
   #failure: Failure | null = null;
   /** Leases up to this ask are renewed at once. An adopted one has the number 0. */
-  #dueAsk = 0;
+  #dueRequest = 0;
   /**
    * The last epoch that this host served under, or may have before a restart; 0 once the leader said that it is over.
    */
@@ -82,7 +82,7 @@ export class Gate {
   /** What is behind the gate is not ready for clients. */
   readonly #isBlocked: () => boolean;
 
-  constructor(group: string, served: Epoch, context: HolderContext, isBlocked: () => boolean) {
+  constructor(group: string, served: Epoch, context: AgentContext, isBlocked: () => boolean) {
     this.#isBlocked = isBlocked;
     this.group = group;
     this.#served = served;
@@ -90,7 +90,7 @@ export class Gate {
   }
 
   /** Takes over the door that an earlier process left open under that epoch. The next lease uses the other slot. */
-  adopt({ slot, leftMs }: OpenDoor, epoch: Epoch, monoMs: number): void {
+  adopt({ slot, leftMs }: OpenGate, epoch: Epoch, monoMs: number): void {
     this.#open = {
       slot,
       ask: 0,
@@ -125,7 +125,7 @@ export class Gate {
 
   /** Renews the open lease now: with the others, or so that a successor has a whole lease to start in. */
   renewNow(): void {
-    this.#dueAsk = (this.#granted ?? this.#open)?.ask ?? 0;
+    this.#dueRequest = (this.#granted ?? this.#open)?.ask ?? 0;
   }
 
   /** The age of the open lease; 0 if there is none, or its renewal has begun. Unit: ms. */
@@ -143,7 +143,7 @@ export class Gate {
 
   /** The gate is shut, or has been renewed since `renewNow`. */
   get isRenewed(): boolean {
-    return this.#open === null || this.#open.ask > this.#dueAsk;
+    return this.#open === null || this.#open.ask > this.#dueRequest;
   }
 
   /** The gate is open, and its renewal has had no answer for half the interval between renewals. */
@@ -358,7 +358,7 @@ export class Gate {
     if (asking !== null) {
       // A late reply is still valid for the rest of the lease, and a new request would be answered just as late.
       if (monoMs < endOf(asking) && asking.epoch === held) return;
-    } else if (newest?.epoch === held && newest.ask > this.#dueAsk) {
+    } else if (newest?.epoch === held && newest.ask > this.#dueRequest) {
       if (monoMs - newest.sinceMonoMs < terms.renewEveryMs) return;
     }
     assert(held <= durable, () => `epoch ${held} of ${this.group} is asked for, and ${durable} is on disk`);

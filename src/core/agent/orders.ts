@@ -8,8 +8,8 @@
 import type { Epoch } from "../base/ids.js";
 import type { Order, OrderOutcome } from "../model/agent.js";
 import type { StepKey, StepOutcome } from "../model/state.js";
+import type { AgentContext } from "./agent-context.js";
 import type { HookOrder } from "./contract.js";
-import type { HolderContext } from "./holder-context.js";
 
 /** The deadline of the `demote` hook; the epoch that it undoes has already ended. */
 const DEMOTE_MS = 60_000;
@@ -22,7 +22,7 @@ interface Run {
 
 export class Orders {
   readonly #group: string;
-  readonly #context: HolderContext;
+  readonly #context: AgentContext;
   #running: Run | null = null;
   /** The running hook, even if nobody waits for it any more. Only one runs at a time, as hooks undo each other. */
   #hook: number | null = null;
@@ -31,7 +31,7 @@ export class Orders {
   #ended: OrderOutcome | null = null;
   readonly #dataFacts: () => HookOrder["data"];
 
-  constructor(group: string, context: HolderContext, dataFacts: () => HookOrder["data"]) {
+  constructor(group: string, context: AgentContext, dataFacts: () => HookOrder["data"]) {
     this.#dataFacts = dataFacts;
     this.#group = group;
     this.#context = context;

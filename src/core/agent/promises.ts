@@ -9,17 +9,17 @@
  */
 import type { AgentGroupReply } from "../model/agent.js";
 import {
-  compareFloors,
+  compareVersions,
+  type FailsafeMember,
   type FailsafeReport,
-  type Floor,
   type MemberAnswer,
-  NO_FLOOR,
-  type PanelAsk,
-  type PanelMember,
+  type MembershipVersion,
+  NO_VERSION,
+  type PromiseRequest,
 } from "../model/failsafe.js";
 import { holderTimerMs, type LeaseTerms } from "../model/lease.js";
 import { TICK_MAX_MS } from "./contract.js";
-import type { PromisesNote } from "./note.js";
+import type { PromisesHandover } from "./handover-state.js";
 
 /** When a member was first asked, and when it last answered on any path and on the direct one. */
 interface Contact {
@@ -33,10 +33,10 @@ const NEVER = Number.NEGATIVE_INFINITY;
 export class Promises {
   readonly #group: string;
   readonly #token: number | null;
-  floor: Floor;
+  floor: MembershipVersion;
   #isConfirmed: boolean;
   /** The panel of the last reply; null: it had none. */
-  #panel: { readonly number: Floor; readonly members: readonly PanelMember[] } | null = null;
+  #panel: { readonly number: MembershipVersion; readonly members: readonly FailsafeMember[] } | null = null;
   /** When a promise was last given or used: below the floor, and at it. A start counts as one. */
   #belowAtMonoMs: number;
   #lastAtMonoMs: number;
@@ -46,10 +46,10 @@ export class Promises {
   readonly #contacts = new Map<string, Contact>();
 
   /** `token`: null if the group is not in the agent's file. `note`: what the previous process handed over. */
-  constructor(group: string, token: number | null, monoMs: number, note?: PromisesNote) {
+  constructor(group: string, token: number | null, monoMs: number, note?: PromisesHandover) {
     this.#group = group;
     this.#token = note?.token ?? token;
-    this.floor = note?.floor ?? NO_FLOOR;
+    this.floor = note?.floor ?? NO_VERSION;
     this.#isConfirmed = note?.isConfirmed ?? false;
     this.#belowAtMonoMs = monoMs;
     this.#lastAtMonoMs = monoMs;
@@ -57,7 +57,7 @@ export class Promises {
   }
 
   /** Takes floor, panel and grant from the leader's reply. Returns true if the floor rose. */
-  onReply({ floor = NO_FLOOR, panel, renewed }: AgentGroupReply, monoMs: number): boolean {
+  onReply({ floor = NO_VERSION, panel, renewed }: AgentGroupReply, monoMs: number): boolean {
     this.#panel = panel === undefined ? null : { number: floor, members: panel };
     if (renewed !== null) {
       this.#isConfirmed = true;
@@ -66,8 +66,8 @@ export class Promises {
     return this.#raise(floor);
   }
 
-  #raise(floor: Floor): boolean {
-    if (compareFloors(floor, this.floor) <= 0) return false;
+  #raise(floor: MembershipVersion): boolean {
+    if (compareVersions(floor, this.floor) <= 0) return false;
     this.floor = floor;
     this.#belowAtMonoMs = this.#lastAtMonoMs;
     this.#collected = { ask: 0, from: new Set() };
@@ -75,22 +75,25 @@ export class Promises {
   }
 
   /** As a member: whether to promise for that ask. */
-  give({ panel, token }: PanelAsk, monoMs: number): boolean {
-    if (token !== this.#token || compareFloors(panel, this.floor) < 0) return false;
+  give({ panel, token }: PromiseRequest, monoMs: number): boolean {
+    if (token !== this.#token || compareVersions(panel, this.floor) < 0) return false;
     this.#raise(panel);
     this.#lastAtMonoMs = monoMs;
     return true;
   }
 
   /** The panel that this holder may use; null: none. */
-  get #members(): readonly PanelMember[] | null {
+  get #members(): readonly FailsafeMember[] | null {
     const panel = this.#panel;
     if (panel === null || !this.#isConfirmed) return null;
-    return compareFloors(panel.number, this.floor) < 0 ? null : panel.members;
+    return compareVersions(panel.number, this.floor) < 0 ? null : panel.members;
   }
 
   /** As a holder: what to ask each member that has not yet promised for that ask. */
-  asksFor(ask: number, monoMs: number): readonly { readonly member: PanelMember; readonly ask: PanelAsk }[] {
+  requestsFor(
+    ask: number,
+    monoMs: number,
+  ): readonly { readonly member: FailsafeMember; readonly ask: PromiseRequest }[] {
     const group = this.#group;
     const panel = this.#panel;
     const missing = (this.#members ?? []).filter(({ agent }) => !this.#hasPromised(agent, ask));
@@ -101,20 +104,20 @@ export class Promises {
           answeredAtMonoMs: NEVER,
           directAtMonoMs: NEVER,
         });
-      return { member, ask: { group, panel: panel?.number ?? NO_FLOOR, token: member.token, ask } };
+      return { member, ask: { group, panel: panel?.number ?? NO_VERSION, token: member.token, ask } };
     });
   }
 
   /** A promise for this incarnation has arrived. `pending`: the ask that is waiting for an answer, if any. */
   onPromise(
     from: string,
-    promise: PanelAsk,
+    promise: PromiseRequest,
     pending: number | null,
     isDirect: boolean,
     monoMs: number,
   ): void {
     const isListed = this.#members?.some(({ agent, token }) => agent === from && token === promise.token);
-    if (isListed !== true || compareFloors(promise.panel, this.floor) < 0) return;
+    if (isListed !== true || compareVersions(promise.panel, this.floor) < 0) return;
     const contact = this.#contacts.get(from);
     if (contact !== undefined) contact.answeredAtMonoMs = monoMs;
     if (contact !== undefined && isDirect) contact.directAtMonoMs = monoMs;
@@ -153,7 +156,7 @@ export class Promises {
     return { group, floor, quietMs, token, isInUse, answers };
   }
 
-  note(monoMs: number): PromisesNote {
+  note(monoMs: number): PromisesHandover {
     const token = this.#token;
     const isConfirmed = this.#isConfirmed;
     const { floor } = this;

@@ -14,7 +14,7 @@ import {
   NOTHING_EXPECTED,
   type SourceReading,
 } from "../model/data.js";
-import { type Branch, judgeHistory, longest, newestOf, shortfall } from "../model/data-history.js";
+import { type Branch, evaluateHistory, longest, newestOf, shortfall } from "../model/data-history.js";
 import { describeBehind, forceCommand } from "../model/data-text.js";
 import type { StepOutcome } from "../model/state.js";
 import { isShortOf } from "./confirmations.js";
@@ -112,7 +112,7 @@ export class PromotionCheck {
   }
 
   /** The outcome of a job that has just ended: a failure, if it was for this test and the database has not passed. */
-  judge(job: DataJob, outcome: StepOutcome, now: Known): StepOutcome {
+  evaluate(job: DataJob, outcome: StepOutcome, now: Known): StepOutcome {
     const asked = this.#asked;
     this.#asked = null;
     if (asked === null || job.kind === "stop") return outcome;
@@ -135,7 +135,7 @@ export class PromotionCheck {
       return outcome.kind === "done" ? failure("its history is not known", true) : outcome;
     }
     // The standbys of a running primary may have overtaken this reading.
-    this.behind = judgeHistory(history, expectedOf(role === "primary" ? asked : now));
+    this.behind = evaluateHistory(history, expectedOf(role === "primary" ? asked : now));
     this.#hasPassed = this.behind === undefined;
     this.needsStop = role === "primary" && !this.#hasPassed;
     return this.behind === undefined

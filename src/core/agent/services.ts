@@ -11,10 +11,10 @@
 import type { AgentGroupReport, OrderOutcome } from "../model/agent.js";
 import { SERVICES_RETRY_MS, shortStopFault } from "../model/lease.js";
 import { cutFaultText, type HostFault } from "../model/readiness.js";
-import type { HolderContext } from "./holder-context.js";
+import type { AgentContext } from "./agent-context.js";
 
 /** What the rest of the agent knows about the group. */
-export interface Standing {
+export interface LeaseState {
   /** When the running lease of the held epoch ends; null: there is none. */
   readonly leaseEndMonoMs: number | null;
   /** The group's `stop`, as the leader last gave it; null: no leader was heard yet. Unit: ms. */
@@ -31,7 +31,7 @@ const PAST = Number.NEGATIVE_INFINITY;
 
 export class Services {
   readonly #group: string;
-  readonly #context: HolderContext;
+  readonly #context: AgentContext;
   /** The longest that they take to stop. */
   readonly #needMs: number;
   /** `unknown`: any of them may be running. */
@@ -51,7 +51,7 @@ export class Services {
   /** Why they must not be started here. */
   #fault: HostFault | null = null;
 
-  constructor(group: string, needMs: number, untilMonoMs: number, context: HolderContext) {
+  constructor(group: string, needMs: number, untilMonoMs: number, context: AgentContext) {
     this.#group = group;
     this.#needMs = needMs;
     this.#untilMonoMs = untilMonoMs;
@@ -117,7 +117,7 @@ export class Services {
   }
 
   /** Does what is due after every input. */
-  update(monoMs: number, { leaseEndMonoMs, stopMs, isOver, mayServe, promotion }: Standing): void {
+  update(monoMs: number, { leaseEndMonoMs, stopMs, isOver, mayServe, promotion }: LeaseState): void {
     this.#fault = stopMs === null ? null : shortStopFault(this.#needMs, stopMs);
     if (this.#stage === "stopping") return;
     if (this.mayRun && (isOver || monoMs >= this.#untilMonoMs)) return this.#stop();

@@ -1,10 +1,10 @@
 /** Which site a standby follows, and when it needs a rejoin (docs/internals/protocol.md, C7 and C8). */
 import type { Epoch, SiteId } from "../base/ids.js";
 import type { SourceReading } from "../model/data.js";
-import type { NotedReply } from "./note.js";
+import type { NotedReply } from "./handover-state.js";
 
 /** Time for a restart, a reconnection or a failover to happen before the agent steps in. Unit: ms. */
-export const PATIENCE_MS = 3000;
+export const TIMEOUT_MS = 3000;
 /** A reading of the source describes the present for this long. Unit: ms. */
 const FRESH_MS = 1000;
 
@@ -35,7 +35,7 @@ export class Upstream {
   }
 
   isFollowing(site: SiteId, monoMs: number): boolean {
-    return this.#followed?.site === site && monoMs - this.#followed.atMonoMs < PATIENCE_MS;
+    return this.#followed?.site === site && monoMs - this.#followed.atMonoMs < TIMEOUT_MS;
   }
 
   /** A source without new readings may be an older copy that has started writable. */

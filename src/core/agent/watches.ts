@@ -34,7 +34,7 @@ export class Watches {
   }
 
   /** True when `trouble` has changed. */
-  judge(monoMs: number, isServing: boolean): boolean {
+  evaluate(monoMs: number, isServing: boolean): boolean {
     this.#servingSinceMonoMs = isServing ? (this.#servingSinceMonoMs ?? monoMs) : null;
     const before = this.trouble;
     this.trouble = null;

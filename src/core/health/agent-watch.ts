@@ -19,7 +19,7 @@ import { memoize } from "../base/memoize.js";
 import type { AgentHeard } from "../model/admin.js";
 import type { AgentGroupReport, AgentReply, AgentReport } from "../model/agent.js";
 import { type ClusterConfig, isRequiredOfPrimary, type TargetKey, targetKey } from "../model/config.js";
-import type { AgentFailsafe, Hearing } from "../model/failsafe-status.js";
+import type { AgentFailsafe, LiveStatus } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
 import { agentsAt, agentTarget, grantorWaitMs, type LeaseTerms, leaseTerms } from "../model/lease.js";
 import type { Evidence, Observation, Opinion } from "../model/observation.js";
@@ -84,7 +84,7 @@ export class AgentWatch {
   } | null = null;
   /** By target: when the agent's last healthy report arrived. */
   readonly #healthyMs = new Map<TargetKey, number>();
-  #lastFailsafes: Hearing["agents"] = {};
+  #lastFailsafes: LiveStatus["agents"] = {};
   /** This witness's latest opinion of every configured agent. */
   observations: readonly Observation[] = [];
 
@@ -180,7 +180,7 @@ export class AgentWatch {
   }
 
   /** What the configured agents that are not silent say about the failsafe. Computed only for a reader. */
-  failsafes(monoMs: number): Hearing["agents"] {
+  failsafes(monoMs: number): LiveStatus["agents"] {
     if (this.#watched === null) return this.#lastFailsafes;
     const { agents, terms } = this.#watched;
     const byGroup = new Map<string, AgentFailsafe[]>();
@@ -202,17 +202,17 @@ export class AgentWatch {
   }
 
   /** Re-evaluates every configured agent; returns true if an opinion has changed. */
-  judge(config: ClusterConfig, monoMs: number): boolean {
+  evaluate(config: ClusterConfig, monoMs: number): boolean {
     this.#sinceMonoMs ??= monoMs;
     if (this.#watched?.config === config && this.#watched.agents.length === 0) return false;
     const terms = leaseTerms(config.timings);
     // The last report that could have brought a lease, and one more that may be lost.
-    const patienceMs = grantorWaitMs(terms) + terms.renewEveryMs;
+    const timeoutMs = grantorWaitMs(terms) + terms.renewEveryMs;
     const before = this.observations;
     this.observations = this.#agentsOf(config, terms, monoMs).map(
       (watched): Observation => ({
         target: watched.target,
-        ...this.#opinionOf(watched, monoMs, patienceMs, terms),
+        ...this.#opinionOf(watched, monoMs, timeoutMs, terms),
       }),
     );
     return (
@@ -258,12 +258,12 @@ export class AgentWatch {
   #opinionOf(
     { agent, group, target, sinceMonoMs, isQuick }: Watched,
     monoMs: number,
-    patienceMs: number,
+    timeoutMs: number,
     terms: LeaseTerms,
   ): { readonly opinion: Opinion; readonly evidence: Evidence } {
     const heard = this.#heard.get(agent);
     const silentMs = monoMs - Math.max(heard?.atMonoMs ?? 0, this.#sinceMonoMs ?? monoMs, sinceMonoMs);
-    if (silentMs > (isQuick && heard !== undefined ? quickSilenceLimitMs(heard, terms) : patienceMs)) {
+    if (silentMs > (isQuick && heard !== undefined ? quickSilenceLimitMs(heard, terms) : timeoutMs)) {
       const text =
         heard === undefined
           ? `agent ${agent} has never reported here: does it run, and does its file list this witness?`
@@ -279,7 +279,7 @@ export class AgentWatch {
     if (claim.trouble !== null) return { opinion: "down", evidence: evidence("definite", claim.trouble) };
     // Measured up to its last report: what it has done since is unknown here.
     const shutMs = heard.atMonoMs - (this.#shut.get(placeOf(agent, group)) ?? monoMs);
-    if (shutMs > patienceMs + terms.renewEveryMs) {
+    if (shutMs > timeoutMs + terms.renewEveryMs) {
       const text = `agent ${agent} is reporting, but has let no traffic in for ${formatMs(shutMs)} although its site holds the ticket: its host is too slow, or does not hear the leader`;
       return { opinion: "down", evidence: evidence("definite", text) };
     }

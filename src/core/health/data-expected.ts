@@ -1,7 +1,7 @@
 /** What the source's database must contain, from all that one witness knows (docs/internals/protocol.md, C8). */
 import type { SiteId } from "../base/ids.js";
 import { type Behind, type Expected, hasAllWrites, isSourceInDoubt } from "../model/data.js";
-import { type Branch, judgeHistory, longest, newestOf, shortfall } from "../model/data-history.js";
+import { type Branch, evaluateHistory, longest, newestOf, shortfall } from "../model/data-history.js";
 import { grantEpoch, runningPlan } from "../model/group.js";
 import { confirmedAt, type DataEvidence, heardAt } from "./data-evidence.js";
 
@@ -50,7 +50,7 @@ export function behindOf(evidence: DataEvidence): Behind | undefined {
   const newer = others.find((site) => shortfall(history.branches, laterAt(evidence, site)) > 0);
   if (newer !== undefined) return { branches, newer, why: `site ${newer} has writes that it lacks` };
   return (
-    judgeHistory(
+    evaluateHistory(
       history,
       expectedOf(evidence, () => false),
     ) ?? behind

@@ -229,7 +229,7 @@ export class DataWatch {
   }
 
   /** Re-evaluates every site; returns true if an opinion has changed. */
-  judge(): boolean {
+  evaluate(): boolean {
     this.#sinceMonoMs ??= this.#around.monoMs;
     const before = this.#observations;
     if (before.size === 0 && this.groups.length === 0) return false;
@@ -269,7 +269,7 @@ export class DataWatch {
   /**
    * What the plan loses if it gets the ticket now, and why that is more than allowed. Null: the data stays where it is.
    */
-  judgeGrant(
+  evaluateGrant(
     group: GroupConfig,
     plan: Plan,
   ): { readonly loss: DataLoss; readonly excess: string | null } | null {

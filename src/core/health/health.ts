@@ -29,13 +29,13 @@ import {
   type TargetKey,
   targetKey,
 } from "../model/config.js";
-import type { Hearing } from "../model/failsafe-status.js";
+import type { LiveStatus } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
 import { type BeatAge, beatLimitMs } from "../model/heartbeat.js";
 import { agentTarget, watchedOf } from "../model/lease.js";
 import type {
+  Discovery,
   GroupView,
-  Look,
   Observation,
   OwnProbe,
   ProbeResult,
@@ -62,11 +62,11 @@ import * as verdict from "./verdict.js";
 export { ClientWatch, DataWatch, ProbePace };
 
 /** The majority's verdict on one target (verdict.ts). */
-export const judgeTarget = verdict.judgeTarget;
+export const evaluateTarget = verdict.evaluateTarget;
 /** The verdict on one site of a group (verdict.ts). */
-export const judgeSite = verdict.judgeSite;
+export const evaluateSite = verdict.evaluateSite;
 /** The verdicts on all sites of a group, in priority order (verdict.ts). */
-export const judgeGroup = verdict.judgeGroup;
+export const evaluateGroup = verdict.evaluateGroup;
 /** Whether no majority hears an agent (verdict.ts). */
 export const isUnheard = verdict.isUnheard;
 /** Whether a target was last seen down (verdict.ts). */
@@ -105,7 +105,7 @@ export interface DetectorOptions {
   /** A longer gap between two inputs is a stall of this witness. */
   readonly stallMs: number;
   /** Its opinions are part of the view. Absent: there are none. */
-  readonly data?: Pick<DataWatch, "judge" | "observationOf">;
+  readonly data?: Pick<DataWatch, "evaluate" | "observationOf">;
   /** A probe that confirms a failure is due at that time, which may be between two ticks. */
   readonly onUrgent?: (dueMs: number) => void;
 }
@@ -229,8 +229,8 @@ export class Detector {
       const order = schedule === undefined ? null : this.#startIfDue(schedule, nowMs);
       if (order !== null) probes.push(order);
     }
-    this.#judgeAgents(nowMs);
-    this.#judgeHeartbeats(nowMs);
+    this.#evaluateAgents(nowMs);
+    this.#evaluateHeartbeats(nowMs);
     return { probes, stalled };
   }
 
@@ -256,8 +256,8 @@ export class Detector {
     }
   }
 
-  #judgeHeartbeats(nowMs: number): void {
-    for (const group of this.#heartbeats.judge(nowMs)) {
+  #evaluateHeartbeats(nowMs: number): void {
+    for (const group of this.#heartbeats.evaluate(nowMs)) {
       this.#touched.add(group);
       this.#changed = true;
     }
@@ -280,9 +280,9 @@ export class Detector {
     return this.#heartbeats.takeAges(which, nowMs);
   }
 
-  #judgeAgents(nowMs: number): void {
-    if (this.#agents.judge(this.#config, nowMs)) this.#changed = true;
-    if (this.#options.data?.judge()) this.#changed = true;
+  #evaluateAgents(nowMs: number): void {
+    if (this.#agents.evaluate(this.#config, nowMs)) this.#changed = true;
+    if (this.#options.data?.evaluate()) this.#changed = true;
     if (this.#awaited.size > 0) for (const group of this.#groupsWithAgents) this.#noteHeard(group);
   }
 
@@ -292,7 +292,7 @@ export class Detector {
   }
 
   /** What they say about the failsafe, by group. */
-  failsafesHeard(nowMs: number): Hearing["agents"] {
+  failsafesHeard(nowMs: number): LiveStatus["agents"] {
     return this.#agents.failsafes(nowMs);
   }
 
@@ -330,7 +330,7 @@ export class Detector {
   onAgentReport(report: AgentReport, nowMs: number): void {
     this.#passTo(nowMs);
     this.#agents.onReport(report, nowMs);
-    this.#judgeAgents(nowMs);
+    this.#evaluateAgents(nowMs);
   }
 
   /** The leader's reply to an agent passed through this witness. `isMoving`: that group has a running plan. */
@@ -447,14 +447,14 @@ export class Detector {
   }
 
   /** The whole view, to be sent. `looks`: what else the witness has found out. */
-  view(looks: readonly Look[] = []): View {
+  view(looks: readonly Discovery[] = []): View {
     const groups = this.#config.groups.map(({ id }) => this.viewOf(id, []));
     const observations = groups.flatMap((group) => group.observations);
     return { ...this.nextHeader(), observations, unheard: groups.flatMap(({ unheard }) => unheard), looks };
   }
 
   /** The view of one configured group, to be sent. */
-  viewOf(id: string, looks: readonly Look[]): GroupView {
+  viewOf(id: string, looks: readonly Discovery[]): GroupView {
     const group = findGroup(this.#config, id);
     assert(group !== undefined, () => `no group ${id} is watched`);
     const unheard = this.#unheardSince(group, "any failure");
@@ -467,7 +467,7 @@ export class Detector {
 
   /** What this witness alone sees of the group's sites. */
   ownProbes({ groups }: Pick<State, "groups">, group: GroupConfig): readonly OwnProbe[] {
-    return verdict.judgeAlone(this.#config, group, this.#observationsOf(group), groups[group.id]);
+    return verdict.evaluateAlone(this.#config, group, this.#observationsOf(group), groups[group.id]);
   }
 
   /** Whether any target of the group is up for this witness. A heartbeat may be hours old, so it does not count. */
@@ -521,9 +521,9 @@ export class Detector {
     this.#passTo(nowMs);
     this.#config = config;
     this.#watchAll(config);
-    this.#agents.judge(config, nowMs);
+    this.#agents.evaluate(config, nowMs);
     this.#heartbeats.configure(config, nowMs);
-    this.#judgeHeartbeats(nowMs);
+    this.#evaluateHeartbeats(nowMs);
     this.#changed = true;
   }
 
@@ -596,7 +596,7 @@ export class Detector {
     this.#stallSeen = true;
     this.#agents.restart(nowMs);
     this.#heartbeats.onStall(gapMs, nowMs);
-    this.#heartbeats.judge(nowMs);
+    this.#heartbeats.evaluate(nowMs);
     for (const schedule of this.#schedules.values()) {
       if (this.#waitsForTurn(schedule)) continue;
       schedule.running = [];

@@ -96,7 +96,7 @@ export class HeartbeatWatch {
   }
 
   /** Re-evaluates every target; returns the groups of those whose status has changed. */
-  judge(nowMs: number): readonly string[] {
+  evaluate(nowMs: number): readonly string[] {
     const changed: string[] = [];
     for (const one of this.#watched.values()) {
       const wasMissed = one.status === "overdue" || one.status === "down";

@@ -41,7 +41,7 @@ type AskedTarget = Pick<TargetConfig, "id" | "required" | "forPromotion" | "atPr
  * The majority's verdict on one target, with the evidence of the witnesses that see it down. With `epoch`, only
  * opinions formed under it count.
  */
-export function judgeTarget(
+export function evaluateTarget(
   config: ClusterConfig,
   target: TargetKey,
   { required, forPromotion, weight }: Omit<AskedTarget, "id">,
@@ -99,7 +99,7 @@ function quorumSince(times: readonly number[], quorum: number): number | null {
 }
 
 /** The verdict on one site of a group. */
-export function judgeSite(
+export function evaluateSite(
   config: ClusterConfig,
   group: GroupConfig,
   site: SiteId,
@@ -112,15 +112,15 @@ export function judgeSite(
   );
   const isObserved = group.mode === "observe";
   const isServing = (isObserved ? current?.observed : current?.ticket)?.site === site;
-  const judgeService = (key: TargetKey): TargetVerdict => {
+  const evaluateService = (key: TargetKey): TargetVerdict => {
     const epoch = probedUnder(current, site);
     const required = isObserved ? isServing : current !== undefined && isServiceExpected(current, site);
-    const verdict = judgeTarget(config, key, { required }, witnesses, epoch);
+    const verdict = evaluateTarget(config, key, { required }, witnesses, epoch);
     return { ...verdict, atPrimary: true, ...(epoch === null && { isIdle: true }) };
   };
   const all = [...configured, ...agents].map((target) => {
     const key = targetKey(group.id, site, target.id);
-    const verdict = target.atPrimary ? judgeService(key) : judgeTarget(config, key, target, witnesses);
+    const verdict = target.atPrimary ? evaluateService(key) : evaluateTarget(config, key, target, witnesses);
     if (verdict.isIdle) return verdict;
     return current?.newChecks?.includes(key) === true ? { ...verdict, isNew: true } : verdict;
   });
@@ -131,7 +131,7 @@ export function judgeSite(
       isUnheard(one) && isAwaited(group, site, one, current) ? { ...one, required: false } : one,
     ),
   ];
-  if (group.data !== undefined) targets.push(judgeData(config, group, site, witnesses, current));
+  if (group.data !== undefined) targets.push(evaluateData(config, group, site, witnesses, current));
   const required = targets.filter((target) => target.required && !(isServing && target.isNew === true));
   const down = required.filter((target) => target.verdict === "down");
   if (down.length > 0) return { site, verdict: "down", sinceMs: Math.min(...sinceOf(down)), targets };
@@ -161,7 +161,7 @@ function isAwaited(
 }
 
 /** Opinions about an earlier source do not count, and the log knows first that a site is no longer synced. */
-function judgeData(
+function evaluateData(
   config: ClusterConfig,
   group: GroupConfig,
   site: SiteId,
@@ -169,7 +169,7 @@ function judgeData(
   current?: GroupState,
 ): TargetVerdict {
   const key = targetKey(group.id, site, DATA_TARGET);
-  const seen = judgeTarget(
+  const seen = evaluateTarget(
     config,
     key,
     { required: false, forPromotion: true },
@@ -181,7 +181,7 @@ function judgeData(
 }
 
 /** The verdicts on a group's sites if this witness, with these observations, were the only one. */
-export function judgeAlone(
+export function evaluateAlone(
   config: ClusterConfig,
   group: GroupConfig,
   seen: readonly Observation[],
@@ -198,7 +198,7 @@ export function judgeAlone(
     ]),
   );
   return group.sites.map(({ site }) => {
-    const { verdict: opinion, targets } = judgeSite(alone, group, site, records, current);
+    const { verdict: opinion, targets } = evaluateSite(alone, group, site, records, current);
     const decisive = targets.find((one) => one.required && one.verdict === opinion)?.target ?? "";
     return { site, opinion, text: observations[decisive]?.evidence.text ?? "no result yet" };
   });
@@ -213,13 +213,13 @@ function requireBest(agents: readonly TargetVerdict[]): TargetVerdict[] {
 }
 
 /** The verdicts on all sites of a group, in priority order. `current`: the group's replicated state. */
-export function judgeGroup(
+export function evaluateGroup(
   config: ClusterConfig,
   group: GroupConfig,
   witnesses: Records,
   current?: GroupState,
 ): readonly SiteVerdict[] {
-  const verdicts = group.sites.map(({ site }) => judgeSite(config, group, site, witnesses, current));
+  const verdicts = group.sites.map(({ site }) => evaluateSite(config, group, site, witnesses, current));
   const reports = config.witnesses.flatMap(({ id }) => {
     const { stale = true, preflights = {} } = witnesses[id] ?? {};
     const report = lookup(preflights, group.id);

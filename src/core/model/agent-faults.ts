@@ -69,7 +69,7 @@ export function removedHolders(group: GroupConfig, { ticket }: GroupState): read
 }
 
 /** `other`: a rebooted or replaced host, or a copy; only time can tell. An older release names no host, and counts. */
-export function standingOf(
+export function hostStatusOf(
   { agentHosts = {} }: Pick<State, "agentHosts">,
   { agent, host }: Pick<AgentReport, "agent" | "host">,
 ): "counts" | "other" | "copy" {

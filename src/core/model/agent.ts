@@ -9,7 +9,7 @@
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { DataClaim, DataReply } from "./data.js";
-import type { FailsafeReport, Floor, PanelMember } from "./failsafe.js";
+import type { FailsafeMember, FailsafeReport, MembershipVersion } from "./failsafe.js";
 import type { LeaseTerms } from "./lease.js";
 import type { HostFault } from "./readiness.js";
 import type { PlanKind, StepKey, StepOutcome } from "./state.js";
@@ -120,9 +120,9 @@ export interface AgentGroupReply {
   /** Hooks to run now; each is repeated until its outcome is in the log. */
   readonly orders: readonly Order[];
   /** Absent: the group has never had a panel. */
-  readonly floor?: Floor;
+  readonly floor?: MembershipVersion;
   /** For a holder: the panel, whose number is `floor`. Absent: none. */
-  readonly panel?: readonly PanelMember[];
+  readonly panel?: readonly FailsafeMember[];
   /** How long services may outlast a lease: for a holder, as the ticket records it. Absent: not at all. */
   readonly stopMs?: number;
   /** Absent: the group has no `data`. */
@@ -135,7 +135,7 @@ export interface AgentGroupReply {
   readonly gated?: boolean;
 }
 
-export type PeerAgent = Omit<PanelMember, "token">;
+export type PeerAgent = Omit<FailsafeMember, "token">;
 
 /** One of the agent's own hooks that a plan waits for: `key.step` is `drain` or `promote`. */
 export interface Order {

@@ -57,14 +57,14 @@ export function decodeEnvelopes(
   const values: unknown = format === FORMAT.one ? [value] : value;
   if (!Array.isArray(values) || values.length === 0) return { error: "commands are not a list, or none" };
   for (const one of values) {
-    const flaw = flawOf(one, release);
-    if (flaw !== null) return { error: flaw };
+    const error = errorIn(one, release);
+    if (error !== null) return { error: error };
   }
   return values as Envelope[];
 }
 
 /** Why `value` cannot be handed to `apply`, or null. */
-function flawOf(value: unknown, release: Release): string | null {
+function errorIn(value: unknown, release: Release): string | null {
   const envelope = value as Partial<Envelope> | null;
   if (
     envelope === null ||

@@ -12,13 +12,12 @@ import type { ConfigChange } from "./config-change.js";
 import { config, witness } from "./config-shape.js";
 import type { DataLoss, Diverged, Follower } from "./data.js";
 import type { Branch } from "./data-history.js";
-import type { Floor, PanelMember } from "./failsafe.js";
+import type { FailsafeMember, MembershipVersion } from "./failsafe.js";
 import type { CredentialWarning } from "./notify.js";
 import type { Evidence, Observation } from "./observation.js";
 import { FAULT_SCOPES, type Fault, type Preflight } from "./readiness.js";
 import {
   amount,
-  type Check,
   count,
   flag,
   type LogPath,
@@ -32,6 +31,7 @@ import {
   text,
   type UnionFields,
   union,
+  type Validator,
 } from "./shape.js";
 import type { SessionKey, StepKey, StepOutcome } from "./state.js";
 import { STEP_ORDER } from "./step.js";
@@ -46,7 +46,7 @@ const evidence = shape<Evidence>({
   epoch: since(11, optional(count)),
 });
 
-const stepName: Check = oneOf(STEP_ORDER);
+const stepName: Validator = oneOf(STEP_ORDER);
 const stepKey = shape<StepKey>({ group: text, epoch: count, step: stepName, attempt: count });
 
 const outcome = shape<StepOutcome>({
@@ -77,8 +77,10 @@ const preflight = shape<Preflight>({
 
 export const planKind = oneOf(["initial", "failover", "failback", "switchover", "rollback"]);
 
-export const floor = shape<Floor>({ epoch: count, index: count });
-export const panelMembers = list(shape<PanelMember>({ agent: text, token: count, address: optional(text) }));
+export const floor = shape<MembershipVersion>({ epoch: count, index: count });
+export const failsafeMembers = list(
+  shape<FailsafeMember>({ agent: text, token: count, address: optional(text) }),
+);
 
 export const lossEstimate = { behindBytes: orNull(count), unseenMs: orNull(amount) };
 const branches = list(shape<Branch>({ id: text, length: count, fingerprint: optional(text) }));
@@ -151,7 +153,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
   begin: { key: stepKey, leader: text },
   finish: { key: stepKey, outcome, next: flag },
   lease: { group: text, epoch: count, agents: list(text) },
-  panel: { group: text, epoch: count, after: floor, members: orNull(panelMembers) },
+  panel: { group: text, epoch: count, after: floor, members: orNull(failsafeMembers) },
   panel_end: { group: text, numbers: list(floor), isPoweredOff: optional(flag) },
   hosts_off: { agents: list(text), by: text },
   agent_faults: {
@@ -290,11 +292,11 @@ export function entryPaths(): readonly LogPath[] {
   }));
 }
 
-const ordinal: Check = (value, path) =>
+const ordinal: Validator = (value, path) =>
   value === 0 ? `${path} is 0, and the first one is 1` : count(value, path);
 const session = shape<SessionKey>({ id: name, sequence: ordinal });
 
-export const wallMs: Check = (value, path) =>
+export const wallMs: Validator = (value, path) =>
   typeof value === "number" && Number.isFinite(value) ? null : `${path} is not a time`;
 
 const envelope = shape<Envelope>({
@@ -307,6 +309,6 @@ const envelope = shape<Envelope>({
 });
 
 /** Null when the envelope and its command are well formed, else one line that names the first wrong field. */
-export function envelopeFlaw(value: unknown): string | null {
+export function envelopeError(value: unknown): string | null {
   return envelope(value, "envelope");
 }

@@ -245,6 +245,6 @@ export const config = shape<ClusterConfig>({
 });
 
 /** Null when the value is a well-formed configuration, else one line that names the first wrong field. */
-export function configFlaw(value: unknown): string | null {
+export function configError(value: unknown): string | null {
   return config(value, "config");
 }

@@ -75,7 +75,7 @@ export interface HistoryLimits {
 }
 
 /** Undefined: the source may resume with this history. */
-export function judgeHistory(history: DataHistory, limits: HistoryLimits): Behind | undefined {
+export function evaluateHistory(history: DataHistory, limits: HistoryLimits): Behind | undefined {
   const [branches, why] = [newestOf(history), whyBehind(history, limits)];
   if (why !== null) return { branches, why };
   return limits.doubt === undefined ? undefined : { branches, why: limits.doubt, isUnproven: true };

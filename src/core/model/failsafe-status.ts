@@ -35,7 +35,7 @@ export interface AgentFailsafe {
 }
 
 /** What one witness hears besides the log. */
-export interface Hearing {
+export interface LiveStatus {
   /** By group. A list stays the same object while nothing in it changes. */
   readonly agents: Readonly<Record<string, readonly AgentFailsafe[]>>;
   /** The witnesses whose release has no failsafe. */

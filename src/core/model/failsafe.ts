@@ -14,20 +14,20 @@ import type { GroupState } from "./state.js";
 export const PRIMARY_SILENT = "primary_silent";
 
 /** The group's `lastEpoch` and the log index when its panel changed. */
-export interface Floor {
+export interface MembershipVersion {
   readonly epoch: Epoch;
   readonly index: LogIndex;
 }
 
 /** Below every panel. */
-export const NO_FLOOR: Floor = { epoch: epoch(0), index: logIndex(0) };
+export const NO_VERSION: MembershipVersion = { epoch: epoch(0), index: logIndex(0) };
 
 /** Negative if `a` is lower. Epochs come first, because restoring a backup twice repeats log indexes. */
-export function compareFloors(a: Floor, b: Floor): number {
+export function compareVersions(a: MembershipVersion, b: MembershipVersion): number {
   return a.epoch - b.epoch || a.index - b.index;
 }
 
-export interface PanelMember {
+export interface FailsafeMember {
   readonly agent: string;
   /** A random number that the agent keeps for as long as it remembers its floor. */
   readonly token: number;
@@ -36,9 +36,9 @@ export interface PanelMember {
 }
 
 /** A panel that was replaced or withdrawn, and that a holder may still be using. */
-export interface FormerPanel {
+export interface FormerMembers {
   /** The floor while it was current. */
-  readonly number: Floor;
+  readonly number: MembershipVersion;
   /** Null: any panel of an earlier cluster, since the ticket is new or was restored. */
   readonly members: readonly string[] | null;
   /** Agents whose hosts were powered off after the panel was withdrawn; absent: none. */
@@ -47,21 +47,21 @@ export interface FormerPanel {
 
 /** The replicated part of a group's failsafe. */
 export interface Failsafe {
-  readonly floor: Floor;
+  readonly floor: MembershipVersion;
   /** The current panel, whose number is the floor. Absent: none. Empty: `failsafe: always`, which needs no promise. */
-  readonly panel?: readonly PanelMember[];
+  readonly panel?: readonly FailsafeMember[];
   /** Those that have not ended, oldest first. */
-  readonly former: readonly FormerPanel[];
+  readonly former: readonly FormerMembers[];
 }
 
-const NO_FAILSAFE: Failsafe = { floor: NO_FLOOR, former: [] };
+const NO_FAILSAFE: Failsafe = { floor: NO_VERSION, former: [] };
 
 export function failsafeOf({ failsafe }: GroupState): Failsafe {
   return failsafe ?? NO_FAILSAFE;
 }
 
 /** Agents may still be serving on the promises of an earlier cluster's panel, so no lease may be granted. */
-export function hasUnknownPanels(group: GroupState): boolean {
+export function hasUnknownMembers(group: GroupState): boolean {
   return failsafeOf(group).former.some(({ members }) => members === null);
 }
 
@@ -98,14 +98,14 @@ export type FailsafeCommand =
       readonly kind: "panel";
       readonly group: string;
       readonly epoch: Epoch;
-      readonly after: Floor;
-      readonly members: readonly PanelMember[] | null;
+      readonly after: MembershipVersion;
+      readonly members: readonly FailsafeMember[] | null;
     }
   /** No gate is open under these former panels, and none ever will be. */
   | {
       readonly kind: "panel_end";
       readonly group: string;
-      readonly numbers: readonly Floor[];
+      readonly numbers: readonly MembershipVersion[];
       /** The `powerOff` hook ended them; absent: the agents' reports did. */
       readonly isPoweredOff?: boolean;
     }
@@ -116,7 +116,7 @@ export type FailsafeCommand =
 export interface FailsafeReport {
   readonly group: string;
   /** The highest floor or panel number that it has heard. */
-  readonly floor: Floor;
+  readonly floor: MembershipVersion;
   /** Time since it last gave or used a promise below that floor, or else since it started. Unit: ms. */
   readonly quietMs: number;
   /** Null: the group is not in its file, so it gives no promise. */
@@ -134,7 +134,7 @@ export interface MemberAnswer {
 }
 
 /** From one agent to another, directly or through any witness. A promise repeats the asks that it agrees to. */
-export interface PanelMessage {
+export interface FailsafeMessage {
   readonly kind: "ask" | "promise";
   readonly from: string;
   readonly to: string;
@@ -142,15 +142,15 @@ export interface PanelMessage {
   readonly incarnation: number;
   /** Numbers the holder's messages, so that a member answers only the first copy. */
   readonly seq: number;
-  readonly asks: readonly PanelAsk[];
+  readonly asks: readonly PromiseRequest[];
   /** In an ask: the groups whose gates the sender bypasses. In a promise: those of them that it must shut (H6). */
   readonly bypassed?: readonly string[];
 }
 
-export interface PanelAsk {
+export interface PromiseRequest {
   readonly group: string;
   /** The panel's number. */
-  readonly panel: Floor;
+  readonly panel: MembershipVersion;
   /** The member's token, as listed in the panel. */
   readonly token: number;
   /** The number of the holder's lease request. */

@@ -78,7 +78,7 @@ export interface ViewContent {
   readonly observations: readonly Observation[];
   readonly unheard: readonly UnheardSite[];
   /** Only for groups that have never had a primary. */
-  readonly looks: readonly Look[];
+  readonly looks: readonly Discovery[];
   /** Absent: none. */
   readonly preflights?: readonly Preflight[];
 }
@@ -111,7 +111,7 @@ export interface ViewRequest extends Pick<ViewHeader, "witness" | "incarnation">
 }
 
 /** What a witness found when it checked which site serves a group, before Pointsman gives the ticket to any. */
-export interface Look {
+export interface Discovery {
   readonly group: string;
   readonly signs: readonly ServingSign[];
   /** Why it could not determine where the names point; empty: it could. */

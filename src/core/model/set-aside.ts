@@ -13,7 +13,7 @@ export interface FormerSource {
 }
 
 /** A finding that is in the history. */
-export interface ToldFinding extends Pick<Diverged, "id"> {
+export interface ReportedFinding extends Pick<Diverged, "id"> {
   readonly site: SiteId;
 }
 
@@ -26,7 +26,7 @@ export interface ComparedCommand {
   readonly diverged?: Diverged;
 }
 
-export function isUntold({ toldFindings = [] }: GroupState, site: SiteId, found: Diverged): boolean {
+export function isUnreported({ toldFindings = [] }: GroupState, site: SiteId, found: Diverged): boolean {
   return found.transactions !== 0 && !toldFindings.some((one) => one.site === site && one.id === found.id);
 }
 

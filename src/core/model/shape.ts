@@ -11,7 +11,7 @@ import { isCount } from "../base/ids.js";
  * Null when `value` has the shape; else one line that begins with `path` and names the wrong field. So the path of an
  * inner value is put together only when it is wrong.
  */
-export type Check = ((value: unknown, path: string) => string | null) & {
+export type Validator = ((value: unknown, path: string) => string | null) & {
   /** What it accepts, such as "optional list of text". A plain check goes by its function's name. */
   readonly type?: string;
   /** The log version that added the field. Absent: it is as old as its parent. */
@@ -33,22 +33,22 @@ export interface LogPath {
 }
 
 /** A check for each field of `T`, apart from its kind. */
-export type Fields<T> = { readonly [F in Exclude<keyof T, "kind">]-?: Check };
+export type Fields<T> = { readonly [F in Exclude<keyof T, "kind">]-?: Validator };
 
-function withPaths(type: string, check: Check, paths: NonNullable<Check["paths"]>): Check {
+function withPaths(type: string, check: Validator, paths: NonNullable<Validator["paths"]>): Validator {
   return Object.assign(check, { type, paths });
 }
 
-function typeOf(check: Check): string {
+function typeOf(check: Validator): string {
   return check.type ?? check.name;
 }
 
-function pathsOf(check: Check, path: string): readonly LogPath[] {
+function pathsOf(check: Validator, path: string): readonly LogPath[] {
   return check.paths?.(path) ?? [];
 }
 
 /** Marks a field that log version `version` added. */
-export function since(version: number, check: Check): Check {
+export function since(version: number, check: Validator): Validator {
   const copy = withPaths(
     typeOf(check),
     (value, path) => check(value, path),
@@ -63,41 +63,44 @@ export function isObject(value: unknown): value is Record<string, unknown> {
 }
 
 /** Any text. */
-export const text: Check = (value, path) => (typeof value === "string" ? null : `${path} is not text`);
+export const text: Validator = (value, path) => (typeof value === "string" ? null : `${path} is not text`);
 
 /** A name that may be a key of a record and a part of a target key. */
-export const name: Check = (value, path) =>
+export const name: Validator = (value, path) =>
   typeof value === "string" && value !== "" && value !== "__proto__" && !value.includes("/")
     ? null
     : `${path} is not a name`;
 
 /** An integer from 0 to 2^53 - 1. */
-export const count: Check = (value, path) => (isCount(value) ? null : `${path} is not a count`);
+export const count: Validator = (value, path) => (isCount(value) ? null : `${path} is not a count`);
 
 /** An integer of either sign. */
-export const integer: Check = (value, path) =>
+export const integer: Validator = (value, path) =>
   Number.isSafeInteger(value) ? null : `${path} is not a whole number`;
 
 /** An integer from 1. */
-export const positive: Check = (value, path) =>
+export const positive: Validator = (value, path) =>
   isCount(value) && value > 0 ? null : `${path} is not a count above 0`;
 
 /** A finite number of either sign. */
-export const finite: Check = (value, path) => (Number.isFinite(value) ? null : `${path} is not a number`);
+export const finite: Validator = (value, path) => (Number.isFinite(value) ? null : `${path} is not a number`);
 
 /** A finite number, zero or more: durations, probabilities. */
-export const amount: Check = (value, path) =>
+export const amount: Validator = (value, path) =>
   typeof value === "number" && Number.isFinite(value) && value >= 0 ? null : `${path} is not an amount`;
 
-export const flag: Check = (value, path) =>
+export const flag: Validator = (value, path) =>
   typeof value === "boolean" ? null : `${path} is not true or false`;
 
 /** A JSON scalar. */
-export const scalar: Check = (value, path) =>
+export const scalar: Validator = (value, path) =>
   value === null || ["string", "number", "boolean"].includes(typeof value) ? null : `${path} is not a scalar`;
 
 /** One of the given values. `added`: the log versions of those that came later. */
-export function oneOf<T extends string>(values: readonly T[], added: Partial<Record<T, number>> = {}): Check {
+export function oneOf<T extends string>(
+  values: readonly T[],
+  added: Partial<Record<T, number>> = {},
+): Validator {
   return withPaths(
     "choice",
     (value, path) =>
@@ -106,7 +109,7 @@ export function oneOf<T extends string>(values: readonly T[], added: Partial<Rec
   );
 }
 
-export function orNull(check: Check): Check {
+export function orNull(check: Validator): Validator {
   return withPaths(
     `nullable ${typeOf(check)}`,
     (value, path) => (value === null ? null : check(value, path)),
@@ -115,7 +118,7 @@ export function orNull(check: Check): Check {
 }
 
 /** The field may be absent. */
-export function optional(check: Check): Check {
+export function optional(check: Validator): Validator {
   return withPaths(
     `optional ${typeOf(check)}`,
     (value, path) => (value === undefined ? null : check(value, path)),
@@ -123,14 +126,14 @@ export function optional(check: Check): Check {
   );
 }
 
-export function list(of: Check): Check {
+export function list(of: Validator): Validator {
   return withPaths(
     `list of ${typeOf(of)}`,
     (value, path) => {
       if (!Array.isArray(value)) return `${path} is not a list`;
       for (let i = 0; i < value.length; i++) {
-        const flaw = of(value[i], "");
-        if (flaw !== null) return `${path}[${i}]${flaw}`;
+        const error = of(value[i], "");
+        if (error !== null) return `${path}[${i}]${error}`;
       }
       return null;
     },
@@ -139,7 +142,7 @@ export function list(of: Check): Check {
 }
 
 /** A list of exactly two values. */
-export function pair(of: Check): Check {
+export function pair(of: Validator): Validator {
   const all = list(of);
   return withPaths(
     `pair of ${typeOf(of)}`,
@@ -150,28 +153,30 @@ export function pair(of: Check): Check {
 }
 
 /** A list with one check for each position of `T`, and nothing after them. */
-export function tuple<T extends readonly unknown[]>(places: { readonly [K in keyof T]-?: Check }): Check {
+export function tuple<T extends readonly unknown[]>(
+  places: { readonly [K in keyof T]-?: Validator },
+): Validator {
   return (value, path) => {
     if (!Array.isArray(value) || value.length > places.length)
       return `${path} is not a list of at most ${places.length}`;
     for (const [i, check] of places.entries()) {
-      const flaw = check(value[i], `${path}[${i}]`);
-      if (flaw !== null) return flaw;
+      const error = check(value[i], `${path}[${i}]`);
+      if (error !== null) return error;
     }
     return null;
   };
 }
 
 /** An object with all fields of `T`; further fields are allowed. */
-export function shape<T>(fields: { readonly [K in keyof T]-?: Check }): Check {
-  const entries = Object.entries<Check>(fields).map(([key, check]) => ({ key, check }));
+export function shape<T>(fields: { readonly [K in keyof T]-?: Validator }): Validator {
+  const entries = Object.entries<Validator>(fields).map(([key, check]) => ({ key, check }));
   return withPaths(
     "object",
     (value, path) => {
       if (!isObject(value)) return `${path} is not an object`;
       for (const { key, check } of entries) {
-        const flaw = check(value[key], "");
-        if (flaw !== null) return `${path}.${key}${flaw}`;
+        const error = check(value[key], "");
+        if (error !== null) return `${path}.${key}${error}`;
       }
       return null;
     },
@@ -192,8 +197,8 @@ export type UnionFields<U extends { readonly kind: string }> = {
 export function union<U extends { readonly kind: string }>(
   members: UnionFields<U>,
   added: { readonly [K in U["kind"]]?: number } = {},
-): Check {
-  const specs = Object.entries<Readonly<Record<string, Check>>>(members).map(([kind, fields]) => [
+): Validator {
+  const specs = Object.entries<Readonly<Record<string, Validator>>>(members).map(([kind, fields]) => [
     kind,
     { fields, since: added[kind as U["kind"]] ?? 0 },
   ]);
@@ -203,9 +208,9 @@ export function union<U extends { readonly kind: string }>(
 /** The same for a registry of kinds. */
 export function unionOfSpecs(
   specs: Readonly<
-    Record<string, { readonly since: number; readonly fields: Readonly<Record<string, Check>> }>
+    Record<string, { readonly since: number; readonly fields: Readonly<Record<string, Validator>> }>
   >,
-): Check {
+): Validator {
   const checks = new Map(
     Object.entries(specs).map(([kind, spec]) => [
       kind,

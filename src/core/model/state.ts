@@ -22,7 +22,7 @@ import type { Notifications } from "./notify.js";
 import type { Evidence, Opinion } from "./observation.js";
 import type { RecordedPreflight } from "./readiness.js";
 import type { OutdatedRecords } from "./records.js";
-import type { FormerSource, ToldFinding } from "./set-aside.js";
+import type { FormerSource, ReportedFinding } from "./set-aside.js";
 import type { StepName } from "./step.js";
 import type { GroupTakeover, Takeover } from "./takeover.js";
 
@@ -213,7 +213,7 @@ export interface GroupState {
   readonly rejoins?: readonly RejoinRequest[];
   readonly formerSources?: readonly FormerSource[];
   /** The latest of each site. */
-  readonly toldFindings?: readonly ToldFinding[];
+  readonly toldFindings?: readonly ReportedFinding[];
   /** The worst first. Absent: none. */
   readonly agentFaults?: readonly AgentFault[];
 }

@@ -46,11 +46,11 @@ export function formerVoters({ members, takeover }: Pick<State, "members" | "tak
 
 export type TakeoverMessage =
   | { readonly kind: "roll_call" }
-  | RollCallAnswer
+  | ReachabilityReply
   /** The receiver's generation is superseded, and it is this node in the new one. */
   | { readonly kind: "superseded"; readonly node: NodeId };
 
-export interface RollCallAnswer {
+export interface ReachabilityReply {
   readonly kind: "roll_call_answer";
   readonly leader: WitnessId | null;
   readonly node: NodeId;

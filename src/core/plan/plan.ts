@@ -38,7 +38,7 @@ import type { SiteId } from "../base/ids.js";
 import type { PlanPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
 import { describeLoss } from "../model/data-text.js";
-import { hasUnknownPanels } from "../model/failsafe.js";
+import { hasUnknownMembers } from "../model/failsafe.js";
 import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
 import { leavesFailedSite, primaryChecks } from "../model/primary-checks.js";
 import type {
@@ -66,7 +66,7 @@ import { togetherAction } from "./together.js";
 import type { PlanAction, PlanInput } from "./types.js";
 import { outcomeWithService } from "./verify-service.js";
 
-export type { AgentsJudge, NewSiteJudge, PlanAction, PlanInput } from "./types.js";
+export type { AgentProgress, NewSiteCheck, PlanAction, PlanInput } from "./types.js";
 export { outcomeWithAgents, outcomeWithService, unlessSiteDown };
 
 /** If a leadership transfer succeeds at all, it does so within this time. Unit: ms. */
@@ -150,7 +150,7 @@ export function nextAction(input: PlanInput): PlanAction {
 function ownAction(input: PlanInput, plan: Plan): PlanAction {
   const { state } = input;
   if (isGrantDue(state, plan))
-    return hasUnknownPanels(state)
+    return hasUnknownMembers(state)
       ? {
           kind: "wait",
           untilMs: null,
@@ -182,7 +182,7 @@ function ownAction(input: PlanInput, plan: Plan): PlanAction {
 
 /** The old primary may have gone on writing until its fence, so the lag is judged once more. */
 function grantAction(input: PlanInput, plan: Plan): PlanAction {
-  const { loss, excess = null } = input.judgeLoss?.() ?? {};
+  const { loss, excess = null } = input.evaluateLoss?.() ?? {};
   if (excess === null) return { kind: "grant", epoch: plan.epoch, site: plan.to, ...(loss && { loss }) };
   const reason = `called off [target_unfit]: site ${plan.to} is not fit to take over (${excess})`;
   const goesBack = isPlanned(plan) && plan.from !== null && plan.leavesDownSite !== true;
@@ -193,7 +193,7 @@ function grantAction(input: PlanInput, plan: Plan): PlanAction {
  * Whether an outcome lets the plan go on to the next step: `next` of the `finish` command. `turns`: see
  * `turnsOf`.
  */
-export function judgeOutcome(
+export function evaluateOutcome(
   group: GroupConfig,
   turns: number,
   plan: Plan,
@@ -354,7 +354,7 @@ function isWaitedFor(
 
 function finishAction(input: PlanInput, plan: Plan, key: StepKey, ended: StepOutcome): PlanAction {
   const outcome = unlessSiteDown(input, plan, key.step, ended) ?? ended;
-  const { next } = judgeOutcome(input.group, turnsIn(input), plan, key, outcome);
+  const { next } = evaluateOutcome(input.group, turnsIn(input), plan, key, outcome);
   return { kind: "finish", key, outcome, next };
 }
 

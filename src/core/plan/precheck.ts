@@ -66,5 +66,5 @@ export function isPreflightDue(
 ): boolean {
   const isPlanned = kind === "switchover" || kind === "failback";
   const isInTime = input.nowMs < (begunAtMs ?? 0) + PREFLIGHT_MS + input.takeoverMs;
-  return isPlanned && input.hasLooked !== true && input.mine(key) && isInTime;
+  return isPlanned && input.hasDiscovered !== true && input.mine(key) && isInTime;
 }

@@ -44,21 +44,21 @@ export interface PlanInput {
   /** The cluster time at which this leader applied the `begin` of that attempt; absent: when it was proposed. */
   readonly committedAtMs?: number | undefined;
   /** This leader has checked that it could carry out every step, and found no fault. */
-  readonly hasLooked?: boolean;
+  readonly hasDiscovered?: boolean;
   readonly takeoverMs: number;
   /** `turnsOf` the present step; absent: one for each witness. */
   readonly turns?: number;
   readonly leaderSinceMs: number;
   /** What the leader itself sees of the group's agents. */
-  readonly agents: AgentsJudge;
+  readonly agents: AgentProgress;
   /** Absent: the verdicts are all that is known. */
-  readonly newSite?: NewSiteJudge;
+  readonly newSite?: NewSiteCheck;
   /** What a grant would lose now, and why that is more than allowed. Null or absent: no data moves. */
-  readonly judgeLoss?: () => { readonly loss: DataLoss; readonly excess: string | null } | null;
+  readonly evaluateLoss?: () => { readonly loss: DataLoss; readonly excess: string | null } | null;
 }
 
 /** What the leader knows about the plan's new site and the alternatives to it, beyond their verdicts. */
-export interface NewSiteJudge {
+export interface NewSiteCheck {
   /** Asks for a fresh, healthy answer from its required checks and agents, and names those that have given none. */
   ask(): { readonly missing: readonly string[]; readonly isOverdue: boolean };
   /** A majority sees the target down because it does not answer at all. */
@@ -75,7 +75,7 @@ export interface NewSiteJudge {
  * The outcome of a step that agents carry out, as the leader sees it; null while it is unfinished. Any leader can
  * report it without a takeover, because agents send the same reports to all witnesses.
  */
-export interface AgentsJudge {
+export interface AgentProgress {
   /** No agent can let traffic in under the revoked ticket any more. */
   fenced(): StepOutcome | null;
   /** The agents' part of a step: their own hook for `drain` or `promote`; for `route`, letting traffic in. */

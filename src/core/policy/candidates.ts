@@ -11,7 +11,7 @@ import { type ClusterConfig, type GroupConfig, majority } from "../model/config.
 import { DATA_TARGET } from "../model/data.js";
 import { agentsAt } from "../model/lease.js";
 import { isUnderMaintenance, type Maintenance } from "../model/maintenance.js";
-import type { Look, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
+import type { Discovery, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
 import { isServiceDown } from "../model/primary-checks.js";
 import type { GroupState } from "../model/state.js";
 import { duration, siteBecause, targetsBecause } from "./evidence-text.js";
@@ -44,7 +44,7 @@ export interface HeardView {
   /** The time since the view arrived. */
   readonly ageMs: number;
   readonly unheard: readonly UnheardSite[];
-  readonly looks: readonly Look[];
+  readonly looks: readonly Discovery[];
   /** Of the configuration that the view follows. */
   readonly configVersion?: number | undefined;
   /** The log may not show this: if most disks stall, nothing can be written. */
@@ -190,11 +190,11 @@ export function firstCandidate(
   for (const site of sites) {
     const why = whyNotCandidate(input, site, input.group.stabilityMs);
     const unable = whyUnable(input, site);
-    const flaw = why ?? unable ?? whyDoubtful(input, site) ?? whyUnrepaired(input, site);
-    if (flaw === null) return { site, passed };
+    const error = why ?? unable ?? whyDoubtful(input, site) ?? whyUnrepaired(input, site);
+    if (error === null) return { site, passed };
     if (why === null && unable === null) second ??= { site, passed: [...passed] };
     if (why === null) lastResort ??= { site, passed: [...passed] };
-    passed.push(`site ${site} ${flaw}`);
+    passed.push(`site ${site} ${error}`);
   }
   return second ?? lastResort ?? { site: null, passed };
 }

@@ -1,7 +1,7 @@
 /** The decision for a group: its running plan and rollback first, then what policy wants, then the group's mode. */
 import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
-import { hasUnknownPanels } from "../model/failsafe.js";
+import { hasUnknownMembers } from "../model/failsafe.js";
 import { rollbackOwed, runningPlan } from "../model/group.js";
 import { sharesOf } from "../model/together.js";
 import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
@@ -10,7 +10,7 @@ import { allEvidence, stay, switchTo } from "./decisions.js";
 import { degrading } from "./degraded.js";
 import { names } from "./evidence-text.js";
 import { decideAlone } from "./failover.js";
-import { whyPanelsRun, whyPrimaryMayServe } from "./failsafe.js";
+import { whyPrimaryMayServe, whyPromisesRun } from "./failsafe.js";
 import { asIfEnabled, observing } from "./observing.js";
 import { runningPlanStatus } from "./plan-status.js";
 import { betterSites } from "./site-order.js";
@@ -39,7 +39,7 @@ export function decide(input: PolicyInput): Decision {
 }
 
 /** What status shows: why the group moves or stays at this moment. */
-export function standing(input: PolicyInput): PolicyStatus {
+export function policyStatus(input: PolicyInput): PolicyStatus {
   const decision = decide(input);
   if (decision.kind === "stay" && decision.withheld !== undefined) {
     const withheld = { to: decision.withheld.to, needsFitData: input.group.data !== undefined };
@@ -76,8 +76,8 @@ export function wantedOf(input: PolicyInput): Wanted {
     input.partners?.filter(({ group }) => wanted.others?.some((move) => move.group === group.id)) ?? [];
   for (const mover of [input, ...others]) {
     const { state, group } = mover;
-    if (state.ticket.site === null && hasUnknownPanels(state))
-      return stay(input, "initial_waits", `there is no primary yet; ${whyPanelsRun(mover, wanted.to)}`);
+    if (state.ticket.site === null && hasUnknownMembers(state))
+      return stay(input, "initial_waits", `there is no primary yet; ${whyPromisesRun(mover, wanted.to)}`);
     // An approval also allows the hook to run.
     const why =
       state.mode === "approve" && group.powerOff !== undefined ? null : whyPrimaryMayServe(mover, wanted.to);

@@ -6,7 +6,7 @@ import { targetKey } from "../model/config.js";
 import {
   awaitedHolders,
   failsafeOf,
-  hasUnknownPanels,
+  hasUnknownMembers,
   PRIMARY_SILENT,
   unaidedHolders,
 } from "../model/failsafe.js";
@@ -64,10 +64,10 @@ function isMissing({ group, state, verdicts, isSilent, isOverdue }: PolicyInput,
 }
 
 /** The former panels that a fence or a first ticket is waiting for, with the remedy; null: none. */
-export function whyPanelsRun(input: PolicyInput, to: SiteId): string | null {
+export function whyPromisesRun(input: PolicyInput, to: SiteId): string | null {
   const { state } = input;
   const remedy = `make sure that the silent hosts are powered off, then run ${primaryOffCommand(input, to)}`;
-  if (hasUnknownPanels(state))
+  if (hasUnknownMembers(state))
     return `agents must first confirm that they do not serve on the failsafe of an earlier cluster or a removed group. If this lasts, see \`pointsman agents\`: start those that are missing, and stop and start those left from an earlier cluster; or ${remedy}`;
   const { former } = failsafeOf(state);
   if (former.length === 0) return null;

@@ -45,16 +45,16 @@ export function asIfEnabled(input: PolicyInput, site = presumedSite(input)): Pol
 /** `wanted`: what policy wants for `asIfEnabled(input)`. */
 export function observing(input: PolicyInput, wanted: Wanted): Decision {
   const from = presumedSite(input);
-  const doubt = whyServingUnclear(input);
+  const unclear = whyServingUnclear(input);
   const say = (code: PolicyCode, message: string): Wanted =>
-    stay(input, code, doubt === null ? message : `${message}; ${doubt}`);
+    stay(input, code, unclear === null ? message : `${message}; ${unclear}`);
   if (wanted.kind === "stay") {
     const { code, message, noteworthy } = wanted.standing;
     // Every start, and every witness that joins, leaves the verdict open for a moment.
     if (noteworthy && code !== "primary_unknown")
       return say(code as PolicyCode, `only observing; ${message}`);
     const isUp = code === "primary_up" || code === "failback_waits";
-    return stay(input, "observing", `only observing; ${doubt ?? (isUp ? `site ${from} serves` : message)}`);
+    return stay(input, "observing", `only observing; ${unclear ?? (isUp ? `site ${from} serves` : message)}`);
   }
   const { plan, to, reason } = wanted;
   if (plan !== "failover") return say("observing", `only observing; would have moved to ${to}: ${reason}`);

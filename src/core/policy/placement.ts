@@ -8,7 +8,7 @@ import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
 import { DATA_TARGET } from "../model/data.js";
 import { agentTarget } from "../model/lease.js";
-import type { Look, Opinion } from "../model/observation.js";
+import type { Discovery, Opinion } from "../model/observation.js";
 import { type HeardView, type PolicyInput, verdictOn } from "./candidates.js";
 import { siteBecause, targetsBecause } from "./evidence-text.js";
 
@@ -34,15 +34,15 @@ export function placementOf(input: PolicyInput): Placement {
   if (group.data !== undefined) return placementOfData(input, all);
   if (heard === undefined) return { kind: "order", sites: all, because: [] };
   const recent = recentViews(input);
-  const looks = recentLooks(input);
+  const looks = recentDiscoveries(input);
   const found = looks.filter(({ problem }) => problem === "");
   if (found.length === 0) {
     const [first] = looks;
-    const haveAllLooked = recent.every((view) => view.looks.some((look) => look.group === group.id));
+    const haveAllDiscovered = recent.every((view) => view.looks.some((look) => look.group === group.id));
     // One witness may lack the key, while another found a record that matches no site.
     const problems = [...new Set(looks.map(({ problem }) => problem))].join("; ");
     const who = heard.some(({ isMissing }) => isMissing) ? "this witness cannot" : "no witness can";
-    if (first !== undefined && haveAllLooked)
+    if (first !== undefined && haveAllDiscovered)
       return { kind: "unclear", message: `${who} find out which site serves: ${problems}` };
     const soFar = first === undefined ? "" : `; one of them cannot: ${first.problem}`;
     return { kind: "waits", message: `the witnesses are looking up where its names point${soFar}` };
@@ -92,7 +92,7 @@ export function servingSites(input: PolicyInput): readonly ServingSite[] {
 }
 
 function signsAt(input: PolicyInput, site: SiteId): readonly string[] {
-  const found = recentLooks(input).flatMap(({ signs }) => signs.filter((sign) => sign.site === site));
+  const found = recentDiscoveries(input).flatMap(({ signs }) => signs.filter((sign) => sign.site === site));
   const passing = checksOfPrimary(input, site, "up").map(({ id }) => `check ${id} passes there`);
   return [...new Set([...found.map(({ text }) => text), ...passing])];
 }
@@ -105,7 +105,7 @@ function recentViews({ heard = [], config, group, state }: PolicyInput): readonl
     .map((view) => ((view.configVersion ?? oldest) < oldest ? { ...view, looks: [] } : view));
 }
 
-function recentLooks(input: PolicyInput): readonly Look[] {
+function recentDiscoveries(input: PolicyInput): readonly Discovery[] {
   return recentViews(input).flatMap(({ looks }) => looks.filter(({ group }) => group === input.group.id));
 }
 

@@ -1,13 +1,13 @@
 /** Describes a running plan, for status and for refusals. */
 import type { PolicyStatus } from "../model/admin.js";
-import { hasUnknownPanels, PRIMARY_SILENT } from "../model/failsafe.js";
+import { hasUnknownMembers, PRIMARY_SILENT } from "../model/failsafe.js";
 import { currentStep } from "../model/group.js";
 import type { GroupState, Plan, StepRecord } from "../model/state.js";
 import { awaitedBy } from "../model/together.js";
 import type { PolicyInput } from "./candidates.js";
 import type { PolicyCode } from "./codes.js";
 import { duration } from "./evidence-text.js";
-import { whyPanelsRun } from "./failsafe.js";
+import { whyPromisesRun } from "./failsafe.js";
 
 /** Why a fence takes longer in a group with services; null at any other time. */
 export function awaitedStop({ plan, ticket: { site, lease } }: GroupState): string | null {
@@ -17,8 +17,8 @@ export function awaitedStop({ plan, ticket: { site, lease } }: GroupState): stri
 
 export function runningPlanStatus(input: PolicyInput, plan: Plan): PolicyStatus {
   const awaited = awaitedBy(input.config, { state: input.state, plan }, input.partners ?? []);
-  const isBlocked = input.state.notedCode === PRIMARY_SILENT || hasUnknownPanels(input.state);
-  const why = (isBlocked ? whyPanelsRun(input, plan.to) : null) ?? awaitedStop(input.state);
+  const isBlocked = input.state.notedCode === PRIMARY_SILENT || hasUnknownMembers(input.state);
+  const why = (isBlocked ? whyPromisesRun(input, plan.to) : null) ?? awaitedStop(input.state);
   return {
     action: "plan",
     code: "plan_running" satisfies PolicyCode,

@@ -16,16 +16,16 @@ export function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
   const degraded = `site ${primary} is primary and degraded: ${why}`;
   const options = otherSites(input, primary).map((site) => ({
     site,
-    flaw:
+    error:
       whyNoPlannedMove(input, site, input.group.stabilityMs) ?? whyNotHealthy(input, site, primary, "better"),
   }));
-  const to = options.find(({ flaw }) => flaw === null)?.site;
+  const to = options.find(({ error }) => error === null)?.site;
   const limits = limitsOf(input);
   if (to !== undefined && limits.length === 0)
     return switchTo(input, "switchover", to, `${degraded}; site ${to} is healthier`);
   const back = failBack(input, primary);
   if (back.kind === "switch") return back;
-  const obstacles = to === undefined ? options.map(({ site, flaw }) => `site ${site} ${flaw}`) : limits;
+  const obstacles = to === undefined ? options.map(({ site, error }) => `site ${site} ${error}`) : limits;
   return stay(input, "primary_degraded", [degraded, ...obstacles].join("; "));
 }
 

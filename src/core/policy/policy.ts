@@ -26,13 +26,13 @@
 
 import { whyUnfit } from "./candidates.js";
 import { POLICY_CODES } from "./codes.js";
-import { decide, isAtRest, standing } from "./decide.js";
+import { decide, isAtRest, policyStatus } from "./decide.js";
 import { siteBecause } from "./evidence-text.js";
 import { explainMissing, whenHoldEnds } from "./explain.js";
-import { whyFenceWaits, whyPanelsRun } from "./failsafe.js";
+import { whyFenceWaits, whyPromisesRun } from "./failsafe.js";
 import { asIfEnabled, newServingSite, whyServingUnclear } from "./observing.js";
-import { judgeApproval, judgeOwnSwitchover, judgeSwitchover } from "./requests.js";
-import { describeTakeover, isUpForAll, judgeTakeover } from "./takeover.js";
+import { validateJointApproval, validateOwnSwitchover, validateSwitchover } from "./requests.js";
+import { describeTakeover, isUpForAll, validateTakeover } from "./takeover.js";
 import { hasOtherCandidate, ifPrimaryFailed } from "./what-if.js";
 
 export type { Decision, Move } from "./approval.js";
@@ -47,17 +47,17 @@ export {
   ifPrimaryFailed,
   isAtRest,
   isUpForAll,
-  judgeApproval,
-  judgeOwnSwitchover,
-  judgeSwitchover,
-  judgeTakeover,
   newServingSite,
   POLICY_CODES,
+  policyStatus,
   siteBecause,
-  standing,
+  validateJointApproval,
+  validateOwnSwitchover,
+  validateSwitchover,
+  validateTakeover,
   whenHoldEnds,
   whyFenceWaits,
-  whyPanelsRun,
+  whyPromisesRun,
   whyServingUnclear,
   whyUnfit,
 };

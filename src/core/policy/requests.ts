@@ -23,19 +23,19 @@ interface Allowed {
 
 type Refused = { readonly kind: "refused" } & Required<PlanRefusal>;
 
-/** Like `judgeOwnSwitchover`, for the group and its partners. `others`: the partners that are not yet at `to`. */
-export function judgeSwitchover(
+/** Like `validateOwnSwitchover`, for the group and its partners. `others`: the partners that are not yet at `to`. */
+export function validateSwitchover(
   input: PolicyInput,
   to: SiteId,
   despiteChecks = false,
 ):
   | ({ readonly kind: "ok"; readonly others?: readonly (Allowed & { readonly group: string })[] } & Allowed)
   | Refused {
-  const own = judgeOwnSwitchover(input, to, despiteChecks);
+  const own = validateOwnSwitchover(input, to, despiteChecks);
   if (own.kind === "refused" || input.partners === undefined) return own;
   const others: (Allowed & { readonly group: string })[] = [];
   for (const partner of input.partners) {
-    const result = judgeOwnSwitchover(partner, to, despiteChecks);
+    const result = validateOwnSwitchover(partner, to, despiteChecks);
     if (result.kind === "ok") others.push({ ...result, group: partner.group.id });
     else if (result.code !== "already_primary")
       return {
@@ -51,7 +51,7 @@ export function judgeSwitchover(
  * do not prevent it; a running plan does, and so does a site that is not up and stable. A switchover to the current
  * primary is refused unless its last switch failed or the names point elsewhere, which the switchover then repairs.
  */
-export function judgeOwnSwitchover(
+export function validateOwnSwitchover(
   input: PolicyInput,
   to: SiteId,
   despiteChecks = false,
@@ -140,7 +140,10 @@ function lacksOnlyAgents(input: PolicyInput, site: SiteId): boolean {
 }
 
 /** The result of approving the proposal now: the switch as proposed, or the reason for refusing. */
-export function judgeApproval(input: PolicyInput, to: SiteId | null): ReturnType<typeof validateApproval> {
+export function validateJointApproval(
+  input: PolicyInput,
+  to: SiteId | null,
+): ReturnType<typeof validateApproval> {
   const { state } = input;
   const plan = runningPlan(state);
   if (plan !== null)

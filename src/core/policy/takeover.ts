@@ -23,7 +23,7 @@ export function isUpForAll(input: PolicyInput, site: SiteId): boolean {
  * The move of the group and its partners, or what blocks it, with the remedy. A group that stays gets a plan too,
  * because the lost majority may have demoted its site or changed its routes.
  */
-export function judgeTakeover(input: PolicyInput, request: TakeoverRequest): Move | string {
+export function validateTakeover(input: PolicyInput, request: TakeoverRequest): Move | string {
   const served = input.state.takeover?.staysAt ?? null;
   const staysAt = served === null || verdictOn(input, served).verdict === "down" ? null : served;
   const to = staysAt ?? request.to;

@@ -22,7 +22,7 @@ import { otherSites } from "./site-order.js";
 import { jointInput } from "./together.js";
 
 /** What prevents a switch. `passes`: it goes away with time alone. */
-export interface Hindrance {
+export interface PolicyObstacle {
   readonly code: PolicyCode;
   readonly message: string;
   readonly passes: boolean;
@@ -30,7 +30,7 @@ export interface Hindrance {
 
 interface Successor {
   readonly to: SiteId | null;
-  readonly hindrance: Hindrance | null;
+  readonly obstacle: PolicyObstacle | null;
   /** A preferred standby that may be stable by the time a failure is detected, and would then be chosen instead. */
   readonly next?: SiteId;
 }
@@ -65,15 +65,15 @@ function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, notic
   if (wanted.kind === "switch") {
     const next = choiceAt(now.nowMs + noticedMs).site;
     const isSame = next === null || next === wanted.to || next === choiceAt(now.nowMs).site;
-    return { to: wanted.to, hindrance: null, ...(isSame ? {} : { next }) };
+    return { to: wanted.to, obstacle: null, ...(isSame ? {} : { next }) };
   }
   const { code, message } = wanted.standing;
   if (code === "partner_moves" || code === "partner_blocks" || code === "primary_silent")
-    return { to: null, hindrance: { code, message, passes: code === "partner_moves" } };
+    return { to: null, obstacle: { code, message, passes: code === "partner_moves" } };
   const { site: to, passed } = choiceAt(Number.POSITIVE_INFINITY);
   const hindered = (code: PolicyCode, message: string, passes: boolean) => ({
     to,
-    hindrance: { code, message, passes },
+    obstacle: { code, message, passes },
   });
   if (to === null) {
     const why = passed.join("; ") || "there is no other site";

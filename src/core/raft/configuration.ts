@@ -7,7 +7,7 @@
  * and new majorities overlap; anything more goes through a joint configuration, in which both halves must agree, and
  * leaves it with a second entry.
  *
- * Invariants (`flawOf`): voters and learners are disjoint; `learnersNext` are voters of the outgoing half that become
+ * Invariants (`errorIn`): voters and learners are disjoint; `learnersNext` are voters of the outgoing half that become
  * learners when it is left (until then they vote there, and a learner must not vote); outside of a joint configuration
  * there are no outgoing voters, no next learners and no automatic leaving. Each list is sorted.
  */
@@ -72,7 +72,7 @@ export function configurationOf(voters: readonly NodeId[], learners: readonly No
   return { ...NO_CONFIGURATION, incoming, learners: sorted(learners).filter((id) => !incoming.includes(id)) };
 }
 
-/** The configuration that a snapshot carries. The caller checks `flawOf` when it comes from the network. */
+/** The configuration that a snapshot carries. The caller checks `errorIn` when it comes from the network. */
 export function fromConfState(state: ConfState): Configuration {
   return {
     incoming: sorted(state.voters),
@@ -95,7 +95,7 @@ export function toConfState(c: Configuration): ConfState {
 }
 
 /** Why `c` breaks an invariant, or null. */
-export function flawOf(c: Configuration): string | null {
+export function errorIn(c: Configuration): string | null {
   for (const id of c.learnersNext) {
     if (!c.outgoing.includes(id)) return `${id} is in LearnersNext, but not Voters[1]`;
     if (c.learners.includes(id)) return `${id} is in LearnersNext, but is already marked as learner`;
@@ -149,8 +149,8 @@ export function simple(c: Configuration, changes: readonly ConfChangeSingle[]): 
 }
 
 function checked(c: Configuration): Changed {
-  const flaw = flawOf(c);
-  return flaw === null ? c : { error: flaw };
+  const error = errorIn(c);
+  return error === null ? c : { error: error };
 }
 
 function applyAll(c: Configuration, changes: readonly ConfChangeSingle[]): Changed {

@@ -5,7 +5,7 @@
  * range, entries are in sequence, and terms never decrease.
  */
 import { isCount, NO_NODE } from "../base/ids.js";
-import { flawOf, fromConfState } from "./configuration.js";
+import { errorIn, fromConfState } from "./configuration.js";
 import type { Message, MessageType } from "./types.js";
 
 /** Message types that belong to a term, and so may not carry term 0 when they come from another member. */
@@ -67,7 +67,7 @@ function malformedSnapshot(m: Message): string | null {
   if (!isCount(index) || !isCount(at) || index === 0 || index > MAX_TERM || at === 0 || at > m.term)
     return `MsgSnap from ${m.from}: index ${index}, term ${at} of a leader of term ${m.term}`;
   const configuration = fromConfState(snapshot.confState);
-  const flaw = flawOf(configuration);
-  if (flaw !== null) return `MsgSnap from ${m.from}: ${flaw}`;
+  const error = errorIn(configuration);
+  if (error !== null) return `MsgSnap from ${m.from}: ${error}`;
   return configuration.incoming.length === 0 ? `MsgSnap from ${m.from} names no voters` : null;
 }

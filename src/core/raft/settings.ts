@@ -7,7 +7,7 @@
 import { assert } from "../base/assert.js";
 import type { LogIndex } from "../base/ids.js";
 import { isCount, NO_NODE, type NodeId } from "../base/ids.js";
-import { type Configuration, configurationOf, flawOf, fromConfState } from "./configuration.js";
+import { type Configuration, configurationOf, errorIn, fromConfState } from "./configuration.js";
 import type { EntryId } from "./log.js";
 import { ORIGIN } from "./log.js";
 import type { ConfState, Entry, HardState, Recovering } from "./types.js";
@@ -141,8 +141,8 @@ export function configurationAtStart(config: RaftConfig): Configuration {
   const { confState } = config.storage;
   if (confState === undefined) return configurationOf(config.voters, config.learners ?? []);
   const restored = fromConfState(confState);
-  const flaw = flawOf(restored);
-  assert(flaw === null, () => `restored configuration: ${flaw}`);
+  const error = errorIn(restored);
+  assert(error === null, () => `restored configuration: ${error}`);
   return restored;
 }
 

@@ -29,7 +29,7 @@ import {
 } from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
 import { withDataOf } from "./apply-data.js";
-import { withFirstPanels, withoutPanel } from "./apply-failsafe.js";
+import { withFirstFailsafe, withoutMembers } from "./apply-failsafe.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { configMembersRefusal, firstMembers, membersAfterConfig } from "./apply-members.js";
 import { withChangedRecords } from "./apply-records.js";
@@ -139,7 +139,7 @@ export function configure(
     logVersionOf(state) >= OWN_GROUP_KEYS_VERSION ? !Object.hasOwn(groups, id) : groups[id] === undefined;
   for (const old of Object.values(state.groups))
     if (isGone(old.id) && (old.lastEpoch > 0 || failsafeOf(old).floor.index > 0))
-      retired[old.id] = { ...withoutPanel(old, stamp), routed: routedUnder(undefined, old, state.config) };
+      retired[old.id] = { ...withoutMembers(old, stamp), routed: routedUnder(undefined, old, state.config) };
   for (const [id, old] of Object.entries(retired))
     retired[id] = {
       ...withDataOf(undefined, old),
@@ -160,7 +160,7 @@ export function configure(
     shortened(names, logVersionOf(state) >= SHORT_LISTS_VERSION ? NAMED_MAX : names.length);
   return {
     kind: "changed",
-    state: withFirstPanels({
+    state: withFirstFailsafe({
       ...state,
       config,
       configHash: command.hash,

@@ -10,13 +10,13 @@
 import { logIndex } from "../base/ids.js";
 import { findGroup } from "../model/config.js";
 import {
-  compareFloors,
+  compareVersions,
   type Failsafe,
   type FailsafeCommand,
-  type FormerPanel,
+  type FormerMembers,
   failsafeOf,
-  hasUnknownPanels,
-  NO_FLOOR,
+  hasUnknownMembers,
+  NO_VERSION,
 } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
 import { FAILSAFE_VERSION, logVersionOf } from "../model/log-version.js";
@@ -34,7 +34,7 @@ export function panel(state: State, stamp: Stamp, command: Of<"panel">): Change 
   const { ticket } = group;
   if (ticket.status !== "held" || ticket.epoch !== command.epoch || ticket.lease === undefined)
     return refused(`no agents hold epoch ${command.epoch} of ${group.id}`);
-  if (hasUnknownPanels(group) || compareFloors(failsafeOf(group).floor, command.after) !== 0)
+  if (hasUnknownMembers(group) || compareVersions(failsafeOf(group).floor, command.after) !== 0)
     return refused(`the panel of ${group.id} has changed`);
   const { members } = command;
   const failsafe = { ...raised(group, stamp), ...(members === null ? {} : { panel: members }) };
@@ -42,15 +42,15 @@ export function panel(state: State, stamp: Stamp, command: Of<"panel">): Change 
 }
 
 /** Forgets former panels, also those of a removed group. */
-export function panelEnd(
+export function endMembers(
   state: State,
   stamp: Stamp,
   { group: id, numbers, isPoweredOff }: Of<"panel_end">,
 ): Change {
   const group = lookup(state.groups, id) ?? lookup(state.retired ?? {}, id);
   if (group === undefined) return refused(`no group ${id} is configured`);
-  const hasEnded = ({ number }: FormerPanel): boolean =>
-    numbers.some((one) => compareFloors(one, number) === 0);
+  const hasEnded = ({ number }: FormerMembers): boolean =>
+    numbers.some((one) => compareVersions(one, number) === 0);
   if (!failsafeOf(group).former.some(hasEnded)) return refused(`these panels of ${id} have ended already`);
   const after = withoutFormer(group, stamp, hasEnded);
   const message = `the powerOff hook of ${id} has powered off site ${group.ticket.site}`;
@@ -75,8 +75,8 @@ export function hostsOff(state: State, stamp: Stamp, { agents, by }: Omit<Of<"ho
 export function withHostsOff(state: State, stamp: Position, agents: readonly string[]): State {
   const struck = (before: GroupState): GroupState => {
     const isHolder = before.ticket.lease?.agents.some((agent) => agents.includes(agent)) === true;
-    if (before.failsafe === undefined || !(isHolder || hasUnknownPanels(before))) return before;
-    const failsafe = failsafeOf(withoutPanel(before, stamp));
+    if (before.failsafe === undefined || !(isHolder || hasUnknownMembers(before))) return before;
+    const failsafe = failsafeOf(withoutMembers(before, stamp));
     const former = failsafe.former.map((one) => ({
       ...one,
       off: [...new Set([...(one.off ?? []), ...agents])],
@@ -89,30 +89,30 @@ export function withHostsOff(state: State, stamp: Position, agents: readonly str
 }
 
 /** Withdraws the current panel, if there is one: the ticket is revoked, or the group removed. */
-export function withoutPanel(group: GroupState, stamp: Position): GroupState {
+export function withoutMembers(group: GroupState, stamp: Position): GroupState {
   return failsafeOf(group).panel === undefined ? group : { ...group, failsafe: raised(group, stamp) };
 }
 
 /** The fence is finished, so no panel so far can be used again. */
-export function withPanelsEnded(group: GroupState, stamp: Position): GroupState {
+export function withFormerEnded(group: GroupState, stamp: Position): GroupState {
   return failsafeOf(group).former.length === 0 ? group : withoutFormer(group, stamp, () => true);
 }
 
 /** A restored group: the old cluster may have had any panel since the backup. */
-export function withRestoredPanels(group: GroupState, stamp: Position): GroupState {
+export function withRestoredFailsafe(group: GroupState, stamp: Position): GroupState {
   const { floor, former } = raised(group, stamp);
   const known = former.filter(({ members }) => members !== null);
   return { ...group, failsafe: { floor, former: [...known, { number: floor, members: null }] } };
 }
 
 /** Marks the groups with agents that have never had a ticket: their agents may be left over from another cluster. */
-export function withFirstPanels(state: State): State {
+export function withFirstFailsafe(state: State): State {
   const { config } = state;
   if (config === null || logVersionOf(state) < FAILSAFE_VERSION) return state;
   const isFirst = ({ id, ticket, failsafe }: GroupState): boolean =>
     ticket.status === "none" && failsafe === undefined && findGroup(config, id)?.fence.kind === "agent";
   if (!Object.values(state.groups).some(isFirst)) return state;
-  const failsafe: Failsafe = { floor: NO_FLOOR, former: [{ number: NO_FLOOR, members: null }] };
+  const failsafe: Failsafe = { floor: NO_VERSION, former: [{ number: NO_VERSION, members: null }] };
   return {
     ...state,
     groups: mapGroups(state.groups, (group) => (isFirst(group) ? { ...group, failsafe } : group)),
@@ -122,11 +122,11 @@ export function withFirstPanels(state: State): State {
 function withoutFormer(
   group: GroupState,
   stamp: Position,
-  hasEnded: (one: FormerPanel) => boolean,
+  hasEnded: (one: FormerMembers) => boolean,
 ): GroupState {
   const before = failsafeOf(group);
   const after = { ...group, failsafe: { ...before, former: before.former.filter((one) => !hasEnded(one)) } };
-  return hasUnknownPanels(group) && !hasUnknownPanels(after)
+  return hasUnknownMembers(group) && !hasUnknownMembers(after)
     ? { ...after, failsafe: raised(after, stamp) }
     : after;
 }

@@ -48,7 +48,7 @@ import type {
 } from "../model/state.js";
 import { isSkippable, needsTicket, STEP_ORDER } from "../model/step.js";
 import { isTakeoverPlan } from "../model/takeover.js";
-import { hostsOff, withoutPanel, withPanelsEnded } from "./apply-failsafe.js";
+import { hostsOff, withFormerEnded, withoutMembers } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
@@ -244,7 +244,7 @@ export function begin(state: State, stamp: Stamp, command: Of<"begin">): Change 
     by: command.leader,
     outcome: null,
   };
-  const after = step === "fence" ? { ...withoutPanel(group, stamp), ticket: revoked(group.ticket) } : group;
+  const after = step === "fence" ? { ...withoutMembers(group, stamp), ticket: revoked(group.ticket) } : group;
   return withGroup(
     state,
     { ...after, plan: withStep(plan, begun, plan.cursor) },
@@ -281,7 +281,7 @@ export function finish(state: State, stamp: Stamp, command: Of<"finish">): Chang
   const words = `${outcome.kind}${outcome.kind === "done" ? "" : ` [${outcome.code}]`}: ${outcome.message}`;
   const { unpromoted: _, ...promoted } = group.ticket;
   const ticket = step === "promote" && next ? promoted : group.ticket;
-  const after = step === "fence" && outcome.kind === "done" ? withPanelsEnded(written, stamp) : written;
+  const after = step === "fence" && outcome.kind === "done" ? withFormerEnded(written, stamp) : written;
   return withGroup(
     state,
     { ...after, ticket, routed, plan: withStep(plan, finished, plan.cursor + (next ? 1 : 0)) },

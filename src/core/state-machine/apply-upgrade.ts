@@ -7,7 +7,7 @@
 import type { Command } from "../model/command.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { State } from "../model/state.js";
-import { withFirstPanels } from "./apply-failsafe.js";
+import { withFirstFailsafe } from "./apply-failsafe.js";
 import { memberLabel } from "./apply-members.js";
 import { auditEvent, type Change, refused } from "./change.js";
 
@@ -27,7 +27,7 @@ export function upgrade(state: State, command: Extract<Command, { kind: "upgrade
   const isNew = state.history.length <= 1;
   return {
     kind: "changed",
-    state: withFirstPanels({ ...state, logVersion: version }),
+    state: withFirstFailsafe({ ...state, logVersion: version }),
     events: isNew ? [] : [note],
   };
 }

@@ -12,14 +12,14 @@
 
 import type { LogIndex, Term } from "../base/ids.js";
 import type { Command, Envelope } from "../model/command.js";
-import { envelopeFlaw } from "../model/command-shape.js";
+import { envelopeError } from "../model/command-shape.js";
 import { type AuditRecord, HISTORY_MAX, type State, type WriteOutcome } from "../model/state.js";
 import { abort } from "./abort.js";
 import { changeAccess } from "./apply-access.js";
 import { agentFaults, agentHost, retire } from "./apply-agents.js";
 import { configure } from "./apply-config.js";
 import { changeData } from "./apply-data.js";
-import { hostsOff, panel, panelEnd } from "./apply-failsafe.js";
+import { endMembers, hostsOff, panel } from "./apply-failsafe.js";
 import { clients, note, readiness, resume, serving } from "./apply-group.js";
 import { hold, holdTimer } from "./apply-hold.js";
 import { lease } from "./apply-lease.js";
@@ -56,9 +56,9 @@ export function apply(
   at: { readonly index: LogIndex; readonly term: Term },
   envelope: Envelope,
 ): Applied {
-  const flaw = envelopeFlaw(envelope);
-  if (flaw !== null) {
-    const reason = `malformed: ${flaw}`;
+  const error = envelopeError(envelope);
+  if (error !== null) {
+    const reason = `malformed: ${error}`;
     const outcome = refusedOutcome("invalid", reason);
     return { state: applyEmpty(state, at), records: [], accepted: false, reason, outcome };
   }
@@ -160,7 +160,7 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
     case "panel":
       return panel(state, stamp, command);
     case "panel_end":
-      return panelEnd(state, stamp, command);
+      return endMembers(state, stamp, command);
     case "hosts_off":
       return hostsOff(state, stamp, command);
     case "agent_faults":

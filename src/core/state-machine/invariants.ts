@@ -10,7 +10,7 @@ import { assert } from "../base/assert.js";
 import { removedHolders } from "../model/agent-faults.js";
 import type { Command } from "../model/command.js";
 import { findGroup } from "../model/config.js";
-import { compareFloors, failsafeOf } from "../model/failsafe.js";
+import { compareVersions, failsafeOf } from "../model/failsafe.js";
 import { lookup, runningPlan } from "../model/group.js";
 import { votersOf } from "../model/members.js";
 import type { GroupState, Plan, State } from "../model/state.js";
@@ -48,7 +48,7 @@ function assertGroup(from: GroupState, to: GroupState, command: Command, config:
     isLeaseKept(from, to, retiredBy(command, from, config)),
     explain("a lease that may still run was forgotten, or made shorter"),
   );
-  assert(compareFloors(failsafeOf(from).floor, failsafeOf(to).floor) <= 0, explain("the floor went back"));
+  assert(compareVersions(failsafeOf(from).floor, failsafeOf(to).floor) <= 0, explain("the floor went back"));
 }
 
 /** A plan begins under the epoch after the last one, and only when no other plan runs. */

@@ -7,7 +7,7 @@ import { lookup } from "../model/group.js";
 import { agentsAt } from "../model/lease.js";
 import { logVersionOf, SET_ASIDE_VERSION } from "../model/log-version.js";
 import { movesOf, writeMove } from "../model/move.js";
-import { type ComparedCommand, isUntold, replacedIn } from "../model/set-aside.js";
+import { type ComparedCommand, isUnreported, replacedIn } from "../model/set-aside.js";
 import type { GroupState, Plan, State } from "../model/state.js";
 import { type Change, refused, withGroup } from "./change.js";
 
@@ -35,7 +35,7 @@ export function compared(state: State, { group: id, site, diverged }: ComparedCo
   const { formerSources = [], toldFindings = [] } = before;
   const group = { ...before, formerSources: formerSources.filter((one) => one.site !== site) };
   if (diverged === undefined) return withGroup(state, group);
-  if (!isUntold(before, site, diverged)) return refused("this finding is in the history already");
+  if (!isUnreported(before, site, diverged)) return refused("this finding is in the history already");
 
   const own = [...toldFindings.filter((one) => one.site === site), { site, id: diverged.id }];
   const told = [

@@ -39,7 +39,7 @@ import {
 } from "../model/state.js";
 import { restoredHosts } from "./apply-agents.js";
 import { doubtedSource } from "./apply-data.js";
-import { withRestoredPanels } from "./apply-failsafe.js";
+import { withRestoredFailsafe } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import { type AuditEvent, auditEvent } from "./change.js";
 import { withMove } from "./moves.js";
@@ -203,7 +203,7 @@ function groupAfter(
     plan,
     ...doubtedSource(group),
   };
-  const held = hasAgents ? withRestoredPanels(onHold, { index }) : onHold;
+  const held = hasAgents ? withRestoredFailsafe(onHold, { index }) : onHold;
   return {
     group: plan === group.plan ? held : withMove(state, held, wallMs),
     told: [...closed, told("hold", null, `${group.id} is on hold: ${holdReason}; ${left}`)],

@@ -22,7 +22,7 @@ import type {
   OwedMessage,
   ReceiverConfig,
 } from "../model/notify.js";
-import type { Look, ProbeResult, View, ViewPart, ViewRequest } from "../model/observation.js";
+import type { Discovery, ProbeResult, View, ViewPart, ViewRequest } from "../model/observation.js";
 import type { PreflightResult } from "../model/readiness.js";
 import type { FormerRecords } from "../model/records.js";
 import type { AuditRecord, Plan, Routed, State, StepKey, StepOutcome } from "../model/state.js";
@@ -156,7 +156,7 @@ export type Input =
   | { readonly kind: "probe_closed"; readonly target: TargetKey }
   /** A beat for that heartbeat, from an authorised sender. */
   | { readonly kind: "beat"; readonly name: string }
-  | { readonly kind: "looked"; readonly look: Look }
+  | { readonly kind: "looked"; readonly look: Discovery }
   /** May also arrive unsolicited, for a check that someone else requested. */
   | { readonly kind: "preflighted"; readonly result: PreflightResult }
   | { readonly kind: "actuated"; readonly key: StepKey; readonly outcome: StepOutcome }

@@ -11,10 +11,10 @@ import type { Agents } from "./leases/agents.js";
 import type { BootstrapDriver } from "./members/bootstrap-driver.js";
 import type { LeadershipTransfer } from "./members/leadership-transfer.js";
 import type { Membership } from "./members/membership.js";
-import { ReadinessNotes } from "./status/readiness-monitor.js";
+import { ReadinessMonitor } from "./status/readiness-monitor.js";
 import { HoldTimers } from "./switching/hold-timers.js";
 import { NewSiteWatch } from "./switching/new-site-watch.js";
-import { Conductor } from "./switching/reconciler.js";
+import { Reconciler } from "./switching/reconciler.js";
 import { RecordUpdates } from "./switching/record-updates.js";
 import type { Observer } from "./views/observer.js";
 import type { WitnessContext } from "./witness-context.js";
@@ -29,12 +29,12 @@ interface Parts {
 }
 
 export class Leader {
-  readonly reconciler: Conductor;
+  readonly reconciler: Reconciler;
   readonly #context: WitnessContext;
   readonly #parts: Parts;
   readonly #holdTimers: HoldTimers;
   readonly #recordUpdates: RecordUpdates;
-  readonly #readiness: ReadinessNotes;
+  readonly #readiness: ReadinessMonitor;
   /**
    * The read with which a quorum must confirm this leader after a stall. Each stall starts a new one, because the
    * answer to an older read may have been sitting in the socket the whole time.
@@ -47,10 +47,10 @@ export class Leader {
     const { observer, agents, bootstrap, membership, leadershipTransfer } = parts;
     this.#context = context;
     this.#parts = parts;
-    this.reconciler = new Conductor(context, {
+    this.reconciler = new Reconciler(context, {
       views: observer.views,
-      tickets: agents.leaseGrantor,
-      panels: agents.failsafeMembers,
+      leaseGrantor: agents.leaseGrantor,
+      failsafeMembers: agents.failsafeMembers,
       data: observer.data,
       newSite: new NewSiteWatch(context, observer.detector, agents.leaseGrantor),
       bootstrap,
@@ -59,7 +59,7 @@ export class Leader {
     });
     this.#holdTimers = new HoldTimers(context);
     this.#recordUpdates = new RecordUpdates(context, leadershipTransfer);
-    this.#readiness = new ReadinessNotes(context);
+    this.#readiness = new ReadinessMonitor(context);
   }
 
   /** False on a follower, and on a leader that was paused and may have been replaced. */
@@ -101,7 +101,7 @@ export class Leader {
     if (!this.#isDue || !this.isConfirmed || !this.#context.isReady || this.#context.isStopping) return;
     this.#isDue = false;
     const { agents, alerts, membership, leadershipTransfer } = this.#parts;
-    const evaluated = this.reconciler.conduct();
+    const evaluated = this.reconciler.reconcile();
     agents.propose(evaluated);
     this.#holdTimers.update();
     this.#recordUpdates.update();

@@ -1,9 +1,9 @@
 /** Builds a group's policy input, and the log command for the policy's decision. */
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
-import { judgeGroup } from "../health/health.js";
+import { evaluateGroup } from "../health/health.js";
 import type { Command, DecideCommand } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
-import type { Hearing } from "../model/failsafe-status.js";
+import type { LiveStatus } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
 import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State, StepName } from "../model/state.js";
@@ -17,7 +17,7 @@ export interface Present
   /** The witness records to evaluate. Absent: those in the state. */
   readonly witnesses?: State["witnesses"];
   /** For reports only. Absent: nothing is heard. */
-  readonly hearing?: Hearing | undefined;
+  readonly liveStatus?: LiveStatus | undefined;
 }
 
 /** For a caller that keeps verdicts, or has the views by group. */
@@ -27,12 +27,14 @@ export type Seen = (group: GroupConfig, current: GroupState) => Pick<PolicyInput
 export function policyInputOf(state: State, id: string, present: Present, seen?: Seen): PolicyInput | null {
   const { config, maintenance } = state;
   if (config === null) return null;
-  const { witnesses = state.witnesses, hearing: _, ...known } = present;
+  const { witnesses = state.witnesses, liveStatus: _, ...known } = present;
   const inputOf = (name: string): PolicyInput | null => {
     const [group, current] = [findGroup(config, name), lookup(state.groups, name)];
     if (group === undefined || current === undefined) return null;
-    const judged = seen?.(group, current) ?? { verdicts: judgeGroup(config, group, witnesses, current) };
-    return { config, group, state: current, maintenance, ...known, ...judged };
+    const evaluated = seen?.(group, current) ?? {
+      verdicts: evaluateGroup(config, group, witnesses, current),
+    };
+    return { config, group, state: current, maintenance, ...known, ...evaluated };
   };
   const own = inputOf(id);
   const set = setOf(config, id);
@@ -54,7 +56,7 @@ export function leavesDownSite(
   // After a switch that failed half-way, the new site has the ticket while the traffic still goes to the old one.
   const left = from ?? lookup(groups, group.id)?.routed?.site;
   return [group, ...setOf(config, group.id)]
-    .flatMap((one) => judgeGroup(config, one, witnesses, lookup(groups, one.id)))
+    .flatMap((one) => evaluateGroup(config, one, witnesses, lookup(groups, one.id)))
     .some(({ site, verdict }) => site === left && verdict === "down");
 }
 

@@ -14,7 +14,7 @@ import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js
 import type { AgentReport } from "../model/agent.js";
 import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
-import type { Hearing } from "../model/failsafe-status.js";
+import type { LiveStatus } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
 import { FAILSAFE_VERSION } from "../model/log-version.js";
 import type { State } from "../model/state.js";
@@ -36,7 +36,7 @@ import { PendingRequests } from "./requests/pending-requests.js";
 import { RequestHandler } from "./requests/request-handler.js";
 import { ROLES, statusReport } from "./status/report.js";
 import { Generations } from "./takeover/generations.js";
-import { RollCall } from "./takeover/reachability-check.js";
+import { ReachabilityCheck } from "./takeover/reachability-check.js";
 import { TakeoverHandler } from "./takeover/takeover.js";
 import { Observer } from "./views/observer.js";
 import { WitnessContext, type WitnessOptions } from "./witness-context.js";
@@ -58,7 +58,7 @@ export class Witness {
   readonly #membership: Membership;
   readonly #leadershipTransfer: LeadershipTransfer;
   readonly #storageWatch: StorageWatch;
-  readonly #rollCall: RollCall;
+  readonly #reachability: ReachabilityCheck;
   readonly #generations: Generations;
   readonly #requests: PendingRequests;
   readonly #requestHandler: RequestHandler;
@@ -77,7 +77,7 @@ export class Witness {
     this.#context = context;
     this.#requests = new PendingRequests(context, {
       resendMs: timings.electionMinMs,
-      patienceMs: Math.max(5000, 3 * timings.electionMaxMs),
+      timeoutMs: Math.max(5000, 3 * timings.electionMaxMs),
     });
     this.#bootstrap = new BootstrapDriver(context);
     this.#leadershipTransfer = new LeadershipTransfer(context);
@@ -92,7 +92,7 @@ export class Witness {
       data.onReport(report);
       if (isHeardDirectly) detector.onAgentReport(report, context.monoMs);
       this.#alerts.leaderAlarm.onAgentReport(report);
-      this.#rollCall.onAgentReport(report);
+      this.#reachability.onAgentReport(report);
     });
     this.#leader = new Leader(context, {
       observer: this.#observer,
@@ -104,15 +104,15 @@ export class Witness {
     });
     this.#leaderQuiet = new LeaderQuiet(context);
     this.#storageWatch = new StorageWatch(context, (fault) => preflights.onDiskFault(fault));
-    this.#rollCall = new RollCall(context);
+    this.#reachability = new ReachabilityCheck(context);
     this.#generations = new Generations(context, this.#bootstrap, () => this.#settle(context.raft));
     const takeover = new TakeoverHandler(context, {
-      rollCall: this.#rollCall,
+      reachability: this.#reachability,
       generations: this.#generations,
       detector,
       preflights,
-      tickets: this.#agents.leaseGrantor,
-      panels: this.#agents.failsafeMembers,
+      leaseGrantor: this.#agents.leaseGrantor,
+      failsafeMembers: this.#agents.failsafeMembers,
     });
     this.#requestHandler = new RequestHandler(context, {
       requests: this.#requests,
@@ -121,11 +121,11 @@ export class Witness {
       knowledge: {
         currentRecords: () => this.#leader.reconciler.currentRecords().witnesses,
         heard: () => this.#observer.viewExchange.heard(),
-        hearing: () => this.#hearing(),
+        liveStatus: () => this.#liveStatus(),
         takeover: (request) => takeover.answer(request),
         configRefusal: () => this.#leader.reconciler.configRefusal(),
         status: (filter) => this.status(filter),
-        panels: this.#agents.failsafeMembers,
+        failsafeMembers: this.#agents.failsafeMembers,
       },
     });
   }
@@ -176,11 +176,11 @@ export class Witness {
       nowMs: moment.nowMs,
       heard: this.#observer.viewExchange.heard(),
       openWindows,
-      hearing: this.#hearing(),
+      liveStatus: this.#liveStatus(),
     };
   }
 
-  #hearing(): Hearing {
+  #liveStatus(): LiveStatus {
     const { detector, data } = this.#observer;
     return {
       agents: detector.failsafesHeard(this.#context.monoMs),
@@ -242,7 +242,7 @@ export class Witness {
       case "beat":
         return this.#observer.detector.onBeat(input.name, context.monoMs);
       case "looked":
-        return this.#observer.discovery.onLooked(input.look);
+        return this.#observer.discovery.onDiscovered(input.look);
       case "preflighted":
         return this.#observer.preflights.onResult(input.result);
       case "actuated":
@@ -345,7 +345,7 @@ export class Witness {
     this.#tickRaft(gapMs, stalled);
     this.#storageWatch.onTick();
     this.#membership.onTick(stalled);
-    this.#rollCall.onTick(stalled);
+    this.#reachability.onTick(stalled);
     this.#generations.onTick();
     if (stalled) this.#onStalled(gapMs);
     if (this.#leader.isConfirmed) this.#leaderHeardAtMonoMs = monoMs;
@@ -379,9 +379,9 @@ export class Witness {
   #onMessage({ from, disk, logVersion = 0, message }: Extract<Input, { kind: "message" }>): void {
     const context = this.#context;
     this.#membership.upgrade.onHeard(from, disk, logVersion);
-    this.#rollCall.onAnyMessage(from, disk);
-    if (message.kind === "roll_call") return this.#rollCall.onCalled(from);
-    if (message.kind === "roll_call_answer") return this.#rollCall.onAnswer(from, message);
+    this.#reachability.onAnyMessage(from, disk);
+    if (message.kind === "roll_call") return this.#reachability.onCalled(from);
+    if (message.kind === "roll_call_answer") return this.#reachability.onAnswer(from, message);
     if (message.kind === "superseded") return this.#generations.onSuperseded(from, message.node);
     if (message.kind === "raft")
       return this.#onRaft({ from, disk, logVersion }, message.message, message.quietMs);
@@ -455,7 +455,7 @@ export class Witness {
       nowMs: context.moment.nowMs,
       // Collecting the views walks through every group.
       heard: filter === NO_GROUPS ? [] : this.#observer.viewExchange.heard(),
-      hearing: filter === NO_GROUPS ? undefined : this.#hearing(),
+      liveStatus: filter === NO_GROUPS ? undefined : this.#liveStatus(),
       openWindows: context.openWindows,
       filter,
     });

@@ -5,7 +5,7 @@
 
 import { Fragment, h, render, type VNode } from "preact";
 import { span } from "../../text/words.js";
-import type { Answer } from "../server/view.js";
+import type { Summary } from "../server/view.js";
 import { isSecure, logOut, OpenDialog, openDialog } from "./dialog.js";
 import { GroupPage, MovePage } from "./group.js";
 import { type Data, isWall, page, shownGroup, start, stored, update } from "./live.js";
@@ -183,7 +183,7 @@ function choose(setting: "time" | "theme", wanted?: string): void {
 /** The tab shows the state of the whole cluster, whichever page is open. */
 function showInTab(): void {
   const unknown = { tone: "unknown", title: page.denied === null ? "? No data" : "Log in" } as const;
-  const { tone, title }: Pick<Answer, "tone" | "title"> =
+  const { tone, title }: Pick<Summary, "tone" | "title"> =
     (page.oldMs === null && page.data?.overview.answer) || unknown;
   document.title = `${title} · ${page.data?.cluster.name ?? "Pointsman"}`;
   const icon = document.querySelector("link[rel=icon]");

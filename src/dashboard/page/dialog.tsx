@@ -11,7 +11,7 @@ import type { Act, GroupView, Viewer } from "../server/view.js";
 import { ask, connect, type Data, type Dialog, isRefused, isWall, page, stored, update } from "./live.js";
 
 /** How long a request is retried. Unit: ms. */
-const PATIENCE_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 const RETRY_MS = 500;
 const PLAN_EVERY_MS = 2000;
 
@@ -84,7 +84,7 @@ async function act(request: Omit<Act, "session">): Promise<void> {
     .map((byte) => byte.toString(16).padStart(2, "0"))
     .join("");
   const body: Act = { ...request, session: { id, sequence: 1 } };
-  const untilMs = performance.now() + PATIENCE_MS;
+  const untilMs = performance.now() + TIMEOUT_MS;
   let isInDoubt = false;
   for (;;) {
     const answer = await ask<object>("act", { method: "POST", body });

@@ -1,7 +1,7 @@
 /** Shared components: icons, times, panels and lists. Each state has a colour, a shape and a label. */
 
 import { type ComponentChildren, Fragment, h, type VNode } from "preact";
-import type { Answer, Point, RecordView, Tone, WitnessView } from "../server/view.js";
+import type { Point, RecordView, Summary, Tone, WitnessView } from "../server/view.js";
 import { page, withKey } from "./live.js";
 
 const SHAPES: Readonly<Record<Tone, readonly [word: string, path: string]>> = {
@@ -73,7 +73,7 @@ export function Headline({
   answer,
   children,
 }: {
-  readonly answer: Omit<Answer, "title">;
+  readonly answer: Omit<Summary, "title">;
   readonly children?: ComponentChildren;
 }): VNode {
   return (

@@ -9,7 +9,7 @@ import { formatOutcomes } from "../../text/outcome.js";
 import { unservedHeadlines } from "../../text/service.js";
 import { listed, named, plural } from "../../text/words.js";
 import type { GroupFacts } from "./group-facts.js";
-import type { Answer, ClusterView, GroupCondition } from "./view.js";
+import type { ClusterView, GroupCondition, Summary } from "./view.js";
 import { capital, stopped } from "./words.js";
 
 export type AnswerGroup = Pick<GroupFacts, "row" | "headline" | "sites" | "origin" | "outcome" | "unserved">;
@@ -45,7 +45,7 @@ export function answerOf(
   cluster: AnswerCluster,
   groups: readonly AnswerGroup[],
   sites = countSites(groups),
-): Answer {
+): Summary {
   if (groups.length === 0)
     return { tone: "unknown", title: "? No groups", headline: "No group is configured yet.", text: "" };
   const inState = (state: GroupCondition) => groups.filter(({ row }) => row.state === state);
@@ -111,13 +111,13 @@ function causeOf(sites: readonly SiteCount[], lost: readonly string[]): string {
 }
 
 /** Recent moves take the headline, and the present state follows. */
-function withOutcomes(answer: Answer, groups: readonly AnswerGroup[]): Answer {
+function withOutcomes(answer: Summary, groups: readonly AnswerGroup[]): Summary {
   const outcomes = groups.flatMap(({ outcome }) => outcome ?? []);
   if (outcomes.length === 0) return answer;
   return { ...answer, headline: `${formatOutcomes(outcomes)}.`, text: answer.headline };
 }
 
-function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause: string): Answer {
+function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause: string): Summary {
   const [only] = groups.length === 1 ? groups : [];
   const served =
     only === undefined
@@ -135,7 +135,7 @@ function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause
     only === undefined
       ? `${ready} could fail over now${observed === 0 ? "" : `, and ${plural(observed, "is", "are")} only observed`}.`
       : `Could it fail over now? ${capital(only.row.readiness?.text ?? "not known")}.`;
-  const care = (title: string, headline: string): Answer => ({
+  const care = (title: string, headline: string): Summary => ({
     tone: "care",
     title: `! ${title}`,
     headline: cause + headline,

@@ -5,7 +5,7 @@
  * replicated state and changes only with the log version; a test parses what the state machine writes.
  */
 import { logIndex, siteId } from "../../core/base/ids.js";
-import { judgeGroup, judgeTarget } from "../../core/health/verdict.js";
+import { evaluateGroup, evaluateTarget } from "../../core/health/verdict.js";
 import {
   type ClusterConfig,
   type GroupConfig,
@@ -61,13 +61,13 @@ export function healthHistory(state: State, config: ClusterConfig, group: GroupC
   // A check with `required: primary` counts from when it passes until a witness stops probing it.
   const counting = new Set<string>();
   const hasFailed = (key: string): boolean => {
-    const { verdict, up, down } = judgeTarget(config, key, { required: false }, witnesses);
+    const { verdict, up, down } = evaluateTarget(config, key, { required: false }, witnesses);
     if (verdict === "up") counting.add(key);
     else if (up.length + down.length === 0) counting.delete(key);
     return verdict === "down" && counting.has(key);
   };
   const evaluate = ({ atMs, wallMs }: AuditRecord): void => {
-    for (const { site, verdict: ofHost } of judgeGroup(config, group, witnesses)) {
+    for (const { site, verdict: ofHost } of evaluateGroup(config, group, witnesses)) {
       const verdict = primaryChecks(group, site).map(hasFailed).includes(true) ? "down" : ofHost;
       const known = verdicts.get(site);
       if (known?.at(-1)?.verdict !== verdict) known?.push({ atMs, wallMs, verdict });
@@ -117,7 +117,7 @@ function before(
   changes: readonly Change[],
   isCut: boolean,
 ): Record<string, Replayed> {
-  const current = state.config === null ? [] : judgeGroup(state.config, group, state.witnesses);
+  const current = state.config === null ? [] : evaluateGroup(state.config, group, state.witnesses);
   const keys = current.flatMap(({ targets }) => targets.map(({ target }) => target));
   const witnesses: Record<string, Replayed> = {};
   for (const now of Object.values(state.witnesses)) {

@@ -5,7 +5,7 @@ import { lastHeard, lastLed, nextSteps } from "../../text/leaderless.js";
 import { unservedHeadlines, unservedOf } from "../../text/service.js";
 import { plural, span } from "../../text/words.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
-import type { AgentView, Answer, ClusterView, GroupView, Overview, SiteView } from "./view.js";
+import type { AgentView, ClusterView, GroupView, Overview, SiteView, Summary } from "./view.js";
 import { stopped } from "./words.js";
 
 export function leaderlessFacts(report: GroupReport, status: StatusReport): GroupFacts {
@@ -52,7 +52,7 @@ export function leaderlessOverview(overview: Overview, cluster: ClusterView, sta
   };
 }
 
-function leaderlessAnswer({ witnesses, needed }: ClusterView, status: StatusReport): Answer {
+function leaderlessAnswer({ witnesses, needed }: ClusterView, status: StatusReport): Summary {
   const unserved = unservedHeadlines(status.groups.flatMap((report) => unservedOf(report, status) ?? []));
   const inUse = formatInUse(status.groups.map(({ failsafe }) => failsafe));
   const voters = witnesses.filter(({ votes }) => votes);

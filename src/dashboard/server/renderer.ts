@@ -44,7 +44,7 @@ export class Renderer {
     this.#read = read;
     this.#rows = new Rows({
       state: () => read().state,
-      heard: (group) => lookup(read().present.hearing?.agents ?? {}, group),
+      heard: (group) => lookup(read().present.liveStatus?.agents ?? {}, group),
       report: (group) => reportOf(read().state, group, read().present),
     });
   }

@@ -106,7 +106,7 @@ export interface Row {
 }
 
 /** Is anything wrong, and is anything being done about it? */
-export interface Answer {
+export interface Summary {
   readonly tone: Tone;
   /** For the browser's tab. */
   readonly title: string;
@@ -130,7 +130,7 @@ export interface Progress {
 }
 
 export interface Overview {
-  readonly answer: Answer;
+  readonly answer: Summary;
   readonly attention: readonly Attention[];
   /** What to do, in order; only without a leader. */
   readonly nextSteps?: readonly { readonly text: string; readonly commands: readonly string[] }[];
@@ -157,7 +157,7 @@ export interface GroupView {
   readonly id: string;
   /** Sent back with every action. */
   readonly epoch: number;
-  readonly answer: Answer;
+  readonly answer: Summary;
   readonly advice: string | null;
   /** The output of a failed step. */
   readonly output: readonly string[];

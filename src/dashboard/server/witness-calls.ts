@@ -33,7 +33,7 @@ const SPLIT: Split = {
     history: {},
     witnesses: { "*": { observations: {}, preflights: {} } },
   },
-  present: { heard: { "*": { unheard: {}, looks: {} } }, hearing: { agents: {}, live: {}, data: {} } },
+  present: { heard: { "*": { unheard: {}, looks: {} } }, liveStatus: { agents: {}, live: {}, data: {} } },
 };
 
 /** After this time the page retries, with the same session. Unit: ms. */

@@ -48,7 +48,7 @@ export const SNAPSHOT_MEMBERS_MAX = 1024;
 export const SNAPSHOT_HEAD_BYTES_MAX = 16 * 1024;
 
 /** Agents in one group's panel: those of all sites but the primary. */
-export const PANEL_MEMBERS_MAX = 1024;
+export const FAILSAFE_MEMBERS_MAX = 1024;
 
 /** Rate limit for the failsafe's messages from one agent to another, on each path. An agent sends a few a second. */
 export const AGENT_MESSAGE_RATE = {

@@ -23,7 +23,7 @@ export type FrameError = "compressed" | "too_large";
  */
 export class MessageReader {
   /** The first thing that was wrong; nothing is read after it. */
-  flaw: FrameError | null = null;
+  error: FrameError | null = null;
   /** The largest message accepted; may be changed between messages. Unit: bytes. */
   limit: number;
   /** The message that has begun to arrive, or the prefix of one, and how much of it is here. */
@@ -37,7 +37,7 @@ export class MessageReader {
   /** Consumes a chunk and calls `take` for each completed message, which may be a view of the chunk. */
   read(piece: Buffer, take: (message: Buffer) => void): void {
     let at = 0;
-    while (this.flaw === null && at < piece.length) {
+    while (this.error === null && at < piece.length) {
       const left = piece.length - at;
       if (this.#begun === null && left >= PREFIX) {
         const length = this.#lengthAt(piece, at);
@@ -77,8 +77,8 @@ export class MessageReader {
   /** The length in a prefix; null when the prefix is invalid. */
   #lengthAt(bytes: Buffer, at: number): number | null {
     const length = bytes.readUInt32BE(at + 1);
-    if (bytes[at] !== 0) this.flaw = "compressed";
-    else if (length > this.limit) this.flaw = "too_large";
-    return this.flaw === null ? length : null;
+    if (bytes[at] !== 0) this.error = "compressed";
+    else if (length > this.limit) this.error = "too_large";
+    return this.error === null ? length : null;
   }
 }

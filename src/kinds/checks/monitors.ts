@@ -12,12 +12,12 @@ import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import type { ProbeOptions } from "./attempt.js";
 import { decode } from "./http/decode.js";
 import { HttpProber } from "./http/driver.js";
-import { type Answer, quote } from "./http/response.js";
+import { type ProbeResponse, quote } from "./http/response.js";
 import type { HttpProbe } from "./http/spec.js";
 import { type Monitor, secretOfMonitor } from "./spec.js";
 
 /** Gets a path below the server's root. */
-export type Get = (path: string, parameters: URLSearchParams) => Promise<Answer | ProbeResult>;
+export type Get = (path: string, parameters: URLSearchParams) => Promise<ProbeResponse | ProbeResult>;
 
 /** All requests share the one timeout. */
 export function getFrom(
@@ -40,7 +40,7 @@ export function getFrom(
       expectBody: null,
       tls: spec.tls,
     };
-    let got: Answer | undefined;
+    let got: ProbeResponse | undefined;
     const { text } = await http.run(request, Math.ceil(deadline.leftMs), signal, async (answer) => {
       // A proxy may compress only long answers, such as those of a failure.
       const decoded = await decode(answer.bytes, answer.coding);
@@ -69,7 +69,7 @@ async function headersOf(spec: Monitor): Promise<Monitor["headers"] | ProbeResul
   }
 }
 
-function refusedLogin({ login }: Monitor, { status, where, bytes }: Answer): ProbeResult {
+function refusedLogin({ login }: Monitor, { status, where, bytes }: ProbeResponse): ProbeResult {
   if (login === undefined)
     return noOpinion(
       `${where} asks for a login (HTTP ${status}): set \`secretFile\`, and \`user\` if it holds a password. It said ${quote(bytes.toString())}`,
@@ -80,7 +80,7 @@ function refusedLogin({ login }: Monitor, { status, where, bytes }: Answer): Pro
   return noOpinion(`${where} refused ${what} (HTTP ${status}): check ${place}, and the account's rights`);
 }
 
-export function invalidResponse(product: string, { status, where, bytes }: Answer): ProbeResult {
+export function invalidResponse(product: string, { status, where, bytes }: ProbeResponse): ProbeResult {
   return noOpinion(
     `HTTP ${status} from ${where} is not a valid ${product} answer: ${quote(bytes.toString())}`,
   );

@@ -250,13 +250,16 @@ export function keyed<T>(key: string, codec: MessageCodec<T>): Codec<Readonly<Re
   };
 }
 
-/** Adds validation of the decoded value: `flaw` returns what is wrong with it, or null. */
-export function checked<T, C extends Codec<T>>(codec: C & Codec<T>, flaw: (value: T) => string | null): C {
+/** Adds validation of the decoded value: `validate` returns what is wrong with it, or null. */
+export function checked<T, C extends Codec<T>>(
+  codec: C & Codec<T>,
+  validate: (value: T) => string | null,
+): C {
   return {
     ...codec,
     decode: (wire) => {
       const value = codec.decode(wire);
-      const found = flaw(value);
+      const found = validate(value);
       if (found !== null) throw new FieldError(found);
       return value;
     },

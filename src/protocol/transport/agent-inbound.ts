@@ -13,7 +13,7 @@
  */
 import { randomInt } from "node:crypto";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
-import type { PanelMessage } from "../../core/model/failsafe.js";
+import type { FailsafeMessage } from "../../core/model/failsafe.js";
 import type { State } from "../../core/model/state.js";
 import { AGENT_MESSAGE_RATE, UNLISTED_AGENTS_MAX } from "../../io/limits/peers.js";
 import type { TlsRefusal } from "../../io/tls/certificate-policy.js";
@@ -81,7 +81,7 @@ interface KnownAgent {
 }
 
 /** The newest message of one kind between two agents. */
-interface Relayed extends Pick<PanelMessage, "incarnation" | "seq"> {
+interface Relayed extends Pick<FailsafeMessage, "incarnation" | "seq"> {
   readonly bucket: TokenBucket;
 }
 
@@ -215,7 +215,7 @@ export class AgentInbound {
   }
 
   /** Passes a message on to its receiver, if it is new and the receiver is connected. */
-  relay(message: PanelMessage): void {
+  relay(message: FailsafeMessage): void {
     const { kind, from, to, incarnation, seq } = message;
     const streams = this.#known.get(to)?.streams ?? [];
     const relayed = this.#known.get(from)?.relayed;
@@ -251,8 +251,8 @@ class InboundAgentStream {
   /** The newest reply that is waiting for room in the stream. */
   #waiting: AgentReply | null = null;
   /** The same for the messages of other agents, by kind and sender. */
-  readonly #waitingMessages = new Map<string, PanelMessage>();
-  #toldMembers: State["members"] | null = null;
+  readonly #waitingMessages = new Map<string, FailsafeMessage>();
+  #sentMembers: State["members"] | null = null;
   #ended = false;
   /** Since when every report has been late; null: the last one was on time. */
   #staleSinceMs: number | null = null;
@@ -302,7 +302,7 @@ class InboundAgentStream {
   }
 
   /** Sends another agent's message, or keeps it until the stream has room. */
-  relay(panelMessage: PanelMessage): void {
+  relay(panelMessage: FailsafeMessage): void {
     if (this.#ended) return;
     if (this.#stream.isFull)
       this.#waitingMessages.set(`${panelMessage.kind} ${panelMessage.from}`, panelMessage);
@@ -350,8 +350,8 @@ class InboundAgentStream {
 
   #newMembers(): Pick<WitnessFrame, "members"> {
     const state = this.#inbound.options.members?.();
-    if (!state || state.members.length === 0 || state.members === this.#toldMembers) return {};
-    this.#toldMembers = state.members;
+    if (!state || state.members.length === 0 || state.members === this.#sentMembers) return {};
+    this.#sentMembers = state.members;
     const witnesses = state.members.map(({ witness, peers }) => ({ witness, addresses: peers }));
     return { members: { index: state.appliedIndex, witnesses } };
   }
@@ -410,7 +410,7 @@ class InboundAgentStream {
     this.#inbound.onReport({ ...report, remote: this.#address });
   }
 
-  #onMessage(message: PanelMessage, latenessMs: number): void {
+  #onMessage(message: FailsafeMessage, latenessMs: number): void {
     if (message.from !== this.#hello?.agent)
       this.refuse("malformed", "a message names a different sender than the hello");
     else if (!this.isUnlisted && latenessMs <= this.#inbound.options.staleMs) this.#inbound.relay(message);

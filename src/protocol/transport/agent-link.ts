@@ -97,10 +97,10 @@ export class AgentLink {
         hello: (credentials) => {
           const trusts = credentials?.trusts.join(" ") ?? "";
           // Incarnation 0 is `agent check`, which cannot speak for the running agent.
-          const isTold = trusts !== "" && trusts.length <= TRUSTS_CHARS && self.incarnation !== 0;
+          const isReported = trusts !== "" && trusts.length <= TRUSTS_CHARS && self.incarnation !== 0;
           return encodeAgentFrame({
             sentMs: nowMs(),
-            body: { kind: "hello", hello: isTold ? { ...hello, trusts } : hello },
+            body: { kind: "hello", hello: isReported ? { ...hello, trusts } : hello },
           });
         },
         lookup,

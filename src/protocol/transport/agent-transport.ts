@@ -10,7 +10,7 @@
 import { performance } from "node:perf_hooks";
 import type { WitnessId } from "../../core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
-import type { PanelMessage } from "../../core/model/failsafe.js";
+import type { FailsafeMessage } from "../../core/model/failsafe.js";
 import type { PeerAddress } from "../../core/witness/contract.js";
 import { FRAME_BYTES_MAX } from "../../io/limits/peers.js";
 import { CachedLookup, PEER_NAMES } from "../../io/net/cached-lookup.js";
@@ -51,7 +51,7 @@ export interface AgentTransportOptions {
   /** Called for each reply, including duplicates. Never called during `send` or `openAgentTransport`. */
   readonly onReply: (reply: AgentReply, from: WitnessId) => void;
   /** Called for each copy of another agent's message. `isDirect`: no witness relayed it. Never called during a send. */
-  readonly onMessage?: (message: PanelMessage, isDirect: boolean) => void;
+  readonly onMessage?: (message: FailsafeMessage, isDirect: boolean) => void;
   /** A link works for the first time, or again: what was sent over it before may have been lost. */
   readonly onReconnected?: () => void;
   /** A witness is waiting for a report. */
@@ -80,7 +80,7 @@ export interface AgentTransport {
   /** Sends to every witness. Returns at once, and does not guarantee delivery. */
   send(report: AgentReport): void;
   /** Sends to another agent in the same way. `address`: where that agent listens; null: unknown. */
-  sendMessage(message: PanelMessage, address: string | null): void;
+  sendMessage(message: FailsafeMessage, address: string | null): void;
   contacts(): readonly WitnessContact[];
   /** Resolves when every reachable witness has the newest report, or after `limitMs`. */
   settle(limitMs: number): Promise<void>;

@@ -5,7 +5,7 @@
  * Invariant: asks leave, and promises arrive, only over connections that this agent has dialled. So an agent's key
  * alone, which cannot be revoked here, is not enough to promise in its name: that also takes its address.
  */
-import type { PanelMessage } from "../../core/model/failsafe.js";
+import type { FailsafeMessage } from "../../core/model/failsafe.js";
 import { DIRECT_FRAME_BYTES_MAX } from "../../io/limits/peers.js";
 import { type HostPort, splitHostPort } from "../../io/net/host-port.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
@@ -22,7 +22,7 @@ export interface DirectOptions {
   /** Absent: plain TCP. */
   readonly tls: TlsEndpoint | undefined;
   /** Called while a socket is read. */
-  readonly onMessage: (message: PanelMessage) => void;
+  readonly onMessage: (message: FailsafeMessage) => void;
 }
 
 interface Member {
@@ -57,7 +57,7 @@ export class DirectPath {
   }
 
   /** `frame`: the message, encoded as an `AgentFrame`. `address`: where its receiver listens; null: nowhere. */
-  send(message: PanelMessage, frame: Buffer, address: string | null): void {
+  send(message: FailsafeMessage, frame: Buffer, address: string | null): void {
     if (message.kind === "promise") return this.#port?.send(message);
     if (this.#members.get(message.to)?.address !== address) this.#replace(message.to, address);
     const member = this.#members.get(message.to);

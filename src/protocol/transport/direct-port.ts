@@ -5,7 +5,7 @@
  * accepted, and only in the name that the stream's hello and certificate give; a port that cannot be bound is retried,
  * and never stops the agent.
  */
-import type { PanelMessage } from "../../core/model/failsafe.js";
+import type { FailsafeMessage } from "../../core/model/failsafe.js";
 import { AGENT_MESSAGE_RATE, DIRECT_FRAME_BYTES_MAX } from "../../io/limits/peers.js";
 import { DIRECT_CONNECTIONS_MAX, DIRECT_STREAMS_MAX } from "../../io/limits/tcp-ports.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
@@ -79,7 +79,7 @@ export class DirectPort {
   }
 
   /** Sends over each stream of the receiver that has room. A holder that gets no promise asks again. */
-  send(panelMessage: PanelMessage): void {
+  send(panelMessage: FailsafeMessage): void {
     for (const { stream, frames } of this.#holders.get(panelMessage.to)?.callers ?? [])
       if (!stream.isFull) stream.write(encodeWitnessFrame({ frames, heldMs: 0, reply: null, panelMessage }));
   }

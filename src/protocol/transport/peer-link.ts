@@ -35,7 +35,7 @@ const SMALL_BYTES = 4096;
  */
 const LOSS_WORTH_COPIES = 0.005;
 /** Frames move to another connection after this long without an acknowledgement on theirs. Unit: ms. */
-const PATIENCE_MS = 150;
+const TIMEOUT_MS = 150;
 /** Heartbeats closer together than this stay on one connection. Unit: ms. */
 const BURST_MS = 20;
 /** What a chunk leaves free on its connection, for urgent frames. Unit: bytes. */
@@ -66,7 +66,7 @@ export interface SnapshotSending {
   /** Delay before an unanswered offer is repeated. */
   readonly retryMs: number;
   /** Time without progress after which a snapshot is abandoned. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** The number of the next transfer of this incarnation. */
   readonly nextTransfer: () => number;
   readonly onSent: (to: WitnessId, index: LogIndex, ok: boolean) => void;
@@ -311,7 +311,7 @@ export class PeerLink {
   #chooseOne(ready: readonly Connection[], { traffic }: Outgoing): Connection[] {
     if (traffic !== "heartbeat") return this.#chooseBulk(ready);
     const nowMs = this.#options.nowMs();
-    const fit = ready.filter((one) => one.state === "proven" && one.waitedMs(nowMs) <= PATIENCE_MS);
+    const fit = ready.filter((one) => one.state === "proven" && one.waitedMs(nowMs) <= TIMEOUT_MS);
     fit.sort((a, b) => a.lastWriteMs - b.lastWriteMs);
     // Keep a burst on one connection, to preserve its order.
     const newest = fit.at(-1);
@@ -321,7 +321,7 @@ export class PeerLink {
   #chooseBulk(ready: readonly Connection[]): Connection[] {
     const nowMs = this.#options.nowMs();
     const current = this.#bulk;
-    if (current !== null && current.state === "proven" && current.waitedMs(nowMs) <= PATIENCE_MS) {
+    if (current !== null && current.state === "proven" && current.waitedMs(nowMs) <= TIMEOUT_MS) {
       // It is making progress. If it is merely full, waiting for it preserves the order.
       return ready.includes(current) ? [current] : [];
     }

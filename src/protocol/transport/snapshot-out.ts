@@ -36,7 +36,7 @@ export interface OutgoingOptions {
   /** Delay before an unanswered offer is repeated. */
   readonly retryMs: number;
   /** Time without progress after which the transfer fails. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   readonly nowMs: () => number;
   readonly offer: () => void;
   /** There may be a chunk to write now. */
@@ -145,7 +145,7 @@ export class OutgoingSnapshot {
   sweep(nowMs: number): void {
     if (this.#over) return;
     const stuckMs = Math.round(nowMs - this.#progressMs);
-    if (stuckMs > this.#options.patienceMs) {
+    if (stuckMs > this.#options.timeoutMs) {
       return this.#end("snapshot_stuck", `nothing confirmed for ${stuckMs} ms`);
     }
     if (nowMs - this.#heardMs <= this.#options.retryMs) return;

@@ -70,7 +70,7 @@ export interface TransportOptions {
    * Time without a confirmation after which a snapshot transfer fails; several election timeouts. Default: fifty
    * heartbeats, at least 10 s.
    */
-  readonly snapshotPatienceMs?: number;
+  readonly snapshotTimeoutMs?: number;
   /** Serves the agents; absent: all agents are refused. */
   readonly agents?: {
     /** The agent's site in the configuration; null: the agent is not configured. */
@@ -397,7 +397,7 @@ class GrpcTransport implements Transport {
   #addLink(peer: WitnessId, addresses: readonly HostPort[]): void {
     const limits = this.#limits;
     const nowMs = this.#nowMs;
-    const { heartbeatMs, snapshotPatienceMs, tls, log } = this.#options;
+    const { heartbeatMs, snapshotTimeoutMs, tls, log } = this.#options;
     this.#links.set(
       peer,
       new PeerLink({
@@ -416,7 +416,7 @@ class GrpcTransport implements Transport {
           // A frame must hold a chunk plus its overhead.
           chunkBytes: Math.min(CHUNK_BYTES, CHUNK_BYTES_MAX, limits.frameBytes - 1024),
           retryMs: Math.max(500, 5 * heartbeatMs),
-          patienceMs: snapshotPatienceMs ?? Math.max(10_000, 50 * heartbeatMs),
+          timeoutMs: snapshotTimeoutMs ?? Math.max(10_000, 50 * heartbeatMs),
           nextTransfer: () => ++this.#transfers,
           onSent: (to, index, ok) => this.#onSnapshotSent(to, index, ok),
         },

@@ -14,7 +14,7 @@ import { configSourceOf, SUMMARY_LINES_MAX } from "../../core/model/config-chang
 import { describeNoSync } from "../../core/model/data-text.js";
 import { lookup } from "../../core/model/group.js";
 import { CONFIG_CHANGES_VERSION, logVersionOf } from "../../core/model/log-version.js";
-import type { Look } from "../../core/model/observation.js";
+import type { Discovery } from "../../core/model/observation.js";
 import { siteToUpdate } from "../../core/model/records.js";
 import type { SessionKey } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
@@ -40,7 +40,8 @@ import { mergeWarnings } from "../../schema/merge-warnings.js";
 import { formatPath, formatProblem } from "../../schema/problem.js";
 import type { Runtime } from "../runtime.js";
 import { affectedGroups, effectsOf, type Transition, unwatchedAgentsFilter } from "./effects.js";
-import { type Configured, needsLook, type Outlook, stateUnder } from "./forecast.js";
+import { type Configured, needsDiscovery, type Outlook, stateUnder } from "./forecast.js";
+import type { TrialResults, Trials } from "./trials.js";
 import {
   checkSubject,
   interruptionWarnings,
@@ -50,8 +51,7 @@ import {
   restartSettings,
   runningRefusal,
   switchSubject,
-} from "./judge.js";
-import type { TrialResults, Trials } from "./trials.js";
+} from "./validate.js";
 import type { Versions } from "./versions.js";
 
 export interface ChangesOptions {
@@ -62,7 +62,7 @@ export interface ChangesOptions {
   readonly versions: Pick<Versions, "ofAll">;
   readonly trials: Pick<Trials, "everywhere">;
   /** Finds out where the group's names point. */
-  readonly look: (group: GroupConfig) => Promise<Look>;
+  readonly look: (group: GroupConfig) => Promise<Discovery>;
 }
 
 /** A configuration that was parsed as the successor of `baseVersion`. */
@@ -384,13 +384,13 @@ function outlookOfTrial(results: TrialResults): Pick<Outlook, "tried" | "canSwit
 /** Looks up the names of the affected groups that have no primary now. Those that take too long are left out. */
 export async function lookUpNames(
   transition: Transition,
-  look: (group: GroupConfig) => Promise<Look>,
-): Promise<ReadonlyMap<string, Look>> {
+  look: (group: GroupConfig) => Promise<Discovery>,
+): Promise<ReadonlyMap<string, Discovery>> {
   const { before, after } = transition;
   const queue = affectedGroups(transition)
     .flatMap((id) => findGroup(after.config, id) ?? [])
-    .filter((group) => lookup(before.groups, group.id)?.ticket.site == null && needsLook(group));
-  const looks = new Map<string, Look>();
+    .filter((group) => lookup(before.groups, group.id)?.ticket.site == null && needsDiscovery(group));
+  const looks = new Map<string, Discovery>();
   const work = async (): Promise<void> => {
     for (let group = queue.shift(); group !== undefined; group = queue.shift())
       looks.set(group.id, await look(group));

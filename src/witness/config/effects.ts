@@ -5,7 +5,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isSame } from "../../config/difference.js";
 import type { SiteId } from "../../core/base/ids.js";
-import { judgeGroup } from "../../core/health/health.js";
+import { evaluateGroup } from "../../core/health/health.js";
 import type { AgentHeard, StatusFilter } from "../../core/model/admin.js";
 import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
@@ -90,7 +90,8 @@ export async function effectsOf(transition: Transition, known: Knowledge): Promi
   const servingSitesOf = servingFinder(before, after, known);
   for (const id of ids) {
     const [old, next] = [groupIn(before, id), groupIn(after, id)];
-    const verdicts = old === null ? [] : judgeGroup(before.config, old.config, before.witnesses, old.state);
+    const verdicts =
+      old === null ? [] : evaluateGroup(before.config, old.config, before.witnesses, old.state);
     const found = old === null ? [] : lostLeases(old, next, verdicts, known.agents ?? []);
     if (next !== null) {
       const serving = old?.state.ticket.site == null ? servingSitesOf(next.config) : [];

@@ -18,7 +18,7 @@ import {
   workingMode,
 } from "../../core/model/group.js";
 import { leaseAt, watchedOf } from "../../core/model/lease.js";
-import type { Look, Opinion } from "../../core/model/observation.js";
+import type { Discovery, Opinion } from "../../core/model/observation.js";
 import { primaryChecks } from "../../core/model/primary-checks.js";
 import { externalZonesOf } from "../../core/model/records.js";
 import type { GroupState, PlanKind, RecordedObservation, State } from "../../core/model/state.js";
@@ -42,7 +42,7 @@ export interface Outlook {
   /** Whether a witness's trial of the group's switch has passed, which overrides its last preflight check. */
   readonly canSwitch?: (witness: string, group: string) => boolean;
   /** Where the names of groups without a primary point, by group. */
-  readonly looks?: ReadonlyMap<string, Look>;
+  readonly looks?: ReadonlyMap<string, Discovery>;
 }
 
 export interface ExpectedMove {
@@ -100,7 +100,7 @@ export function withPartners(config: ClusterConfig, id: string): readonly GroupC
 }
 
 /** Whether one of the group's routes shows which site serves. */
-export function needsLook(group: GroupConfig): boolean {
+export function needsDiscovery(group: GroupConfig): boolean {
   return externalZonesOf(group).length > 0 || group.route.some(isReadable);
 }
 
@@ -110,7 +110,7 @@ export function forecast(whole: Configured, id: string, outlook: Outlook): Reado
   const members = withPartners(config, id);
   const result = new Map<string, Forecast>(members.map((one) => [one.id, { moves: [], standing: null }]));
   const looks = members.flatMap((one) =>
-    needsLook(one) ? (outlook.looks?.get(one.id) ?? []) : { group: one.id, signs: [], problem: "" },
+    needsDiscovery(one) ? (outlook.looks?.get(one.id) ?? []) : { group: one.id, signs: [], problem: "" },
   );
   const heard = config.witnesses.map(({ id: witness }) => ({ witness, ageMs: 0, unheard: [], looks }));
   const windows = members.flatMap(({ failback }) => (failback.kind === "automatic" && failback.within) || []);

@@ -33,9 +33,9 @@ import { checkSpecOf } from "../../kinds/checks/specs.js";
 import { readValue } from "../../kinds/routes/exec/read.js";
 import { isReadable } from "../../kinds/routes/exec/spec.js";
 import { Preflights, subjectOf } from "../preflight/preflight.js";
-import { checkSubject, RUNNING_SUBJECT, startedRefusal, switchSubject } from "./judge.js";
 import type { LocalRules } from "./local.js";
 import { type Started, trialsOfOwnSettings } from "./own-settings.js";
+import { checkSubject, RUNNING_SUBJECT, startedRefusal, switchSubject } from "./validate.js";
 
 export interface TrialTools {
   readonly witness: string;

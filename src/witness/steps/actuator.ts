@@ -10,7 +10,7 @@
 import { setMaxListeners } from "node:events";
 import { epoch as epochOf, type SiteId } from "../../core/base/ids.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
-import type { Look } from "../../core/model/observation.js";
+import type { Discovery } from "../../core/model/observation.js";
 import type { Fault } from "../../core/model/readiness.js";
 import type { FormerRecords } from "../../core/model/records.js";
 import type { GroupState, Plan, Routed, StepKey, StepName, StepOutcome } from "../../core/model/state.js";
@@ -38,7 +38,7 @@ import { announceFailure, announceStep } from "./announce-step.js";
 import { discoverPrimary } from "./discovery.js";
 import { drainStep } from "./drain-step.js";
 import { type PowerOffOrder, runPowerOff } from "./power-off.js";
-import { type Obstacle, precheck } from "./precheck.js";
+import { type PrecheckFailure, precheck } from "./precheck.js";
 import { reconcileRoutes } from "./reconcile-routes.js";
 import { routeStep } from "./route-step.js";
 import { RouteWatch } from "./route-watch.js";
@@ -78,7 +78,7 @@ export interface ActuatorOptions {
  * How long a step that was stopped may take to end before it is left behind: a hook has two seconds to tidy up before
  * it is killed (kinds/hook.ts), and the next attempt, or the way back, must not run beside it. Unit: ms.
  */
-const STOP_PATIENCE_MS = 2500;
+const STOP_TIMEOUT_MS = 2500;
 
 /** Time limit for notifying each subscriber of a failure. Unit: ms. */
 const ANNOUNCE_FAILURE_MS = 30_000;
@@ -120,7 +120,7 @@ export class Actuator {
   readonly #preflights: Preflights;
   readonly #attempts = new Map<string, Attempt>();
   readonly #admitted = new Map<string, Admission>();
-  readonly #discoveries = new Map<GroupConfig, Promise<Look>>();
+  readonly #discoveries = new Map<GroupConfig, Promise<Discovery>>();
   readonly #reads = new Pacer(CONCURRENT_READS, READ_HOLD_MS);
   readonly #firstReadings = new ResultCache(() => performance.now());
   /** The controllers of all running work other than steps. */
@@ -208,7 +208,7 @@ export class Actuator {
   }
 
   /** Finds out where the group's names point, without changing anything. Ends within seconds of its turn. */
-  look(group: GroupConfig): Promise<Look> {
+  look(group: GroupConfig): Promise<Discovery> {
     // The core repeats its request every few seconds, even while the discovery waits for its turn.
     const found =
       this.#discoveries.get(group) ?? this.#discover(group).finally(() => this.#discoveries.delete(group));
@@ -253,7 +253,7 @@ export class Actuator {
   }
 
   /** Asks name servers and balancers whether the open steps would work; only before a planned move. */
-  async #checkServers(context: StepContext, steps: readonly StepName[]): Promise<readonly Obstacle[]> {
+  async #checkServers(context: StepContext, steps: readonly StepName[]): Promise<readonly PrecheckFailure[]> {
     const { key, plan, group, routed } = context;
     if (key.step !== "precheck" || !isPlannedMove(context)) return [];
     const known = this.#admitted.get(group.id);
@@ -320,7 +320,7 @@ export class Actuator {
     return outcome;
   }
 
-  #discover(group: GroupConfig): Promise<Look> {
+  #discover(group: GroupConfig): Promise<Discovery> {
     const tools = this.#tools("discovery of the primary", { group: group.id });
     const context = { config: this.#config() ?? { cluster: "" }, group, witness: this.#witness };
     return this.#untilClosed((signal) =>
@@ -406,7 +406,7 @@ async function withinDeadline(
         setTimeout(() => {
           const message = `${key.step} was stopped (${String(controller.signal.reason)}) and did not end in time; it may have been carried out`;
           resolve(unknown("abandoned", message));
-        }, STOP_PATIENCE_MS),
+        }, STOP_TIMEOUT_MS),
       );
     });
   });

@@ -7,7 +7,7 @@
 
 import { siteId } from "../../core/base/ids.js";
 import type { GroupConfig } from "../../core/model/config.js";
-import type { Look, ServingSign } from "../../core/model/observation.js";
+import type { Discovery, ServingSign } from "../../core/model/observation.js";
 import type { ExternalZoneRoute, RouteConfig } from "../../core/model/route.js";
 import { isZoneRoute } from "../../core/model/route.js";
 import { rdataKey } from "../../io/dns/rdata.js";
@@ -31,10 +31,10 @@ export async function discoverPrimary(
   tools: RouteTools,
   pacer: Pacer,
   cache: ResultCache,
-): Promise<Look> {
+): Promise<Discovery> {
   const { group, signal } = context;
   const results = group.route.map(async (route) => {
-    if (isReadable(route)) return pacer.runAt(route, () => lookByCommand(route, context, cache));
+    if (isReadable(route)) return pacer.runAt(route, () => discoverByCommand(route, context, cache));
     const driver = routeDriverOf(route).zone;
     if (driver === undefined || !isZoneRoute(route) || isEmbedded(route)) return { signs: [], problem: "" };
     try {
@@ -62,18 +62,18 @@ export async function discoverPrimary(
 }
 
 /** Only a problem is remembered: providers punish failed logins, but an old value could move a live address. */
-function lookByCommand(
+function discoverByCommand(
   route: ReadableRoute,
   context: ReadContext,
   cache: ResultCache,
-): Promise<Omit<Look, "group">> {
+): Promise<Omit<Discovery, "group">> {
   const { everyMs } = route.read;
   const question = {
     key: [context.group.id, route],
     lifetime: { okMs: 0, failedMs: everyMs },
     maxAgeMs: everyMs,
   };
-  return cache.recall<Omit<Look, "group">>(
+  return cache.recall<Omit<Discovery, "group">>(
     { ...question, isFailure: ({ problem }) => problem !== "" },
     async () => {
       const { kind, site, text } = await readValue(route, context);

@@ -18,7 +18,7 @@ import { labelOf } from "../../kinds/routes/drivers.js";
 import type { StepContext } from "../../kinds/step-context.js";
 
 /** One thing that would make a step fail. */
-export interface Obstacle {
+export interface PrecheckFailure {
   readonly step: StepName;
   readonly code: string;
   readonly message: string;
@@ -32,7 +32,7 @@ export interface Obstacle {
 export async function precheck(
   { plan, group }: StepContext,
   secrets: Secrets,
-  checkServers: (steps: readonly StepName[]) => Promise<readonly Obstacle[]> = async () => [],
+  checkServers: (steps: readonly StepName[]) => Promise<readonly PrecheckFailure[]> = async () => [],
 ): Promise<StepOutcome> {
   const open = plan.steps
     .filter(({ status }) => status !== "done" && status !== "skipped")
@@ -47,12 +47,12 @@ export async function precheck(
 }
 
 /** In one sentence, without a full stop. */
-export function describeObstacles(obstacles: readonly Obstacle[]): string {
+export function describeObstacles(obstacles: readonly PrecheckFailure[]): string {
   return obstacles.map(({ step, message }) => `${step}: ${message}`).join("; ");
 }
 
 /** Why the hook cannot start on this host. */
-export async function obstaclesOfHook({ step, hook }: StepHook): Promise<Obstacle[]> {
+export async function obstaclesOfHook({ step, hook }: StepHook): Promise<PrecheckFailure[]> {
   const refusal = commandRefusal(hook.command);
   const fault = await startFault(hook.command[0] ?? "");
   return [
@@ -66,8 +66,8 @@ export async function findObstacles(
   group: GroupConfig,
   steps: readonly StepName[],
   secrets: Secrets,
-): Promise<Obstacle[]> {
-  const obstacles: Obstacle[] = [];
+): Promise<PrecheckFailure[]> {
+  const obstacles: PrecheckFailure[] = [];
   for (const one of hooksOf(group))
     if (steps.includes(one.step) && one.isPowerOff !== true) obstacles.push(...(await obstaclesOfHook(one)));
   for (const route of steps.includes("route") ? group.route : []) {

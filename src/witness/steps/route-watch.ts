@@ -6,7 +6,7 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { judgeGroup } from "../../core/health/health.js";
+import { evaluateGroup } from "../../core/health/health.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import type { Fault, RouteFinding } from "../../core/model/readiness.js";
@@ -44,7 +44,7 @@ export interface Leadership {
   report(group: string): void;
 }
 
-interface Finding {
+interface RouteProblem {
   readonly code: RouteFinding;
   readonly message: string;
   /** Absent: it stands until the next read. */
@@ -56,7 +56,7 @@ interface Watch extends Pick<StepContext, "config" | "group" | "witness" | "sign
   /** The group when the watch began. */
   readonly state: GroupState;
   readonly controller: AbortController;
-  readonly findings: Map<ReadableRoute, Finding>;
+  readonly findings: Map<ReadableRoute, RouteProblem>;
   readonly contestedUntil: Map<ReadableRoute, Deadline>;
 }
 
@@ -179,7 +179,7 @@ export class RouteWatch {
     return null;
   }
 
-  #note(route: ReadableRoute, watch: Watch, finding: Finding | null): void {
+  #note(route: ReadableRoute, watch: Watch, finding: RouteProblem | null): void {
     if (!isCurrent(watch)) return;
     const known = watch.findings.get(route);
     if (finding === null) watch.findings.delete(route);
@@ -204,7 +204,7 @@ function switchToRepeat(watch: Watch, nowMs: number): StepContext | string {
   const last = contextOf(state, group, config, witness, signal);
   if (last === null) return "the last switch did not finish";
   const { to, kind, startedAtMs, startedWallMs = 0, endedAtMs } = last.plan;
-  const verdicts = judgeGroup(config, group, now.witnesses, state);
+  const verdicts = evaluateGroup(config, group, now.witnesses, state);
   if (!verdicts.some(({ site, verdict }) => site === to && verdict === "up")) return `site ${to} is not up`;
   // Cluster time stands still while the witnesses are down, which is when people move routes by hand.
   const ageMs = Math.max(nowMs, startedAtMs + Date.now() - startedWallMs) - (endedAtMs ?? 0);

@@ -12,9 +12,9 @@ import { setImmediate } from "node:timers/promises";
 import { Level } from "level";
 import { logIndex } from "../../core/base/ids.js";
 import { ENTRY_PREFIX, entryKey } from "../../format/entry-codec.js";
-import type { RawLog } from "../../format/judge.js";
 import type { LogChange } from "../../format/log-end.js";
 import { describe, storageError } from "../../format/storage-error.js";
+import type { RawLog } from "../../format/verify-storage.js";
 import { ensureDirectory, exists, syncDirectory } from "../../io/files.js";
 import { dropTablesAside, setDamagedTablesAside } from "./table-check.js";
 

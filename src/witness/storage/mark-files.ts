@@ -10,9 +10,9 @@ import { constants, write } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
-import type { Slot } from "../../format/judge.js";
 import { MARK_LENGTH } from "../../format/mark.js";
 import { storageError } from "../../format/storage-error.js";
+import type { Slot } from "../../format/verify-storage.js";
 import { syncDirectory } from "../../io/files.js";
 
 const writeAt = promisify(write);

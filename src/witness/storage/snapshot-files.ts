@@ -14,7 +14,6 @@ import { join } from "node:path";
 import type { LogIndex } from "../../core/base/ids.js";
 import { decodeState, encodeState } from "../../core/model/snapshot.js";
 import type { StateSnapshot } from "../../core/witness/contract.js";
-import type { SnapshotPlace } from "../../format/judge.js";
 import type { Place } from "../../format/mark.js";
 import {
   type Origin,
@@ -24,6 +23,7 @@ import {
   type SnapshotHeader,
 } from "../../format/snapshot-codec.js";
 import { StorageError, storageError } from "../../format/storage-error.js";
+import type { SnapshotPlace } from "../../format/verify-storage.js";
 import { ensureDirectory, exists, readBytes, syncDirectory } from "../../io/files.js";
 
 /** How many snapshots are kept. At least two: see the header. */

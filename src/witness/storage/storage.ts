@@ -28,10 +28,16 @@ import {
   FORMAT,
   type StorageIdentity,
 } from "../../format/identity.js";
-import { type Judgement, judge, NOWHERE, type Slot, type VerifiedLog } from "../../format/judge.js";
 import { decodeMark, encodeMark, type Position } from "../../format/mark.js";
 import { type StartupState, startupStateFrom } from "../../format/startup-state.js";
 import { StorageError, storageError } from "../../format/storage-error.js";
+import {
+  NOWHERE,
+  type Slot,
+  type Verification,
+  type VerifiedLog,
+  verifyStorage,
+} from "../../format/verify-storage.js";
 import { ensureDirectory, exists, replaceFile, syncDirectory } from "../../io/files.js";
 import { type AppendWrite, BatchWriter, type WriterStats } from "./batch-writer.js";
 import { DiskCheck } from "./disk-check.js";
@@ -117,22 +123,22 @@ export async function openStorage(
     const slots = await readSlots(paths.slots);
     const found = await openExisting(paths.log);
     if (found.kind === "open") open.push(found.store);
-    const judgement = judge({
+    const verification = verifyStorage({
       identity,
       slots,
       log: found.kind === "open" ? found.raw : null,
       logProblem: found.kind === "open" ? null : found.reason,
       snapshots: snapshots.places,
     });
-    const snapshot = judgement.snapshot === null ? null : await snapshots.read(judgement.snapshot);
-    const store = await takeStore(paths, identity, found, judgement);
+    const snapshot = verification.snapshot === null ? null : await snapshots.read(verification.snapshot);
+    const store = await takeStore(paths, identity, found, verification);
     open.push(store);
     const mirror = await Mirror.open(paths.slots);
     open.push(mirror);
-    await mirror.writeBoth(encodeMark(judgement.mark), judgement.newest);
+    await mirror.writeBoth(encodeMark(verification.mark), verification.newest);
     // A snapshot that is ahead of the log, or diverges from it, was received and never installed; now it is no longer
     // needed.
-    const from = judgement.snapshot?.index ?? 0;
+    const from = verification.snapshot?.index ?? 0;
     await snapshots.retain((place) => place.index <= from);
 
     const notices = renamed === null ? repairs : [renamed, ...repairs];
@@ -141,12 +147,12 @@ export async function openStorage(
       replaceFile(paths.identity, encodeIdentity({ ...owner, adopted })).catch((thrown: unknown) => {
         throw storageError(thrown, "write the identity file", paths.identity);
       });
-    const restored = startupStateFrom(judgement, { snapshot, adopted: identity.adopted, fresh, notices });
+    const restored = startupStateFrom(verification, { snapshot, adopted: identity.adopted, fresh, notices });
     const disk = new DiskCheck(paths);
     const storage = new BatchWriter(
       { directory: paths.directory, store, mirror, snapshots, disk, writeAdopted, lock },
-      judgement.mark,
-      judgement.log,
+      verification.mark,
+      verification.log,
       { commit: restored.hardState.commit, adopted: identity.adopted },
     );
     return { storage, restored };
@@ -264,15 +270,15 @@ async function takeStore(
   paths: Paths,
   identity: DiskIdentity,
   found: OpenedLog,
-  judgement: Judgement,
+  verification: Verification,
 ): Promise<LogStore> {
   await rm(paths.newLog, { recursive: true, force: true });
   if (found.kind === "open") {
-    if (judgement.kind === "sound") return found.store;
+    if (verification.kind === "sound") return found.store;
     await found.store.close();
   }
   // A new LevelDB, not a repaired one: a damaged table would wait for the next compaction, and fail there.
-  const { mark, log } = judgement;
+  const { mark, log } = verification;
   await buildLog(paths.newLog, identity, encodeMark(mark), mark.base, log);
   await rm(paths.damagedLog, { recursive: true, force: true });
   if (await exists(paths.log)) await rename(paths.log, paths.damagedLog);

@@ -6,9 +6,9 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { HostNote } from "../../../src/agent/host/contract.js";
+import type { HostHandover } from "../../../src/agent/host/contract.js";
 import type { GroupResources, HostConfig } from "../../../src/config/host-config.js";
-import type { OpenDoor } from "../../../src/core/agent/contract.js";
+import type { OpenGate } from "../../../src/core/agent/contract.js";
 import { scratchDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
@@ -34,7 +34,7 @@ const DB = at("db", "10.77.0.60");
 interface Started {
   readonly host: HostProcess;
   readonly turn: number | null;
-  readonly doors: Readonly<Record<string, OpenDoor>>;
+  readonly openGates: Readonly<Record<string, OpenGate>>;
 }
 
 function scene(t: TestContext) {
@@ -80,10 +80,10 @@ test("an open gate is adopted as it is, and a client sees no gap", { skip }, asy
   const answered = (): number[] => [...heard.matchAll(/icmp_seq=(\d+) ttl/g)].map(([, seq]) => Number(seq));
   await until("the client is answered", () => answered().length > 0);
 
-  const { host, doors } = await start([WEB, DB]);
-  assert.deepEqual(Object.keys(doors), ["web"]);
-  assert.equal(doors["web"]?.slot, 1, "the slot that is only armed is no door");
-  assert.ok(doors["web"].leftMs > LONG_MS / 2 && doors["web"].leftMs < LONG_MS);
+  const { host, openGates } = await start([WEB, DB]);
+  assert.deepEqual(Object.keys(openGates), ["web"]);
+  assert.equal(openGates["web"]?.slot, 1, "the slot that is only armed is no door");
+  assert.ok(openGates["web"].leftMs > LONG_MS / 2 && openGates["web"].leftMs < LONG_MS);
   assert.equal(rulesOf(nft("list ruleset")), before);
   await host.serve({ slot: 0, forMs: LONG_MS, fresh: false });
   const count = answered().length;
@@ -117,7 +117,7 @@ test("the turn is taken before the doors are read, so a frozen tool cannot open 
   const second = new HostProcess(segment, 1, { groups: [WEB] }, tools);
   const found = (await second.call("start")) as Started;
   assert.match(readFileSync(join(tools, "said"), "utf8"), /No such file or directory/);
-  assert.deepEqual([found.turn, found.doors["web"]?.slot], [old, 0]);
+  assert.deepEqual([found.turn, found.openGates["web"]?.slot], [old, 0]);
   assert.match(nft(`list chain inet ${TABLE} gate-web`), /@lease-web-0/);
 });
 
@@ -141,10 +141,10 @@ test("a door lasts until its wall-clock condition, if that comes before its time
   await (await start([WEB])).host.serve({ forMs: LONG_MS });
   // What a sleep of the machine leaves behind.
   endIn(120_000);
-  const leftMs = (await start([WEB])).doors["web"]?.leftMs ?? 0;
+  const leftMs = (await start([WEB])).openGates["web"]?.leftMs ?? 0;
   assert.ok(leftMs > 0 && leftMs <= 120_000, String(leftMs));
   endIn(-1000);
-  assert.deepEqual((await start([WEB])).doors, {});
+  assert.deepEqual((await start([WEB])).openGates, {});
   assert.doesNotMatch(nft("list ruleset"), /expires/);
 });
 
@@ -152,7 +152,8 @@ test("only the next process finds the turn of a handover, and none after a flush
   skip,
 }, async (t) => {
   const { start, nft } = scene(t);
-  const leave = async ({ host }: Started): Promise<number> => ((await host.call("leave")) as HostNote).turn;
+  const leave = async ({ host }: Started): Promise<number> =>
+    ((await host.call("leave")) as HostHandover).turn;
   const turn = await leave(await start([WEB]));
   assert.equal((await start([WEB])).turn, turn, "a standby hands over too");
   const third = await start([WEB]);
@@ -169,11 +170,11 @@ test("a changed or removed group is shut and loses its addresses, while the othe
   const mail = at("mail", "10.77.0.70");
   const first = await start([WEB, DB, mail]);
   for (const group of ["web", "db", "mail"]) await first.host.serve({ group, forMs: LONG_MS });
-  const before = (await start([WEB, DB, mail])).doors["web"]?.leftMs ?? 0;
+  const before = (await start([WEB, DB, mail])).openGates["web"]?.leftMs ?? 0;
 
   const hooked = { ...WEB, watches: [] };
   const second = await start([hooked, at("db", "10.77.0.61"), at("new", "10.77.0.80")]);
-  assert.deepEqual(Object.keys(second.doors), ["web"]);
+  assert.deepEqual(Object.keys(second.openGates), ["web"]);
   assert.ok(answers("10.77.0.50") && answers("fd77::50"));
   assert.doesNotMatch(addresses(), /10\.77\.0\.[67]0/);
   assert.doesNotMatch(nft("list ruleset"), /mail|10\.77\.0\.60|@lease-db/);
@@ -182,8 +183,8 @@ test("a changed or removed group is shut and loses its addresses, while the othe
 
   const ports = { ports: [{ protocol: "tcp", from: 80, to: 80 }], allow: [], refuse: "reset" } as const;
   const third = await start([WEB, { ...at("db", "10.77.0.61"), ports }]);
-  assert.deepEqual(Object.keys(third.doors), ["web"], "ports count too");
-  assert.ok((third.doors["web"]?.leftMs ?? before) < before, "its timer was never set again");
+  assert.deepEqual(Object.keys(third.openGates), ["web"], "ports count too");
+  assert.ok((third.openGates["web"]?.leftMs ?? before) < before, "its timer was never set again");
 
   await start([]);
   assert.equal(nft("list ruleset"), "");
@@ -197,8 +198,8 @@ test("a table without fingerprints, as 0.2.0 builds it, is adopted where the add
   const first = await start([WEB, DB]);
   for (const group of ["web", "db"]) await first.host.serve({ group, forMs: LONG_MS });
   nft(`flush chain inet ${TABLE} built; delete chain inet ${TABLE} built`);
-  const { doors } = await start([WEB, at("db", "10.77.0.61")]);
-  assert.deepEqual(Object.keys(doors), ["web"]);
+  const { openGates } = await start([WEB, at("db", "10.77.0.61")]);
+  assert.deepEqual(Object.keys(openGates), ["web"]);
   assert.ok(answers("10.77.0.51"));
   assert.doesNotMatch(addresses(), /10\.77\.0\.60/);
   assert.match(nft("list ruleset"), /chain built/);
@@ -208,7 +209,7 @@ test("a table that was emptied between two processes is built again", { skip }, 
   const { start, nft } = scene(t);
   await (await start([WEB])).host.serve({ forMs: LONG_MS });
   nft(`flush table inet ${TABLE}`);
-  assert.deepEqual((await start([WEB])).doors, {});
+  assert.deepEqual((await start([WEB])).openGates, {});
   assert.match(nft(`list chain inet ${TABLE} arrive`), /jump gate-web/);
 });
 
@@ -221,13 +222,13 @@ test("a handover leaves the watchdog running while a gate is open, and disarms i
   writeFileSync(watchdog, "");
   const first = await start([WEB], { watchdog });
   await first.host.serve({ forMs: LONG_MS });
-  assert.equal(((await first.host.call("leave")) as HostNote).watchdog, watchdog);
+  assert.equal(((await first.host.call("leave")) as HostHandover).watchdog, watchdog);
   assert.match(readFileSync(watchdog, "utf8"), /^\.+$/);
   writeFileSync(watchdog, "");
   const { host } = await start([WEB], { watchdog });
   await until("the successor feeds it", () => readFileSync(watchdog, "utf8") !== "");
   await host.call("close");
-  assert.equal(((await host.call("leave")) as HostNote).watchdog, null);
+  assert.equal(((await host.call("leave")) as HostHandover).watchdog, null);
   assert.match(readFileSync(watchdog, "utf8"), /V$/);
 
   writeFileSync(watchdog, "");

@@ -4,7 +4,7 @@
 import type { ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import type { HostNote } from "../../../src/agent/host/contract.js";
+import type { HostHandover } from "../../../src/agent/host/contract.js";
 import type { GroupResources, HostConfig } from "../../../src/config/host-config.js";
 import type { HookOrder, Slot } from "../../../src/core/agent/contract.js";
 import type { Segment } from "../../support/segment.js";
@@ -32,7 +32,7 @@ export interface Call {
   readonly epoch?: number;
   readonly fresh?: boolean;
   readonly order?: HookOrder;
-  readonly note?: HostNote;
+  readonly note?: HostHandover;
 }
 
 export type Said =

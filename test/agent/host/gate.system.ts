@@ -50,8 +50,8 @@ function running(): number {
 /** Whether some slot's door is open and its timer runs. */
 function passes(): boolean {
   const text = rules();
-  const doors = [...text.matchAll(/meta protocol @(lease-web-\d) .*return/g)].map(([, set]) => set);
-  return doors.some((set) => new RegExp(`set ${set} \\{[^}]*elements`).test(text));
+  const openGates = [...text.matchAll(/meta protocol @(lease-web-\d) .*return/g)].map(([, set]) => set);
+  return openGates.some((set) => new RegExp(`set ${set} \\{[^}]*elements`).test(text));
 }
 
 async function begin(t: { after(end: () => void): void }, agent = "eu"): Promise<HostProcess> {

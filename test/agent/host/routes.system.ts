@@ -10,7 +10,7 @@ import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { askBird } from "../../../src/agent/host/bird.js";
 import { birdSessionFault } from "../../../src/agent/host/checks.js";
-import type { HostNote } from "../../../src/agent/host/contract.js";
+import type { HostHandover } from "../../../src/agent/host/contract.js";
 import type { GroupResources } from "../../../src/config/host-config.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
@@ -170,7 +170,7 @@ for (const [host, daemon] of [
 test("BIRD: a protocol that the successor's file no longer names is disabled", { skip }, async (t) => {
   const first = await begin(t, 1);
   await first.serve({ forMs: LONG_MS });
-  const note = (await first.call("leave")) as HostNote;
+  const note = (await first.call("leave")) as HostHandover;
   const second = new HostProcess(segment, 1, {});
   t.after(() => second.process.kill("SIGKILL"));
   await second.call("start");

@@ -5,7 +5,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { GroupResources } from "../../../src/config/host-config.js";
-import type { OpenDoor } from "../../../src/core/agent/contract.js";
+import type { OpenGate } from "../../../src/core/agent/contract.js";
 import { NFT_MS_MAX, TOOL_MS_MAX } from "../../../src/io/limits/host.js";
 import { MAIN } from "../../cli/command.js";
 import { temporaryDirectory } from "../../support/directories.js";
@@ -60,7 +60,7 @@ function scene(t: TestContext) {
       if (running?.process.kill("SIGKILL")) await once(running.process, "exit");
       const host = new HostProcess(segment, 1, { groups }, folder);
       running = host;
-      return { host, ...((await host.call("start")) as { doors: Record<string, OpenDoor> }) };
+      return { host, ...((await host.call("start")) as { openGates: Record<string, OpenGate> }) };
     },
   };
 }
@@ -86,8 +86,8 @@ test("a slow nft adopts an open gate, and can be replaced", { skip }, async (t) 
   const { segment, slow, host: start } = scene(t);
   await (await start([WEB])).host.serve({ forMs: LONG_MS });
   slow("nft");
-  const { host, doors } = await start([WEB]);
-  assert.deepEqual(Object.keys(doors), ["web"]);
+  const { host, openGates } = await start([WEB]);
+  assert.deepEqual(Object.keys(openGates), ["web"]);
   process.kill(Number(segment.run(1, "pgrep", ["-x", "-P", String(host.process.pid), "nft"])), "SIGKILL");
   await host.serve({ slot: 1, forMs: LONG_MS, fresh: false });
 });

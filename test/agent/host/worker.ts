@@ -4,7 +4,7 @@
  */
 import { createInterface } from "node:readline";
 import { unexpectedOwnerFaults } from "../../../src/agent/host/checks.js";
-import type { HostNote } from "../../../src/agent/host/contract.js";
+import type { HostHandover } from "../../../src/agent/host/contract.js";
 import { LinuxHost } from "../../../src/agent/host/host.js";
 import { hostMs } from "../../../src/agent/host/route.js";
 import type { HostConfig } from "../../../src/config/host-config.js";
@@ -23,19 +23,19 @@ async function carryOut(call: Call): Promise<unknown> {
   if (group === "*") return Promise.all(config.groups.map((one) => carryOut({ ...call, group: one.group })));
   switch (call.verb) {
     case "start": {
-      const { turn, doors } = await host.start(call.fresh === true ? [group] : []);
-      const left = [...doors].map(([name, door]) => [
+      const { turn, openGates } = await host.start(call.fresh === true ? [group] : []);
+      const left = [...openGates].map(([name, door]) => [
         name,
         { slot: door.slot, leftMs: door.untilMs - hostMs() },
       ]);
       await host.idle();
-      return { turn, doors: Object.fromEntries(left) };
+      return { turn, openGates: Object.fromEntries(left) };
     }
     case "leave":
       await host.idle();
       return host.leave();
     case "inherit":
-      return host.inherit(call.note as HostNote);
+      return host.inherit(call.note as HostHandover);
     case "arm":
       return host.arm({ group, slot, forMs: call.forMs ?? 60_000 });
     case "open":

@@ -3,7 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Holder } from "../../../src/core/agent/agent.js";
+import { Agent } from "../../../src/core/agent/agent.js";
 import type { AgentEffect, AgentInput } from "../../../src/core/agent/contract.js";
 import { epoch, logIndex, siteId } from "../../../src/core/base/ids.js";
 import type { AgentGroupReply, AgentReport } from "../../../src/core/model/agent.js";
@@ -13,7 +13,7 @@ const FOR_MS = 920;
 
 /** A host whose kernel and disk do at once what they are told, unless a test holds them back. */
 class Bench {
-  readonly holder = new Holder({ agent: "a-1", site: siteId("a"), incarnation: 7, groups: ["shop"] });
+  readonly holder = new Agent({ agent: "a-1", site: siteId("a"), incarnation: 7, groups: ["shop"] });
   readonly done: AgentEffect[] = [];
   report: AgentReport | null = null;
   /** Kinds of effects that are not carried out. */
@@ -383,7 +383,7 @@ test("what served here before is told until the first ticket, and never of what 
     [{}, "has 10.0.0.1 on eth0"],
     [{ shop: { seen: epoch(3), own: epoch(0) } }, undefined],
   ] as const) {
-    const holder = new Holder(options);
+    const holder = new Agent(options);
     const effects = holder.step({ kind: "restored", monoMs: 0, memory });
     const report = effects.find((effect) => effect.kind === "report")?.report;
     assert.equal(report?.groups[0]?.found, told);

@@ -1,11 +1,11 @@
 /** Which of its host's faults an agent reports. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Holder } from "../../../src/core/agent/agent.js";
+import { Agent } from "../../../src/core/agent/agent.js";
 import { siteId } from "../../../src/core/base/ids.js";
 
 function reported(...messages: string[]): string[] | undefined {
-  const holder = new Holder({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] });
+  const holder = new Agent({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] });
   holder.step({ kind: "restored", monoMs: 0, memory: {} });
   const faults = messages.map((message) => ({
     code: "database_setup",

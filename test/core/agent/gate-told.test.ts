@@ -1,12 +1,12 @@
 /** What people are told of a gate: whoever reads that it opened also reads that it shut, whatever shut it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Holder } from "../../../src/core/agent/agent.js";
+import { Agent } from "../../../src/core/agent/agent.js";
 import type { AgentEffect, AgentInput } from "../../../src/core/agent/contract.js";
 import { epoch, logIndex, siteId } from "../../../src/core/base/ids.js";
 
 test("a lease that runs out without a word from the witnesses is told like any other end", () => {
-  const holder = new Holder({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] });
+  const holder = new Agent({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] });
   const told: string[] = [];
   /** A host on which everything works at once, and witnesses that grant every ask until they fall silent. */
   let isSilent = false;

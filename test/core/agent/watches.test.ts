@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Watches } from "../../../src/core/agent/watches.js";
 
 function troubleAt(watches: Watches, monoMs: number, isServing = false): string | null {
-  watches.judge(monoMs, isServing);
+  watches.evaluate(monoMs, isServing);
   return watches.trouble;
 }
 
@@ -17,7 +17,7 @@ test("an absence counts when it has lasted for `confirm`, also if its words chan
   assert.deepEqual([troubleAt(watches, 1499), troubleAt(watches, 1500)], [null, "it is failed"]);
   watches.onWatched(0, null, 1600);
   assert.deepEqual(
-    [watches.judge(1600, false), watches.trouble, watches.judge(1700, false)],
+    [watches.evaluate(1600, false), watches.trouble, watches.evaluate(1700, false)],
     [true, null, false],
   );
 });

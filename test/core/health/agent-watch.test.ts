@@ -16,7 +16,7 @@ function report(seq: number, trouble: string | null, incarnation = 1): AgentRepo
 test("a report that was overtaken on another connection does not take back what a newer one said", () => {
   const watch = new AgentWatch();
   const opinion = (): unknown => {
-    watch.judge(document, 0);
+    watch.evaluate(document, 0);
     return watch.observations.find(({ target }) => target.endsWith("agent a"))?.opinion;
   };
   watch.onReport(report(1, null), 0);
@@ -30,13 +30,13 @@ test("a report that was overtaken on another connection does not take back what 
 
 test("the silence of an agent counts from when the document names it, and not from before", () => {
   const watch = new AgentWatch();
-  watch.judge(document, 0);
+  watch.evaluate(document, 0);
   const [shop] = document.groups;
   const sites = shop?.sites.map((site) => ({ ...site, agents: [site.site, `${site.site}-2`] })) ?? [];
   const more = { ...document, groups: document.groups.map((each) => ({ ...each, sites })) };
   const opinion = (monoMs: number): unknown => {
     watch.onReport(report(monoMs, null), monoMs);
-    watch.judge(more, monoMs);
+    watch.evaluate(more, monoMs);
     return watch.observations.find(({ target }) => target.endsWith("agent a-2"))?.opinion;
   };
   assert.equal(opinion(60_000), "unknown");
@@ -47,9 +47,9 @@ test("the silence of an agent counts from when the document names it, and not fr
 test("an agent is not taken for silent by a shorter lease of which it has not heard yet", () => {
   const slow = { ...document, timings: { ...document.timings, leaseMs: 15_000, renewEveryMs: 5000 } };
   const watch = new AgentWatch();
-  watch.judge(slow, 0);
+  watch.evaluate(slow, 0);
   watch.onReport(report(1, null), 0);
-  watch.judge(document, 4500);
+  watch.evaluate(document, 4500);
   assert.equal(watch.observations.find(({ target }) => target.endsWith("agent a"))?.opinion, "up");
 });
 
@@ -64,7 +64,7 @@ class Holder {
     for (const endMs = this.monoMs + forMs; this.monoMs < endMs; this.monoMs += 500) {
       const { groups, ...rest } = report(++this.ask, null);
       const claims = groups.map((one) => ({ ...one, serving: serving ? epoch(1) : null }));
-      this.watch.judge(document, this.monoMs);
+      this.watch.evaluate(document, this.monoMs);
       this.watch.onReport({ ...rest, groups: claims }, this.monoMs);
       const granted = { held: epoch(1), over: epoch(0), renewed: this.ask, serve: true, coming: null };
       const reply = { group: "shop", ...granted, primary: siteId("a"), orders: [], ...word };
@@ -75,7 +75,7 @@ class Holder {
   }
 
   get opinion(): string {
-    this.watch.judge(document, this.monoMs);
+    this.watch.evaluate(document, this.monoMs);
     const seen = this.watch.observations.find(({ target }) => target.endsWith("agent a"));
     return `${seen?.opinion}: ${seen?.evidence.text}`;
   }

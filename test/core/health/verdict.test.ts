@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import fc from "fast-check";
 import { logIndex, siteId, witnessId } from "../../../src/core/base/ids.js";
-import { judgeGroup, judgeSite, judgeTarget } from "../../../src/core/health/health.js";
+import { evaluateGroup, evaluateSite, evaluateTarget } from "../../../src/core/health/health.js";
 import type { GroupConfig } from "../../../src/core/model/config.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
 import type { State, WitnessRecord } from "../../../src/core/model/state.js";
@@ -85,7 +85,7 @@ describe("verdict on a target", () => {
   for (const [words, verdict, sinceMs, why] of cases) {
     test(`${words.join(" ")} is ${verdict}: ${why}`, () => {
       const config = configOf({ a: [targetOf("web")] }, words.length);
-      const found = judgeTarget(config, "shop/a/web", NEEDED, recordsOf({ "shop/a/web": words }));
+      const found = evaluateTarget(config, "shop/a/web", NEEDED, recordsOf({ "shop/a/web": words }));
       assert.equal(found.verdict, verdict);
       assert.equal(found.sinceMs, sinceMs);
       assert.equal(found.up.length + found.down.length + found.unknown.length, words.length);
@@ -98,12 +98,12 @@ describe("verdict on a target", () => {
     const back = records["w2"];
     assert.ok(back);
     records["w2"] = { ...back, sinceMs: 500 };
-    assert.equal(judgeTarget(config, "shop/a/web", NEEDED, records).sinceMs, 500);
+    assert.equal(evaluateTarget(config, "shop/a/web", NEEDED, records).sinceMs, 500);
   });
 
   test("the reasons are those of the witnesses that say down, and of no stale one", () => {
     const config = configOf({ a: [targetOf("web")] }, 3);
-    const found = judgeTarget(
+    const found = evaluateTarget(
       config,
       "shop/a/web",
       NEEDED,
@@ -128,7 +128,7 @@ describe("verdict on a target", () => {
     fc.assert(
       fc.property(fc.array(word, { minLength: 1, maxLength: 7 }), (words) => {
         const config = configOf({ a: [targetOf("web")] }, words.length);
-        const found = judgeTarget(config, "shop/a/web", NEEDED, recordsOf({ "shop/a/web": words }));
+        const found = evaluateTarget(config, "shop/a/web", NEEDED, recordsOf({ "shop/a/web": words }));
         const said = (opinion: string) => words.filter((each) => each.startsWith(`${opinion}@`)).length;
         const needed = Math.floor(words.length / 2) + 1;
         const expected = said("up") >= needed ? "up" : said("down") >= needed ? "down" : "unknown";
@@ -146,7 +146,7 @@ describe("verdict on a site", () => {
   });
   const group = config.groups[0] as GroupConfig;
   const site = (words: Record<string, Word[]>) =>
-    judgeSite(
+    evaluateSite(
       config,
       group,
       siteId("a"),
@@ -196,7 +196,7 @@ describe("verdict on a site", () => {
       "shop/a/agent a-2": ["up@1", second, second],
     });
     const verdict = (second: Word) =>
-      judgeSite(config, fenced, siteId("a"), recordsOf(words(second))).verdict;
+      evaluateSite(config, fenced, siteId("a"), recordsOf(words(second))).verdict;
     assert.equal(verdict("up@1"), "up");
     assert.equal(verdict("down@9"), "down");
   });
@@ -208,7 +208,7 @@ describe("verdict on a site", () => {
       "shop/a/web": ["up@1", "up@1", "up@1"],
       "shop/a/lag": ["down@1", "down@1", "up@1"],
     });
-    const found = judgeSite(config, config.groups[0] as GroupConfig, siteId("a"), records);
+    const found = evaluateSite(config, config.groups[0] as GroupConfig, siteId("a"), records);
     assert.equal(found.verdict, "up");
     assert.deepEqual(
       found.targets.map(({ required, forPromotion, verdict }) => [required, forPromotion, verdict]),
@@ -222,7 +222,7 @@ describe("verdict on a site", () => {
   test("a site without required targets is not up for want of evidence", () => {
     const bare = configOf({ a: [targetOf("metrics", { required: false })], b: [] });
     const records = recordsOf({ "shop/a/metrics": ["up@1", "up@1", "up@1"] });
-    const verdicts = judgeGroup(bare, bare.groups[0] as GroupConfig, records);
+    const verdicts = evaluateGroup(bare, bare.groups[0] as GroupConfig, records);
     assert.deepEqual(
       verdicts.map((found) => [found.site, found.verdict]),
       [

@@ -12,7 +12,7 @@ import {
   type StepOutcome,
   type Ticket,
 } from "../../../src/core/model/state.js";
-import type { AgentsJudge } from "../../../src/core/plan/plan.js";
+import type { AgentProgress } from "../../../src/core/plan/plan.js";
 import { type Applied, apply } from "../../../src/core/state-machine/apply.js";
 import { assertInvariants } from "../../../src/core/state-machine/invariants.js";
 import type { ExecHook } from "../../../src/kinds/routes/spec.js";
@@ -238,4 +238,4 @@ export function seen(target: string, opinion: Opinion, change: Partial<Evidence>
 export const UNLEASED: Ticket = { status: "held", site: A, epoch: epoch(1), grantedAtMs: 0 };
 
 /** Agents that are never done; groups without any do not ask. */
-export const NO_AGENTS: AgentsJudge = { fenced: () => null, done: () => null };
+export const NO_AGENTS: AgentProgress = { fenced: () => null, done: () => null };

@@ -362,7 +362,7 @@ test("an agent's failure is shown without its duration", () => {
   const document = config([group({ fence: { kind: "agent", drainMs: null, promoteMs: null } })]);
   const watch = new AgentWatch();
   const evidenceAt = (monoMs: number): string => {
-    watch.judge(document, monoMs);
+    watch.evaluate(document, monoMs);
     return watch.observations.find((one) => one.target.endsWith("agent a"))?.evidence.text ?? "";
   };
   const claim = { group: "shop", seen: epoch(1), renew: null, released: epoch(0) };
@@ -371,7 +371,7 @@ test("an agent's failure is shown without its duration", () => {
   // The agent serves for ten seconds, holds its lease for ten more without serving, and then falls silent.
   for (let seq = 1; seq <= 40; seq++) {
     const [from, monoMs] = [{ agent: "a", incarnation: 1, seq }, seq * 500];
-    watch.judge(document, monoMs);
+    watch.evaluate(document, monoMs);
     watch.onReport(
       { ...from, groups: [{ ...claim, serving: seq <= 20 ? epoch(1) : null, outcomes: [], trouble: null }] },
       monoMs,

@@ -87,7 +87,7 @@ test("the ledger's types accept what they accepted when they were released", () 
     flag: [true],
     scalar: values.slice(1, -2),
   };
-  const checks: Record<keyof typeof accepted, shapes.Check> = shapes;
+  const checks: Record<keyof typeof accepted, shapes.Validator> = shapes;
   for (const type of Object.keys(accepted) as (keyof typeof accepted)[])
     assert.deepEqual(
       values.filter((value) => checks[type](value, "") === null),

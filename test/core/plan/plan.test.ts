@@ -9,7 +9,7 @@ import type { Opinion, SiteVerdict } from "../../../src/core/model/observation.j
 import type { PlanKind, StepKey, StepName, StepOutcome } from "../../../src/core/model/state.js";
 import type { StepConfig, StepFailure } from "../../../src/core/model/step.js";
 import {
-  judgeOutcome,
+  evaluateOutcome,
   nextAction,
   outcomeWithAgents,
   type PlanAction,
@@ -142,7 +142,13 @@ function fail(log: Log, outcome: StepOutcome): PlanAction {
     const action = ask(log, { nowMs: log.nowMs + 1e6 });
     if (action.kind !== "begin") return action;
     log.must({ kind: "begin", key: action.key, leader: LEADER }, 1e6);
-    const { next } = judgeOutcome(log.state.config?.groups[0] ?? group(), 3, log.plan, action.key, outcome);
+    const { next } = evaluateOutcome(
+      log.state.config?.groups[0] ?? group(),
+      3,
+      log.plan,
+      action.key,
+      outcome,
+    );
     log.must({ kind: "finish", key: action.key, outcome, next });
     if (next) return ask(log);
   }
@@ -218,13 +224,13 @@ test("precheck asks the checks for promotion again, unless a person answers for 
   const codes = (["failover", "failback", "switchover", "rollback"] as const).map((kind) => {
     const log = planAt(kind, "precheck");
     log.must({ kind: "begin", key: key("precheck", 1, log.plan.epoch), leader: LEADER });
-    const action = ask(log, { verdicts: unfit, hasLooked: true });
+    const action = ask(log, { verdicts: unfit, hasDiscovered: true });
     return action.kind === "finish" && `${kind} ${action.outcome.code}`;
   });
   assert.deepEqual(codes, ["failover target_unfit", "failback target_unfit", "switchover ok", "rollback ok"]);
   const log = planAt("switchover", "precheck", {}, "policy");
   log.must({ kind: "begin", key: key("precheck", 1, log.plan.epoch), leader: LEADER });
-  const action = ask(log, { verdicts: unfit, hasLooked: true });
+  const action = ask(log, { verdicts: unfit, hasDiscovered: true });
   assert.equal(action.kind === "finish" && action.outcome.code, "target_unfit");
 });
 
@@ -513,7 +519,7 @@ test("a switchover that took the ticket from nobody holds instead of rolling bac
 test("only announce may fail and be passed over, and only when it will not be tried again", () => {
   const { plan } = planAt("failover", "route");
   const judge = (step: StepName, attempt: number, outcome: StepOutcome) =>
-    judgeOutcome(group(), 3, plan, key(step, attempt), outcome).next;
+    evaluateOutcome(group(), 3, plan, key(step, attempt), outcome).next;
   const final: StepOutcome = { ...FAILED, retriable: false };
   assert.equal(judge("route", 1, DONE), true);
   assert.equal(judge("verify", 3, FAILED), false);

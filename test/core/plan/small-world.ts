@@ -12,8 +12,13 @@ import type { GroupConfig } from "../../../src/core/model/config.js";
 import type { SiteVerdict } from "../../../src/core/model/observation.js";
 import type { StepKey, StepOutcome } from "../../../src/core/model/state.js";
 import { needsTicket, STEP_ORDER } from "../../../src/core/model/step.js";
-import { judgeOutcome, nextAction, planSteps, rollbackSteps } from "../../../src/core/plan/plan.js";
-import { decide, judgeApproval, judgeSwitchover, standing } from "../../../src/core/policy/policy.js";
+import { evaluateOutcome, nextAction, planSteps, rollbackSteps } from "../../../src/core/plan/plan.js";
+import {
+  decide,
+  policyStatus,
+  validateJointApproval,
+  validateSwitchover,
+} from "../../../src/core/policy/policy.js";
 import { abortRefusal } from "../../../src/core/state-machine/abort.js";
 import { A, B, C, config, DONE, FAILED, group, type Log, NO_AGENTS, W } from "../model/fixture.js";
 
@@ -79,7 +84,7 @@ export class SmallWorld {
   }
 
   get standing() {
-    return standing(this.#policyInput());
+    return policyStatus(this.#policyInput());
   }
 
   /** One duty of the leader. False: there is nothing to do. */
@@ -123,7 +128,7 @@ export class SmallWorld {
         // It had not been handed over when the plan was stopped, or its end is the fate of any other.
         const ended = fate(action.key);
         const outcome = typeof ended === "string" ? { ...FAILED, kind: "unknown" as const } : ended;
-        const { next } = judgeOutcome(this.group, 3, plan, action.key, outcome);
+        const { next } = evaluateOutcome(this.group, 3, plan, action.key, outcome);
         this.#propose({ kind: "finish", key: action.key, outcome, next });
         return true;
       }
@@ -163,7 +168,7 @@ export class SmallWorld {
 
   /** A person approves what is proposed, if anything is and it still fits. */
   approve(): void {
-    const judged = judgeApproval(this.#policyInput(), null);
+    const judged = validateJointApproval(this.#policyInput(), null);
     if (judged.kind === "refused") return;
     const { plan, from, to, reason, evidence, proposal } = judged;
     this.#decide({ plan, from, to, reason, evidence, by: "ann", approves: proposal.index });
@@ -171,7 +176,7 @@ export class SmallWorld {
 
   /** What a person's approval would be told now: `ok`, or the refusal. */
   judge(to: SiteId | null = null): string {
-    const judged = judgeApproval(this.#policyInput(), to);
+    const judged = validateJointApproval(this.#policyInput(), to);
     return judged.kind === "ok" ? "ok" : `${judged.code}: ${judged.message}`;
   }
 
@@ -190,7 +195,7 @@ export class SmallWorld {
   }
 
   switchover(to: SiteId): void {
-    const judged = judgeSwitchover(this.#policyInput(), to);
+    const judged = validateSwitchover(this.#policyInput(), to);
     assert.ok(judged.kind === "ok", "switchover refused");
     const { from, evidence } = judged;
     this.#decide({ plan: "switchover", from, to, reason: "asked", evidence, by: "ann" });
@@ -216,7 +221,7 @@ export class SmallWorld {
       kind: "finish",
       key,
       outcome,
-      next: judgeOutcome(this.group, 3, plan, key, outcome).next,
+      next: evaluateOutcome(this.group, 3, plan, key, outcome).next,
     });
     if (fate === "silence") {
       this.log.nowMs += deadlineMs + TAKEOVER_MS;

@@ -5,18 +5,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, type SiteId, siteId, type WitnessId } from "../../../src/core/base/ids.js";
 import type { GroupConfig, TargetConfig } from "../../../src/core/model/config.js";
-import { NO_FLOOR } from "../../../src/core/model/failsafe.js";
-import type { Look, Opinion, SiteVerdict } from "../../../src/core/model/observation.js";
+import { NO_VERSION } from "../../../src/core/model/failsafe.js";
+import type { Discovery, Opinion, SiteVerdict } from "../../../src/core/model/observation.js";
 import type { GroupState, Proposal } from "../../../src/core/model/state.js";
 import { duration } from "../../../src/core/policy/evidence-text.js";
 import {
   decide,
   explainMissing,
-  judgeApproval,
-  judgeSwitchover,
   POLICY_CODES,
   type PolicyInput,
-  standing,
+  policyStatus,
+  validateJointApproval,
+  validateSwitchover,
 } from "../../../src/core/policy/policy.js";
 import {
   A,
@@ -76,7 +76,7 @@ interface Case {
   /** How old the view of w-c is, who sees only that site b is up; absent: it sees nothing. */
   readonly viewOfC?: number;
   /** Where the names pointed when w-a to w-c looked; null: none has looked; absent: nowhere. */
-  readonly look?: Partial<Look> | null;
+  readonly look?: Partial<Discovery> | null;
   /** Who has not looked yet. */
   readonly isLooking?: WitnessId;
   /** What a majority sees of the check that only a primary passes, in the order a, b, c; absent: there is none. */
@@ -955,7 +955,7 @@ const CASES: readonly Case[] = [
     state: {
       ...held,
       ticket: { ...held.ticket, lease: { agents: ["a"], leaseMs: 3000, waitMs: 3030 } },
-      failsafe: { floor: NO_FLOOR, panel: [], former: [] },
+      failsafe: { floor: NO_VERSION, panel: [], former: [] },
       notedCode: "primary_silent",
     },
     group: { fence: { kind: "agent", drainMs: null, promoteMs: null }, failsafe: "always" },
@@ -1015,7 +1015,7 @@ for (const each of CASES) {
   test(`policy: ${each.name}`, () => {
     const input = inputOf(each);
     const decision = decide(input);
-    const shown = standing(input);
+    const shown = policyStatus(input);
     const got =
       decision.kind === "switch"
         ? `${decision.plan} ${decision.from ?? "-"} ${decision.to}`
@@ -1031,7 +1031,7 @@ for (const each of CASES) {
 }
 
 test("every code of the closed list is reached by the table", () => {
-  const reached = new Set(CASES.map((each) => standing(inputOf(each)).code));
+  const reached = new Set(CASES.map((each) => policyStatus(inputOf(each)).code));
   assert.deepEqual(
     Object.keys(POLICY_CODES).filter((code) => !reached.has(code)),
     [],
@@ -1040,7 +1040,9 @@ test("every code of the closed list is reached by the table", () => {
 
 test("only what is wrong is noteworthy", () => {
   const noteworthy = new Set(
-    CASES.filter((each) => standing(inputOf(each)).noteworthy).map((each) => standing(inputOf(each)).code),
+    CASES.filter((each) => policyStatus(inputOf(each)).noteworthy).map(
+      (each) => policyStatus(inputOf(each)).code,
+    ),
   );
   assert.deepEqual([...noteworthy].sort(), [
     "agents_missing",
@@ -1068,7 +1070,7 @@ test("only what is wrong is noteworthy", () => {
 
 test("evidence names every target, since when, and each witness that sees it down with its words", () => {
   assert.deepEqual(
-    standing(inputOf({ state: held, seen: [["down", 3_200], ["up", 40_000], "unknown"] })).evidence,
+    policyStatus(inputOf({ state: held, seen: [["down", 3_200], ["up", 40_000], "unknown"] })).evidence,
     [
       "shop/a/web: down for 3.2 s; down: w-a, w-b; unknown or silent: w-c",
       "shop/a/web: w-a sees it down: connection refused",
@@ -1093,7 +1095,7 @@ test("sites that each lack a service are told apart from a network that fails", 
     };
     return { ...one, targets: [web, api] };
   });
-  const { code, message } = standing({ ...input, verdicts });
+  const { code, message } = policyStatus({ ...input, verdicts });
   assert.equal(code, "all_down");
   assert.match(
     message,
@@ -1127,7 +1129,7 @@ test("explain says what would have to change", () => {
 });
 
 test("a person's switchover is judged by plan, site and health, not by hold, hold-down or past failures", () => {
-  const judge = (to: SiteId, of: Omit<Case, "name" | "expect">) => judgeSwitchover(inputOf(of), to);
+  const judge = (to: SiteId, of: Omit<Case, "name" | "expect">) => validateSwitchover(inputOf(of), to);
   const all = ["up", "up", "up"] as const;
   const code = (result: ReturnType<typeof judge>) =>
     result.kind === "ok" ? `ok ${result.from ?? "-"}` : `${result.code} ${result.remedy}`;
@@ -1144,7 +1146,7 @@ test("a person's switchover is judged by plan, site and health, not by hold, hol
   // A check for promotion stops a person once, and never in the way back to where the ticket is.
   const unfit = { state: held, seen: all, checks: ["down", "down", "up"] } as const;
   assert.equal(code(judge(B, unfit)), "not_eligible despite_checks");
-  assert.equal(judgeSwitchover(inputOf(unfit), B, true).kind, "ok");
+  assert.equal(validateSwitchover(inputOf(unfit), B, true).kind, "ok");
   assert.equal(
     code(judge(A, { ...unfit, state: { ...held, routed: { site: B, epoch: epoch(1) } } })),
     "ok -",
@@ -1183,7 +1185,7 @@ test("each reason why witnesses cannot tell which site serves is told once", () 
       ? { ...view, looks: view.looks.map((look) => ({ ...look, problem })) }
       : view;
   });
-  const { message } = standing({ ...input, heard });
+  const { message } = policyStatus({ ...input, heard });
   assert.match(message, /which site serves: the key is wrong; www has A 203\.0\.113\.9; check which/);
 });
 
@@ -1195,7 +1197,7 @@ test("approving one group does not overrule the rejection of its partner", () =>
     proposal: isRejected ? proposal : { ...proposal, rejected: null },
   });
   const answer = (own: boolean, other: boolean): string =>
-    judgeApproval(
+    validateJointApproval(
       inputOf({ state: stateOf(own), seen: A_DOWN, partner: { state: stateOf(other), seen: ALL_UP } }),
       null,
     ).kind;

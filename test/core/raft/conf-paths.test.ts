@@ -12,7 +12,7 @@ import {
   type Configuration,
   configurationOf,
   enterJoint,
-  flawOf,
+  errorIn,
   fromConfState,
   isJoint,
   leaveJoint,
@@ -87,7 +87,7 @@ test("every configuration that a change leads to is sound: learners apart from v
       const left = "error" in joint ? joint : leaveJoint(joint);
       for (const result of [simple(c, changes), joint, left]) {
         if ("error" in result) continue;
-        // Said here in other words than flawOf's, which is what is under test.
+        // Said here in other words than errorIn's, which is what is under test.
         const { incoming, outgoing, learners, learnersNext } = result;
         assert.ok(incoming.length > 0);
         assert.ok(learners.every((id) => !incoming.includes(id) && !outgoing.includes(id)));
@@ -102,7 +102,7 @@ test("every configuration that a change leads to is sound: learners apart from v
             list,
             [...new Set(list)].sort((a, b) => a - b),
           );
-        assert.equal(flawOf(result), null);
+        assert.equal(errorIn(result), null);
         assert.deepEqual(fromConfState(toConfState(result)), result);
       }
     }),

@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { epoch, logIndex, term } from "../../../src/core/base/ids.js";
 import type { Command } from "../../../src/core/model/command.js";
 import {
-  compareFloors,
+  compareVersions,
+  type FailsafeMember,
   failsafeOf,
-  hasUnknownPanels,
-  NO_FLOOR,
-  type PanelMember,
+  hasUnknownMembers,
+  NO_VERSION,
   unaidedHolders,
 } from "../../../src/core/model/failsafe.js";
 import type { StepName } from "../../../src/core/model/state.js";
@@ -29,7 +29,7 @@ import {
 const DOCUMENT = config([group({ fence: { kind: "agent", drainMs: null, promoteMs: null } })]);
 const MEMBER = { agent: "b", token: 7 };
 
-function panel(log: Log, members: readonly PanelMember[] | null): Command {
+function panel(log: Log, members: readonly FailsafeMember[] | null): Command {
   return {
     kind: "panel",
     group: "shop",
@@ -60,7 +60,7 @@ test("a panel that is replaced or revoked is kept below the floor until the fenc
   const { floor, former, panel: current } = failsafeOf(log.group);
   assert.equal(current, undefined);
   assert.deepEqual(formerMembers(log), [["b"], ["b", "c"]]);
-  assert.ok(former.every(({ number }) => compareFloors(number, floor) < 0));
+  assert.ok(former.every(({ number }) => compareVersions(number, floor) < 0));
   log.must({ kind: "finish", key: key("fence"), outcome: DONE, next: true });
   assert.deepEqual(formerMembers(log), []);
 });
@@ -96,7 +96,7 @@ test("a removed group keeps its panel until that ends, also if the group comes b
   log.must({ kind: "configure", config: { ...DOCUMENT, version: 2, groups: [] }, hash: "2" });
   log.must({ kind: "configure", config: { ...DOCUMENT, version: 3 }, hash: "3" });
   assert.deepEqual(formerMembers(log), [["b"]]);
-  assert.ok(compareFloors(failsafeOf(log.group).floor, number) > 0);
+  assert.ok(compareVersions(failsafeOf(log.group).floor, number) > 0);
   log.must({ kind: "panel_end", group: "shop", numbers: [number] });
   assert.deepEqual(formerMembers(log), []);
 });
@@ -106,12 +106,12 @@ test("after an upgrade only a group without a ticket waits for unknown panels, a
     log.must({ kind: "upgrade", version: 10, nodes: log.state.members.map(({ node }) => node) });
     return log;
   };
-  assert.equal(hasUnknownPanels(upgrade(withPrimary(DOCUMENT)).group), false);
+  assert.equal(hasUnknownMembers(upgrade(withPrimary(DOCUMENT)).group), false);
   const log = upgrade(started(DOCUMENT));
-  assert.equal(hasUnknownPanels(log.group), true);
-  log.must({ kind: "panel_end", group: "shop", numbers: [NO_FLOOR] });
-  assert.equal(hasUnknownPanels(log.group), false);
-  assert.ok(compareFloors(failsafeOf(log.group).floor, NO_FLOOR) > 0);
+  assert.equal(hasUnknownMembers(log.group), true);
+  log.must({ kind: "panel_end", group: "shop", numbers: [NO_VERSION] });
+  assert.equal(hasUnknownMembers(log.group), false);
+  assert.ok(compareVersions(failsafeOf(log.group).floor, NO_VERSION) > 0);
 });
 
 test("a decision with hosts that are off counts for all of their groups, also as one command of an entry", () => {

@@ -1,7 +1,7 @@
 /** A check that no majority ever saw pass takes no serving site down; it counts from its first success on. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { judgeSite } from "../../../src/core/health/health.js";
+import { evaluateSite } from "../../../src/core/health/health.js";
 import type { GroupConfig } from "../../../src/core/model/config.js";
 import { LOG_VERSION } from "../../../src/core/model/log-version.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
@@ -47,7 +47,7 @@ function verdict(log: Log): string {
   const { config: document, witnesses } = log.state;
   const asked = document?.groups[0];
   assert.ok(document !== null && asked !== undefined);
-  return judgeSite(document, asked, A, witnesses, log.group).verdict;
+  return evaluateSite(document, asked, A, witnesses, log.group).verdict;
 }
 
 test("a mistyped port takes no serving site down, and counts once it was right", () => {
@@ -95,7 +95,7 @@ test("a site that is to take over has to pass its new checks, too", () => {
   replace(log, 2, withPort(8080));
   const { config: document, witnesses } = log.state;
   assert.ok(document !== null);
-  const standby = judgeSite(document, withPort(8080), B, witnesses, log.group);
+  const standby = evaluateSite(document, withPort(8080), B, witnesses, log.group);
   assert.equal(standby.verdict, "unknown");
 });
 

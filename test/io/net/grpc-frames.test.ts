@@ -20,7 +20,7 @@ test("messages arrive whole and in order, however the stream is cut", () => {
           reader.read(bytes.subarray(at, next), (one) => got.push(Buffer.from(one)));
           at = next;
         }
-        assert.equal(reader.flaw, null);
+        assert.equal(reader.error, null);
         assert.deepEqual(
           got,
           messages.map((one) => Buffer.from(one)),
@@ -33,7 +33,7 @@ test("messages arrive whole and in order, however the stream is cut", () => {
 
 test("a message that is too large or compressed is refused by its first five bytes, also when they come alone", () => {
   for (const step of [1, 5, 100]) {
-    for (const [head, flaw] of [
+    for (const [head, error] of [
       [[0, 0, 0, 0, 41], "too_large"],
       [[1, 0, 0, 0, 1], "compressed"],
     ] as const) {
@@ -41,7 +41,7 @@ test("a message that is too large or compressed is refused by its first five byt
       const bytes = Buffer.concat([Buffer.from(head), Buffer.alloc(60)]);
       for (let at = 0; at < bytes.length; at += step)
         reader.read(bytes.subarray(at, at + step), () => assert.fail("nothing is handed on"));
-      assert.equal(reader.flaw, flaw);
+      assert.equal(reader.error, error);
     }
   }
 });

@@ -44,7 +44,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: a reloaded agent expects nothing of its database",
     BACK,
     "a reloaded agent",
-    agent("note", "isPending: true", "isPending: false"),
+    agent("handover-state", "isPending: true", "isPending: false"),
   ),
   bug(
     "Z30",

@@ -92,7 +92,7 @@ export const DATA: readonly Mutant[] = [
     "C5: asks for promises carry no reading",
     BOUNDED,
     "during the fence calls",
-    agent("panel-exchange", "database?.reading(monoMs)", "undefined"),
+    agent("promise-exchange", "database?.reading(monoMs)", "undefined"),
   ),
   bug(
     "Z12",

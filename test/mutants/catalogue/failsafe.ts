@@ -51,7 +51,7 @@ export const FAILSAFE: readonly Mutant[] = [
       stateMachine(
         "apply-plan",
         "{ ...managed, ticket: granted,",
-        "{ ...withPanelsEnded(managed, stamp), ticket: granted,",
+        "{ ...withFormerEnded(managed, stamp), ticket: granted,",
       ),
     ],
   },
@@ -95,7 +95,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F3: a promise to an earlier incarnation counts",
     ...FENCED,
     scenario: fence("late promises"),
-    edits: [agent("panel-exchange", "message.incarnation !== this.#self.incarnation", "false")],
+    edits: [agent("promise-exchange", "message.incarnation !== this.#self.incarnation", "false")],
   },
   {
     id: "S10",
@@ -123,7 +123,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F4: a member ignores its floor",
     ...FENCED,
     scenario: fence("until a member has heard"),
-    edits: [agent("promises", " || compareFloors(panel, this.floor) < 0", "")],
+    edits: [agent("promises", " || compareVersions(panel, this.floor) < 0", "")],
   },
   {
     id: "S13",
@@ -133,7 +133,7 @@ export const FAILSAFE: readonly Mutant[] = [
     edits: [
       agent(
         "promises",
-        "compareFloors(panel.number, this.floor) < 0 ? null : panel.members",
+        "compareVersions(panel.number, this.floor) < 0 ? null : panel.members",
         "panel.members",
       ),
       agent("agent", " || reply.index < this.#heardIndex", ""),
@@ -144,7 +144,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F4: a revocation does not withdraw the panel",
     ...FENCED,
     scenario: fence("until a member has heard"),
-    edits: [stateMachine("apply-plan", "...withoutPanel(group, stamp), ticket", "...group, ticket")],
+    edits: [stateMachine("apply-plan", "...withoutMembers(group, stamp), ticket", "...group, ticket")],
   },
   {
     id: "S15",
@@ -178,7 +178,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F6: the fence ignores panels",
     ...FENCED,
     scenario: fence("until a member has heard"),
-    edits: [witness("leases/lease-grantor", "if (isPanelRunning())", "if (false)")],
+    edits: [witness("leases/lease-grantor", "if (mayPromisesRun())", "if (false)")],
   },
   {
     id: "S19",
@@ -295,8 +295,8 @@ export const FAILSAFE: readonly Mutant[] = [
     ...FENCED,
     scenario: fence("remembers the floor"),
     edits: [
-      agent("promises", "note?.floor ?? NO_FLOOR", "NO_FLOOR"),
-      agent("note", "{ ...reply, renewed: null,", "{ ...reply, floor: undefined, renewed: null,"),
+      agent("promises", "note?.floor ?? NO_VERSION", "NO_VERSION"),
+      agent("handover-state", "{ ...reply, renewed: null,", "{ ...reply, floor: undefined, renewed: null,"),
       agent("agent", "this.#heardIndex = note?.heardIndex ?? this.#heardIndex;", ""),
     ],
   },
@@ -368,7 +368,9 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F9: a restored cluster does not wait",
     ...FENCED,
     scenario: recovery("all sites but one"),
-    edits: [stateMachine("restore", "hasAgents ? withRestoredPanels(onHold, { index }) : onHold", "onHold")],
+    edits: [
+      stateMachine("restore", "hasAgents ? withRestoredFailsafe(onHold, { index }) : onHold", "onHold"),
+    ],
   },
   {
     id: "S39",
@@ -402,21 +404,21 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F9: only the backup's configuration counts until the file is committed",
     ...FENCED,
     scenario: recovery("take 170 ms"),
-    edits: [witness("leases/failsafe-members", "isNewer && hasUnknownPanels(state)", "false")],
+    edits: [witness("leases/failsafe-members", "isNewer && hasUnknownMembers(state)", "false")],
   },
   {
     id: "S43",
     what: "F9: the release of the backup's site finishes a fence",
     ...FENCED,
     scenario: recovery("does not trust the release"),
-    edits: [witness("leases/lease-grantor", "hasUnknownPanels(state) && isPanelRunning()", "false")],
+    edits: [witness("leases/lease-grantor", "hasUnknownMembers(state) && mayPromisesRun()", "false")],
   },
   {
     id: "S44",
     what: "F9: a restored ticket gives leases at once",
     ...ONE,
     scenario: recovery("no lease while"),
-    edits: [witness("leases/agent-reply", " || hasUnknownPanels(state)", "")],
+    edits: [witness("leases/agent-reply", " || hasUnknownMembers(state)", "")],
   },
   {
     id: "S45",
@@ -455,7 +457,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F9: a member promises under any panel above its floor, even a replaced cluster's",
     ...ONE,
     scenario: recovery("never heard of"),
-    edits: [agent("panel-exchange", "rises && ask.panel.index <= heardIndex", "false")],
+    edits: [agent("promise-exchange", "rises && ask.panel.index <= heardIndex", "false")],
   },
   {
     id: "S50",
@@ -469,7 +471,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "removing a group does not withdraw its panel",
     ...ONE,
     scenario: recovery("a renamed group"),
-    edits: [stateMachine("apply-config", "...withoutPanel(old, stamp),", "...old,")],
+    edits: [stateMachine("apply-config", "...withoutMembers(old, stamp),", "...old,")],
   },
   {
     id: "S52",
@@ -492,7 +494,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "promises open no gate",
     ...OUTAGE,
     scenario: serving("outlives all witnesses"),
-    edits: [agent("panel-exchange", "gate.onPromised(monoMs);", ";")],
+    edits: [agent("promise-exchange", "gate.onPromised(monoMs);", ";")],
   },
   {
     id: "S55",
@@ -506,7 +508,9 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "the note lacks the panel",
     ...OUTAGE,
     scenario: serving("planned restarts"),
-    edits: [agent("note", "{ ...reply, renewed: null,", "{ ...reply, panel: undefined, renewed: null,")],
+    edits: [
+      agent("handover-state", "{ ...reply, renewed: null,", "{ ...reply, panel: undefined, renewed: null,"),
+    ],
   },
   {
     id: "S57",
@@ -520,7 +524,9 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "the note lacks the leader's leave to serve",
     ...OUTAGE,
     scenario: serving("and then resumes"),
-    edits: [agent("note", "{ ...reply, renewed: null,", "{ ...reply, serve: false, renewed: null,")],
+    edits: [
+      agent("handover-state", "{ ...reply, renewed: null,", "{ ...reply, serve: false, renewed: null,"),
+    ],
   },
   {
     id: "S59",
@@ -622,7 +628,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "the leader hands over with a hook's begin in flight",
     ...STUCK,
     scenario: quick("a transfer"),
-    edits: [witness("members/leadership-transfer", "context.isProposed(ANY_DECISION)", "false")],
+    edits: [witness("members/leadership-transfer", "this.#context.isProposed(ANY_DECISION)", "false")],
   },
   {
     id: "S72",

@@ -175,7 +175,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "a renewal that needs no promise is never reported",
     from: OWN,
     breaks: "S4 NoMissedEvent",
-    edits: [agent("panel-exchange", "this.#reported.has(gate.ask?.ask)", "true")],
+    edits: [agent("promise-exchange", "this.#reported.has(gate.ask?.ask)", "true")],
     scenario: { file: "sim/agent-pace", name: "hears of every renewal" },
   },
 ];

@@ -180,7 +180,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     breaks: "I17 Convergence",
     edits: [
       stateMachine(
-        "judge-members",
+        "validate-members",
         'progress.state === "StateReplicate" &&\n        !progress.recovering &&\n        progress.match > 0 &&\n        lastIndex - progress.match <= CAUGHT_UP_LAG',
         "true",
       ),

@@ -34,7 +34,7 @@ const BUGS: readonly (readonly [
   [
     "a hold-down is no obstacle",
     READY,
-    witness("status/readiness", "isTold ? []", "isTold || hindrance.passes ? []"),
+    witness("status/readiness", "isShown ? []", "isShown || obstacle.passes ? []"),
   ],
   [
     "a fault that stops every witness is only a warning",

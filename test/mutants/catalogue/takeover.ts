@@ -12,7 +12,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "the roll call's result is ignored",
     NEEDLESS,
     null,
-    witness("takeover/takeover", "this.#parts.rollCall.objection()", "null"),
+    witness("takeover/takeover", "this.#parts.reachability.objection()", "null"),
   ],
   [
     "the new generation reuses the old one's epochs",
@@ -90,7 +90,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "one returning witness gets its vote alone",
     REJOIN,
     "in pairs",
-    stateMachine("judge-members", "back.length > 1", "true"),
+    stateMachine("validate-members", "back.length > 1", "true"),
   ],
   [
     "the epochs that agents have seen are ignored",

@@ -150,7 +150,7 @@ export const TICKETS: readonly Mutant[] = [
     what: "a site whose gate never opens in time is up, because its agent is heard",
     from: "own, as it was",
     breaks: "S4 FaultIsSeen",
-    edits: [health("agent-watch", "if (shutMs > patienceMs + terms.renewEveryMs)", "if (false)")],
+    edits: [health("agent-watch", "if (shutMs > timeoutMs + terms.renewEveryMs)", "if (false)")],
   },
   {
     id: "T21",

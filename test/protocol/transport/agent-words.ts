@@ -10,7 +10,7 @@ import type {
   AgentReport,
 } from "../../../src/core/model/agent.js";
 import { DATA_ROLES } from "../../../src/core/model/data.js";
-import type { FailsafeReport, PanelMessage } from "../../../src/core/model/failsafe.js";
+import type { FailsafeMessage, FailsafeReport } from "../../../src/core/model/failsafe.js";
 
 const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,12}$/);
 const text = fc.stringMatching(/^[ -~]{0,40}$/);
@@ -106,7 +106,7 @@ const failsafe: fc.Arbitrary<FailsafeReport> = fc.record({
   }),
 });
 
-export const panelMessage: fc.Arbitrary<PanelMessage> = fc.record(
+export const panelMessage: fc.Arbitrary<FailsafeMessage> = fc.record(
   {
     kind: fc.constantFrom("ask", "promise"),
     from: name,

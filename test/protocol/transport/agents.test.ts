@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { epoch, logIndex, witnessId } from "../../../src/core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../../src/core/model/agent.js";
-import type { PanelMessage } from "../../../src/core/model/failsafe.js";
+import type { FailsafeMessage } from "../../../src/core/model/failsafe.js";
 import { UNLISTED_AGENTS_MAX } from "../../../src/io/limits/peers.js";
 import {
   type AgentTransport,
@@ -200,7 +200,7 @@ test("too many unlisted agents keep neither a listed one out, nor the next once 
 
 test("an unlisted agent cannot ask for promises through a witness until it is listed", async (t) => {
   const one = await witness(t, 1);
-  const got: PanelMessage[] = [];
+  const got: FailsafeMessage[] = [];
   reporting(t, one, "b-1", { site: "b", onMessage: (message) => void got.push(message) });
   await hears(one, "b-1");
   const { stream } = openStream(t, one.member.transport.ports[0] ?? 0, {}, AGENT_STREAM_PATH);

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { checkListen } from "../../../src/cli/check/agent-listen.js";
 import type { AgentConfig } from "../../../src/config/agent-file.js";
 import { epoch, logIndex } from "../../../src/core/base/ids.js";
-import type { PanelMessage } from "../../../src/core/model/failsafe.js";
+import type { FailsafeMessage } from "../../../src/core/model/failsafe.js";
 import { AGENT_MESSAGE_RATE } from "../../../src/io/limits/peers.js";
 import { TlsPins } from "../../../src/io/tls/pins.js";
 import { USAGE } from "../../../src/io/tls/verify.js";
@@ -35,7 +35,7 @@ const [A, B] = [await ca.endpoint("agent/a"), await ca.endpoint("agent/b")];
 
 interface Agent {
   readonly transport: AgentTransport;
-  readonly got: { readonly message: PanelMessage; readonly isDirect: boolean }[];
+  readonly got: { readonly message: FailsafeMessage; readonly isDirect: boolean }[];
   readonly log: MemoryLog;
   reconnections: number;
 }
@@ -77,12 +77,12 @@ async function witness(t: TestContext, more: Partial<TransportOptions> = {}): Pr
   return transport.ports[0] ?? 0;
 }
 
-function ask(seq: number, more: Partial<PanelMessage> = {}): PanelMessage {
+function ask(seq: number, more: Partial<FailsafeMessage> = {}): FailsafeMessage {
   const asks = [{ group: "shop", panel: { epoch: epoch(3), index: logIndex(40) }, token: 99, ask: seq }];
   return { kind: "ask", from: "a", to: "b", incarnation: 7, seq, asks, ...more };
 }
 
-function promiseFor(message: PanelMessage): PanelMessage {
+function promiseFor(message: FailsafeMessage): FailsafeMessage {
   return { ...message, kind: "promise", from: message.to, to: message.from };
 }
 
@@ -103,7 +103,7 @@ async function logs({ log }: Agent, words: RegExp): Promise<void> {
 }
 
 /** Opens a stream as agent a, and writes these messages. */
-function write(t: TestContext, port: number, to: "w1" | "b", messages: readonly PanelMessage[]) {
+function write(t: TestContext, port: number, to: "w1" | "b", messages: readonly FailsafeMessage[]) {
   const { stream, end } = openStream(t, port, {}, to === "b" ? DIRECT_STREAM_PATH : AGENT_STREAM_PATH);
   const hello = { protocol: 1, cluster: "test", agent: "a", site: "a", to, incarnation: 7 };
   stream.write(encodeAgentFrame({ sentMs: 1, body: { kind: "hello", hello } }));

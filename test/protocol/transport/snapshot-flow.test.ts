@@ -91,7 +91,7 @@ test("whatever is doubled, reordered or lost, and however often the receiver res
         transfer: 3,
         chunkBytes: CHUNK_BYTES,
         retryMs: 500,
-        patienceMs: 1_000_000,
+        timeoutMs: 1_000_000,
         nowMs: () => nowMs,
         offer: () => wire.push(() => void b.offer(3, message)),
         onWritable: () => {
@@ -165,7 +165,7 @@ test("the sender holds a few chunks at most, however slow the receiver is", () =
     transfer: 1,
     chunkBytes: CHUNK_BYTES,
     retryMs: 500,
-    patienceMs: 10_000,
+    timeoutMs: 10_000,
     nowMs: () => 0,
     offer: () => undefined,
     onWritable: () => undefined,
@@ -201,7 +201,7 @@ test("a receiver that kept nearly all of it is not sent that part again", async 
     transfer: 1,
     chunkBytes: CHUNK_BYTES,
     retryMs: 500,
-    patienceMs: 10_000,
+    timeoutMs: 10_000,
     nowMs: () => 0,
     offer: () => undefined,
     onWritable: () => {

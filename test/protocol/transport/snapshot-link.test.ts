@@ -112,7 +112,7 @@ test("connections that are reset again and again do not make it begin anew", asy
 });
 
 test("a snapshot that was given up is taken up where it stood when it is sent again", async (t) => {
-  const { a, b, relay, told } = await pair(t, { snapshotPatienceMs: 700 });
+  const { a, b, relay, told } = await pair(t, { snapshotTimeoutMs: 700 });
   const state = stateOf(7, 200, bytes(20_000));
   const size = fingerprint(state).bytes;
   send(a, state);

@@ -26,7 +26,7 @@ const LOOK_EVERY_MS = 2000;
 const GROUPS_MAX = 200;
 
 /** What this process has told one receiver. */
-interface Told {
+interface DeliveryState {
   /** The groups whose alarm may have arrived, and whose end has not. True: the alarm is known to stand there. */
   readonly open: Map<string, boolean>;
   readonly incidents: AlarmIncidents;
@@ -39,7 +39,7 @@ interface Told {
 export class ClientAlarm {
   readonly #context: WitnessContext;
   readonly #statuses: Pick<ClientStatuses, "of" | "unservedHere">;
-  readonly #told = new Map<string, Told>();
+  readonly #deliveries = new Map<string, DeliveryState>();
   #lookedAtMonoMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: WitnessContext, statuses: Pick<ClientStatuses, "of" | "unservedHere">) {
@@ -57,28 +57,28 @@ export class ClientAlarm {
   }
 
   onResult({ receiver, isAccepted }: AlarmResult): void {
-    const told = this.#told.get(receiver);
-    if (told?.last == null) return;
-    const { alarm, attempt } = told.last;
-    told.last.retryAtMonoMs = this.#context.monoMs + retryPauseMs({ attempts: attempt - 1 }, 1);
+    const deliveries = this.#deliveries.get(receiver);
+    if (deliveries?.last == null) return;
+    const { alarm, attempt } = deliveries.last;
+    deliveries.last.retryAtMonoMs = this.#context.monoMs + retryPauseMs({ attempts: attempt - 1 }, 1);
     if (!isAccepted) return;
-    told.last = null;
+    deliveries.last = null;
     for (const { group } of alarm.groups ?? []) {
-      if (alarm.event === "served") told.open.delete(group);
-      else told.open.set(group, true);
+      if (alarm.event === "served") deliveries.open.delete(group);
+      else deliveries.open.set(group, true);
     }
   }
 
   #serve(cluster: string, receiver: ReceiverConfig, unserved: readonly string[]): void {
     const context = this.#context;
-    const told: Told = this.#told.get(receiver.id) ?? {
+    const deliveries: DeliveryState = this.#deliveries.get(receiver.id) ?? {
       open: new Map(),
       incidents: new AlarmIncidents(),
       refilledAtMonoMs: 0,
       last: null,
     };
-    this.#told.set(receiver.id, told);
-    const { open, last } = told;
+    this.#deliveries.set(receiver.id, deliveries);
+    const { open, last } = deliveries;
     if (last?.retryAtMonoMs === null) return;
     const raised = unserved.filter((id) => open.get(id) !== true && wants(receiver, id));
     // The log would not open an incident again that it believes to be open.
@@ -94,14 +94,17 @@ export class ClientAlarm {
     if (isRepeat && context.monoMs < last.retryAtMonoMs) return;
     if (!isRepeat) {
       const { burst, gapMs } = CRITICAL_PACE;
-      if (context.monoMs < told.refilledAtMonoMs - (burst - 1) * gapMs) return;
-      told.refilledAtMonoMs = Math.max(context.monoMs, told.refilledAtMonoMs) + gapMs;
+      if (context.monoMs < deliveries.refilledAtMonoMs - (burst - 1) * gapMs) return;
+      deliveries.refilledAtMonoMs = Math.max(context.monoMs, deliveries.refilledAtMonoMs) + gapMs;
     }
     const next = isRepeat
       ? { alarm: last.alarm, attempt: last.attempt + 1 }
-      : { alarm: told.incidents.added(this.#alarmOf(event, ids), context.state, receiver, open), attempt: 1 };
+      : {
+          alarm: deliveries.incidents.added(this.#alarmOf(event, ids), context.state, receiver, open),
+          attempt: 1,
+        };
     for (const id of ids) open.set(id, false);
-    told.last = { ...next, retryAtMonoMs: null };
+    deliveries.last = { ...next, retryAtMonoMs: null };
     context.emit({ kind: "alarm", cluster, receiver, ...next, dashboard: dashboardUrl(context) });
   }
 

@@ -36,7 +36,7 @@ interface Outage {
 }
 
 /** What this process has told one receiver. */
-interface Told {
+interface DeliveryState {
   /** The outages whose alarm may have arrived, and whose end has not; oldest first. */
   unresolved: readonly Outage[];
   /** The latest message that was tried. */
@@ -52,7 +52,7 @@ export class LeaderAlarm {
   silentMs = 0;
   #outage: Outage | null = null;
   /** By receiver. */
-  readonly #told = new Map<string, Told>();
+  readonly #deliveries = new Map<string, DeliveryState>();
   /** By group: when one of its agents last reported that it serves on the failsafe. Kept only without a leader. */
   readonly #onFailsafe = new Map<string, number>();
 
@@ -70,7 +70,7 @@ export class LeaderAlarm {
     else if (config !== null) this.silentMs += Math.min(gapMs, timings.electionMinMs);
     if (config === null) return;
     if (this.#outage === null && this.silentMs >= NO_LEADER_MS && this.isMember) this.#raise(config);
-    if (this.#outage === null && this.#told.size === 0) return;
+    if (this.#outage === null && this.#deliveries.size === 0) return;
     for (const receiver of config.notify ?? []) this.#serve(config, receiver, hasLeader);
   }
 
@@ -91,12 +91,13 @@ export class LeaderAlarm {
 
   /** An attempt has ended. */
   onResult({ receiver, isAccepted }: AlarmResult): void {
-    const told = this.#told.get(receiver);
-    if (told?.state !== "sending") return;
-    told.state = isAccepted ? "accepted" : "failed";
-    told.retryAtMonoMs = this.#context.monoMs + retryPauseMs({ attempts: told.attempts - 1 }, 1);
-    if (isAccepted) told.unresolved = told.unresolved.filter(({ ended }) => ended !== told.alarm);
-    if (told.unresolved.length === 0) this.#told.delete(receiver);
+    const deliveries = this.#deliveries.get(receiver);
+    if (deliveries?.state !== "sending") return;
+    deliveries.state = isAccepted ? "accepted" : "failed";
+    deliveries.retryAtMonoMs = this.#context.monoMs + retryPauseMs({ attempts: deliveries.attempts - 1 }, 1);
+    if (isAccepted)
+      deliveries.unresolved = deliveries.unresolved.filter(({ ended }) => ended !== deliveries.alarm);
+    if (deliveries.unresolved.length === 0) this.#deliveries.delete(receiver);
   }
 
   get isMember(): boolean {
@@ -132,7 +133,7 @@ export class LeaderAlarm {
   #serve({ cluster }: ClusterConfig, receiver: ReceiverConfig, hasLeader: boolean): void {
     const outage = this.#outage;
     const context = this.#context;
-    const last = this.#told.get(receiver.id);
+    const last = this.#deliveries.get(receiver.id);
     if (last?.state === "sending") return;
     const raised = wantsAlarm(receiver) ? outage?.raised : undefined;
     const alarm = hasLeader ? last?.unresolved[0]?.ended : raised;
@@ -142,7 +143,13 @@ export class LeaderAlarm {
     const before = last?.unresolved ?? [];
     const unresolved = outage === null || isRepeat ? before : [...before, outage].slice(-UNRESOLVED_MAX);
     const attempt = isRepeat ? last.attempts + 1 : 1;
-    this.#told.set(receiver.id, { unresolved, alarm, attempts: attempt, state: "sending", retryAtMonoMs: 0 });
+    this.#deliveries.set(receiver.id, {
+      unresolved,
+      alarm,
+      attempts: attempt,
+      state: "sending",
+      retryAtMonoMs: 0,
+    });
     context.emit({ kind: "alarm", cluster, receiver, alarm, attempt, dashboard: dashboardUrl(context) });
   }
 }

@@ -11,13 +11,13 @@ import {
   AGENT_FAULT_CODES,
   type AgentFault,
   copyName,
+  hostStatusOf,
   isSameFault,
-  standingOf,
   straysOf,
 } from "../../model/agent-faults.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { mayBeWritable } from "../../model/data.js";
-import { compareFloors, failsafeOf } from "../../model/failsafe.js";
+import { compareVersions, failsafeOf } from "../../model/failsafe.js";
 import { lookup, runningPlan } from "../../model/group.js";
 import { listedAgents } from "../../model/known-agents.js";
 import { agentsAt, holdersOf } from "../../model/lease.js";
@@ -27,7 +27,7 @@ import type { WitnessContext } from "../witness-context.js";
 import type { AgentProcess, AgentProcesses } from "./agent-processes.js";
 import { mayHold } from "./agent-reply.js";
 import { failsafeReportOf } from "./former-members.js";
-import type { Tickets } from "./lease-grantor.js";
+import type { LeaseGrantor } from "./lease-grantor.js";
 
 type Context = Pick<WitnessContext, "state" | "awakeMs" | "propose" | "isProposed">;
 
@@ -39,15 +39,15 @@ const claimsOf = memoize((report: AgentReport) => new Map(report.groups.map((one
 export class AgentFaults {
   readonly #context: Context;
   readonly #processes: AgentProcesses;
-  readonly #tickets: Pick<Tickets, "terms">;
+  readonly #leaseGrantor: Pick<LeaseGrantor, "terms">;
   #updatedAtMonoMs = Number.NEGATIVE_INFINITY;
   /** By group and name: when this leader first and last heard it serve without a lease of this cluster. */
   readonly #strayed = new Map<string, { readonly firstMonoMs: number; readonly lastMonoMs: number }>();
 
-  constructor(context: Context, processes: AgentProcesses, tickets: Pick<Tickets, "terms">) {
+  constructor(context: Context, processes: AgentProcesses, leaseGrantor: Pick<LeaseGrantor, "terms">) {
     this.#context = context;
     this.#processes = processes;
-    this.#tickets = tickets;
+    this.#leaseGrantor = leaseGrantor;
   }
 
   /** Whether a stray may be serving the group: one on record, or one that the log does not have yet. */
@@ -71,7 +71,7 @@ export class AgentFaults {
   update(): void {
     const { state, awakeMs } = this.#context;
     if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
-    if (awakeMs - this.#updatedAtMonoMs < this.#tickets.terms.renewEveryMs) return;
+    if (awakeMs - this.#updatedAtMonoMs < this.#leaseGrantor.terms.renewEveryMs) return;
     this.#updatedAtMonoMs = awakeMs;
     for (const [key, { lastMonoMs }] of this.#strayed)
       if (awakeMs - lastMonoMs > this.#processes.leaseMs) this.#strayed.delete(key);
@@ -126,7 +126,7 @@ export class AgentFaults {
   #asStray({ report, address, lastAtMonoMs }: AgentProcess, state: GroupState): AgentFault | null {
     if (claimsOf(report).get(state.id)?.serving == null || this.#isAccountedFor(report, state)) return null;
     const { state: cluster } = this.#context;
-    const counts = standingOf(cluster, report) === "counts";
+    const counts = hostStatusOf(cluster, report) === "counts";
     const agent = counts ? report.agent : copyName(report);
     const key = `${state.id} ${agent}`;
     const { firstMonoMs = lastAtMonoMs } = this.#strayed.get(key) ?? {};
@@ -152,7 +152,7 @@ export class AgentFaults {
   #isAccountedFor(report: AgentReport, state: GroupState): boolean {
     return (
       state.ticket.lease?.agents.includes(report.agent) === true &&
-      standingOf(this.#context.state, report) === "counts" &&
+      hostStatusOf(this.#context.state, report) === "counts" &&
       !this.#isForeign(report, state)
     );
   }
@@ -163,7 +163,7 @@ export class AgentFaults {
     const own = failsafeReportOf(report, state.id)?.floor ?? floor;
     const heardIndex = report.heardIndex ?? own.index;
     return (
-      compareFloors(own, floor) > 0 || heardIndex > Math.max(floor.index, this.#context.state.appliedIndex)
+      compareVersions(own, floor) > 0 || heardIndex > Math.max(floor.index, this.#context.state.appliedIndex)
     );
   }
 
@@ -172,10 +172,10 @@ export class AgentFaults {
     if (this.#strayed.has(`${state.id} ${name}`)) return false;
     const { floor } = failsafeOf(state);
     return reporting.some(({ report }) => {
-      const counts = standingOf(this.#context.state, report) === "counts";
+      const counts = hostStatusOf(this.#context.state, report) === "counts";
       if (copyName(report) !== name && !(counts && report.agent === name)) return false;
       const own = failsafeReportOf(report, state.id)?.floor ?? floor;
-      if (compareFloors(own, floor) !== 0 || this.#isForeign(report, state)) return false;
+      if (compareVersions(own, floor) !== 0 || this.#isForeign(report, state)) return false;
       return this.#isAccountedFor(report, state) || isIdle(claimsOf(report).get(state.id));
     });
   }
@@ -185,7 +185,8 @@ export class AgentFaults {
     const { agent } = report;
     const seen = claimsOf(report).get(group.id)?.seen;
     const isListed = group.sites.some(({ site }) => agentsAt(group, site).includes(agent));
-    if (seen === undefined || !isListed || standingOf(this.#context.state, report) !== "counts") return null;
+    if (seen === undefined || !isListed || hostStatusOf(this.#context.state, report) !== "counts")
+      return null;
     const code = "agent_ahead";
     if (this.#isForeign(report, state))
       return { agent, code, message: `agent ${agent} still follows a cluster that was replaced: ${RESTART}` };

@@ -6,13 +6,13 @@
  * So another host takes the name over once the present one is silent, and is a copy if both go on reporting.
  */
 import type { AgentReport } from "../../model/agent.js";
-import { copyName, standingOf } from "../../model/agent-faults.js";
+import { copyName, hostStatusOf } from "../../model/agent-faults.js";
 import { lookup } from "../../model/group.js";
 import { knownAgents, listedAgents } from "../../model/known-agents.js";
 import { grantorWaitMs, siteOfAgent } from "../../model/lease.js";
 import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { WitnessContext } from "../witness-context.js";
-import type { Tickets } from "./lease-grantor.js";
+import type { LeaseGrantor } from "./lease-grantor.js";
 
 type Context = Pick<WitnessContext, "options" | "state" | "awakeMs" | "propose" | "isProposed" | "warn">;
 
@@ -40,11 +40,11 @@ export function addressOf({ remote }: AgentReport): string {
   return remote ?? "an unknown address";
 }
 
-type Grantor = Pick<Tickets, "terms" | "leadingSinceMonoMs" | "forget">;
+type Grantor = Pick<LeaseGrantor, "terms" | "leadingSinceMonoMs" | "forget">;
 
 export class AgentProcesses {
   readonly #context: Context;
-  readonly #tickets: Grantor;
+  readonly #leaseGrantor: Grantor;
   /** By agent, oldest first. */
   readonly #heard = new Map<string, AgentProcess[]>();
   readonly #strangers = new Set<string>();
@@ -53,19 +53,19 @@ export class AgentProcesses {
   readonly #warnedAtMonoMs = new Map<string, number>();
   #stalledAtMonoMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Context, tickets: Grantor) {
+  constructor(context: Context, leaseGrantor: Grantor) {
     this.#context = context;
-    this.#tickets = tickets;
+    this.#leaseGrantor = leaseGrantor;
   }
 
   get leaseMs(): number {
-    return grantorWaitMs(this.#tickets.terms);
+    return grantorWaitMs(this.#leaseGrantor.terms);
   }
 
   /** For how long this leader could have heard every agent, directly or through another witness. Unit: ms. */
   get listenedMs(): number {
     const { awakeMs } = this.#context;
-    return awakeMs - Math.max(this.#tickets.leadingSinceMonoMs ?? awakeMs, this.#stalledAtMonoMs);
+    return awakeMs - Math.max(this.#leaseGrantor.leadingSinceMonoMs ?? awakeMs, this.#stalledAtMonoMs);
   }
 
   onStalled(): void {
@@ -117,7 +117,7 @@ export class AgentProcesses {
       this.#strangers.delete(agent);
       if (known.has(agent)) continue;
       for (const byAgent of [this.#heard, this.#warnedAtMonoMs, this.#due]) byAgent.delete(agent);
-      this.#tickets.forget(agent);
+      this.#leaseGrantor.forget(agent);
     }
   }
 
@@ -143,9 +143,9 @@ export class AgentProcesses {
    */
   showsHealth(report: AgentReport): boolean {
     const { state, awakeMs } = this.#context;
-    const standing = standingOf(state, report);
-    if (standing !== "other") return standing === "counts";
-    const sinceMonoMs = awakeMs - RECONNECT_REPORTS * this.#tickets.terms.renewEveryMs;
+    const hostStatus = hostStatusOf(state, report);
+    if (hostStatus !== "other") return hostStatus === "counts";
+    const sinceMonoMs = awakeMs - RECONNECT_REPORTS * this.#leaseGrantor.terms.renewEveryMs;
     return this.#counted(report.agent).every(({ lastAtMonoMs }) => lastAtMonoMs < sinceMonoMs);
   }
 
@@ -157,7 +157,9 @@ export class AgentProcesses {
 
   /** The reporting processes of the host that speaks for the agent. */
   #counted(agent: string): readonly AgentProcess[] {
-    return this.reporting(agent).filter(({ report }) => standingOf(this.#context.state, report) === "counts");
+    return this.reporting(agent).filter(
+      ({ report }) => hostStatusOf(this.#context.state, report) === "counts",
+    );
   }
 
   /** A late report from before a restart does not make two processes, so both must have reported for a lease. */
@@ -171,7 +173,7 @@ export class AgentProcesses {
     const { state } = this.#context;
     const all = this.reporting(agent);
     const [original] = this.#counted(agent);
-    const copy = all.find(({ report }) => standingOf(state, report) === "copy");
+    const copy = all.find(({ report }) => hostStatusOf(state, report) === "copy");
     if (copy !== undefined)
       return `agent ${agent} also runs on a copy of its machine, at ${copy.address}, which gets no lease; the original is ${original === undefined ? "silent" : `at ${original.address}`}. Shut the copy down, or give it an agent of its own. To use it instead, power the original off and reboot the copy`;
     const counted = this.#counted(agent);
@@ -226,7 +228,7 @@ export class AgentProcesses {
     if (next?.report.host === undefined) return;
     const hasWaited =
       this.listenedMs > this.leaseMs &&
-      awakeMs - next.firstAtMonoMs >= RECONNECT_REPORTS * this.#tickets.terms.renewEveryMs;
+      awakeMs - next.firstAtMonoMs >= RECONNECT_REPORTS * this.#leaseGrantor.terms.renewEveryMs;
     if (host === undefined || hasWaited) propose(next.report.host);
   }
 }

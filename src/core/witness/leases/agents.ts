@@ -6,15 +6,15 @@
 import type { WitnessId } from "../../base/ids.js";
 import type { DataWatch } from "../../health/health.js";
 import type { AgentReport } from "../../model/agent.js";
-import { standingOf } from "../../model/agent-faults.js";
+import { hostStatusOf } from "../../model/agent-faults.js";
 import type { GroupConfig } from "../../model/config.js";
 import type { WitnessContext } from "../witness-context.js";
 import { AgentFaults } from "./agent-faults.js";
 import { AgentProcesses } from "./agent-processes.js";
 import { repliesWithoutLeader, replyToCopy } from "./agent-reply.js";
 import { DataRecords } from "./data-records.js";
-import { Panels } from "./failsafe-members.js";
-import { Tickets } from "./lease-grantor.js";
+import { FailsafeMembers } from "./failsafe-members.js";
+import { LeaseGrantor } from "./lease-grantor.js";
 import { PowerOff } from "./power-off.js";
 import { Retirement } from "./retirement.js";
 
@@ -22,8 +22,8 @@ import { Retirement } from "./retirement.js";
 type HealthListener = (report: AgentReport, isHeardDirectly: boolean) => void;
 
 export class Agents {
-  readonly leaseGrantor: Tickets;
-  readonly failsafeMembers: Panels;
+  readonly leaseGrantor: LeaseGrantor;
+  readonly failsafeMembers: FailsafeMembers;
   readonly processes: AgentProcesses;
   readonly powerOff: PowerOff;
   readonly #context: WitnessContext;
@@ -35,10 +35,10 @@ export class Agents {
   constructor(context: WitnessContext, data: DataWatch, onHealth: HealthListener) {
     this.#context = context;
     this.#onHealth = onHealth;
-    this.leaseGrantor = new Tickets(context, (group) => data.forAgents(group));
+    this.leaseGrantor = new LeaseGrantor(context, (group) => data.forAgents(group));
     this.processes = new AgentProcesses(context, this.leaseGrantor);
     this.#faults = new AgentFaults(context, this.processes, this.leaseGrantor);
-    this.failsafeMembers = new Panels(context, this.leaseGrantor, {
+    this.failsafeMembers = new FailsafeMembers(context, this.leaseGrantor, {
       hasStray: (group) => this.#faults.hasStray(group),
       isCopyReporting: (name) => this.processes.isCopyReporting(name),
     });
@@ -86,11 +86,11 @@ export class Agents {
     const { state } = this.#context;
     const { processes, leaseGrantor } = this;
     const { agent, groups } = report;
-    const standing = standingOf(state, report);
-    if (standing !== "counts") {
+    const hostStatus = hostStatusOf(state, report);
+    if (hostStatus !== "counts") {
       this.#faults.onReport(report);
       // A host that may be about to take the name over keeps what it has.
-      if (standing === "copy" || processes.isBesideOriginal(report))
+      if (hostStatus === "copy" || processes.isBesideOriginal(report))
         leaseGrantor.answerAside(
           report,
           groups.map(({ group }) => replyToCopy(state, agent, group)),

@@ -5,7 +5,7 @@ import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/d
 import { newestOf, shortfall } from "../../model/data-history.js";
 import { lookup } from "../../model/group.js";
 import { logVersionOf, REACHED_VERSION, SET_ASIDE_VERSION } from "../../model/log-version.js";
-import { isUntold, replacedIn } from "../../model/set-aside.js";
+import { isUnreported, replacedIn } from "../../model/set-aside.js";
 import { syncRefusal } from "../../state-machine/apply-data.js";
 import type { WitnessContext } from "../witness-context.js";
 
@@ -40,7 +40,7 @@ export class DataRecords {
         const servers = this.#data.currentFactsAt(group, site);
         const diverged = servers
           .flatMap((one) => one.diverged ?? [])
-          .find((one) => isUntold(current, site, one));
+          .find((one) => isUnreported(current, site, one));
         const hasRejoined =
           replacedIn(current, site) !== undefined &&
           servers.some(({ following }) => following === source.site);

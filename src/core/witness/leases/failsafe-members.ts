@@ -9,13 +9,13 @@ import { straysOf } from "../../model/agent-faults.js";
 import { findGroup, type GroupConfig, majority, riseMsOf } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
 import {
-  compareFloors,
-  type FormerPanel,
+  compareVersions,
+  type FailsafeMember,
+  type FormerMembers,
   failsafeOf,
-  hasUnknownPanels,
+  hasUnknownMembers,
   involves,
-  NO_FLOOR,
-  type PanelMember,
+  NO_VERSION,
   unaidedHolders,
 } from "../../model/failsafe.js";
 import { lookup, runningPlan } from "../../model/group.js";
@@ -48,7 +48,7 @@ const OVERDUE_REPORTS = 2;
 /** The panel stays as it is, because the leader does not know enough yet. */
 const UNCHANGED = "unchanged";
 
-export class Panels {
+export class FailsafeMembers {
   readonly #context: Context;
   readonly #contacts: Contacts;
   readonly #strays: Strays;
@@ -82,7 +82,7 @@ export class Panels {
   };
 
   /** The former panels of the group that may still be in use. */
-  running(state: GroupState): readonly FormerPanel[] {
+  running(state: GroupState): readonly FormerMembers[] {
     const { former } = failsafeOf(state);
     if (former.length === 0) return former;
     const { config } = this.#context.state;
@@ -117,7 +117,7 @@ export class Panels {
     const { options, state: cluster } = this.#context;
     const isNewer =
       configSourceOf(cluster) === "files" && options.config.version > (cluster.config?.version ?? 0);
-    return isNewer && hasUnknownPanels(state) ? findGroup(options.config, state.id) : undefined;
+    return isNewer && hasUnknownMembers(state) ? findGroup(options.config, state.id) : undefined;
   }
 
   /** A new group may be a removed one under another name, whose agents still serve the same address. */
@@ -154,14 +154,14 @@ export class Panels {
 
   #replace(group: GroupConfig, state: GroupState): void {
     const { floor, panel = null, former } = failsafeOf(state);
-    const wanted = hasUnknownPanels(state) ? UNCHANGED : this.#wanted(group, state);
+    const wanted = hasUnknownMembers(state) ? UNCHANGED : this.#wanted(group, state);
     if (wanted === UNCHANGED || JSON.stringify(wanted) === JSON.stringify(panel)) return;
     if (wanted !== null && former.length >= FORMER_MAX) return;
     // The coming fence would wait for a silent holder again, although an operator has declared its host off.
     const isLeaving = (runningPlan(state)?.to ?? state.ticket.site) !== state.ticket.site;
     if (panel === null && isLeaving && holdersOf(group, state.ticket).some(this.isSilent)) return;
     // The floor rises before the first panel, so that a member never looks like an agent that has heard of none.
-    this.propose(state, compareFloors(floor, NO_FLOOR) === 0 ? null : wanted);
+    this.propose(state, compareVersions(floor, NO_VERSION) === 0 ? null : wanted);
   }
 
   /** Gives the panel a new number, which only the present holders learn. */
@@ -171,7 +171,7 @@ export class Panels {
   }
 
   /** Proposes that panel in place of the current one; null: none. */
-  propose(state: GroupState, members: readonly PanelMember[] | null): void {
+  propose(state: GroupState, members: readonly FailsafeMember[] | null): void {
     const key = `panel ${state.id}`;
     if (this.#context.isProposed(key)) return;
     const after = failsafeOf(state).floor;
@@ -179,7 +179,7 @@ export class Panels {
   }
 
   /** The panel that the ticket should have; null: none. */
-  #wanted(group: GroupConfig, state: GroupState): readonly PanelMember[] | null | typeof UNCHANGED {
+  #wanted(group: GroupConfig, state: GroupState): readonly FailsafeMember[] | null | typeof UNCHANGED {
     if (group.fence.kind !== "agent" || group.failsafe === "off") return null;
     // A holder that cannot learn of a new panel would lose the old one, and one that does not serve needs none.
     if (!holdersOf(group, state.ticket).some((agent) => this.#isServing(agent, state))) return UNCHANGED;
@@ -187,7 +187,7 @@ export class Panels {
     const others = group.sites.flatMap(({ site }) =>
       site === state.ticket.site ? [] : agentsAt(group, site),
     );
-    const members: PanelMember[] = [];
+    const members: FailsafeMember[] = [];
     let isComplete = true;
     for (const agent of others.filter((one) => !this.isSilent(one))) {
       const report = this.#contacts.contactOf(agent)?.report;
@@ -196,7 +196,7 @@ export class Panels {
       if (
         report === undefined ||
         own?.token == null ||
-        compareFloors(own.floor, failsafeOf(state).floor) !== 0
+        compareVersions(own.floor, failsafeOf(state).floor) !== 0
       )
         isComplete = false;
       else
@@ -226,7 +226,7 @@ export class Panels {
 
   /** The agents whose hosts an operator means by `--primary-off`: the silent ones that may be serving. */
   silentHosts({ group, state }: PolicyInput): readonly string[] {
-    const groups = hasUnknownPanels(state) ? [group, this.#comingGroup(state) ?? group] : [];
+    const groups = hasUnknownMembers(state) ? [group, this.#comingGroup(state) ?? group] : [];
     const all = groups.flatMap((one) => one.sites.flatMap(({ site }) => agentsAt(one, site)));
     const strays = straysOf(state).map(({ agent }) => agent);
     return [...new Set([...(state.ticket.lease?.agents ?? []), ...all, ...strays])].filter(this.isSilent);

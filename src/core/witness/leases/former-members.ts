@@ -9,7 +9,12 @@
 import { memoize } from "../../base/memoize.js";
 import type { AgentReport } from "../../model/agent.js";
 import type { GroupConfig } from "../../model/config.js";
-import { compareFloors, type FailsafeReport, type FormerPanel, failsafeOf } from "../../model/failsafe.js";
+import {
+  compareVersions,
+  type FailsafeReport,
+  type FormerMembers,
+  failsafeOf,
+} from "../../model/failsafe.js";
 import { agentsAt, stopMsOf, stopWaitMs } from "../../model/lease.js";
 import type { GroupState } from "../../model/state.js";
 
@@ -24,7 +29,7 @@ export interface AgentContact {
   readonly steadySinceMonoMs: number;
 }
 
-export interface PanelEvidence {
+export interface EndEvidence {
   readonly contactOf: (agent: string) => AgentContact | undefined;
   readonly monoMs: number;
   readonly leadingSinceMonoMs: number;
@@ -41,10 +46,10 @@ export function failsafeReportOf(report: AgentReport, group: string): FailsafeRe
 
 /** `config`: undefined for a removed group. */
 export function hasEnded(
-  panel: FormerPanel,
+  panel: FormerMembers,
   state: GroupState,
   config: GroupConfig | undefined,
-  { contactOf, monoMs, leadingSinceMonoMs, waitMs, maxClockDrift }: PanelEvidence,
+  { contactOf, monoMs, leadingSinceMonoMs, waitMs, maxClockDrift }: EndEvidence,
 ): boolean {
   const { lease } = state.ticket;
   const leaseMs = panel.members === null ? Math.max(waitMs, lease?.waitMs ?? 0) : (lease?.waitMs ?? waitMs);
@@ -82,17 +87,17 @@ export function hasEnded(
 }
 
 /** Since when the agent has neither given nor used a promise under the panel, for good; null: it may still do so. */
-function quietSince(panel: FormerPanel, state: GroupState, contact: AgentContact): number | null {
+function quietSince(panel: FormerMembers, state: GroupState, contact: AgentContact): number | null {
   const { report, arrivedAtMonoMs, firstAtMonoMs } = contact;
   const { id, ticket } = state;
   const own = failsafeReportOf(report, id);
   if (panel.members === null) {
     // A process without a token has never promised. A higher floor than this cluster's is that of another cluster.
     if (own === undefined || own.token === null) return firstAtMonoMs;
-    return compareFloors(own.floor, failsafeOf(state).floor) === 0 ? arrivedAtMonoMs - own.quietMs : null;
+    return compareVersions(own.floor, failsafeOf(state).floor) === 0 ? arrivedAtMonoMs - own.quietMs : null;
   }
   if (own !== undefined)
-    return compareFloors(own.floor, panel.number) > 0 ? arrivedAtMonoMs - own.quietMs : null;
+    return compareVersions(own.floor, panel.number) > 0 ? arrivedAtMonoMs - own.quietMs : null;
   // An older release reports no floor. Only its release shows that this is not a late report from before the panel.
   const released = report.groups.find(({ group }) => group === id)?.released ?? 0;
   return ticket.status === "revoked" && released >= ticket.epoch ? firstAtMonoMs : null;

@@ -1,18 +1,18 @@
 /** The leader's part in putting a site that already serves under its new agents (docs/internals/protocol.md, G6). */
-import { isUnheard, judgeTarget } from "../../health/health.js";
+import { evaluateTarget, isUnheard } from "../../health/health.js";
 import type { Command } from "../../model/command.js";
 import { type GroupConfig, targetKey } from "../../model/config.js";
 import { agentTarget, isUngated } from "../../model/lease.js";
 import { BYPASS_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { GroupState, State } from "../../model/state.js";
-import type { Tickets } from "./lease-grantor.js";
+import type { LeaseGrantor } from "./lease-grantor.js";
 
 /** The `lease` command that is due for the group; null: none. */
 export function dueLease(
   state: State,
   group: GroupConfig,
   current: GroupState,
-  tickets: Pick<Tickets, "asking" | "reportOf">,
+  leaseGrantor: Pick<LeaseGrantor, "asking" | "reportOf">,
 ): Command | null {
   const { epoch, ungated, lease, site } = current.ticket;
   const { config, witnesses } = state;
@@ -23,11 +23,11 @@ export function dueLease(
   const isKnown = (agent: string): boolean =>
     !mayLeaseEarly ||
     !isUnheard(
-      judgeTarget(config, targetKey(group.id, site, agentTarget(agent)), { required: true }, witnesses),
+      evaluateTarget(config, targetKey(group.id, site, agentTarget(agent)), { required: true }, witnesses),
     );
-  const asking = tickets.asking(group, current);
+  const asking = leaseGrantor.asking(group, current);
   const agents = asking.filter(
-    (agent) => tickets.reportOf(agent, group.id)?.ungated !== true && isKnown(agent),
+    (agent) => leaseGrantor.reportOf(agent, group.id)?.ungated !== true && isKnown(agent),
   );
   const isComplete = ungated.agents.every((agent) => agents.includes(agent));
   const isFirst = mayLeaseEarly && lease === undefined && asking.length > 0;

@@ -22,11 +22,11 @@ import type {
   AgentReport,
   LeaseRequest,
 } from "../../model/agent.js";
-import { standingOf } from "../../model/agent-faults.js";
+import { hostStatusOf } from "../../model/agent-faults.js";
 import { AgentPace } from "../../model/agent-pace.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { type DataReply, mayBeWritable } from "../../model/data.js";
-import { hasUnknownPanels } from "../../model/failsafe.js";
+import { hasUnknownMembers } from "../../model/failsafe.js";
 import { lookup } from "../../model/group.js";
 import {
   agentsAt,
@@ -37,7 +37,7 @@ import {
   stopWaitMs,
 } from "../../model/lease.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../../model/state.js";
-import type { AgentsJudge } from "../../plan/plan.js";
+import type { AgentProgress } from "../../plan/plan.js";
 import type { WitnessContext } from "../witness-context.js";
 import { groupsOf, hardwareOfHolders, mayHold, peersOf, replyTo } from "./agent-reply.js";
 import { agentsOutcome, done } from "./agent-steps.js";
@@ -100,7 +100,7 @@ const STEADY_GAPS = 3;
 
 type PositionsOf = (group: string) => Pick<DataReply, "reading" | "expected">;
 
-export class Tickets {
+export class LeaseGrantor {
   readonly #context: Context;
   readonly #agents = new Map<string, AgentRecord>();
   readonly #leases = new Map<string, readonly GivenLease[]>();
@@ -284,7 +284,7 @@ export class Tickets {
     for (const { record, report, arrivedAtMonoMs } of asks) {
       if (record.report.incarnation !== report.incarnation) continue;
       // Another host may have taken the name over during the round.
-      if (standingOf(this.#context.state, report) !== "counts") continue;
+      if (hostStatusOf(this.#context.state, report) !== "counts") continue;
       for (const claim of report.groups) {
         this.#grant(record, claim, arrivedAtMonoMs);
         // A refused request may be granted later: its next copy starts a new round.
@@ -407,18 +407,18 @@ export class Tickets {
   }
 
   /**
-   * The agents' progress on their part of the running plan, as far as this leader knows. `isPanelRunning`: whether a
+   * The agents' progress on their part of the running plan, as far as this leader knows. `mayPromisesRun`: whether a
    * former panel may still be in use.
    */
-  judge(
+  evaluate(
     group: GroupConfig,
     state: GroupState,
     plan: Plan,
-    isPanelRunning: () => boolean,
+    mayPromisesRun: () => boolean,
     data?: Pick<DataWatch, "awaited">,
-  ): AgentsJudge {
+  ): AgentProgress {
     return {
-      fenced: () => this.#fenced(group, state, plan, isPanelRunning),
+      fenced: () => this.#fenced(group, state, plan, mayPromisesRun),
       done: (key) => agentsOutcome(group, state, plan, key, (agent, id) => this.reportOf(agent, id), data),
     };
   }
@@ -431,7 +431,7 @@ export class Tickets {
     group: GroupConfig,
     state: GroupState,
     plan: Plan,
-    isPanelRunning: () => boolean,
+    mayPromisesRun: () => boolean,
   ): StepOutcome | null {
     const { id, ticket } = state;
     const monoMs = this.#context.awakeMs;
@@ -449,7 +449,7 @@ export class Tickets {
       );
     const holders = lease?.agents ?? (site === null ? [] : agentsAt(group, site));
     // Unknown panels may be in use at any site.
-    if (hasUnknownPanels(state) && isPanelRunning()) return null;
+    if (hasUnknownMembers(state) && mayPromisesRun()) return null;
     if (holders.every(isReleased))
       return done(
         "released",
@@ -473,7 +473,7 @@ export class Tickets {
     // A stop may have failed, and this leader hears of that only from its election on.
     const sinceMonoMs = lease.stopMs === undefined ? this.#quietSinceMonoMs : this.leadingSinceMonoMs;
     if (running.length > 0 || monoMs < sinceMonoMs + this.waitMs(lease)) return null;
-    if (isPanelRunning()) return null;
+    if (mayPromisesRun()) return null;
     return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out`);
   }
 

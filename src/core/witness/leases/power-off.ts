@@ -6,12 +6,12 @@
  * loses nothing.
  */
 import { findGroup, type GroupConfig } from "../../model/config.js";
-import { type Floor, failsafeOf, PRIMARY_SILENT } from "../../model/failsafe.js";
+import { failsafeOf, type MembershipVersion, PRIMARY_SILENT } from "../../model/failsafe.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
 import type { GroupState, StepOutcome } from "../../model/state.js";
 import { setOf } from "../../model/together.js";
 import type { WitnessContext } from "../witness-context.js";
-import type { Panels } from "./failsafe-members.js";
+import type { FailsafeMembers } from "./failsafe-members.js";
 
 type Context = Pick<WitnessContext, "state" | "monoMs" | "isReady" | "emit" | "warn" | "propose">;
 
@@ -20,14 +20,14 @@ const RETRY_MS = 10_000;
 
 export class PowerOff {
   readonly #context: Context;
-  readonly #panels: Pick<Panels, "isSilent" | "propose">;
+  readonly #failsafeMembers: Pick<FailsafeMembers, "isSilent" | "propose">;
   /** By group: the panels that had been withdrawn when its running hook started. */
-  readonly #running = new Map<string, readonly Floor[]>();
+  readonly #running = new Map<string, readonly MembershipVersion[]>();
   readonly #endedAtMonoMs = new Map<string, number>();
 
-  constructor(context: Context, panels: Pick<Panels, "isSilent" | "propose">) {
+  constructor(context: Context, failsafeMembers: Pick<FailsafeMembers, "isSilent" | "propose">) {
     this.#context = context;
-    this.#panels = panels;
+    this.#failsafeMembers = failsafeMembers;
   }
 
   /** Called on the leader with the groups that it has just evaluated. */
@@ -43,7 +43,7 @@ export class PowerOff {
     if (state.notedCode !== PRIMARY_SILENT || cluster.config === null || this.#running.has(state.id))
       return false;
     if (monoMs - (this.#endedAtMonoMs.get(state.id) ?? Number.NEGATIVE_INFINITY) < RETRY_MS) return false;
-    if (state.ticket.lease?.agents.some(this.#panels.isSilent) !== true) return false;
+    if (state.ticket.lease?.agents.some(this.#failsafeMembers.isSilent) !== true) return false;
     const plan = runningPlan(state);
     if (plan !== null) return currentStep(plan)?.step === "fence";
     const ids = [state.id, ...setOf(cluster.config, state.id).map(({ id }) => id)];
@@ -52,7 +52,7 @@ export class PowerOff {
 
   #start(group: GroupConfig, state: GroupState): void {
     const { panel, former } = failsafeOf(state);
-    if (panel !== undefined) return this.#panels.propose(state, null);
+    if (panel !== undefined) return this.#failsafeMembers.propose(state, null);
     // Unknown panels may be in use at any site, and the hook powers off only one.
     const numbers = former.flatMap(({ number, members }) => (members === null ? [] : [number]));
     const { site, epoch } = state.ticket;

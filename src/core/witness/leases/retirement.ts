@@ -6,12 +6,12 @@
  */
 import { removedHolders } from "../../model/agent-faults.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
-import { compareFloors, type Floor, failsafeOf } from "../../model/failsafe.js";
+import { compareVersions, failsafeOf, type MembershipVersion } from "../../model/failsafe.js";
 import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
-import type { Panels } from "./failsafe-members.js";
-import type { Tickets } from "./lease-grantor.js";
+import type { FailsafeMembers } from "./failsafe-members.js";
+import type { LeaseGrantor } from "./lease-grantor.js";
 
 type Context = Pick<WitnessContext, "state" | "awakeMs" | "timings" | "propose" | "isProposed">;
 
@@ -20,22 +20,22 @@ interface Removal {
   readonly configVersion: number;
   readonly sinceMonoMs: number;
   /** The highest panel that they can know. */
-  readonly floor: Floor;
+  readonly floor: MembershipVersion;
 }
 
-type Grantor = Pick<Tickets, "terms" | "waitMs" | "unstopped">;
+type Grantor = Pick<LeaseGrantor, "terms" | "waitMs" | "unstopped">;
 
 export class Retirement {
   readonly #context: Context;
-  readonly #tickets: Grantor;
-  readonly #panels: Pick<Panels, "renumber">;
+  readonly #leaseGrantor: Grantor;
+  readonly #failsafeMembers: Pick<FailsafeMembers, "renumber">;
   #removals = new Map<string, Removal>();
   #updatedAtMonoMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Context, tickets: Grantor, panels: Pick<Panels, "renumber">) {
+  constructor(context: Context, leaseGrantor: Grantor, failsafeMembers: Pick<FailsafeMembers, "renumber">) {
     this.#context = context;
-    this.#tickets = tickets;
-    this.#panels = panels;
+    this.#leaseGrantor = leaseGrantor;
+    this.#failsafeMembers = failsafeMembers;
   }
 
   /** Called on losing leadership. */
@@ -47,7 +47,7 @@ export class Retirement {
   update(): void {
     const { state, awakeMs, timings } = this.#context;
     if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
-    if (awakeMs - this.#updatedAtMonoMs < this.#tickets.terms.renewEveryMs) return;
+    if (awakeMs - this.#updatedAtMonoMs < this.#leaseGrantor.terms.renewEveryMs) return;
     this.#updatedAtMonoMs = awakeMs;
     const before = this.#removals;
     this.#removals = new Map();
@@ -75,11 +75,11 @@ export class Retirement {
   #advance(group: GroupConfig, state: GroupState, removal: Removal): void {
     const { lease, epoch } = state.ticket;
     const { floor, panel, former } = failsafeOf(state);
-    const mayKnow = (number: Floor): boolean => compareFloors(number, removal.floor) <= 0;
+    const mayKnow = (number: MembershipVersion): boolean => compareVersions(number, removal.floor) <= 0;
     if (lease === undefined || former.some(({ number }) => mayKnow(number))) return;
-    if (panel !== undefined && mayKnow(floor)) return this.#panels.renumber(group, state);
-    if (this.#context.awakeMs < removal.sinceMonoMs + this.#tickets.waitMs(lease)) return;
-    const unstopped = this.#tickets.unstopped(group.id, lease).map(({ agent }) => agent);
+    if (panel !== undefined && mayKnow(floor)) return this.#failsafeMembers.renumber(group, state);
+    if (this.#context.awakeMs < removal.sinceMonoMs + this.#leaseGrantor.waitMs(lease)) return;
+    const unstopped = this.#leaseGrantor.unstopped(group.id, lease).map(({ agent }) => agent);
     const agents = removal.agents.filter((agent) => !unstopped.includes(agent));
     const key = `retire ${group.id}`;
     if (agents.length === 0 || this.#context.isProposed(key)) return;

@@ -205,10 +205,10 @@ export class LeadershipTransfer {
     return true;
   }
 
-  /** Lets another witness lead, if that is better. `judged`: the groups that the conductor has just evaluated. */
-  update(judged: readonly Pick<GroupConfig, "id">[]): void {
+  /** Lets another witness lead, if that is better. `evaluated`: the groups that the conductor has just evaluated. */
+  update(evaluated: readonly Pick<GroupConfig, "id">[]): void {
     this.#yieldToPreferred();
-    for (const { id } of judged) if (this.yieldAfterFailure(id)) return;
+    for (const { id } of evaluated) if (this.yieldAfterFailure(id)) return;
   }
 
   #yieldToPreferred(): void {

@@ -9,7 +9,7 @@ import { diskHolder } from "../../model/members.js";
 import type { State } from "../../model/state.js";
 import { formerVoters } from "../../model/takeover.js";
 import type { Message } from "../../raft/types.js";
-import { type LeaderView, promotionDue, returnedVoter } from "../../state-machine/judge-members.js";
+import { type LeaderView, promotionDue, returnedVoter } from "../../state-machine/validate-members.js";
 import type { StateSnapshot } from "../contract.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";

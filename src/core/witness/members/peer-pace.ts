@@ -50,12 +50,12 @@ export class PeerPaces {
     }
   }
 
-  /** Reports slowness or silence that has lasted longer than `patienceMs`, an election timeout. */
-  paceOf(node: NodeId, monoMs: number, patienceMs: number): PeerPace {
+  /** Reports slowness or silence that has lasted longer than `timeoutMs`, an election timeout. */
+  paceOf(node: NodeId, monoMs: number, timeoutMs: number): PeerPace {
     const known = this.#known.get(node);
     const silentMs = monoMs - (known?.heardAtMonoMs ?? monoMs);
-    if (silentMs > patienceMs) return { slowMs: null, silentMs };
+    if (silentMs > timeoutMs) return { slowMs: null, silentMs };
     const slowMs = monoMs - (known?.movedAtMonoMs ?? monoMs);
-    return { slowMs: slowMs > patienceMs ? slowMs : null, silentMs: null };
+    return { slowMs: slowMs > timeoutMs ? slowMs : null, silentMs: null };
   }
 }

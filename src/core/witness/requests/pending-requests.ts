@@ -63,16 +63,16 @@ export function responseOf(outcome: WriteOutcome): AdminResponse {
  * because an earlier copy of the write may still be in flight. A refusal returned unchanged is answered immediately:
  * either the write has no name, or the client should retry.
  */
-export function entryOf(write: WriteRequest, judged: Command | Refusal): Command | Refusal {
-  if (judged.kind !== "refused") return judged;
-  if (write.session === undefined || isSafeToRetry(judged.code)) return judged;
-  return { kind: "refuse", code: judged.code, message: judged.message };
+export function entryOf(write: WriteRequest, validated: Command | Refusal): Command | Refusal {
+  if (validated.kind !== "refused") return validated;
+  if (write.session === undefined || isSafeToRetry(validated.code)) return validated;
+  return { kind: "refuse", code: validated.code, message: validated.message };
 }
 
 export class PendingRequests {
   readonly #context: Context;
   readonly #resendMs: number;
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   /** Proposed by this leader, waiting to be applied; `name` is the client's own, if it gave one. */
   readonly #proposed = new Map<string, { readonly origin: Origin; readonly name: string | null }>();
   /**
@@ -83,10 +83,10 @@ export class PendingRequests {
   readonly #reads = new Map<string, Read>();
   readonly #answered = new Map<string, AdminResponse>();
 
-  constructor(context: Context, options: { readonly resendMs: number; readonly patienceMs: number }) {
+  constructor(context: Context, options: { readonly resendMs: number; readonly timeoutMs: number }) {
     this.#context = context;
     this.#resendMs = options.resendMs;
-    this.#patienceMs = options.patienceMs;
+    this.#timeoutMs = options.timeoutMs;
   }
 
   get size(): number {
@@ -178,7 +178,7 @@ export class PendingRequests {
       term,
       sentAtMonoMs: monoMs,
       lostAtMonoMs: null,
-      deadlineMonoMs: monoMs + this.#patienceMs,
+      deadlineMonoMs: monoMs + this.#timeoutMs,
     });
     this.#context.send(leader, { kind: "forward", request: id, term, write });
   }
@@ -193,7 +193,7 @@ export class PendingRequests {
   /** A read waits for a quorum to confirm its index (`onReadIndex`), and for the state to reach that index. */
   read(id: string, answer: () => AdminResponse): void {
     const { monoMs } = this.#context;
-    const deadlineMonoMs = monoMs + this.#patienceMs;
+    const deadlineMonoMs = monoMs + this.#timeoutMs;
     this.#reads.set(id, { deadlineMonoMs, askedAtMonoMs: monoMs, index: null, answer });
     this.#context.readIndex(id);
   }

@@ -18,7 +18,7 @@ import {
   type WriteRequest,
 } from "../../model/admin.js";
 import type { Command } from "../../model/command.js";
-import type { Hearing } from "../../model/failsafe-status.js";
+import type { LiveStatus } from "../../model/failsafe-status.js";
 import {
   DATA_VERSION,
   logVersionOf,
@@ -31,10 +31,10 @@ import type { TakeoverRequest } from "../../model/takeover.js";
 import type { HeardView } from "../../policy/policy.js";
 import { accessRefusal } from "../../state-machine/apply-access.js";
 import { maintenanceRefusal } from "../../state-machine/apply-maintenance.js";
-import { judgeMemberWrite, membersReport } from "../../state-machine/judge-members.js";
 import { recall } from "../../state-machine/sessions.js";
+import { membersReport, validateMemberWrite } from "../../state-machine/validate-members.js";
 import type { PeerMessage } from "../contract.js";
-import type { Panels } from "../leases/failsafe-members.js";
+import type { FailsafeMembers } from "../leases/failsafe-members.js";
 import type { LeadershipTransfer } from "../members/leadership-transfer.js";
 import type { Membership } from "../members/membership.js";
 import { explain, movesReport } from "../status/report.js";
@@ -50,13 +50,13 @@ import {
 
 /** What requests are validated against, besides the replicated state. */
 export interface LeaderKnowledge {
-  readonly panels: Pick<Panels, "isSilent" | "isOverdue" | "silentHosts">;
+  readonly failsafeMembers: Pick<FailsafeMembers, "isSilent" | "isOverdue" | "silentHosts">;
   /** The witnesses' records, minus anything this leader cannot confirm is current. */
   readonly currentRecords: () => State["witnesses"];
   readonly status: (filter?: StatusFilter) => AdminResponse;
   /** The newest view received from each witness. */
   readonly heard: () => readonly HeardView[];
-  readonly hearing: () => Hearing;
+  readonly liveStatus: () => LiveStatus;
   readonly takeover: (request: TakeoverRequest) => AdminResponse;
   /** Why this witness's newer configuration is not used, or null. */
   readonly configRefusal: () => string | null;
@@ -133,7 +133,7 @@ export class RequestHandler {
           nowMs: moment.nowMs,
           heard: this.#knowledge.heard(),
           openWindows,
-          hearing: this.#knowledge.hearing(),
+          liveStatus: this.#knowledge.liveStatus(),
         };
         const explanation = explain(state, request.group, present, this.#knowledge.configRefusal());
         const unknown = unknownGroup(state.config, request.group);
@@ -141,7 +141,7 @@ export class RequestHandler {
       }
       case "plan": {
         const witnesses = isReady ? this.#knowledge.currentRecords() : state.witnesses;
-        const found = previewPlan(state, witnesses, moment.nowMs, request, this.#knowledge.hearing());
+        const found = previewPlan(state, witnesses, moment.nowMs, request, this.#knowledge.liveStatus());
         const none = {
           code: "no_leader",
           message: "no leader is known: nothing can be decided now",
@@ -178,8 +178,8 @@ export class RequestHandler {
           );
         // No group has `data` yet, so this is a refusal, which an older leader could not give.
         if (request.kind === "rejoin" && logVersionOf(state) < DATA_VERSION) {
-          const judged = validateGroupWrite(state, {}, moment.nowMs, request);
-          if (judged.kind === "refused") return this.#context.reply(id, judged);
+          const validated = validateGroupWrite(state, {}, moment.nowMs, request);
+          if (validated.kind === "refused") return this.#context.reply(id, validated);
         }
         // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
         const command = isConfigWrite(request)
@@ -266,23 +266,23 @@ export class RequestHandler {
     // A client's own request was counted on arrival; a forwarded write is counted here.
     if (this.#requests.isFull(this.#postponed.length)) return answer(TOO_MANY);
     if (this.#requests.joins(id, origin, write.session)) return;
-    const judged = this.#judge(write);
-    if (judged.kind !== "refused" && this.#leadershipTransfer.handsOverBefore(judged)) {
+    const validated = this.#evaluate(write);
+    if (validated.kind !== "refused" && this.#leadershipTransfer.handsOverBefore(validated)) {
       const message = `${self} is the leader and is about to be removed, so it hands over leadership first; nothing was done, try again`;
       return answer(refuse("not_ready", message));
     }
-    if (judged.kind === "refused" && !isFinal) {
+    if (validated.kind === "refused" && !isFinal) {
       const { commit } = raft.status();
       if (commit > state.appliedIndex) {
         this.#postponed = [...this.#postponed, { index: commit, id, origin, write }];
         return;
       }
     }
-    const command = entryOf(write, judged);
+    const command = entryOf(write, validated);
     if (command.kind === "refused") return answer(command);
     const tooNew = this.#membership.upgrade.refusalOf(command);
     // A refusal whose code not every member can read is answered without the log.
-    if (tooNew !== null) return answer(judged.kind === "refused" ? judged : tooNew);
+    if (tooNew !== null) return answer(validated.kind === "refused" ? validated : tooNew);
     // This key stops the conductor from making decisions based on a configuration that is about to be replaced.
     const key = command.kind === "configure" ? "configure" : `request ${id}`;
     const proposed = this.#context.propose(key, command, id, write.session);
@@ -291,9 +291,9 @@ export class RequestHandler {
   }
 
   /** The command that carries the write out, or why there is none. */
-  #judge(write: Exclude<WriteRequest, { kind: "transfer" }>): Command | Refusal {
+  #evaluate(write: Exclude<WriteRequest, { kind: "transfer" }>): Command | Refusal {
     const { state, moment } = this.#context;
-    if (isMemberWrite(write)) return judgeMemberWrite(state, this.#membership.view(), write);
+    if (isMemberWrite(write)) return validateMemberWrite(state, this.#membership.view(), write);
     if (isAccessWrite(write)) {
       const { session: _, ...command } = write;
       return accessRefusal(state, command) ?? command;
@@ -307,11 +307,16 @@ export class RequestHandler {
         ? refuse("busy", "another change of the configuration is being decided; nothing was done, try again")
         : (configWriteRefusal(state, write) ?? commandOfConfigWrite(write));
     const known = { witnesses: this.#knowledge.currentRecords(), heard: this.#knowledge.heard() };
-    const hearing =
-      write.kind === "rejoin" || write.kind === "resume" ? this.#knowledge.hearing() : undefined;
+    const liveStatus =
+      write.kind === "rejoin" || write.kind === "resume" ? this.#knowledge.liveStatus() : undefined;
     return validateGroupWrite(
       state,
-      { ...known, hearing, openWindows: this.#context.openWindows, panels: this.#knowledge.panels },
+      {
+        ...known,
+        liveStatus,
+        openWindows: this.#context.openWindows,
+        failsafeMembers: this.#knowledge.failsafeMembers,
+      },
       moment.nowMs,
       write,
     );

@@ -6,7 +6,7 @@ import { runningPlan } from "../../model/group.js";
 import type { GroupState } from "../../model/state.js";
 
 /** Consent to discard covers only the writes that the site's agent reports now. */
-export function judgeRejoin(
+export function validateRejoin(
   state: GroupState,
   data: DataStatus | undefined,
   write: Extract<WriteRequest, { kind: "rejoin" }>,
@@ -20,7 +20,7 @@ export function judgeRejoin(
     return refuse("unknown_site", `group ${group} has no site ${site}; there are: ${known}`);
   }
   if (source === undefined) return no(`${group} has no primary database to follow yet`);
-  if (write.acceptRestore === true) return judgeAcceptRestore(state, source, data, write);
+  if (write.acceptRestore === true) return validateAcceptRestore(state, source, data, write);
   // Not `already_primary`, which callers take for success.
   if (site === source.site) return no(`site ${site} has the newest data of ${group}: name a standby's site`);
   if (ticket.site !== source.site || ticket.status !== "held")
@@ -40,7 +40,7 @@ function no(why: string): Refusal {
 }
 
 /** Consent covers only the database that the site's agent reports now (docs/internals/protocol.md, C8). */
-function judgeAcceptRestore(
+function validateAcceptRestore(
   state: GroupState,
   source: DataSource,
   { behind }: DataStatus,

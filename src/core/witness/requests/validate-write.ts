@@ -21,8 +21,8 @@ import {
 import { removedHolders, straysOf } from "../../model/agent-faults.js";
 import type { Command } from "../../model/command.js";
 import type { ClusterConfig } from "../../model/config.js";
-import { hasUnknownPanels } from "../../model/failsafe.js";
-import type { Hearing } from "../../model/failsafe-status.js";
+import { hasUnknownMembers } from "../../model/failsafe.js";
+import type { LiveStatus } from "../../model/failsafe-status.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
 import {
   AGENT_FAULTS_VERSION,
@@ -34,22 +34,22 @@ import type { GroupState, Plan, State } from "../../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../../model/together.js";
 import { previewSwitchover } from "../../plan/plan.js";
 import {
-  judgeApproval,
-  judgeOwnSwitchover,
-  judgeSwitchover,
   type Move,
   type PolicyInput,
+  validateJointApproval,
+  validateOwnSwitchover,
+  validateSwitchover,
 } from "../../policy/policy.js";
 import { abortRefusal } from "../../state-machine/abort.js";
 import { newConfigRefusal } from "../../state-machine/apply-config.js";
 import { withHostsOff } from "../../state-machine/apply-failsafe.js";
 import { isResumable } from "../../state-machine/apply-group.js";
 import { adoptRefusal, changeRefusal } from "../../state-machine/config-versions.js";
-import type { Panels } from "../leases/failsafe-members.js";
+import type { FailsafeMembers } from "../leases/failsafe-members.js";
 import { decideCommand, leavesDownSite, type Present, policyInputOf } from "../policy-input.js";
 import { withLoggedSilence } from "../status/failsafe-status.js";
 import { readinessOf } from "../status/readiness.js";
-import { judgeRejoin, refuseOutdatedSource } from "./validate-rejoin.js";
+import { refuseOutdatedSource, validateRejoin } from "./validate-rejoin.js";
 
 /** Writes that name a group. */
 export type GroupWrite = Exclude<
@@ -90,14 +90,16 @@ export function previewPlan(
   witnesses: State["witnesses"],
   nowMs: number,
   asked: { readonly group: string; readonly to: SiteId },
-  hearing?: Hearing,
+  liveStatus?: LiveStatus,
 ): PlanPreview | null {
   const logged = policyInputOf(state, asked.group, { witnesses, nowMs });
   if (logged === null) return null;
   const input = withLoggedSilence(state, logged);
   const { to } = asked;
-  const refusalOf = (judged: ReturnType<typeof judgeSwitchover>): PlanPreview["refusal"] =>
-    judged.kind === "ok" ? null : { code: judged.code, message: judged.message, remedy: judged.remedy };
+  const refusalOf = (validated: ReturnType<typeof validateSwitchover>): PlanPreview["refusal"] =>
+    validated.kind === "ok"
+      ? null
+      : { code: validated.code, message: validated.message, remedy: validated.remedy };
   const stepsOf = (one: PolicyInput) => previewSwitchover(one.group, one.state, to, state.history);
   const members = [input, ...(input.partners ?? [])];
   const inOrder = setOf(input.config, asked.group).flatMap(
@@ -108,7 +110,7 @@ export function previewPlan(
       group: one.group.id,
       after: one.group.after ?? [],
       onFailure: one.group.onFailure,
-      refusal: refusalOf(judgeOwnSwitchover(one, to)),
+      refusal: refusalOf(validateOwnSwitchover(one, to)),
       ...stepsOf(one),
     }),
   );
@@ -120,8 +122,8 @@ export function previewPlan(
   return {
     group: asked.group,
     to,
-    refusal: refusalOf(judgeSwitchover(input, to)),
-    readiness: readinessOf({ ...state, witnesses }, logged, hearing),
+    refusal: refusalOf(validateSwitchover(input, to)),
+    readiness: readinessOf({ ...state, witnesses }, logged, liveStatus),
     ...own,
     ...(drainsDownSite ? { drainsDownSite } : {}),
     ...(together.length === 0 ? {} : { together }),
@@ -153,7 +155,7 @@ function refusePrimaryOff(state: State, group: string): Refusal {
 function isWaitingFor(state: GroupState, to: SiteId): boolean {
   const plan = runningPlan(state);
   if (plan !== null) return plan.to === to;
-  return state.ticket.status === "held" && state.ticket.site === to && hasUnknownPanels(state);
+  return state.ticket.status === "held" && state.ticket.site === to && hasUnknownMembers(state);
 }
 
 /** A removed agent or a stray: declaring it off needs no switch. */
@@ -165,14 +167,16 @@ function isUnlisted({ group, state }: PolicyInput, agent: string): boolean {
 export function validateGroupWrite(
   state: State,
   {
-    panels,
+    failsafeMembers,
     ...known
-  }: Omit<Present, "nowMs"> & { readonly panels?: Pick<Panels, "isSilent" | "isOverdue" | "silentHosts"> },
+  }: Omit<Present, "nowMs"> & {
+    readonly failsafeMembers?: Pick<FailsafeMembers, "isSilent" | "isOverdue" | "silentHosts">;
+  },
   nowMs: number,
   write: GroupWrite,
 ): Command | Refusal {
-  const isSilent = (agent: string): boolean => panels?.isSilent(agent) === true;
-  const isOverdue = (agent: string): boolean => panels?.isOverdue(agent) === true;
+  const isSilent = (agent: string): boolean => failsafeMembers?.isSilent(agent) === true;
+  const isOverdue = (agent: string): boolean => failsafeMembers?.isOverdue(agent) === true;
   const input = policyInputOf(state, write.group, { ...known, nowMs, isSilent, isOverdue });
   if (input === null) return unknownGroup(state.config, write.group);
   const { group, state: current } = input;
@@ -181,7 +185,7 @@ export function validateGroupWrite(
     const message = `${group.id} has changed: its epoch is ${current.lastEpoch} now, not ${ifEpoch}; nothing was done`;
     return refuse("outdated", message);
   }
-  const data = lookup(known.hearing?.data ?? {}, group.id);
+  const data = lookup(known.liveStatus?.data ?? {}, group.id);
   switch (write.kind) {
     case "hold": {
       const { reason, forMs } = write;
@@ -191,12 +195,12 @@ export function validateGroupWrite(
       if (!isResumable(current, group)) return refuse("not_held", `group ${group.id} is not on hold`);
       return refuseOutdatedSource(current, data) ?? { kind: "resume", group: group.id, by };
     case "rejoin":
-      return judgeRejoin(current, data, write);
+      return validateRejoin(current, data, write);
     case "switchover": {
       const isOff = write.primaryOff === true;
       const members = [input, ...(input.partners ?? [])];
       const hostsOff = isOff
-        ? [...new Set(members.flatMap((one) => panels?.silentHosts(one) ?? []))]
+        ? [...new Set(members.flatMap((one) => failsafeMembers?.silentHosts(one) ?? []))]
         : undefined;
       if (hostsOff !== undefined && (hostsOff.length === 0 || logVersionOf(state) < FAILSAFE_VERSION))
         return refusePrimaryOff(state, group.id);
@@ -208,34 +212,34 @@ export function validateGroupWrite(
       const afterOff = hostsOff && withHostsOff(state, { index: state.appliedIndex }, hostsOff);
       const vouched =
         afterOff && policyInputOf(afterOff, group.id, { ...known, nowMs, isSilent: () => false });
-      const judged = judgeSwitchover(vouched ?? input, write.to, write.despiteChecks);
-      if (judged.kind === "refused") return refuse(judged.code, judged.message);
+      const validated = validateSwitchover(vouched ?? input, write.to, write.despiteChecks);
+      if (validated.kind === "refused") return refuse(validated.code, validated.message);
       const asked = write.reason === "" ? `asked for by ${by}` : `${write.reason} (asked for by ${by})`;
-      const moveOf = ({ from, evidence, despite }: Omit<typeof judged, "kind">, why: string): Move => {
+      const moveOf = ({ from, evidence, despite }: Omit<typeof validated, "kind">, why: string): Move => {
         const reason = despite === null ? why : `${why}, although site ${write.to} ${despite}`;
         return { plan: "switchover", from, to: write.to, reason, evidence, acceptsLoss: despite !== null };
       };
-      const others = (judged.others ?? []).map((one) => ({
+      const others = (validated.others ?? []).map((one) => ({
         ...moveOf(one, `${asked}, together with ${group.id}`),
         group: one.group,
       }));
       const isDown = (from: SiteId | null): boolean => leavesDownSite(state, group, from);
-      if (write.primaryDown === true && judged.from !== null && !isDown(judged.from))
-        return refusePrimaryDown(state, judged.from);
+      if (write.primaryDown === true && validated.from !== null && !isDown(validated.from))
+        return refusePrimaryDown(state, validated.from);
       const how = {
         isDown,
         maySkipDrain: write.despiteChecks === true || write.primaryDown === true || isOff,
         hostsOff,
       };
-      return decideCommand(input, { ...moveOf(judged, asked), others }, by, how);
+      return decideCommand(input, { ...moveOf(validated, asked), others }, by, how);
     }
     case "approve": {
-      const judged = judgeApproval(input, write.to);
-      if (judged.kind === "refused") return refuse(judged.code, judged.message);
+      const validated = validateJointApproval(input, write.to);
+      if (validated.kind === "refused") return refuse(validated.code, validated.message);
       const approval = write.reason === "" ? `approved by ${by}` : `approved by ${by}: ${write.reason}`;
-      const reason = `${judged.reason} (${approval})`;
-      const others = (judged.others ?? []).map((one) => ({ ...one, reason }));
-      return decideCommand(input, { ...judged, reason, others }, by, { isApproval: true });
+      const reason = `${validated.reason} (${approval})`;
+      const others = (validated.others ?? []).map((one) => ({ ...one, reason }));
+      return decideCommand(input, { ...validated, reason, others }, by, { isApproval: true });
     }
     case "reject": {
       const { proposal } = current;
@@ -248,7 +252,7 @@ export function validateGroupWrite(
       return { kind: "reject", group: group.id, proposal: proposal.index, by, reason: write.reason };
     }
     case "abort":
-      return judgeAbort(input, by, write.reason);
+      return validateAbort(input, by, write.reason);
     default:
       return assertNever(write, "write");
   }
@@ -280,7 +284,7 @@ function refuseReturnToDownSite(input: PolicyInput, { index }: Plan): Refusal | 
 }
 
 /** The command that stops the group's move, or why it cannot be stopped. Stopping one plan of a move stops them all. */
-export function judgeAbort(input: PolicyInput, by: string, reason: string): Command | Refusal {
+export function validateAbort(input: PolicyInput, by: string, reason: string): Command | Refusal {
   const { state, partners = [] } = input;
   const plan = runningPlan(state);
   const noWayBack = plan === null ? null : refuseReturnToDownSite(input, plan);

@@ -10,7 +10,7 @@ import { memoize } from "../../base/memoize.js";
 import type { ClientWatch, Detector } from "../../health/health.js";
 import { type ClientStatus, clientKey, type ExpectedFailure, failureText } from "../../model/clients.js";
 import { majority, probeText } from "../../model/config.js";
-import type { Hearing } from "../../model/failsafe-status.js";
+import type { LiveStatus } from "../../model/failsafe-status.js";
 import { lookup } from "../../model/group.js";
 import type { State } from "../../model/state.js";
 import type { ClientProbes } from "../views/client-probes.js";
@@ -105,7 +105,7 @@ export class ClientStatuses {
   }
 
   /** What the groups' reports gain. */
-  live(): NonNullable<Hearing["live"]> {
+  live(): NonNullable<LiveStatus["live"]> {
     const { state, role } = this.#context;
     const isOld = role.leader === null || !this.#hasLeader;
     const groups = isOld

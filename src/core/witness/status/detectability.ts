@@ -16,7 +16,7 @@ import type { State } from "../../model/state.js";
 import { type PolicyInput, siteBecause } from "../../policy/policy.js";
 
 /** Why a failure of the primary might start no failover; null if it would. `left`: the witnesses at other sites. */
-export function whyUnnoticed(
+export function whyUndetectable(
   state: State,
   { config, group, verdicts }: PolicyInput,
   primary: SiteId,
@@ -48,14 +48,14 @@ export function whyUnnoticed(
     );
 
   const needed = majority(config);
-  const judgesOf = (one: TargetVerdict): readonly WitnessId[] =>
+  const observersOf = (one: TargetVerdict): readonly WitnessId[] =>
     [...one.up, ...one.down].filter((id) => faultAt(id, one) === undefined);
-  const blind = required.find((one) => judgesOf(one).length < needed);
+  const blind = required.find((one) => observersOf(one).length < needed);
   if (blind !== undefined)
     return unseen(`a failure of ${blind.target} would go unnoticed: too few witnesses would get a verdict`);
   // One target that is down takes the site down. Too few survivors are an obstacle of their own.
   const [best] = required
-    .map((one) => ({ target: one.target, unable: left.filter((id) => !judgesOf(one).includes(id)) }))
+    .map((one) => ({ target: one.target, unable: left.filter((id) => !observersOf(one).includes(id)) }))
     .sort((a, b) => a.unable.length - b.unable.length);
   if (best === undefined || left.length < needed || left.length - best.unable.length >= needed) return null;
   return unseen(

@@ -6,8 +6,13 @@
  */
 import { shortened } from "../../base/shortened.js";
 import { targetKey } from "../../model/config.js";
-import { compareFloors, failsafeOf, hasUnknownPanels, type PanelMember } from "../../model/failsafe.js";
-import type { AgentFailsafe, FailsafeStatus, Hearing, PromiseStatus } from "../../model/failsafe-status.js";
+import { compareVersions, type FailsafeMember, failsafeOf, hasUnknownMembers } from "../../model/failsafe.js";
+import type {
+  AgentFailsafe,
+  FailsafeStatus,
+  LiveStatus,
+  PromiseStatus,
+} from "../../model/failsafe-status.js";
 import { lookup, runningPlan } from "../../model/group.js";
 import { agentsAt, agentTarget, holdersOf, leaseTerms } from "../../model/lease.js";
 import { FAILSAFE_VERSION, logVersionOf } from "../../model/log-version.js";
@@ -28,19 +33,19 @@ interface Known extends Pick<PolicyInput, "config" | "group" | "state" | "verdic
   readonly olderWitnesses: readonly string[];
 }
 
-function knownOf(cluster: State, input: PolicyInput, hearing: Hearing | undefined): Known {
-  const heard = lookup(hearing?.agents ?? {}, input.group.id) ?? [];
-  return { ...input, cluster, heard, olderWitnesses: hearing?.olderWitnesses ?? [] };
+function knownOf(cluster: State, input: PolicyInput, liveStatus: LiveStatus | undefined): Known {
+  const heard = lookup(liveStatus?.agents ?? {}, input.group.id) ?? [];
+  return { ...input, cluster, heard, olderWitnesses: liveStatus?.olderWitnesses ?? [] };
 }
 
 /** Undefined if agents do not fence the group. */
 export function failsafeStatusOf(
   cluster: State,
   input: PolicyInput,
-  hearing?: Hearing,
+  liveStatus?: LiveStatus,
 ): FailsafeStatus | undefined {
   if (input.group.fence.kind !== "agent") return undefined;
-  const known = knownOf(cluster, input, hearing);
+  const known = knownOf(cluster, input, liveStatus);
   const { group, state, heard, config, nowMs } = known;
   const { ticket } = state;
   const { panel } = failsafeOf(state);
@@ -52,7 +57,7 @@ export function failsafeStatusOf(
     message,
   });
 
-  if (hasUnknownPanels(state)) {
+  if (hasUnknownMembers(state)) {
     const awaited = whoIsAwaited(known);
     return awaited === null
       ? status("pending", "the agents are confirming that they serve for no earlier cluster")
@@ -79,7 +84,7 @@ export function failsafeStatusOf(
     );
   if (holders.length > 0 && !holders.some(({ isServing }) => isServing))
     return status("pending", `site ${ticket.site} is not serving, and needs a leader to start`);
-  if (panel !== undefined) return status("available", describePanel(panel, promises));
+  if (panel !== undefined) return status("available", describeMembers(panel, promises));
   const sinceMs = Math.max(ticket.grantedAtMs, state.plan?.endedAtMs ?? 0);
   return nowMs - sinceMs < SETTLING_LEASES * leaseTerms(config.timings).leaseMs
     ? status("pending", "the leader is setting it up")
@@ -95,7 +100,7 @@ function promiseOf(agent: string, holders: readonly AgentFailsafe[]): PromiseSta
   return { agent, path: path ?? "unknown" };
 }
 
-function describePanel(panel: readonly PanelMember[], promises: readonly PromiseStatus[]): string {
+function describeMembers(panel: readonly FailsafeMember[], promises: readonly PromiseStatus[]): string {
   if (panel.length === 0) return "the primary needs no promise (`failsafe: always`)";
   const parts = promises.map(({ agent, path }) => {
     if (path === "unknown") return `${agent} is to answer (not confirmed here)`;
@@ -149,7 +154,7 @@ function whoIsAwaited(known: Known): string | null {
   const isLeftOver = (agent: string): boolean =>
     heard.some(
       (one) =>
-        one.agent === agent && typeof one.claim === "object" && compareFloors(one.claim.floor, floor) > 0,
+        one.agent === agent && typeof one.claim === "object" && compareVersions(one.claim.floor, floor) > 0,
     );
   const isMissing = (agent: string): boolean => !heard.some((one) => one.agent === agent);
   const bySite = group.sites
@@ -200,11 +205,11 @@ function isSilent(
 export function failsafeReadiness(
   cluster: State,
   input: PolicyInput,
-  hearing?: Hearing,
+  liveStatus?: LiveStatus,
 ): Record<"obstacles" | "warnings" | "cautions", readonly Obstacle[]> {
-  const status = failsafeStatusOf(cluster, input, hearing);
+  const status = failsafeStatusOf(cluster, input, liveStatus);
   if (status === undefined) return { obstacles: [], warnings: [], cautions: [] };
-  const known = knownOf(cluster, input, hearing);
+  const known = knownOf(cluster, input, liveStatus);
   const { group, state, heard } = known;
   const { site } = state.ticket;
   const { panel = [], former } = failsafeOf(state);

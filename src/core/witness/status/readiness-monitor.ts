@@ -26,7 +26,7 @@ interface Watch {
 
 type Context = Pick<WitnessContext, "state" | "moment" | "preflightMs" | "propose" | "isProposed">;
 
-export class ReadinessNotes {
+export class ReadinessMonitor {
   readonly #context: Context;
   /** Ordered by due time. */
   readonly #watched = new Map<string, Watch>();
@@ -41,12 +41,12 @@ export class ReadinessNotes {
     this.#watched.clear();
   }
 
-  /** `judged`: the groups that the conductor has just evaluated. */
-  update(judged: readonly Pick<GroupConfig, "id">[]): void {
+  /** `evaluated`: the groups that the conductor has just evaluated. */
+  update(evaluated: readonly Pick<GroupConfig, "id">[]): void {
     const { state, moment } = this.#context;
     if (logVersionOf(state) < READINESS_SINCE_VERSION) return;
     const dueMs = moment.monoMs + CHECK_FRACTION * this.#context.preflightMs;
-    for (const { id } of judged) this.#watch(id, dueMs);
+    for (const { id } of evaluated) this.#watch(id, dueMs);
     if (moment.monoMs === this.#checkedAtMonoMs) return;
     this.#checkedAtMonoMs = moment.monoMs;
     let left = CHECKS_PER_TICK;
@@ -89,8 +89,8 @@ export class ReadinessNotes {
       const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
       const reason =
         worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
-      const isTold = waiting === undefined || offersDiscard(reason);
-      const message = isTold ? reason : `${waiting.message}; ${reason}`;
+      const isShown = waiting === undefined || offersDiscard(reason);
+      const message = isShown ? reason : `${waiting.message}; ${reason}`;
       this.#context.propose(key, { kind: "readiness", group: id, code, message });
     }
     return { seen: code };

@@ -12,7 +12,7 @@ import { removedHolders } from "../../model/agent-faults.js";
 import { type GroupConfig, majority, targetKey } from "../../model/config.js";
 import { DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/data.js";
 import { awaitedHolders } from "../../model/failsafe.js";
-import type { Hearing } from "../../model/failsafe-status.js";
+import type { LiveStatus } from "../../model/failsafe-status.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
 import { agentsAt, agentTarget } from "../../model/lease.js";
 import {
@@ -44,12 +44,12 @@ import {
   asIfEnabled,
   ifPrimaryFailed,
   type PolicyInput,
-  standing,
+  policyStatus,
   whenHoldEnds,
   whyFenceWaits,
   whyServingUnclear,
 } from "../../policy/policy.js";
-import { monitorReadiness, whyUnnoticed } from "./detectability.js";
+import { monitorReadiness, whyUndetectable } from "./detectability.js";
 import { failsafeReadiness, withLoggedSilence } from "./failsafe-status.js";
 import { expectedOutage } from "./outage.js";
 
@@ -57,7 +57,7 @@ const NAMED_MAX = 5;
 /** A rejoin that takes longer is worth telling people about. Unit: ms. */
 const REJOIN_MS = 60_000;
 /** Time for the witnesses to re-evaluate the databases after a move. Unit: ms. */
-const JUDGED_MS = 3000;
+const EVALUATED_MS = 3000;
 
 /** An obstacle, and whether it clears by itself. */
 interface Found extends Obstacle {
@@ -65,7 +65,7 @@ interface Found extends Obstacle {
 }
 
 /** `input.verdicts` must be those of `state.witnesses`. */
-export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing): Readiness {
+export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveStatus): Readiness {
   const { config, group, state: current } = input;
   if (group.mode === "observe") return whileObserving(state, input);
   const primary = current.ticket.status === "held" ? current.ticket.site : null;
@@ -76,33 +76,33 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
 
   const outage = expectedOutage(config, group, current, primary);
   const noticedMs = Math.max(outage.serviceMs, outage.siteMs);
-  const { to, next, hindrance, unseen } = ifPrimaryFailed(input, primary, noticedMs);
+  const { to, next, obstacle, unseen } = ifPrimaryFailed(input, primary, noticedMs);
   const heard = config.witnesses.filter(({ id }) => lookup(state.witnesses, id)?.stale === false);
   const left = heard.filter(({ site }) => site !== primary).map(({ id }) => id);
   const able = left.length > 0 ? left : heard.map(({ id }) => id);
   const preflight = evaluatePreflights(state, input, to, able);
   const partners = input.partners ?? [];
-  const failsafe = failsafeReadiness(state, input, hearing);
+  const failsafe = failsafeReadiness(state, input, liveStatus);
   const monitors = monitorReadiness(input, primary, to);
   const cautions = [...failsafe.cautions, ...monitors.cautions, ...coldStandby(input, to)];
-  const unnoticed = whyUnnoticed(state, input, primary, left);
+  const undetectable = whyUndetectable(state, input, primary, left);
   // Witnesses that restart know nothing for a moment. The leader notes it if it lasts (readiness-monitor.ts).
   const isBrief =
-    unnoticed?.code === PRIMARY_UNKNOWN &&
+    undetectable?.code === PRIMARY_UNKNOWN &&
     current.notReady !== PRIMARY_UNKNOWN &&
     logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;
   const [rejoin] =
     to !== null ? [] : [input, ...partners].flatMap((one) => expectedRejoin(one, preflight.warnings) ?? []);
   const asRejoin = rejoin === undefined ? {} : { message: rejoin, passes: true };
   const faults = agentFaultsOf(input);
-  const isTold = hindrance === null || faults.some(({ message }) => hindrance.message.includes(message));
+  const isShown = obstacle === null || faults.some(({ message }) => obstacle.message.includes(message));
   const found: Found[] = [
     ...faults.map((one) => ({ ...one, passes: false })),
-    ...(unnoticed === null ? [] : [{ ...unnoticed, witnesses: [], passes: isBrief }]),
+    ...(undetectable === null ? [] : [{ ...undetectable, witnesses: [], passes: isBrief }]),
     // Only the first obstacle is sent to people, and a wrong route is likeliest while a lost site is still down.
     ...preflight.obstacles.filter(isFinding),
     ...(current.mode === "hold" ? [onHold(input)] : []),
-    ...(isTold ? [] : [{ ...hindrance, witnesses: [], ...asRejoin }]),
+    ...(isShown ? [] : [{ ...obstacle, witnesses: [], ...asRejoin }]),
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
     ...preflight.obstacles.filter((one) => !isFinding(one)),
     ...partners.flatMap((partner) =>
@@ -139,7 +139,7 @@ function whileObserving(state: State, input: PolicyInput): Readiness {
   const { to, outage, obstacles } = readinessOf(state, enabled);
   const site = enabled.state.ticket.site ?? "";
   const own = `the group only observes: \`pointsman enable ${input.group.id}\``;
-  const doubt = whyServingUnclear(input);
+  const unclear = whyServingUnclear(input);
   return {
     state: "pending",
     to,
@@ -147,7 +147,7 @@ function whileObserving(state: State, input: PolicyInput): Readiness {
     outage,
     obstacles: [
       { code: "observing", message: own, witnesses: [] },
-      ...(doubt === null ? [] : [{ code: "initial_unclear", message: doubt, witnesses: [], site }]),
+      ...(unclear === null ? [] : [{ code: "initial_unclear", message: unclear, witnesses: [], site }]),
       ...obstacles.filter(({ code }) => code !== "unchecked" && code !== "plan_running"),
     ],
     warnings: [],
@@ -156,7 +156,7 @@ function whileObserving(state: State, input: PolicyInput): Readiness {
 
 /** Readiness is not known yet or no longer relevant: what matters is what the group is doing now. */
 function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Readiness {
-  const { action, code: why, message, noteworthy } = standing(input);
+  const { action, code: why, message, noteworthy } = policyStatus(input);
   const plan = runningPlan(input.state);
   const obstacle =
     action === "stay"
@@ -339,7 +339,7 @@ function expectedRejoin(input: PolicyInput, faults: readonly Obstacle[]): string
     const named = (name: string) => targets.find(({ target }) => target === targetKey(group.id, site, name));
     const data = named(DATA_TARGET);
     const hasAgents = agentsAt(group, site).every((agent) => named(agentTarget(agent))?.verdict === "up");
-    return hasAgents && data?.verdict !== "up" && (data?.sinceMs ?? 0) <= endedAtMs + JUDGED_MS;
+    return hasAgents && data?.verdict !== "up" && (data?.sinceMs ?? 0) <= endedAtMs + EVALUATED_MS;
   });
   return rejoining === undefined ? null : `the database at ${rejoining.site} has yet to rejoin and catch up`;
 }

@@ -28,9 +28,9 @@ import {
   explainMissing,
   type HeardView,
   type PolicyInput,
-  standing,
+  policyStatus,
 } from "../../policy/policy.js";
-import { type LeaderView, memberReports } from "../../state-machine/judge-members.js";
+import { type LeaderView, memberReports } from "../../state-machine/validate-members.js";
 import type { PeerPace } from "../members/peer-pace.js";
 import { type Present, policyInputOf } from "../policy-input.js";
 import type { Replica } from "../replica/replica.js";
@@ -41,20 +41,20 @@ import { readinessOf } from "./readiness.js";
 const RECENT_MAX = 20;
 
 /** The current report for one group. */
-function groupReport(state: State, input: PolicyInput, { hearing }: Present): GroupReport {
-  const failsafe = failsafeStatusOf(state, input, hearing);
+function groupReport(state: State, input: PolicyInput, { liveStatus }: Present): GroupReport {
+  const failsafe = failsafeStatusOf(state, input, liveStatus);
   const { config, group } = input;
   const { verdicts } = group.mode === "observe" ? asIfEnabled(input) : input;
   const { moves: _, ...withoutMoves } = input.state;
-  const data = lookup(hearing?.data ?? {}, group.id);
+  const data = lookup(liveStatus?.data ?? {}, group.id);
   return {
     group: withoutMoves,
     sites: verdicts.map(({ plannedFault: _, ...verdict }) => verdict),
     fence: group.fence.kind,
-    standing: standing(input),
+    standing: policyStatus(input),
     cacheMs: 1000 * cacheSeconds(config, group),
-    readiness: readinessOf(state, input, hearing),
-    ...lookup(hearing?.live ?? {}, group.id),
+    readiness: readinessOf(state, input, liveStatus),
+    ...lookup(liveStatus?.live ?? {}, group.id),
     ...(data && { data: dataReport(input, data) }),
     ...(failsafe === undefined ? {} : { failsafe }),
     ...(input.partners === undefined ? {} : { together: setOf(config, group.id).map(({ id }) => id) }),
@@ -142,7 +142,7 @@ export function* statusReport(input: {
   readonly nowMs: number;
   /** The views this witness has received. */
   readonly heard: readonly HeardView[];
-  readonly hearing?: Present["hearing"];
+  readonly liveStatus?: Present["liveStatus"];
   readonly openWindows?: Present["openWindows"];
   /** Undefined: all groups, in full. */
   readonly filter: StatusFilter | undefined;
@@ -195,8 +195,8 @@ export function* statusReport(input: {
   // The dashboard asks this every second, so it builds no list of groups.
   if (input.filter === NO_GROUPS)
     return yield* filteredStatus(status, [], NO_GROUPS, state.config?.groups.length);
-  const { nowMs, heard, hearing, openWindows } = input;
-  const candidates = candidatesOf(state, { nowMs, heard, hearing, openWindows });
+  const { nowMs, heard, liveStatus, openWindows } = input;
+  const candidates = candidatesOf(state, { nowMs, heard, liveStatus, openWindows });
   return input.filter === undefined
     ? { ...status, groups: yield* mapEach(candidates, ({ report }) => report()) }
     : yield* filteredStatus(status, candidates, input.filter);

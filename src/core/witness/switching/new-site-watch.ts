@@ -4,9 +4,9 @@ import type { Detector } from "../../health/health.js";
 import { majority, type TargetKey, targetKey } from "../../model/config.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../../model/lease.js";
 import type { Plan } from "../../model/state.js";
-import type { NewSiteJudge } from "../../plan/plan.js";
+import type { NewSiteCheck } from "../../plan/plan.js";
 import { hasOtherCandidate, type PolicyInput, whyFenceWaits, whyUnfit } from "../../policy/policy.js";
-import type { Tickets } from "../leases/lease-grantor.js";
+import type { LeaseGrantor } from "../leases/lease-grantor.js";
 import type { WitnessContext } from "../witness-context.js";
 
 /** How long a complete set of answers counts as fresh. Unit: ms. */
@@ -15,7 +15,7 @@ const FRESH_MS = 1000;
  * Maximum wait for the answers, on top of the longest probe timeout or report interval. A check may fail at this
  * witness alone, so the majority gets time to settle it. Unit: ms.
  */
-const PATIENCE_MS = { agents: 5000, checks: 30_000 };
+const TIMEOUT_MS = { agents: 5000, checks: 30_000 };
 
 interface Question {
   readonly epoch: Epoch;
@@ -32,21 +32,21 @@ type Context = Pick<WitnessContext, "state" | "monoMs" | "awakeMs">;
 export class NewSiteWatch {
   readonly #context: Context;
   readonly #detector: Pick<Detector, "confirmUp">;
-  readonly #tickets: Pick<Tickets, "contactOf" | "terms">;
+  readonly #leaseGrantor: Pick<LeaseGrantor, "contactOf" | "terms">;
   /** The latest one of each group. */
   readonly #questions = new Map<string, Question>();
 
   constructor(
     context: Context,
     detector: Pick<Detector, "confirmUp">,
-    tickets: Pick<Tickets, "contactOf" | "terms">,
+    leaseGrantor: Pick<LeaseGrantor, "contactOf" | "terms">,
   ) {
     this.#context = context;
     this.#detector = detector;
-    this.#tickets = tickets;
+    this.#leaseGrantor = leaseGrantor;
   }
 
-  judge(input: PolicyInput, plan: Plan): NewSiteJudge {
+  evaluate(input: PolicyInput, plan: Plan): NewSiteCheck {
     return {
       ask: () => this.#ask(input, plan),
       isSilent: (target) => this.#isSilent(input, target),
@@ -64,7 +64,7 @@ export class NewSiteWatch {
     };
   }
 
-  #ask({ group }: PolicyInput, plan: Plan): ReturnType<NewSiteJudge["ask"]> {
+  #ask({ group }: PolicyInput, plan: Plan): ReturnType<NewSiteCheck["ask"]> {
     const { monoMs } = this.#context;
     const question = this.#questionFor(plan);
     if (question.isAnswered) return { missing: [], isOverdue: false };
@@ -80,9 +80,12 @@ export class NewSiteWatch {
     const missing = [...unconfirmed.map(({ id }) => id), ...(isEnough ? [] : silent.map(agentTarget))];
     question.isAnswered = missing.length === 0;
     question.checkedAtMonoMs = monoMs;
-    const slowestMs = Math.max(this.#tickets.terms.renewEveryMs, ...checks.map(({ timeoutMs }) => timeoutMs));
-    const patienceMs = PATIENCE_MS[missing.length > unconfirmed.length ? "agents" : "checks"];
-    return { missing, isOverdue: monoMs - askedAtMonoMs > patienceMs + slowestMs };
+    const slowestMs = Math.max(
+      this.#leaseGrantor.terms.renewEveryMs,
+      ...checks.map(({ timeoutMs }) => timeoutMs),
+    );
+    const waitMs = TIMEOUT_MS[missing.length > unconfirmed.length ? "agents" : "checks"];
+    return { missing, isOverdue: monoMs - askedAtMonoMs > waitMs + slowestMs };
   }
 
   /** Asks again after a long drain, a pause, or a loss of leadership. */
@@ -98,10 +101,10 @@ export class NewSiteWatch {
 
   /** Only a report sent after the decision can name its epoch. */
   #hasReported(agent: string, { group, epoch }: Plan, { askedAtAwakeMs }: Question): boolean {
-    const contact = this.#tickets.contactOf(agent);
+    const contact = this.#leaseGrantor.contactOf(agent);
     const claim = contact?.report.groups.find((one) => one.group === group);
     if (contact === undefined || claim === undefined) return false;
-    const isRecent = contact.arrivedAtMonoMs >= askedAtAwakeMs - this.#tickets.terms.renewEveryMs;
+    const isRecent = contact.arrivedAtMonoMs >= askedAtAwakeMs - this.#leaseGrantor.terms.renewEveryMs;
     return isRecent && claim.seen >= epoch && claim.trouble === null;
   }
 

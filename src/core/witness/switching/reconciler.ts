@@ -12,12 +12,12 @@
 import { assert } from "../../base/assert.js";
 import type { Term, WitnessId } from "../../base/ids.js";
 import { memoize } from "../../base/memoize.js";
-import { type DataWatch, judgeGroup } from "../../health/health.js";
+import { type DataWatch, evaluateGroup } from "../../health/health.js";
 import { straysOf } from "../../model/agent-faults.js";
 import { type Command, groupOfCommand, isMemberCommand } from "../../model/command.js";
 import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
-import { hasUnknownPanels, PRIMARY_SILENT } from "../../model/failsafe.js";
+import { hasUnknownMembers, PRIMARY_SILENT } from "../../model/failsafe.js";
 import { currentStep } from "../../model/group.js";
 import { allWatched } from "../../model/lease.js";
 import { logVersionOf, RETRY_NOTE_VERSION } from "../../model/log-version.js";
@@ -27,7 +27,7 @@ import { STEP_RETRIED } from "../../model/step.js";
 import { setOf } from "../../model/together.js";
 import { turnsOf } from "../../model/turns.js";
 import {
-  judgeOutcome,
+  evaluateOutcome,
   nextAction,
   outcomeWithAgents,
   outcomeWithService,
@@ -35,11 +35,11 @@ import {
   retryNote,
   unlessSiteDown,
 } from "../../plan/plan.js";
-import { decide, isAtRest, newServingSite, type PolicyInput, whyPanelsRun } from "../../policy/policy.js";
+import { decide, isAtRest, newServingSite, type PolicyInput, whyPromisesRun } from "../../policy/policy.js";
 import { newConfigRefusal } from "../../state-machine/apply-config.js";
-import type { Panels } from "../leases/failsafe-members.js";
+import type { FailsafeMembers } from "../leases/failsafe-members.js";
 import { dueLease } from "../leases/lease-adoption.js";
-import type { Tickets } from "../leases/lease-grantor.js";
+import type { LeaseGrantor } from "../leases/lease-grantor.js";
 import type { Founder } from "../members/bootstrap.js";
 import type { BootstrapDriver } from "../members/bootstrap-driver.js";
 import type { LeadershipTransfer } from "../members/leadership-transfer.js";
@@ -60,10 +60,13 @@ type Context = Pick<
 /** The other witness components that the conductor uses. */
 interface Parts {
   readonly views: Views;
-  readonly tickets: Pick<Tickets, "judge" | "asking" | "reportOf">;
-  readonly panels: Pick<Panels, "running" | "hasStray" | "isSilent" | "isOverdue" | "mayLeave">;
-  readonly newSite: Pick<NewSiteWatch, "judge">;
-  readonly data: Pick<DataWatch, "judgeGrant" | "awaited">;
+  readonly leaseGrantor: Pick<LeaseGrantor, "evaluate" | "asking" | "reportOf">;
+  readonly failsafeMembers: Pick<
+    FailsafeMembers,
+    "running" | "hasStray" | "isSilent" | "isOverdue" | "mayLeave"
+  >;
+  readonly newSite: Pick<NewSiteWatch, "evaluate">;
+  readonly data: Pick<DataWatch, "evaluateGrant" | "awaited">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
   readonly upgrade: Pick<Upgrade, "waitsFor">;
   readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
@@ -85,7 +88,7 @@ function keyText(key: StepKey): string {
 
 const targetsOf = memoize((config: ClusterConfig) => new Set(allWatched(config).map(({ key }) => key)));
 
-export class Conductor {
+export class Reconciler {
   /** Called before each evaluation of a group, so that the simulator can count them. */
   onEvaluation: ((input: PolicyInput) => void) | null = null;
   readonly #context: Context;
@@ -109,7 +112,7 @@ export class Conductor {
   >();
   /** The inputs shared by all groups at the last evaluation. When they change, every group is re-evaluated. */
   #evaluatedWith: { readonly config: ClusterConfig; readonly witnesses: string } | null = null;
-  #conductedAtMonoMs: number | null = null;
+  #reconciledAtMonoMs: number | null = null;
   /** Why this witness's own configuration was refused, as last reported. */
   #refusal: string | null = null;
 
@@ -200,7 +203,7 @@ export class Conductor {
   }
 
   /** Does everything that is due and returns the groups it evaluated. */
-  conduct(): readonly GroupConfig[] {
+  reconcile(): readonly GroupConfig[] {
     const since = this.#leadingSince;
     if (since === null) return [];
     const { config } = this.#context.state;
@@ -210,16 +213,16 @@ export class Conductor {
     this.#touchDue(config);
     this.#observe(config, since.monoMs);
     const groups = this.#due.take().flatMap((id) => findGroup(config, id) ?? []);
-    for (const group of groups.sort(byPriority)) this.#judge(config, group);
-    for (const group of this.#slots.admit(config)) this.#judge(config, group);
+    for (const group of groups.sort(byPriority)) this.#evaluate(config, group);
+    for (const group of this.#slots.admit(config)) this.#evaluate(config, group);
     return groups;
   }
 
   /** Touches the groups that are due for a reason other than an event of their own. */
   #touchDue(config: ClusterConfig): void {
     const { monoMs } = this.#context.moment;
-    const isTick = monoMs !== this.#conductedAtMonoMs;
-    this.#conductedAtMonoMs = monoMs;
+    const isTick = monoMs !== this.#reconciledAtMonoMs;
+    this.#reconciledAtMonoMs = monoMs;
     if (isTick) this.#due.touchWaiting();
     // Each log entry costs a write on every witness, so the outcomes of many steps are processed as a batch.
     if (isTick || this.#ended.length >= this.#running.size)
@@ -244,24 +247,24 @@ export class Conductor {
   }
 
   /** Does what the group needs next, and notes whether that may change with time. */
-  #judge(config: ClusterConfig, group: GroupConfig): void {
+  #evaluate(config: ClusterConfig, group: GroupConfig): void {
     const { state, moment } = this.#context;
     const current = state.groups[group.id];
     this.#due.setWaiting(group.id, current !== undefined);
     if (current === undefined || this.#context.isProposed(`group ${group.id}`)) return;
-    const lease = dueLease(state, group, current, this.#parts.tickets);
+    const lease = dueLease(state, group, current, this.#parts.leaseGrantor);
     if (lease !== null) return void this.#context.propose(`group ${group.id}`, lease);
     let isComplete = true;
     const present = {
       nowMs: moment.nowMs,
       openWindows: this.#context.openWindows,
-      isSilent: this.#parts.panels.isSilent,
-      isOverdue: this.#parts.panels.isOverdue,
+      isSilent: this.#parts.failsafeMembers.isSilent,
+      isOverdue: this.#parts.failsafeMembers.isOverdue,
     };
     const input = policyInputOf(state, group.id, present, (member, standing) => {
-      const judged = this.#verdictsOf(config, member, standing);
-      isComplete &&= judged.isComplete;
-      return { verdicts: judged.verdicts, heard: this.#parts.views.newest(moment.monoMs, member.id) };
+      const evaluated = this.#verdictsOf(config, member, standing);
+      isComplete &&= evaluated.isComplete;
+      return { verdicts: evaluated.verdicts, heard: this.#parts.views.newest(moment.monoMs, member.id) };
     });
     if (input === null) return;
     if (current.plan?.status === "running") return this.#drive({ ...input, isComplete }, current.plan);
@@ -294,13 +297,13 @@ export class Conductor {
   }
 
   #verdictsOf(config: ClusterConfig, group: GroupConfig, current: GroupState) {
-    let judged = this.#verdicts.get(group.id);
-    if (judged === undefined) {
+    let evaluated = this.#verdicts.get(group.id);
+    if (evaluated === undefined) {
       const { witnesses, isComplete } = this.currentRecords(group);
-      judged = { verdicts: judgeGroup(config, group, witnesses, current), isComplete };
-      this.#verdicts.set(group.id, judged);
+      evaluated = { verdicts: evaluateGroup(config, group, witnesses, current), isComplete };
+      this.#verdicts.set(group.id, evaluated);
     }
-    return judged;
+    return evaluated;
   }
 
   /**
@@ -373,7 +376,7 @@ export class Conductor {
       const leaving =
         decision.plan === "rollback" || decision.from === null ? [] : [input, ...(others ?? [])];
       // Ask about every group, because the first question starts that group's wait.
-      if (leaving.map((one) => this.#parts.panels.mayLeave(one)).every(Boolean))
+      if (leaving.map((one) => this.#parts.failsafeMembers.mayLeave(one)).every(Boolean))
         this.#advance({ ...input, isComplete }, decideCommand(input, decision, "policy"));
       return false;
     }
@@ -414,7 +417,7 @@ export class Conductor {
     if (!this.#context.propose(`group ${group.id}`, command)) return;
     const state = lookAhead(this.#context, input.state, command);
     if (state?.plan == null) return;
-    const verdicts = judgeGroup(config, group, this.currentRecords(group).witnesses, state);
+    const verdicts = evaluateGroup(config, group, this.currentRecords(group).witnesses, state);
     this.#drive({ ...input, state, verdicts }, state.plan);
   }
 
@@ -424,22 +427,25 @@ export class Conductor {
     const { monoMs } = this.#context.moment;
     const leadingMs = monoMs - (this.#leadingSince?.monoMs ?? monoMs);
     const propose = (command: Command): void => this.#advance(input, command);
-    const { tickets, panels, data } = this.#parts;
-    const holders = tickets.judge(
+    const { leaseGrantor, failsafeMembers, data } = this.#parts;
+    const holders = leaseGrantor.evaluate(
       group,
       input.state,
       plan,
-      () => panels.running(input.state).length > 0,
+      () => failsafeMembers.running(input.state).length > 0,
       data,
     );
-    const agents = { ...holders, fenced: () => (panels.hasStray(input.state) ? null : holders.fenced()) };
-    const seen = { ...input, agents, newSite: this.#parts.newSite.judge(input, plan) };
+    const agents = {
+      ...holders,
+      fenced: () => (failsafeMembers.hasStray(input.state) ? null : holders.fenced()),
+    };
+    const seen = { ...input, agents, newSite: this.#parts.newSite.evaluate(input, plan) };
     const turns = turnsOf(this.#context.state, config, plan);
     const ended = this.#outcomeOf(plan);
     if (ended !== null || currentStep(plan)?.step !== "route") this.#slots.release(group.id);
     // If discovery found nothing, the witnesses' observations decide the precheck.
-    const hasLooked = ended?.key.step === "precheck" && ended.outcome.kind === "done";
-    if (ended !== null && !hasLooked) {
+    const hasDiscovered = ended?.key.step === "precheck" && ended.outcome.kind === "done";
+    if (ended !== null && !hasDiscovered) {
       // A plan that is being stopped does not wait for the agents' part.
       const outcome =
         plan.aborted === null
@@ -451,14 +457,14 @@ export class Conductor {
             )
           : ended.outcome;
       if (outcome === null) return;
-      const { next } = judgeOutcome(group, turns, plan, ended.key, outcome);
+      const { next } = evaluateOutcome(group, turns, plan, ended.key, outcome);
       propose({ kind: "finish", key: ended.key, outcome, next });
       return;
     }
     const action = nextAction({
       ...seen,
-      judgeLoss: () => this.#parts.data.judgeGrant(group, plan),
-      hasLooked,
+      evaluateLoss: () => this.#parts.data.evaluateGrant(group, plan),
+      hasDiscovered,
       turns,
       me: this.#context.self,
       mine: (key) => this.#mine.get(key.group) === keyText(key),
@@ -516,10 +522,13 @@ export class Conductor {
     const isLate = nowMs - (begunAtMs ?? nowMs) > 2 * waitMs + stopMs;
     if (step !== "fence" || !isLate || state.notedCode === PRIMARY_SILENT) return;
     const isBlocked =
-      state.ticket.lease?.agents.some(this.#parts.panels.isSilent) === true || hasUnknownPanels(state);
+      state.ticket.lease?.agents.some(this.#parts.failsafeMembers.isSilent) === true ||
+      hasUnknownMembers(state);
     const why =
       straysOf(state)[0]?.message ??
-      (isBlocked && this.#parts.panels.running(state).length > 0 ? whyPanelsRun(input, plan.to) : null);
+      (isBlocked && this.#parts.failsafeMembers.running(state).length > 0
+        ? whyPromisesRun(input, plan.to)
+        : null);
     if (why === null) return;
     const message = `the ${plan.kind} to ${plan.to} is waiting: ${why}`;
     this.#context.propose(`group ${group.id}`, {

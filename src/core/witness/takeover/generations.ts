@@ -17,7 +17,7 @@ import type { WitnessContext } from "../witness-context.js";
 export class Generations {
   readonly #context: WitnessContext;
   readonly #bootstrap: Pick<BootstrapDriver, "adopt">;
-  #toldAtMonoMs = Number.NEGATIVE_INFINITY;
+  #sentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** Drains Raft, and acts on a change of role. */
   readonly settle: () => void;
 
@@ -43,8 +43,8 @@ export class Generations {
   /** Tells the witnesses that the leader has not reached since the takeover, in case only this one can reach them. */
   onTick(): void {
     const { state, self, isLeader, monoMs, timings } = this.#context;
-    if (state.takeover === undefined || isLeader || monoMs - this.#toldAtMonoMs < timings.heartbeatMs) return;
-    this.#toldAtMonoMs = monoMs;
+    if (state.takeover === undefined || isLeader || monoMs - this.#sentAtMonoMs < timings.heartbeatMs) return;
+    this.#sentAtMonoMs = monoMs;
     for (const { witness, node, disk } of formerVoters(state))
       if (disk === null && witness !== self) this.#context.send(witness, { kind: "superseded", node });
   }

@@ -10,7 +10,7 @@ import type { AgentReport } from "../../model/agent.js";
 import { grantorWaitMs, leaseTerms } from "../../model/lease.js";
 import { votersOf } from "../../model/members.js";
 import { EMPTY_STATE, type State } from "../../model/state.js";
-import type { RollCallAnswer } from "../../model/takeover.js";
+import type { ReachabilityReply } from "../../model/takeover.js";
 import type { WitnessContext } from "../witness-context.js";
 
 /** The calls go on for this long after a request, while a person reads its answer. Unit: ms. */
@@ -21,7 +21,7 @@ interface Heard<T> {
   readonly atMonoMs: number;
 }
 
-export class RollCall {
+export class ReachabilityCheck {
   readonly #context: WitnessContext;
   /** Lists whom to call. */
   #state: State = EMPTY_STATE;
@@ -30,7 +30,7 @@ export class RollCall {
   #calledAtMonoMs = Number.NEGATIVE_INFINITY;
   /** The disk that each witness sent any message from. An older release does not answer the call itself. */
   readonly #disks = new Map<WitnessId, Heard<string>>();
-  readonly #answers = new Map<WitnessId, Heard<RollCallAnswer>>();
+  readonly #answers = new Map<WitnessId, Heard<ReachabilityReply>>();
   readonly #agents = new Map<string, Heard<AgentReport>>();
 
   constructor(context: WitnessContext) {
@@ -71,7 +71,7 @@ export class RollCall {
     this.#context.send(from, this.#ownAnswer());
   }
 
-  onAnswer(from: WitnessId, answer: RollCallAnswer): void {
+  onAnswer(from: WitnessId, answer: ReachabilityReply): void {
     this.#note(this.#answers, from, answer);
   }
 
@@ -152,7 +152,7 @@ export class RollCall {
     return null;
   }
 
-  #ownAnswer(): RollCallAnswer {
+  #ownAnswer(): ReachabilityReply {
     const { raft, role } = this.#context;
     const { lastIndex, recovering } = raft.status();
     return {

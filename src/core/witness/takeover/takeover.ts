@@ -12,7 +12,7 @@ import { type AdminResponse, type Refusal, refuse } from "../../model/admin.js";
 import { straysOf } from "../../model/agent-faults.js";
 import type { ClusterConfig } from "../../model/config.js";
 import { lossClause } from "../../model/data-text.js";
-import { hasUnknownPanels } from "../../model/failsafe.js";
+import { hasUnknownMembers } from "../../model/failsafe.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
 import { knownAgents } from "../../model/known-agents.js";
 import { agentsAt, grantorWaitMs } from "../../model/lease.js";
@@ -24,22 +24,22 @@ import type {
   TakeoverReport,
   TakeoverRequest,
 } from "../../model/takeover.js";
-import { describeTakeover, isUpForAll, judgeTakeover, type PolicyInput } from "../../policy/policy.js";
+import { describeTakeover, isUpForAll, type PolicyInput, validateTakeover } from "../../policy/policy.js";
 import { takenOver } from "../../state-machine/takeover.js";
-import type { Panels } from "../leases/failsafe-members.js";
-import type { Tickets } from "../leases/lease-grantor.js";
+import type { FailsafeMembers } from "../leases/failsafe-members.js";
+import type { LeaseGrantor } from "../leases/lease-grantor.js";
 import { decideCommand, policyInputOf } from "../policy-input.js";
 import type { PreflightSchedule } from "../views/preflights.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { Generations } from "./generations.js";
-import type { RollCall } from "./reachability-check.js";
+import type { ReachabilityCheck } from "./reachability-check.js";
 import { ownRecord, servingSites, signsOfLaterSwitches, unknownServers } from "./takeover-evidence.js";
 
 interface Parts {
-  readonly rollCall: RollCall;
+  readonly reachability: ReachabilityCheck;
   readonly detector: Pick<Detector, "viewOf">;
-  readonly tickets: Pick<Tickets, "leadingSinceMonoMs" | "terms">;
-  readonly panels: Pick<Panels, "isSilent">;
+  readonly leaseGrantor: Pick<LeaseGrantor, "leadingSinceMonoMs" | "terms">;
+  readonly failsafeMembers: Pick<FailsafeMembers, "isSilent">;
   readonly preflights: Pick<PreflightSchedule, "reportsOf">;
   readonly generations: Generations;
 }
@@ -82,21 +82,21 @@ export class TakeoverHandler {
       return this.#moveGroups(request);
     if (role.leader !== null)
       return refusal(`the cluster has a leader, ${role.leader}: move groups with \`pointsman switchover\``);
-    if (!this.#parts.rollCall.keepCalling(known)) return this.#waiting(request);
-    const objection = this.#parts.rollCall.objection();
+    if (!this.#parts.reachability.keepCalling(known)) return this.#waiting(request);
+    const objection = this.#parts.reachability.objection();
     return objection === null ? this.#begin(request, known, config) : refusal(objection);
   }
 
   /** Reports what a takeover would do and, once that is confirmed, makes this witness the only voter. */
   #begin(request: TakeoverRequest, known: State, config: ClusterConfig): AdminResponse {
     const { raft, self, wallMs } = this.#context;
-    const { rollCall, detector, preflights } = this.#parts;
-    const { reports } = rollCall;
+    const { reachability, detector, preflights } = this.#parts;
+    const { reports } = reachability;
     const { epochsAhead, outdated } = signsOfLaterSwitches(known, reports, preflights);
     const strays = unknownServers(known, reports);
     const own = {
       self,
-      highestNode: rollCall.highestNode,
+      highestNode: reachability.highestNode,
       disk: raft.disk,
       term: raft.status().term,
       strays,
@@ -129,23 +129,23 @@ export class TakeoverHandler {
   /** As the only voter: starts the switches that are due, and reports on all groups. */
   #moveGroups(request: TakeoverRequest): AdminResponse {
     const { state, isReady, awakeMs, self } = this.#context;
-    const { tickets, panels } = this.#parts;
-    const leadingMs = awakeMs - (tickets.leadingSinceMonoMs ?? awakeMs);
+    const { leaseGrantor, failsafeMembers } = this.#parts;
+    const leadingMs = awakeMs - (leaseGrantor.leadingSinceMonoMs ?? awakeMs);
     // By then every agent within reach has shut its gate, and the others count as silent.
-    const hasListened = leadingMs > grantorWaitMs(tickets.terms) + tickets.terms.renewEveryMs;
+    const hasListened = leadingMs > grantorWaitMs(leaseGrantor.terms) + leaseGrantor.terms.renewEveryMs;
     const own = lookup(state.witnesses, self);
     if (!isReady || !hasListened || own?.stale !== false || own.abstaining) return this.#waiting(request);
     const inputs = this.#inputsOf(state);
     const groups = inputs.map((input) => ({ group: input.group.id, ...this.#move(input, request) }));
     const isRunning = groups.some(({ stage }) => stage === "running");
     const stage = request.confirmed === undefined ? "ready" : isRunning ? "running" : "ended";
-    return this.#report(stage, groups, this.#confirmationOf(inputs, request, panels.isSilent));
+    return this.#report(stage, groups, this.#confirmationOf(inputs, request, failsafeMembers.isSilent));
   }
 
   #move(input: PolicyInput, request: TakeoverRequest): Outcome {
     const { state } = input;
     const { confirmed, by } = request;
-    const { isSilent } = this.#parts.panels;
+    const { isSilent } = this.#parts.failsafeMembers;
     if (input.group.mode === "observe") return preview(input, request);
     if (state.takeover === undefined) {
       const hold = state.mode === "hold" ? `, and the group stays on hold (${state.holdReason})` : "";
@@ -166,13 +166,13 @@ export class TakeoverHandler {
         stage: "blocked",
         message: `${state.plan.endReason}. Remove the cause, and repeat the command`,
       };
-    const move = judgeTakeover(input, request);
+    const move = validateTakeover(input, request);
     if (typeof move === "string") return { stage: "blocked", message: move };
     const members = [input, ...(input.partners ?? [])];
     const needed = this.#confirmationOf(members, request, isSilent);
     const unvouched = notVouchedFor(needed, confirmed);
     if (unvouched !== null) return { stage: "blocked", message: unvouched };
-    const waiting = members.find((one) => hasUnknownPanels(one.state));
+    const waiting = members.find((one) => hasUnknownMembers(one.state));
     if (waiting !== undefined) {
       const { former = [] } = waiting.state.failsafe ?? {};
       const isStray = (agent: string): boolean => straysOf(waiting.state).some((one) => one.agent === agent);
@@ -227,16 +227,16 @@ export class TakeoverHandler {
     confirmation: TakeoverConfirmation,
   ): AdminResponse {
     const { self, state, isLeader } = this.#context;
-    const { rollCall } = this.#parts;
+    const { reachability } = this.#parts;
     const isCalled = stage === "ready" && !isLeader;
-    const answering = isCalled ? rollCall.answering : [];
+    const answering = isCalled ? reachability.answering : [];
     const report: TakeoverReport = {
       witness: self,
       stage,
       hasTakenOver: isLeader,
       knownUntilWallMs: state.history.at(-1)?.wallMs ?? null,
       answering,
-      silent: isCalled ? rollCall.others.filter((witness) => !answering.includes(witness)) : [],
+      silent: isCalled ? reachability.others.filter((witness) => !answering.includes(witness)) : [],
       confirmation,
       groups,
     };
@@ -264,7 +264,7 @@ function withStrangers(
   { stage, message }: Outcome,
   group: string,
   known: State,
-  reports: RollCall["reports"],
+  reports: ReachabilityCheck["reports"],
 ): Outcome {
   const agents = knownAgents(known);
   const strangers = [...reports.values()]
@@ -282,7 +282,7 @@ function withStrangers(
 function preview(input: PolicyInput, request: TakeoverRequest): Outcome {
   if (input.group.mode === "observe")
     return { stage: "done", message: "only observes, and is left as it is" };
-  const move = judgeTakeover(input, request);
+  const move = validateTakeover(input, request);
   if (typeof move === "string") return { stage: "blocked", message: move };
   const { data } = input.group;
   // The lost majority may have let the primary write alone.

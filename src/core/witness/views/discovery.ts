@@ -6,7 +6,7 @@
 import type { Detector } from "../../health/health.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../model/config.js";
 import { agentsAt } from "../../model/lease.js";
-import type { Look, ServingSign } from "../../model/observation.js";
+import type { Discovery, ServingSign } from "../../model/observation.js";
 import type { WitnessContext } from "../witness-context.js";
 
 /** Discovery is repeated, because operators may still change the names. Unit: ms. */
@@ -22,7 +22,7 @@ export class PrimaryDiscovery {
   readonly #context: Context;
   readonly #detector: Pick<Detector, "foundByAgent" | "touch">;
   readonly #askedMs = new Map<string, number>();
-  readonly #found = new Map<string, { readonly look: Look; readonly wasObserved: boolean }>();
+  readonly #found = new Map<string, { readonly look: Discovery; readonly wasObserved: boolean }>();
   /** The groups in that configuration that had no primary at the last tick, longest waiting first. */
   #open: { readonly config: ClusterConfig; groups: readonly GroupConfig[] } | null = null;
 
@@ -50,13 +50,13 @@ export class PrimaryDiscovery {
     this.#open.groups = [...open.filter((group) => !due.includes(group)), ...due];
   }
 
-  onLooked(look: Look): void {
+  onDiscovered(look: Discovery): void {
     this.#found.set(look.group, { look, wasObserved: this.#isObserved(look.group) });
     this.#detector.touch(look.group);
   }
 
   /** The latest discovery result (at most one), if the group has never had a primary. */
-  looksAt(group: string): readonly Look[] {
+  discoveriesOf(group: string): readonly Discovery[] {
     const { look, wasObserved } = this.#found.get(group) ?? {};
     if (look === undefined || !this.#isOpen(group)) return [];
     // Until a group is enabled, people move it by hand.

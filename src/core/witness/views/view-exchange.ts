@@ -53,7 +53,7 @@ export type OutdatedViewListener = (witness: WitnessId, configVersion: number, r
 interface ObserverParts {
   readonly detector: Detector;
   readonly views: Views;
-  readonly discovery: Pick<PrimaryDiscovery, "looksAt">;
+  readonly discovery: Pick<PrimaryDiscovery, "discoveriesOf">;
   readonly preflights: Pick<PreflightSchedule, "reportsOf">;
   readonly clientProbes: Pick<ClientProbes, "observationsOf">;
   readonly onOutdatedView: OutdatedViewListener;
@@ -171,7 +171,7 @@ export class ViewExchange {
   #whole(): ViewMessage {
     const { detector, discovery } = this.#observer;
     this.#splitting = null;
-    const looks = detector.config.groups.flatMap(({ id }) => discovery.looksAt(id));
+    const looks = detector.config.groups.flatMap(({ id }) => discovery.discoveriesOf(id));
     const preflights = detector.config.groups.flatMap(({ id }) => this.#observer.preflights.reportsOf(id));
     const clients = detector.config.groups.flatMap(({ id }) =>
       this.#observer.clientProbes.observationsOf(id),
@@ -222,7 +222,7 @@ export class ViewExchange {
     }
     return new ViewSplitter(groups, (group) =>
       withClients(
-        withPreflights(detector.viewOf(group, discovery.looksAt(group)), preflights.reportsOf(group)),
+        withPreflights(detector.viewOf(group, discovery.discoveriesOf(group)), preflights.reportsOf(group)),
         this.#observer.clientProbes.observationsOf(group),
       ),
     );

@@ -13,9 +13,9 @@ import { lookup } from "../../model/group.js";
 import { watchedOf } from "../../model/lease.js";
 import { FAULT_FACTS_VERSION, logVersionOf, READINESS_SINCE_VERSION } from "../../model/log-version.js";
 import {
+  type Discovery,
   type GroupView,
   isSameOpinion,
-  type Look,
   type Observation,
   type UnheardSite,
   type View,
@@ -257,7 +257,7 @@ export class Views {
 }
 
 function ofAll(groups: Heard["groups"]): Pick<GroupView, "unheard" | "looks"> {
-  const [unheard, looks]: [UnheardSite[], Look[]] = [[], []];
+  const [unheard, looks]: [UnheardSite[], Discovery[]] = [[], []];
   // Most groups have neither, and then this allocates nothing.
   groups.forEach((view) => {
     if (view.unheard.length > 0) unheard.push(...view.unheard);
@@ -271,7 +271,7 @@ function byGroup(view: View): readonly GroupView[] {
     group: string;
     observations: Observation[];
     unheard: UnheardSite[];
-    looks: Look[];
+    looks: Discovery[];
     preflights?: Preflight[];
   };
   const groups = new Map<string, Gathered>();

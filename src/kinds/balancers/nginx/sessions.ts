@@ -22,22 +22,22 @@ const LIST_SOCKETS = `ls -ln "$@" 2>/dev/null | sed -n 's/.* socket://p; s/^tota
 interface Connections {
   readonly remotes: readonly string[];
   /** Why those of other programs may be among them, and the remedy. */
-  readonly doubt: string | null;
+  readonly warning: string | null;
 }
 
 const connectionsShared = batched<string, Connections>(([pidFile]) => connectionsOf(pidFile));
 
 export async function countSessions(pidFile: string, servers: readonly Server[]): Promise<Sessions> {
   const wanted = new Set(servers.map(kernelAddress));
-  const { remotes, doubt } = await connectionsShared(pidFile, pidFile);
+  const { remotes, warning } = await connectionsShared(pidFile, pidFile);
   const count = remotes.filter((remote) => wanted.has(remote)).length;
-  if (count === 0 || doubt === null) return { count };
-  return { count, warning: `the agent cannot tell which connections are nginx's, and counts ${doubt}` };
+  if (count === 0 || warning === null) return { count };
+  return { count, warning: `the agent cannot tell which connections are nginx's, and counts ${warning}` };
 }
 
 async function connectionsOf(pidFile: string): Promise<Connections> {
   const workers = await oldWorkersOf(pidFile).catch(() => null);
-  if (workers?.length === 0) return { remotes: [], doubt: null };
+  if (workers?.length === 0) return { remotes: [], warning: null };
   const [inodes, ...tables] = await Promise.all([
     workers && socketsOf(workers),
     readText("/proc/net/tcp"),
@@ -51,10 +51,10 @@ async function connectionsOf(pidFile: string): Promise<Connections> {
       const isOwn = inodes?.has(inode) ?? workers?.some(({ user }) => user.uid === Number(uid)) ?? true;
       return state === ESTABLISHED && isOwn ? [remote] : [];
     });
-  if (workers === null) return { remotes, doubt: "all of this host: check that nginx runs, and `pidFile`" };
+  if (workers === null) return { remotes, warning: "all of this host: check that nginx runs, and `pidFile`" };
   return {
     remotes,
-    doubt: inodes === null ? "all of its user: if that persists, give the agent CAP_SYS_PTRACE" : null,
+    warning: inodes === null ? "all of its user: if that persists, give the agent CAP_SYS_PTRACE" : null,
   };
 }
 

@@ -35,12 +35,12 @@ export const alertmanager: CheckDriver<AlertmanagerProbe> = {
     else if (result.kind !== "ok" && fired) memory.set(key, { startedAt: fired.startedAt });
     if (result.kind !== "ok") return result;
     const absent = fired ? { absentSinceMs: performance.now(), ...fired } : null;
-    const doubt = absent && doubtOn(absent, await askStart(get));
-    memory.set(key, doubt === null ? null : absent);
-    return doubt === null
+    const warning = absent && warningOn(absent, await askStart(get));
+    memory.set(key, warning === null ? null : absent);
+    return warning === null
       ? result
       : noOpinion(
-          `${result.text}, but Alertmanager ${doubt}: waiting up to 2 min for Prometheus to send it again`,
+          `${result.text}, but Alertmanager ${warning}: waiting up to 2 min for Prometheus to send it again`,
         );
   },
 };
@@ -52,7 +52,7 @@ interface Start {
 }
 
 /** Why the alert may have been forgotten; null: it has ended. */
-function doubtOn({ startedAt, absentSinceMs = 0 }: Fired, start: Start | null): string | null {
+function warningOn({ startedAt, absentSinceMs = 0 }: Fired, start: Start | null): string | null {
   if (start === null)
     return performance.now() - absentSinceMs < RESEND_MS
       ? "may have restarted (/api/v2/status cannot be read)"

@@ -98,7 +98,7 @@ function call(self: Attempt, socket: Socket, spec: GrpcProbe, method: CheckMetho
         if (health !== undefined) throw new Error("more than one message");
         health = method.responseDeserialize(message).status;
       });
-      if (reader.flaw === null) return;
+      if (reader.error === null) return;
     } catch {
       // Whatever is wrong with the bytes, the target sent them.
     }

@@ -24,7 +24,7 @@ import { type Attempt, attempt, type ProbeOptions } from "../attempt.js";
 import { classify } from "../classify.js";
 import type { CheckDriver } from "../driver.js";
 import { codingOf } from "./decode.js";
-import { type Answer, evaluateResponse, isExpectedStatus, wrongStatus } from "./response.js";
+import { evaluateResponse, isExpectedStatus, type ProbeResponse, wrongStatus } from "./response.js";
 import type { HttpProbe } from "./spec.js";
 
 /** Defaults that the operator can override. Without the last one, a server may use any compression. */
@@ -35,7 +35,7 @@ const HEADERS: readonly (readonly [string, string[]])[] = [
 ];
 const KEEP_ALIVE: readonly [string, string[]] = ["connection", ["keep-alive"]];
 
-type Evaluator = (answer: Answer) => Promise<ProbeResult>;
+type Evaluator = (answer: ProbeResponse) => Promise<ProbeResult>;
 type Keep = (socket: Socket) => void;
 type ProbeRequest = HttpProbe & {
   readonly evaluate: Evaluator | undefined;

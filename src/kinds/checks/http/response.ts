@@ -44,7 +44,7 @@ export function wrongStatus(spec: HttpProbe, status: number, where: string, rttM
 }
 
 /** A raw response: its body, or the first `BODY_MAX` bytes, still in that encoding ("" for none). */
-export interface Answer extends Omit<Response, "body"> {
+export interface ProbeResponse extends Omit<Response, "body"> {
   readonly bytes: Buffer;
   readonly coding: string;
   /** The header with the server's time. */
@@ -52,7 +52,7 @@ export interface Answer extends Omit<Response, "body"> {
 }
 
 /** The verdict on an answer whose status was expected. */
-export async function evaluateResponse(spec: HttpProbe, answer: Answer): Promise<ProbeResult> {
+export async function evaluateResponse(spec: HttpProbe, answer: ProbeResponse): Promise<ProbeResult> {
   const { bytes, coding, ...rest } = answer;
   const isPlain = coding === "" || spec.expectBody === null;
   const decoded = isPlain ? null : await decode(bytes, coding);

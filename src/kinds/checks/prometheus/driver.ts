@@ -6,7 +6,7 @@ import type { Queried } from "../../../io/worker/tasks.js";
 import type { ProbeOptions } from "../attempt.js";
 import type { CheckDriver } from "../driver.js";
 import { queried } from "../http/body-match.js";
-import { type Answer, quote } from "../http/response.js";
+import { type ProbeResponse, quote } from "../http/response.js";
 import { getFrom, invalidResponse, noOpinion } from "../monitors.js";
 import { withTrial } from "../trial.js";
 import type { PrometheusProbe } from "./spec.js";
@@ -15,7 +15,7 @@ import type { PrometheusProbe } from "./spec.js";
 const NO_PARTIAL_RESPONSE = { partial_response: "false", deny_partial_response: "1" };
 
 type Values = Extract<Queried, { values: unknown }> & { readonly subject: string; readonly rttMs: number };
-type Ask = (query: string) => Promise<Answer | ProbeResult>;
+type Ask = (query: string) => Promise<ProbeResponse | ProbeResult>;
 
 export const prometheus: CheckDriver<PrometheusProbe> = { run: askPrometheus };
 
@@ -94,7 +94,7 @@ function hintOnDefault(spec: PrometheusProbe, values: readonly number[]): string
 /** The values in an answer, or the result that says why there are none. */
 async function readValues(
   { query }: PrometheusProbe,
-  answer: Answer | ProbeResult,
+  answer: ProbeResponse | ProbeResult,
 ): Promise<Values | ProbeResult> {
   if ("kind" in answer) return answer;
   const subject = `${quote(query)} at ${answer.where}`;

@@ -115,7 +115,10 @@ export class Reader {
       this.#meter = new HistoryMeter(server, written);
     const meter = this.#meter;
     if ("names" in row) {
-      const [history, streams] = await Promise.all([meter.read(row.whole), this.#streams.judge(row.streams)]);
+      const [history, streams] = await Promise.all([
+        meter.read(row.whole),
+        this.#streams.evaluate(row.streams),
+      ]);
       return { ...this.#primary(row), ...history, ...streams };
     }
     if (!isJobRunning && (await server.isPromoting()))

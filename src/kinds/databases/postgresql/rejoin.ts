@@ -39,7 +39,7 @@ export function rejoin(
       throw error;
     };
     const source = await readSource(server, from, session, signal).catch(startAndFail);
-    const { way, surplus }: Verdict = hasDatabase ? await judge(server, source, signal) : { way: "copy" };
+    const { way, surplus }: Verdict = hasDatabase ? await evaluate(server, source, signal) : { way: "copy" };
 
     const kept = new Kept(server.place);
     const last = await kept.last();
@@ -124,7 +124,7 @@ export async function readSource(
 }
 
 /** Unless the server can simply follow, its log no longer changes afterwards. */
-async function judge(server: Server, source: Source, signal: AbortSignal): Promise<Verdict> {
+async function evaluate(server: Server, source: Source, signal: AbortSignal): Promise<Verdict> {
   // Not cleanly: a checkpoint would recycle the log that is to be counted.
   await server.stop(0, signal);
   // Another site is the source, so a restore here can only end as its standby.

@@ -45,13 +45,13 @@ export interface Stream {
 
 /** Whether a server is the stream's receiver. Of a site's answers, the first in this order counts. */
 const ANSWERS = ["yes", "refuses logins", "unreachable", "no"] as const;
-type Answer = (typeof ANSWERS)[number];
+type HostReply = (typeof ANSWERS)[number];
 
 /** What is known about the stream that has a site's slot. */
 interface Inquiry {
   readonly first: Stream;
   /** Null: none yet. */
-  answer: Answer | null;
+  answer: HostReply | null;
   /** The position that the last answer was about. */
   position: number;
   isFromListedHost: boolean;
@@ -61,7 +61,7 @@ interface Inquiry {
   suspect: Stream | null;
 }
 
-type Judged = Pick<DataFacts, "impostors"> & { readonly followers: readonly Follower[] };
+type Evaluated = Pick<DataFacts, "impostors"> & { readonly followers: readonly Follower[] };
 
 /** Whether a session failed although the server runs. Its own messages begin with a severity, in any language. */
 export function isRefusal({ message }: Error): boolean {
@@ -81,15 +81,15 @@ export class Streams {
   }
 
   /** As in a reading, on the connection of jobs. */
-  async read(signal: AbortSignal, waitMs = WAIT_MS): Promise<Judged> {
-    return this.judge(JSON.parse(await this.#server.sql.run(`SELECT ${STREAMS}`, signal)), waitMs);
+  async read(signal: AbortSignal, waitMs = WAIT_MS): Promise<Evaluated> {
+    return this.evaluate(JSON.parse(await this.#server.sql.run(`SELECT ${STREAMS}`, signal)), waitMs);
   }
 
   async isFollower(site: SiteId, signal: AbortSignal): Promise<boolean> {
     return (await this.read(signal, 2 * ANSWER_MS)).followers.some((one) => one.site === site);
   }
 
-  async judge(streams: readonly Stream[], waitMs = WAIT_MS): Promise<Judged> {
+  async evaluate(streams: readonly Stream[], waitMs = WAIT_MS): Promise<Evaluated> {
     const all = await Promise.all(
       this.#server.others.flatMap((site) =>
         streams.map(async (stream) => ({ ...stream, site, role: await this.#roleOf(stream, site, waitMs) })),
@@ -165,11 +165,11 @@ export class Streams {
     inquiry.askAtMs = performance.now() + ASK_EVERY_MS;
     if (answer === "yes") this.#addresses.set(site, new Set(this.#addresses.get(site)).add(address));
     // Silence does not undo what the server has said.
-    const isClear = (one: Answer | null): boolean => one === "yes" || one === "no";
+    const isClear = (one: HostReply | null): boolean => one === "yes" || one === "no";
     if (isClear(answer) || !isClear(inquiry.answer)) [inquiry.answer, inquiry.position] = [answer, position];
   }
 
-  async #ask(address: HostPort, site: SiteId, position: number): Promise<Answer> {
+  async #ask(address: HostPort, site: SiteId, position: number): Promise<HostReply> {
     const sql = `SELECT current_setting('primary_slot_name') = '${slotOf(site)}' AND ${RECEIVED} >= ${position} FROM pg_stat_wal_receiver`;
     try {
       const text = await this.#server.remote(address, (session) => session.run(sql, undefined, ANSWER_MS));

@@ -15,7 +15,7 @@ import { runHook } from "../../hook.js";
 import { describeStep, type StepContext, targetSite } from "../../step-context.js";
 import type { RouteDriver } from "../driver.js";
 import { type Reading, readValue } from "./read.js";
-import { type ExecRoute, isReadable, READ_PATIENCE_MS, type ReadableRoute } from "./spec.js";
+import { type ExecRoute, isReadable, READ_TIMEOUT_MS, type ReadableRoute } from "./spec.js";
 
 /** The pause between two reads doubles, because providers limit requests. Unit: ms. */
 const PAUSE_MS = { first: 500, max: 5000 };
@@ -45,7 +45,7 @@ async function moveUnlessThere(route: ReadableRoute, context: StepContext): Prom
     site === context.plan.to ? done(`nothing to move: ${text}`) : null,
   );
   // A short `steps.route.deadline` must leave time for the command.
-  const patienceMs = Math.min(READ_PATIENCE_MS, context.deadlineMs / 2);
+  const patienceMs = Math.min(READ_TIMEOUT_MS, context.deadlineMs / 2);
   const deadline = Deadline.in(Math.min(routeMs(route), context.deadlineMs));
   try {
     const early = await withDeadline(skipped, patienceMs, null);
@@ -75,7 +75,7 @@ export async function verifyMove(
   timeoutMs: number,
 ): Promise<StepOutcome> {
   const { plan, key, signal } = context;
-  const [deadline, patience] = [Deadline.in(timeoutMs), Deadline.in(READ_PATIENCE_MS)];
+  const [deadline, patience] = [Deadline.in(timeoutMs), Deadline.in(READ_TIMEOUT_MS)];
   let wrong: Reading | null = null;
   for (let pauseMs = PAUSE_MS.first; !signal.aborted; pauseMs = Math.min(2 * pauseMs, PAUSE_MS.max)) {
     const reading = await readValue(route, context, deadline.leftMs);

@@ -27,7 +27,7 @@ export function isReadable(route: { readonly kind: string }): route is ReadableR
 }
 
 /** How long a switch waits for a `read` that gives no value. Unit: ms. */
-export const READ_PATIENCE_MS = 3000;
+export const READ_TIMEOUT_MS = 3000;
 
 export const exec: RouteSpec<ExecRoute> = {
   since: 0,
@@ -39,7 +39,7 @@ export const exec: RouteSpec<ExecRoute> = {
     ...limitFields,
   },
   attemptMs: ({ timeoutMs, read }) =>
-    timeoutMs + (read === undefined ? 0 : Math.min(timeoutMs, READ_PATIENCE_MS)),
+    timeoutMs + (read === undefined ? 0 : Math.min(timeoutMs, READ_TIMEOUT_MS)),
   servers: ({ command }) => [`program ${command[0]}`],
   hook: (route) => route,
   isCustom: true,

@@ -15,7 +15,7 @@ import { EXCHANGE_MS, mayStandbyBeClosed, ONE_ROUND, type PreflightContext } fro
 import type { HaproxyServer, HaproxyView } from "./api.js";
 import type { HaproxyRoute } from "./spec.js";
 
-type Answer = "accepted" | "refused" | "silent";
+type ConnectResult = "accepted" | "refused" | "silent";
 
 interface Problem {
   /** What follows the server's name. */
@@ -95,10 +95,10 @@ async function tryAddress(
   return { text, isCertain: answer === "refused" && !mayBeClosed };
 }
 
-function connectTo(to: HostPort, { cache, maxAgeMs, signal }: PreflightContext): Promise<Answer> {
+function connectTo(to: HostPort, { cache, maxAgeMs, signal }: PreflightContext): Promise<ConnectResult> {
   const timeoutMs = EXCHANGE_MS / 2;
-  const connect = (resolve: (answer: Answer) => void): void => {
-    const end = (answer: Answer): void => {
+  const connect = (resolve: (answer: ConnectResult) => void): void => {
+    const end = (answer: ConnectResult): void => {
       clearTimeout(timer);
       signal.removeEventListener("abort", giveUp);
       stop();
@@ -114,7 +114,7 @@ function connectTo(to: HostPort, { cache, maxAgeMs, signal }: PreflightContext):
       end("accepted");
     });
   };
-  return cache.recall<Answer>(
+  return cache.recall<ConnectResult>(
     { key: ["connect", to], lifetime: ONE_ROUND, maxAgeMs, isFailure: (answer) => answer !== "accepted" },
     () => new Promise(connect),
   );

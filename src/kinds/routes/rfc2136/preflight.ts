@@ -28,7 +28,7 @@ import {
   UNTIL_SERIAL_CHANGES,
 } from "../preflight-context.js";
 import { fingerprint, type Lifetime } from "../result-cache.js";
-import { findNameFaults, nextSwitch } from "../zone/judge-names.js";
+import { findNameFaults, nextSwitch } from "../zone/name-faults.js";
 import { writesCname } from "../zone/other-records.js";
 import type { NameState, OtherRecord, Switch } from "../zone/switch.js";
 import { tsigKeyOf } from "./key.js";

@@ -17,7 +17,7 @@ import {
 import { REQUEST_INTERVAL_MS } from "../request-budget.js";
 import { type CacheLookup, fingerprint, type Lifetime } from "../result-cache.js";
 import { epochRecordName } from "./epoch.js";
-import { findNameFaults, nextSwitch } from "./judge-names.js";
+import { findNameFaults, nextSwitch } from "./name-faults.js";
 import type { Provider } from "./provider.js";
 import { setsOf, statesOf } from "./provider-route.js";
 import type { NameState } from "./switch.js";

@@ -283,7 +283,7 @@ export class Connection {
       if (ack.kind === "ok") this.#onAck(ack.value.frames, ack.value.heldMs);
       else this.#lose(`not an acknowledgement: ${ack.reason}`);
     });
-    if (this.#reader.flaw !== null) this.#lose("not an acknowledgement");
+    if (this.#reader.error !== null) this.#lose("not an acknowledgement");
   }
 
   #onAck(frames: number, heldMs: number): void {

@@ -203,8 +203,8 @@ class ServedStream implements ByteStream {
       this.#reader.limit = this.#options.messageBytes;
       this.#onFirst();
     });
-    const { flaw } = this.#reader;
-    if (flaw !== null && this.#listener !== null) this.#leave(statusOf(flaw));
+    const { error } = this.#reader;
+    if (error !== null && this.#listener !== null) this.#leave(statusOf(error));
   }
 
   /** Tells the owner that the stream is over. With a status, we end it. */
@@ -230,8 +230,8 @@ function remoteOf({ session }: ServerHttp2Stream): string {
   return `${session?.socket?.remoteAddress}:${session?.socket?.remotePort}`;
 }
 
-function statusOf(flaw: FrameError): StreamStatus {
-  return flaw === "too_large"
+function statusOf(error: FrameError): StreamStatus {
+  return error === "too_large"
     ? { code: GRPC_STATUS.resourceExhausted, details: "the message is larger than max" }
     : {
         code: GRPC_STATUS.unimplemented,

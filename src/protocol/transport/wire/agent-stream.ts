@@ -4,7 +4,7 @@
  */
 import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
-import type { PanelMessage } from "../../../core/model/failsafe.js";
+import type { FailsafeMessage } from "../../../core/model/failsafe.js";
 import type { PeerAddress } from "../../../core/witness/contract.js";
 import { AGENT_GROUPS_MAX, PEER_ADDRESSES_MAX } from "../../../io/limits/peers.js";
 import { readHostPort } from "../../../io/net/host-port.js";
@@ -64,7 +64,7 @@ export interface AgentFrame {
     | { readonly kind: "hello"; readonly hello: AgentHello }
     | { readonly kind: "report"; readonly report: AgentReport }
     | { readonly kind: "answer"; readonly answer: Numbered<BalancerAnswer> }
-    | { readonly kind: "panel_message"; readonly message: PanelMessage }
+    | { readonly kind: "panel_message"; readonly message: FailsafeMessage }
     /** A keepalive. */
     | { readonly kind: "ping" };
 }
@@ -90,7 +90,7 @@ export interface WitnessFrame extends Ack {
   /** In the first acknowledgement, and after each change. */
   readonly members?: MemberList;
   readonly order?: Numbered<BalancerOrder>;
-  readonly panelMessage?: PanelMessage;
+  readonly panelMessage?: FailsafeMessage;
   readonly reportNow?: boolean;
   /** In the response to the hello: the configuration does not list the agent. */
   readonly unlisted?: boolean;

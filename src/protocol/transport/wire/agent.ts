@@ -14,17 +14,17 @@ import type {
   PeerAgent,
 } from "../../../core/model/agent.js";
 import type {
+  FailsafeMember,
+  FailsafeMessage,
   FailsafeReport,
-  Floor,
   MemberAnswer,
-  PanelAsk,
-  PanelMember,
-  PanelMessage,
+  MembershipVersion,
+  PromiseRequest,
 } from "../../../core/model/failsafe.js";
 import type { LeaseTerms } from "../../../core/model/lease.js";
 import { FAULTS_MAX, type HostFault } from "../../../core/model/readiness.js";
 import type { StepKey, StepName } from "../../../core/model/state.js";
-import { AGENT_GROUPS_MAX, GROUP_ORDERS_MAX, PANEL_MEMBERS_MAX } from "../../../io/limits/peers.js";
+import { AGENT_GROUPS_MAX, FAILSAFE_MEMBERS_MAX, GROUP_ORDERS_MAX } from "../../../io/limits/peers.js";
 import {
   type Codec,
   checked,
@@ -89,7 +89,7 @@ const claim = message<AgentGroupReport>({
   ),
 });
 
-const floor = message<Floor>({ epoch: epochCount, index: indexCount });
+const floor = message<MembershipVersion>({ epoch: epochCount, index: indexCount });
 
 const failsafeReport = message<FailsafeReport>({
   group: name,
@@ -99,7 +99,7 @@ const failsafeReport = message<FailsafeReport>({
   isInUse: { ...flag, field: "inUse" },
   answers: list(
     message<MemberAnswer>({ agent: name, path: oneOf(["direct", "relayed", "none"]) }),
-    PANEL_MEMBERS_MAX,
+    FAILSAFE_MEMBERS_MAX,
   ),
 });
 
@@ -136,14 +136,14 @@ const order = message<Order>({
   deadlineMs: millis,
 });
 
-const members = message<{ readonly members: readonly PanelMember[] }>({
+const members = message<{ readonly members: readonly FailsafeMember[] }>({
   members: list(
-    message<PanelMember>({ agent: name, token: count, address: optional(name) }),
-    PANEL_MEMBERS_MAX,
+    message<FailsafeMember>({ agent: name, token: count, address: optional(name) }),
+    FAILSAFE_MEMBERS_MAX,
   ),
 });
 /** A message of its own, because an empty panel differs from none. */
-const panel: Codec<readonly PanelMember[]> = {
+const panel: Codec<readonly FailsafeMember[]> = {
   encode: (value) => members.encode({ members: value }),
   decode: (wire) => members.decode(wire).members,
 };
@@ -163,7 +163,7 @@ const groupReply = message<AgentGroupReply>({
   data: optional(dataReply),
   ungated: optional(flag),
   peers: missingIfEmpty(
-    list(message<PeerAgent>({ agent: name, address: optional(name) }), PANEL_MEMBERS_MAX),
+    list(message<PeerAgent>({ agent: name, address: optional(name) }), FAILSAFE_MEMBERS_MAX),
   ),
   gated: optional(flag),
 });
@@ -188,15 +188,15 @@ export const agentReply: MessageCodec<AgentReply> = message<AgentReply>({
   holderHardware: optional(text),
 });
 
-/** PanelMessage. */
-export const panelMessage: MessageCodec<PanelMessage> = message<PanelMessage>({
+/** FailsafeMessage. */
+export const panelMessage: MessageCodec<FailsafeMessage> = message<FailsafeMessage>({
   kind: oneOf(["ask", "promise"]),
   from: name,
   to: name,
   incarnation,
   seq: count,
   asks: list(
-    message<PanelAsk>({
+    message<PromiseRequest>({
       group: name,
       panel: floor,
       token: count,

@@ -13,7 +13,7 @@ import {
   type TrialFinding,
   type TrialRequest,
 } from "../../../core/model/config-change.js";
-import { configFlaw } from "../../../core/model/config-shape.js";
+import { configError } from "../../../core/model/config-shape.js";
 import { RECEIVERS_MAX } from "../../../core/model/notify.js";
 import { FRAME_BYTES_MAX, TRIAL_FINDINGS_MAX } from "../../../io/limits/peers.js";
 import {
@@ -46,8 +46,8 @@ const config: Codec<ClusterConfig> = {
     } catch {
       throw new FieldError(`is not compressed JSON of at most ${FRAME_BYTES_MAX} bytes`);
     }
-    const flaw = configFlaw(value);
-    if (flaw !== null) throw new FieldError(`is not a configuration: ${flaw}`);
+    const error = configError(value);
+    if (error !== null) throw new FieldError(`is not a configuration: ${error}`);
     return value as ClusterConfig;
   },
 };

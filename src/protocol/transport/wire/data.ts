@@ -15,7 +15,7 @@ import {
 } from "../../../core/model/data.js";
 import { BRANCHES_MAX, type Branch, type DataHistory } from "../../../core/model/data-history.js";
 import type { StepOutcome } from "../../../core/model/state.js";
-import { PANEL_MEMBERS_MAX } from "../../../io/limits/peers.js";
+import { FAILSAFE_MEMBERS_MAX } from "../../../io/limits/peers.js";
 import {
   count,
   epochCount,
@@ -41,8 +41,8 @@ export const stepOutcome = message<Omit<StepOutcome, "reached">>({
   detail: text,
 });
 
-const sites = list(site, PANEL_MEMBERS_MAX);
-const followers = list(message<Follower>({ site, position: count }), PANEL_MEMBERS_MAX);
+const sites = list(site, FAILSAFE_MEMBERS_MAX);
+const followers = list(message<Follower>({ site, position: count }), FAILSAFE_MEMBERS_MAX);
 const elapsed = real(0, Number.MAX_SAFE_INTEGER);
 const branches = list(
   message<Branch>({ id: text, length: count, fingerprint: optional(text) }),

@@ -86,15 +86,15 @@ export const forward: MessageCodec<Of<"forward">> = message<Of<"forward">>({
   write: inline(write),
 });
 
-type Answer = Extract<AdminResponse, { kind: "accepted" | "refused" }>;
+type ForwardResult = Extract<AdminResponse, { kind: "accepted" | "refused" }>;
 
-const answer = union<Answer>("response", {
-  accepted: message<Omit<Extract<Answer, { kind: "accepted" }>, "kind">>({
+const answer = union<ForwardResult>("response", {
+  accepted: message<Omit<Extract<ForwardResult, { kind: "accepted" }>, "kind">>({
     index: indexCount,
     epoch: nullable(epochCount),
     message: text,
   }),
-  refused: message<Omit<Extract<Answer, { kind: "refused" }>, "kind">>({
+  refused: message<Omit<Extract<ForwardResult, { kind: "refused" }>, "kind">>({
     code: refusalCode,
     message: text,
     leader: nullable(witness),

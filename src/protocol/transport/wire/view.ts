@@ -1,7 +1,7 @@
 /** A witness's view of the targets, as sent to the other witnesses. */
 import type {
+  Discovery,
   Evidence,
-  Look,
   NumberedGroupView,
   Observation,
   ServingSign,
@@ -54,7 +54,7 @@ const observation = message<Observation>({
 
 const unheardSite = message<UnheardSite>({ group: name, site, since: site });
 
-const look = message<Look>({
+const look = message<Discovery>({
   group: name,
   signs: list(message<ServingSign>({ site, text }), OBSERVATIONS_MAX),
   problem: text,

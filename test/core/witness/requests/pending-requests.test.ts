@@ -31,7 +31,7 @@ function scene() {
     },
     readIndex: () => void log.push("ask"),
   };
-  const requests = new PendingRequests(context, { resendMs: 100, patienceMs: 1000 });
+  const requests = new PendingRequests(context, { resendMs: 100, timeoutMs: 1000 });
   const tick = (monoMs: number, role: Partial<Role> = {}): void => {
     Object.assign(context, { monoMs, role: { ...LED, ...role } });
     requests.onTick();

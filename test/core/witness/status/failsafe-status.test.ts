@@ -5,7 +5,7 @@ import { epoch, logIndex } from "../../../../src/core/base/ids.js";
 import type { GroupReport } from "../../../../src/core/model/admin.js";
 import type { GroupConfig } from "../../../../src/core/model/config.js";
 import { hasProblem } from "../../../../src/core/model/diagnose.js";
-import { type Failsafe, NO_FLOOR } from "../../../../src/core/model/failsafe.js";
+import { type Failsafe, NO_VERSION } from "../../../../src/core/model/failsafe.js";
 import type { AgentFailsafe } from "../../../../src/core/model/failsafe-status.js";
 import { allWatched } from "../../../../src/core/model/lease.js";
 import { FAILSAFE_VERSION } from "../../../../src/core/model/log-version.js";
@@ -54,12 +54,12 @@ function reported(
     log.must({ kind: "observe", witness, abstaining: false, observations, preflights });
   const logVersion = FAILSAFE_VERSION - Math.sign(older.length);
   const state = { ...log.state, logVersion, groups: { shop: { ...log.group, failsafe } } };
-  const hearing = { agents: { shop: heard }, olderWitnesses: older };
-  return reportOf(state, "shop", { nowMs: log.nowMs + 3_600_000, hearing }) ?? assert.fail();
+  const liveStatus = { agents: { shop: heard }, olderWitnesses: older };
+  return reportOf(state, "shop", { nowMs: log.nowMs + 3_600_000, liveStatus }) ?? assert.fail();
 }
 
 test("during an upgrade, the witnesses and agents that are still needed are named", () => {
-  const none = { floor: NO_FLOOR, former: [] };
+  const none = { floor: NO_VERSION, former: [] };
   const heard = [agent("a"), agent("b", { claim: "older" })];
   const { failsafe, readiness } = reported(none, heard, { older: ["w3"] });
   assert.equal(failsafe?.message, "it needs the new release at witness w3 and at agent b");

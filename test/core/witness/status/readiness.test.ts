@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, type WitnessId } from "../../../../src/core/base/ids.js";
-import { judgeGroup } from "../../../../src/core/health/health.js";
+import { evaluateGroup } from "../../../../src/core/health/health.js";
 import type { Command } from "../../../../src/core/model/command.js";
 import type { GroupConfig } from "../../../../src/core/model/config.js";
 import { allWatched } from "../../../../src/core/model/lease.js";
 import type { Fault, Readiness } from "../../../../src/core/model/readiness.js";
-import { decide, judgeSwitchover, type PolicyInput } from "../../../../src/core/policy/policy.js";
+import { decide, type PolicyInput, validateSwitchover } from "../../../../src/core/policy/policy.js";
 import type { Effect } from "../../../../src/core/witness/contract.js";
 import { readinessOf } from "../../../../src/core/witness/status/readiness.js";
-import { ReadinessNotes } from "../../../../src/core/witness/status/readiness-monitor.js";
+import { ReadinessMonitor } from "../../../../src/core/witness/status/readiness-monitor.js";
 import { PreflightSchedule } from "../../../../src/core/witness/views/preflights.js";
 import {
   A,
@@ -68,7 +68,7 @@ function inputOf(log: Log): PolicyInput {
   const { config: document, witnesses } = log.state;
   const [shop] = document?.groups ?? [];
   assert.ok(document !== null && shop !== undefined);
-  const verdicts = judgeGroup(document, shop, witnesses, log.group);
+  const verdicts = evaluateGroup(document, shop, witnesses, log.group);
   return { config: document, group: shop, state: log.group, verdicts, nowMs: log.nowMs };
 }
 
@@ -161,8 +161,8 @@ test("a site with a fault is the last candidate, and takes a switchover only des
   const log = report(settled(), W, [NO_INTERFACE]);
   assert.equal(brief(log), "ready c (no_interface)");
   assert.equal(decide(inputOf(log)).kind, "stay");
-  assert.match(JSON.stringify(judgeSwitchover(inputOf(log), B)), /"despite_checks".*no eth1/);
-  assert.equal(judgeSwitchover(inputOf(log), B, true).kind, "ok");
+  assert.match(JSON.stringify(validateSwitchover(inputOf(log), B)), /"despite_checks".*no eth1/);
+  assert.equal(validateSwitchover(inputOf(log), B, true).kind, "ok");
   assert.equal(
     brief(report(log, W, [NO_INTERFACE, { ...NO_INTERFACE, site: C }])),
     "not_ready b no_interface (no_interface)",
@@ -225,7 +225,7 @@ test("the log hears when a spent budget ends by itself", () => {
     decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B, steps: ["precheck", "route"] }),
   );
   runToEnd(report(log, W, []));
-  const notes = new ReadinessNotes({
+  const notes = new ReadinessMonitor({
     get state() {
       return log.state;
     },
@@ -269,6 +269,7 @@ function scheduled(log: Log) {
   };
   const preflights = new PreflightSchedule(context, {
     faultsOfAgent: () => [],
+    hasServices: () => null,
     whyNoVerdict: () => null,
     touch: () => undefined,
   });

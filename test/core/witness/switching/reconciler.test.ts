@@ -9,7 +9,7 @@ import { LOG_VERSION } from "../../../../src/core/model/log-version.js";
 import { EMPTY_STATE, type State, type StepKey } from "../../../../src/core/model/state.js";
 import { apply } from "../../../../src/core/state-machine/apply.js";
 import type { Effect } from "../../../../src/core/witness/contract.js";
-import { Conductor } from "../../../../src/core/witness/switching/reconciler.js";
+import { Reconciler } from "../../../../src/core/witness/switching/reconciler.js";
 import { Views } from "../../../../src/core/witness/views/views.js";
 import { twoSites } from "../../../sim/two-sites.js";
 import { group, NO_AGENTS } from "../../model/fixture.js";
@@ -61,11 +61,11 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
     },
     warn: () => undefined,
   };
-  const conductor = new Conductor(context, {
-    data: { judgeGrant: () => null, awaited: () => [] },
+  const reconciler = new Reconciler(context, {
+    data: { evaluateGrant: () => null, awaited: () => [] },
     views: new Views(400),
-    tickets: { judge: () => NO_AGENTS, asking: () => [], reportOf: () => null },
-    panels: {
+    leaseGrantor: { evaluate: () => NO_AGENTS, asking: () => [], reportOf: () => null },
+    failsafeMembers: {
       running: () => [],
       hasStray: () => false,
       isSilent: () => false,
@@ -73,7 +73,7 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
       mayLeave: () => true,
     },
     newSite: {
-      judge: () => ({
+      evaluate: () => ({
         ask: () => ({ missing: [], isOverdue: false }),
         hasOtherCandidate: () => false,
         isOldSiteFit: () => true,
@@ -88,31 +88,31 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
   });
   const begin = (monoMs: number, nowMs: number): void => {
     context.moment = { monoMs, nowMs };
-    conductor.begin();
+    reconciler.begin();
   };
-  const conduct = (monoMs: number, nowMs: number): string[] => {
+  const reconcile = (monoMs: number, nowMs: number): string[] => {
     said.length = 0;
     context.moment = { monoMs, nowMs };
-    conductor.conduct();
+    reconciler.reconcile();
     return [...said];
   };
-  return { conductor, begin, conduct, write, commands, effects, orders };
+  return { reconciler, begin, reconcile, write, commands, effects, orders };
 }
 
 const OK = { kind: "done", code: "ok", message: "", retriable: false, detail: "" } as const;
 
 test("a step that another began is waited for by this leader's own clock, though cluster time leaps", () => {
-  const { begin, conduct } = stage(OTHER);
+  const { begin, reconcile } = stage(OTHER);
   begin(100, 0);
-  assert.deepEqual(conduct(150, 60_000), []);
-  assert.deepEqual(conduct(699, 61_000), []);
-  assert.deepEqual(conduct(700, 61_000), ["begin"]);
+  assert.deepEqual(reconcile(150, 60_000), []);
+  assert.deepEqual(reconcile(699, 61_000), []);
+  assert.deepEqual(reconcile(700, 61_000), ["begin"]);
 });
 
 test("nothing is decided by the old document while a newer one is on its way into the log", () => {
-  const { begin, conduct } = stage(OTHER, "configure");
+  const { begin, reconcile } = stage(OTHER, "configure");
   begin(100, 0);
-  assert.deepEqual(conduct(700, 61_000), []);
+  assert.deepEqual(reconcile(700, 61_000), []);
 });
 
 test("only a begin that this leadership wrote lets it run the step, and only once", () => {
@@ -121,67 +121,67 @@ test("only a begin that this leadership wrote lets it run the step, and only onc
     [OTHER, TERM, false],
     [ME, term(2), false],
   ] as const) {
-    const { conductor, begin, conduct } = stage(leader);
+    const { reconciler, begin, reconcile } = stage(leader);
     begin(0, 0);
-    conductor.onBegun(PROMOTE, leader, entryTerm, TERM);
-    assert.deepEqual(conduct(10, 10), runs ? ["actuate"] : []);
-    assert.deepEqual(conduct(20, 20), []);
+    reconciler.onBegun(PROMOTE, leader, entryTerm, TERM);
+    assert.deepEqual(reconcile(10, 10), runs ? ["actuate"] : []);
+    assert.deepEqual(reconcile(20, 20), []);
   }
 });
 
 test("an outcome counts for the attempt that runs, in the leadership that began it", () => {
-  const { conductor, begin, conduct } = stage();
+  const { reconciler, begin, reconcile } = stage();
   begin(0, 0);
-  conductor.onBegun(PROMOTE, ME, TERM, TERM);
-  assert.deepEqual(conduct(10, 10), ["actuate"]);
-  conductor.onActuated({ ...PROMOTE, attempt: 2 }, OK);
-  assert.deepEqual(conduct(20, 20), [], "another attempt's");
-  conductor.onActuated(PROMOTE, OK);
-  assert.deepEqual(conduct(30, 30), ["finish", "close"]);
+  reconciler.onBegun(PROMOTE, ME, TERM, TERM);
+  assert.deepEqual(reconcile(10, 10), ["actuate"]);
+  reconciler.onActuated({ ...PROMOTE, attempt: 2 }, OK);
+  assert.deepEqual(reconcile(20, 20), [], "another attempt's");
+  reconciler.onActuated(PROMOTE, OK);
+  assert.deepEqual(reconcile(30, 30), ["finish", "close"]);
 });
 
 test("a leadership that ends cancels what it runs, and takes no outcome of it any more", () => {
-  const { conductor, begin, conduct } = stage();
+  const { reconciler, begin, reconcile } = stage();
   begin(0, 0);
-  conductor.onBegun(PROMOTE, ME, TERM, TERM);
-  conduct(10, 10);
-  conductor.end();
-  assert.deepEqual(conduct(20, 20), []);
+  reconciler.onBegun(PROMOTE, ME, TERM, TERM);
+  reconcile(10, 10);
+  reconciler.end();
+  assert.deepEqual(reconcile(20, 20), []);
   begin(30, 30);
-  conductor.onActuated(PROMOTE, OK);
-  assert.deepEqual(conduct(40, 40), []);
+  reconciler.onActuated(PROMOTE, OK);
+  assert.deepEqual(reconcile(40, 40), []);
 });
 
 test("the outcome of a step that was given up does not end the attempt after it", () => {
-  const { conductor, begin, conduct, write } = stage();
+  const { reconciler, begin, reconcile, write } = stage();
   begin(0, 0);
-  conductor.onBegun(PROMOTE, ME, TERM, TERM);
-  conduct(10, 10);
-  assert.deepEqual(conduct(9_000, 9_000), ["cancel", "finish"]);
+  reconciler.onBegun(PROMOTE, ME, TERM, TERM);
+  reconcile(10, 10);
+  assert.deepEqual(reconcile(9_000, 9_000), ["cancel", "finish"]);
   const outcome = { ...OK, kind: "unknown", code: "deadline", retriable: true } as const;
   write({ kind: "finish", key: PROMOTE, outcome, next: false }, 9_000);
-  conductor.onActuated(PROMOTE, OK);
-  assert.deepEqual(conduct(20_000, 20_000), ["begin"]);
+  reconciler.onActuated(PROMOTE, OK);
+  assert.deepEqual(reconcile(20_000, 20_000), ["begin"]);
   const again = { ...PROMOTE, attempt: 2 };
   write({ kind: "begin", key: again, leader: ME }, 20_000);
-  conductor.onBegun(again, ME, TERM, TERM);
-  assert.deepEqual(conduct(20_010, 20_010), ["actuate"]);
+  reconciler.onBegun(again, ME, TERM, TERM);
+  assert.deepEqual(reconcile(20_010, 20_010), ["actuate"]);
 });
 
 test("what nobody knows the outcome of is written down as that, and never as done", () => {
-  const { conductor, begin, conduct, commands } = stage();
+  const { reconciler, begin, reconcile, commands } = stage();
   begin(0, 0);
-  conductor.onBegun(PROMOTE, ME, TERM, TERM);
-  conduct(10, 10);
-  conductor.onActuated(PROMOTE, { ...OK, kind: "unknown", code: "timeout" });
-  conduct(20, 20);
+  reconciler.onBegun(PROMOTE, ME, TERM, TERM);
+  reconcile(10, 10);
+  reconciler.onActuated(PROMOTE, { ...OK, kind: "unknown", code: "timeout" });
+  reconcile(20, 20);
   const finish = commands.find(({ kind }) => kind === "finish");
   assert.ok(finish?.kind === "finish");
   assert.deepEqual([finish.outcome.kind, finish.next], ["unknown", false]);
 });
 
 test("a rollback is ordered under its own epoch, later than that of the switch that it undoes", () => {
-  const { conductor, begin, conduct, write, orders } = stage();
+  const { reconciler, begin, reconcile, write, orders } = stage();
   const [a, b] = [siteId("a"), siteId("b")];
   const words = { reason: "", evidence: [], by: "ann", steps: ["promote"] } as const;
   const close = { kind: "close", group: "shop", reason: "", hold: null } as const;
@@ -194,13 +194,13 @@ test("a rollback is ordered under its own epoch, later than that of the switch t
   const back: StepKey = { ...PROMOTE, epoch: epoch(3) };
   write({ kind: "begin", key: back, leader: ME });
   begin(0, 0);
-  conductor.onBegun(back, ME, TERM, TERM);
-  conduct(10, 10);
+  reconciler.onBegun(back, ME, TERM, TERM);
+  reconcile(10, 10);
   assert.deepEqual(orders, [back]);
 });
 
 test("a step is told the records of earlier configurations, which it may replace", () => {
-  const { conductor, begin, conduct, write, effects } = stage();
+  const { reconciler, begin, reconcile, write, effects } = stage();
   write({ kind: "upgrade", version: LOG_VERSION, nodes: [1, 2, 3].map(nodeId) });
   const withAddress = (version: number, address: string): Command => {
     const records = [{ name: "shop.example", type: "A", values: [address] }] as const;
@@ -212,8 +212,8 @@ test("a step is told the records of earlier configurations, which it may replace
   write(withAddress(2, "192.0.2.1"));
   write(withAddress(3, "192.0.2.2"));
   begin(0, 0);
-  conductor.onBegun(PROMOTE, ME, TERM, TERM);
-  conduct(10, 10);
+  reconciler.onBegun(PROMOTE, ME, TERM, TERM);
+  reconcile(10, 10);
   const former = effects.flatMap((effect) => (effect.kind === "actuate" ? (effect.formerRecords ?? []) : []));
   assert.ok(former.some(({ records }) => records[0]?.values[0] === "192.0.2.1"));
 });
@@ -223,9 +223,9 @@ test("a slow commit of its begin uses up the attempt of a hook, but of no other 
     [PROMOTE, "finish"],
     [{ ...PROMOTE, step: "verify" }, "actuate"],
   ] as const) {
-    const { conductor, begin, conduct } = stage(ME, "", key);
+    const { reconciler, begin, reconcile } = stage(ME, "", key);
     begin(600_000, 600_000);
-    conductor.onBegun(key, ME, TERM, TERM);
-    assert.deepEqual(conduct(600_000, 600_000), [expected]);
+    reconciler.onBegun(key, ME, TERM, TERM);
+    assert.deepEqual(reconcile(600_000, 600_000), [expected]);
   }
 });

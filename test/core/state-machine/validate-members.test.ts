@@ -6,10 +6,10 @@ import type { MemberProgress, MemberWrite } from "../../../src/core/model/admin.
 import { EMPTY_STATE } from "../../../src/core/model/state.js";
 import {
   isCaughtUp,
-  judgeMemberWrite,
   type LeaderView,
   promotionDue,
-} from "../../../src/core/state-machine/judge-members.js";
+  validateMemberWrite,
+} from "../../../src/core/state-machine/validate-members.js";
 import { type Log, started } from "../model/fixture.js";
 
 const FULL: MemberProgress = {
@@ -76,7 +76,7 @@ function replacement(
 
 /** The write is refused with that code and such a sentence. */
 function refuses(log: Log, leader: LeaderView, write: MemberWrite, code: string, message: RegExp): void {
-  const judged = judgeMemberWrite(log.state, leader, write);
+  const judged = validateMemberWrite(log.state, leader, write);
   assert.ok(judged.kind === "refused", `${write.kind} became ${JSON.stringify(judged)}`);
   assert.equal(judged.code, code);
   assert.match(judged.message, message);
@@ -84,7 +84,7 @@ function refuses(log: Log, leader: LeaderView, write: MemberWrite, code: string,
 
 /** The write becomes a command that apply accepts. */
 function takes(log: Log, leader: LeaderView, write: MemberWrite): void {
-  const judged = judgeMemberWrite(log.state, leader, write);
+  const judged = validateMemberWrite(log.state, leader, write);
   assert.ok(judged.kind !== "refused", JSON.stringify(judged));
   log.must(judged);
 }
@@ -94,7 +94,7 @@ function bound(log: Log, node: number): void {
 }
 
 test("nothing is changed before a document is replicated, nor while an earlier change runs", () => {
-  const judged = judgeMemberWrite(EMPTY_STATE, view(), addition());
+  const judged = validateMemberWrite(EMPTY_STATE, view(), addition());
   assert.equal(judged.kind === "refused" && judged.code, "not_ready");
   for (const write of [addition(), promotion("w-d"), removal("w-c"), replacement("w-c")])
     refuses(started(), view({}, true), write, "change_running", /earlier change .* not finished/);
@@ -171,7 +171,7 @@ test("remove: not the last voter, and not into a cluster that cannot decide", ()
   );
   const lostToo = view({ 2: DEAD, 3: { recovering: true } });
   refuses(log, lostToo, replacement("w-b"), "would_lose_quorum", /only 1 of 3 voters can vote/);
-  const judged = judgeMemberWrite(log.state, view({ 3: DEAD }), removal("w-b", true));
+  const judged = validateMemberWrite(log.state, view({ 3: DEAD }), removal("w-b", true));
   assert.equal(judged.kind, "member_remove", "--force");
   takes(log, view({ 3: DEAD }), removal("w-c"));
   takes(log, view(), removal("w-b"));

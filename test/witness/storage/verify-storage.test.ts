@@ -9,8 +9,8 @@ import { logIndex, NO_NODE, term } from "../../../src/core/base/ids.js";
 import type { Entry } from "../../../src/core/raft/types.js";
 import { encodeEntry, entryKey, hashEntry, NO_HASH } from "../../../src/format/entry-codec.js";
 import { type DiskIdentity, encodeIdentity } from "../../../src/format/identity.js";
-import { type Judgement, judge, type RawLog } from "../../../src/format/judge.js";
 import { digestOf, encodeMark, type Mark, type Position } from "../../../src/format/mark.js";
+import { type RawLog, type Verification, verifyStorage } from "../../../src/format/verify-storage.js";
 import { entries, entry, hardState, IDENTITY } from "./disk.js";
 
 const DISK: DiskIdentity = { ...IDENTITY, diskId: "6a7e3a0c-7c5b-4a1e-9a53-0d9d0f5f2f11", adopted: null };
@@ -42,26 +42,26 @@ function markFor(log: readonly Entry[]): Mark {
 }
 
 /** Judges the rows of `found` under a mark for `intended`, which both LevelDB and the mirror hold. */
-function judgeRows(found: RawLog["rows"], intended: readonly Entry[]): Judgement {
+function judgeRows(found: RawLog["rows"], intended: readonly Entry[]): Verification {
   const mark = encodeMark(markFor(intended));
   const log: RawLog = { identity: encodeIdentity(DISK), mark, rows: found, problem: null };
-  return judge({ identity: DISK, slots: [mark, mark], log, logProblem: null, snapshots: [] });
+  return verifyStorage({ identity: DISK, slots: [mark, mark], log, logProblem: null, snapshots: [] });
 }
 
-function assertRecovering(judgement: Judgement, kept: readonly Entry[]): void {
-  assert.equal(judgement.kind, "recovering");
-  assert.deepEqual(judgement.log.entries, kept);
-  assert.deepEqual(judgement.mark.hardState, hardState(4, 2, 0), "nothing of it counts as committed");
-  assert.equal(judgement.mark.recovering?.ackedIndex, 10);
-  assert.deepEqual(judgement.mark.previousDigest, digestOf(encodeMark(markFor(TEN))));
+function assertRecovering(verification: Verification, kept: readonly Entry[]): void {
+  assert.equal(verification.kind, "recovering");
+  assert.deepEqual(verification.log.entries, kept);
+  assert.deepEqual(verification.mark.hardState, hardState(4, 2, 0), "nothing of it counts as committed");
+  assert.equal(verification.mark.recovering?.ackedIndex, 10);
+  assert.deepEqual(verification.mark.previousDigest, digestOf(encodeMark(markFor(TEN))));
 }
 
 const TEN = [...entries(1, 5, 1), ...entries(6, 10, 4)];
 
 test("the log as it was intended is sound", () => {
-  const judgement = judgeRows(rowsOf(TEN).rows, TEN);
-  assert.equal(judgement.kind, "sound");
-  assert.deepEqual(judgement.log.entries, TEN);
+  const verification = judgeRows(rowsOf(TEN).rows, TEN);
+  assert.equal(verification.kind, "sound");
+  assert.deepEqual(verification.log.entries, TEN);
 });
 
 test("a lost overwrite leaves a whole chain of the older version, and is noticed by the mark alone", () => {
@@ -100,7 +100,13 @@ test("entries of a newer term than the mirror's raise the term without a vote", 
   const { rows } = rowsOf([...TEN, entry(11, 6)]);
   const slot = encodeMark(markFor(TEN));
   const log: RawLog = { identity: encodeIdentity(DISK), mark: null, rows, problem: null };
-  const { mark, kind } = judge({ identity: DISK, slots: [slot, slot], log, logProblem: null, snapshots: [] });
+  const { mark, kind } = verifyStorage({
+    identity: DISK,
+    slots: [slot, slot],
+    log,
+    logProblem: null,
+    snapshots: [],
+  });
   assert.deepEqual([kind, mark.hardState], ["recovering", hardState(6, 0, 0)]);
 });
 
@@ -108,8 +114,11 @@ test("two slots of one number that differ are refused", () => {
   const [a, b] = [markFor(TEN), { ...markFor(TEN), hardState: hardState(4, 1, 8) }].map(encodeMark);
   assert.ok(a !== undefined && b !== undefined);
   const log: RawLog = { identity: encodeIdentity(DISK), mark: a, rows: rowsOf(TEN).rows, problem: null };
-  assert.throws(() => judge({ identity: DISK, slots: [a, b], log, logProblem: null, snapshots: [] }), {
-    code: "STORAGE_CORRUPT",
-    message: /both slots .* differ/,
-  });
+  assert.throws(
+    () => verifyStorage({ identity: DISK, slots: [a, b], log, logProblem: null, snapshots: [] }),
+    {
+      code: "STORAGE_CORRUPT",
+      message: /both slots .* differ/,
+    },
+  );
 });

@@ -2,18 +2,23 @@
 
 import type { LogIndex, SiteId } from "../base/ids.js";
 import type { AgentGroupReply, PeerAgent } from "../model/agent.js";
-import { compareFloors, type FailsafeReport, type PanelAsk, type PanelMessage } from "../model/failsafe.js";
+import {
+  compareVersions,
+  type FailsafeMessage,
+  type FailsafeReport,
+  type PromiseRequest,
+} from "../model/failsafe.js";
 import type { LeaseTerms } from "../model/lease.js";
+import type { AgentContext } from "./agent-context.js";
 import { endsOthersBypass } from "./bypass.js";
 import type { GroupMemory } from "./contract.js";
 import type { Database } from "./database.js";
 import type { Gate } from "./gate.js";
-import type { HolderContext } from "./holder-context.js";
-import type { NotedReply } from "./note.js";
+import type { NotedReply } from "./handover-state.js";
 import { Promises } from "./promises.js";
 
 /** A group of the agent's file. */
-export interface PanelGroup {
+export interface FailsafeGroup {
   readonly id: string;
   readonly gate: Gate;
   readonly promises: Promises;
@@ -31,24 +36,24 @@ interface Identity {
 /** What one message to another agent holds. */
 interface Batch {
   address: string | null;
-  readonly asks: PanelAsk[];
+  readonly asks: PromiseRequest[];
   readonly bypassed: string[];
 }
 
-export class PanelExchange {
+export class PromiseExchange {
   readonly #self: Identity;
-  readonly #context: HolderContext;
-  readonly #groups: ReadonlyMap<string, PanelGroup>;
+  readonly #context: AgentContext;
+  readonly #groups: ReadonlyMap<string, FailsafeGroup>;
   readonly #startedAtMonoMs: number;
   /** Groups that were removed from the agent's file. Their former panels end only when it reports their floors. */
   #strays = new Map<string, Promises>();
   /** By holder: the last message that was answered. */
-  readonly #answered = new Map<string, Pick<PanelMessage, "incarnation" | "seq">>();
+  readonly #answered = new Map<string, Pick<FailsafeMessage, "incarnation" | "seq">>();
   /** The numbers of the lease requests in the last report. */
   #reported: ReadonlySet<number | undefined> = new Set();
   #seq = 0;
 
-  constructor(self: Identity, context: HolderContext, groups: readonly PanelGroup[], monoMs: number) {
+  constructor(self: Identity, context: AgentContext, groups: readonly FailsafeGroup[], monoMs: number) {
     this.#self = self;
     this.#context = context;
     this.#groups = new Map(groups.map((group) => [group.id, group]));
@@ -68,7 +73,7 @@ export class PanelExchange {
   }
 
   /** `heardIndex`: the newest state that a reply was based on. */
-  onMessage(message: PanelMessage, isDirect: boolean, heardIndex: LogIndex, monoMs: number): void {
+  onMessage(message: FailsafeMessage, isDirect: boolean, heardIndex: LogIndex, monoMs: number): void {
     if (message.to !== this.#self.agent) return;
     if (message.kind === "ask") return this.#answer(message, heardIndex, monoMs);
     if (message.incarnation !== this.#self.incarnation) return;
@@ -87,7 +92,7 @@ export class PanelExchange {
   }
 
   #answer(
-    { from, to, incarnation, seq, asks: asked, bypassed = [] }: PanelMessage,
+    { from, to, incarnation, seq, asks: asked, bypassed = [] }: FailsafeMessage,
     heardIndex: LogIndex,
     monoMs: number,
   ): void {
@@ -106,7 +111,7 @@ export class PanelExchange {
     const asks = asked.filter((ask) => {
       const promises = this.#groups.get(ask.group)?.promises;
       if (promises === undefined) return false;
-      const rises = compareFloors(ask.panel, promises.floor) > 0;
+      const rises = compareVersions(ask.panel, promises.floor) > 0;
       // A reply would have named that panel, so it belongs to a cluster that has since been replaced.
       if (rises && ask.panel.index <= heardIndex) return false;
       const isGiven = promises.give(ask, monoMs);
@@ -115,7 +120,7 @@ export class PanelExchange {
     });
     if (asks.length + managed.length === 0) return;
     this.#answered.set(from, { incarnation, seq });
-    const message: PanelMessage = {
+    const message: FailsafeMessage = {
       kind: "promise",
       from: to,
       to: from,
@@ -141,7 +146,7 @@ export class PanelExchange {
       return batch;
     };
     for (const { id, gate, promises, database, memory } of this.#groups.values()) {
-      for (const { member, ask } of gate.ask === null ? [] : promises.asksFor(gate.ask.ask, monoMs)) {
+      for (const { member, ask } of gate.ask === null ? [] : promises.requestsFor(gate.ask.ask, monoMs)) {
         const reading = database?.reading(monoMs);
         batchFor(member).asks.push({ ...ask, ...(reading && { reading }) });
       }
@@ -149,7 +154,7 @@ export class PanelExchange {
     }
     const { agent: from, incarnation } = this.#self;
     for (const [to, { address, asks, bypassed }] of byMember) {
-      const message: PanelMessage = {
+      const message: FailsafeMessage = {
         kind: "ask",
         from,
         to,

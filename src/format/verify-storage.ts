@@ -92,7 +92,7 @@ export interface VerifiedLog {
  * `sound`: carry on under `mark`. `recovering`: `mark` is the one to write first, over a log of exactly
  * `log`.
  */
-export type Judgement = {
+export type Verification = {
   readonly kind: "sound" | "recovering";
   readonly mark: Mark;
   readonly log: VerifiedLog;
@@ -107,7 +107,7 @@ export type Judgement = {
 };
 
 /** Validates the evidence. Throws a `StorageError` for a directory that must not be used at all. */
-export function judge(evidence: Evidence): Judgement {
+export function verifyStorage(evidence: Evidence): Verification {
   const { mirror, newest, slotProblem } = readMirror(evidence);
   const found = readLog(evidence, mirror);
   const gap = found.kind === "whole" ? found.mark.sequence - mirror.sequence : null;

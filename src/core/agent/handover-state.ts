@@ -6,31 +6,31 @@
  */
 import type { LogIndex } from "../base/ids.js";
 import type { AgentGroupReply } from "../model/agent.js";
-import { floor, panelMembers } from "../model/command-shape.js";
+import { failsafeMembers, floor } from "../model/command-shape.js";
 import { type DataReply, type DataSource, NOTHING_EXPECTED, type RejoinRequest } from "../model/data.js";
-import type { Floor } from "../model/failsafe.js";
+import type { MembershipVersion } from "../model/failsafe.js";
 import type { LeaseTerms } from "../model/lease.js";
 import { amount, count, flag, list, optional, orNull, shape, text } from "../model/shape.js";
 
-export interface HandoverNote {
+export interface HandoverState {
   /** The newest state that a reply was based on. */
   readonly heardIndex: LogIndex;
   readonly terms: LeaseTerms;
-  readonly groups: readonly GroupNote[];
+  readonly groups: readonly GroupHandover[];
 }
 
-export interface GroupNote {
+export interface GroupHandover {
   readonly group: string;
   /** The leader's last reply; null: there was none. Its grant and orders were meant for the old process only. */
   readonly reply: NotedReply | null;
-  readonly promises: PromisesNote;
+  readonly promises: PromisesHandover;
 }
 
 export type NotedReply = Omit<AgentGroupReply, "renewed" | "orders">;
 
-export interface PromisesNote {
+export interface PromisesHandover {
   readonly token: number | null;
-  readonly floor: Floor;
+  readonly floor: MembershipVersion;
   /** A leader has granted a lease to this process, or to one that handed over to it. */
   readonly isConfirmed: boolean;
   /** Time since the last such grant, for display. Unit: ms. */
@@ -38,14 +38,14 @@ export interface PromisesNote {
 }
 
 /** Positions would go out of date in a note, and the peers are on disk. */
-export function forNote({ peers: _peers, ...reply }: NotedReply): NotedReply {
+export function forHandover({ peers: _peers, ...reply }: NotedReply): NotedReply {
   if (reply.data === undefined) return reply;
   const { reading: _, expected: _expected, ...data } = reply.data;
   return { ...reply, data };
 }
 
 /** A database that is not running then waits for a leader to say what it must contain. */
-export function fromNote({ data, ...reply }: NotedReply): AgentGroupReply {
+export function fromHandover({ data, ...reply }: NotedReply): AgentGroupReply {
   const expected = { ...NOTHING_EXPECTED, isPending: true };
   return { ...reply, renewed: null, orders: [], ...(data && { data: { ...data, expected } }) };
 }
@@ -58,11 +58,11 @@ const data = shape<Omit<DataReply, "reading" | "expected">>({
   rejoin: optional(shape<RejoinRequest>({ site: text, index: count, discard: optional(text) })),
 });
 
-const note = shape<HandoverNote>({
+const note = shape<HandoverState>({
   heardIndex: count,
   terms: shape<LeaseTerms>({ leaseMs: amount, renewEveryMs: amount, maxClockDrift: amount }),
   groups: list(
-    shape<GroupNote>({
+    shape<GroupHandover>({
       group: text,
       reply: orNull(
         shape<Omit<NotedReply, "peers">>({
@@ -73,19 +73,24 @@ const note = shape<HandoverNote>({
           coming: orNull(count),
           primary: orNull(text),
           floor: optional(floor),
-          panel: optional(panelMembers),
+          panel: optional(failsafeMembers),
           stopMs: optional(amount),
           data: optional(data),
           ungated: optional(flag),
           gated: optional(flag),
         }),
       ),
-      promises: shape<PromisesNote>({ token: orNull(count), floor, isConfirmed: flag, sinceGrantMs: amount }),
+      promises: shape<PromisesHandover>({
+        token: orNull(count),
+        floor,
+        isConfirmed: flag,
+        sinceGrantMs: amount,
+      }),
     }),
   ),
 });
 
 /** Whether parsed JSON is a note. */
-export function isHandoverNote(value: unknown): value is HandoverNote {
+export function isHandoverState(value: unknown): value is HandoverState {
   return note(value, "note") === null;
 }

@@ -101,7 +101,7 @@ export function memberReports(state: State, view: LeaderView | null): readonly M
 }
 
 /** The command for a write, or the refusal. */
-export function judgeMemberWrite(
+export function validateMemberWrite(
   state: State,
   view: LeaderView,
   write: MemberWrite,
@@ -116,13 +116,13 @@ export function judgeMemberWrite(
   }
   switch (write.kind) {
     case "member_add":
-      return judgeAdd(state, write);
+      return validateAdd(state, write);
     case "member_promote":
-      return judgePromote(state, view, write);
+      return validatePromote(state, view, write);
     case "member_remove":
-      return judgeRemove(state, view, write);
+      return validateRemove(state, view, write);
     case "member_replace":
-      return judgeReplace(state, view, write);
+      return validateReplace(state, view, write);
   }
 }
 
@@ -153,7 +153,7 @@ export function membersReport(
 
 type Of<K extends MemberWrite["kind"]> = Extract<MemberWrite, { kind: K }>;
 
-function judgeAdd(state: State, write: Of<"member_add">): MemberCommand | Refusal {
+function validateAdd(state: State, write: Of<"member_add">): MemberCommand | Refusal {
   const { witness: id, site, peers, admin, dns, by } = write;
   const present = memberOf(state, id);
   if (present !== null) {
@@ -166,7 +166,11 @@ function judgeAdd(state: State, write: Of<"member_add">): MemberCommand | Refusa
   return joining(state, { id, site, peers, admin, dns, ...serversOf(write) }, null, by);
 }
 
-function judgePromote(state: State, view: LeaderView, write: Of<"member_promote">): MemberCommand | Refusal {
+function validatePromote(
+  state: State,
+  view: LeaderView,
+  write: Of<"member_promote">,
+): MemberCommand | Refusal {
   const member = memberOf(state, write.witness);
   if (member === null) return unknownWitness(state, write.witness);
   if (member.role === "voter") return refuse("not_learner", `${memberLabel(member)} votes already`);
@@ -178,7 +182,7 @@ function judgePromote(state: State, view: LeaderView, write: Of<"member_promote"
   return { kind: "member_promote", node: member.node, by: write.by };
 }
 
-function judgeRemove(state: State, view: LeaderView, write: Of<"member_remove">): MemberCommand | Refusal {
+function validateRemove(state: State, view: LeaderView, write: Of<"member_remove">): MemberCommand | Refusal {
   const member = memberOf(state, write.witness);
   if (member === null) return unknownWitness(state, write.witness);
   const command: MemberCommand = { kind: "member_remove", node: member.node, by: write.by };
@@ -206,7 +210,11 @@ function repeatRefusal(state: State, member: Member): Refusal | null {
   );
 }
 
-function judgeReplace(state: State, view: LeaderView, write: Of<"member_replace">): MemberCommand | Refusal {
+function validateReplace(
+  state: State,
+  view: LeaderView,
+  write: Of<"member_replace">,
+): MemberCommand | Refusal {
   const member = memberOf(state, write.witness);
   if (member === null) return unknownWitness(state, write.witness);
   if (member.role === "learner") {

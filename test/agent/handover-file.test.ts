@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { loadNote, type SavedNote, saveNote } from "../../src/agent/note-file.js";
+import { loadHandover, type SavedHandover, saveHandover } from "../../src/agent/handover-file.js";
 import { logIndex } from "../../src/core/base/ids.js";
 import { LEASE_DEFAULTS } from "../../src/core/model/lease.js";
 import { scratchDirectory } from "../support/directories.js";
 
-const SAVED: SavedNote = {
+const SAVED: SavedHandover = {
   host: { turn: 77, watchdog: null, bird: [{ socket: "/run/bird.ctl", protocol: "vip" }] },
   note: { heardIndex: logIndex(12), terms: LEASE_DEFAULTS.fast, groups: [] },
 };
@@ -16,15 +16,15 @@ const SAVED: SavedNote = {
 function saved(t: TestContext) {
   const dataDir = scratchDirectory(t, "note");
   const owner = { cluster: "acme", agent: "a-1", site: "a", dataDir };
-  saveNote(owner, SAVED);
+  saveHandover(owner, SAVED);
   return { owner, path: join(dataDir, "handover.json") };
 }
 
 test("a note counts only for the process that took over its turn", (t) => {
   const { owner } = saved(t);
-  assert.deepEqual(loadNote(owner, 77), SAVED);
-  assert.equal(loadNote(owner, 78), null);
-  assert.equal(loadNote(owner, null), null);
+  assert.deepEqual(loadHandover(owner, 77), SAVED);
+  assert.equal(loadHandover(owner, 78), null);
+  assert.equal(loadHandover(owner, null), null);
 });
 
 test("a note of another cluster, agent, site, boot or format is ignored, and so is a damaged one", (t) => {
@@ -35,6 +35,6 @@ test("a note of another cluster, agent, site, boot or format is ignored, and so 
   );
   for (const other of [...others, text.slice(0, -9), "null", ""]) {
     writeFileSync(path, other);
-    assert.equal(loadNote(owner, 77), null, other);
+    assert.equal(loadHandover(owner, 77), null, other);
   }
 });

@@ -1,16 +1,16 @@
 /**
- * The file in which a process leaves its note (core/agent/note.ts) for the next one.
+ * The file in which a process leaves its note (core/agent/handover-state.ts) for the next one.
  *
  * The note names the turn that its writer left in the kernel, and every new process replaces that turn before it does
  * anything else. So a note counts at most once, whatever happens to this file, and needs neither syncing nor deleting.
  */
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type HandoverNote, isHandoverNote } from "../core/agent/note.js";
+import { type HandoverState, isHandoverState } from "../core/agent/handover-state.js";
 import { count, list, orNull, shape, text } from "../core/model/shape.js";
 import { storageError } from "../format/storage-error.js";
-import { NOTE_BYTES_MAX } from "../io/limits/host.js";
-import type { HostNote } from "./host/contract.js";
+import { HANDOVER_BYTES_MAX } from "../io/limits/host.js";
+import type { HostHandover } from "./host/contract.js";
 
 const NAME = "handover.json";
 /** Raise it when a field changes its meaning: a note of another format is ignored. */
@@ -24,19 +24,19 @@ interface Owner {
   readonly dataDir: string;
 }
 
-export interface SavedNote {
-  readonly host: HostNote;
-  readonly note: HandoverNote;
+export interface SavedHandover {
+  readonly host: HostHandover;
+  readonly note: HandoverState;
 }
 
-const hostNote = shape<HostNote>({
+const hostHandover = shape<HostHandover>({
   turn: count,
   watchdog: orNull(text),
-  bird: list(shape<HostNote["bird"][number]>({ socket: text, protocol: text })),
+  bird: list(shape<HostHandover["bird"][number]>({ socket: text, protocol: text })),
 });
 
 /** Throws if the disk refuses it. */
-export function saveNote(owner: Owner, saved: SavedNote): void {
+export function saveHandover(owner: Owner, saved: SavedHandover): void {
   const path = join(owner.dataDir, NAME);
   writeFileSync(`${path}.new`, `${JSON.stringify({ ...heading(owner), ...saved })}\n`, { mode: 0o600 });
   renameSync(`${path}.new`, path);
@@ -54,16 +54,16 @@ export function tryDisk({ dataDir }: Owner): void {
 }
 
 /** Null unless the file is this agent's, and was written under `turn`: the one that this process took over. */
-export function loadNote(owner: Owner, turn: number | null): SavedNote | null {
+export function loadHandover(owner: Owner, turn: number | null): SavedHandover | null {
   const path = join(owner.dataDir, NAME);
   try {
     const info = statSync(path);
-    if (!info.isFile() || info.size > NOTE_BYTES_MAX) return null;
+    if (!info.isFile() || info.size > HANDOVER_BYTES_MAX) return null;
     const found = JSON.parse(readFileSync(path, "utf8")) as Record<string, unknown>;
     const { host, note } = found;
     if (Object.entries(heading(owner)).some(([key, value]) => found[key] !== value)) return null;
-    if (hostNote(host, "host") !== null || !isHandoverNote(note)) return null;
-    return (host as HostNote).turn === turn ? { host: host as HostNote, note } : null;
+    if (hostHandover(host, "host") !== null || !isHandoverState(note)) return null;
+    return (host as HostHandover).turn === turn ? { host: host as HostHandover, note } : null;
   } catch {
     // Without a note the agent needs a leader once, as after a crash.
     return null;
