@@ -17,8 +17,7 @@ import {
   type Server,
   type Setting,
 } from "../kinds/balancers/contract.js";
-import type { BalancerConfig } from "../kinds/balancers/drivers.js";
-import { openBalancer } from "../kinds/balancers/drivers.js";
+import { type BalancerConfig, openBalancer } from "../kinds/balancers/drivers.js";
 import { atRisk, formatFindings, isWarning } from "../kinds/balancers/findings.js";
 
 /** Timeout for connecting to a server. Unit: ms. */

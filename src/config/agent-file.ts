@@ -9,6 +9,7 @@ import { isIPv4, isIPv6 } from "node:net";
 import { z } from "zod";
 import { type SiteId, siteId, witnessId } from "../core/base/ids.js";
 import type { TlsConfig } from "../core/model/access.js";
+import { isObject } from "../core/model/shape.js";
 import type { PeerAddress } from "../core/witness/contract.js";
 import type { BalancerConfig } from "../kinds/balancers/drivers.js";
 import { always, exactlyOne, named, oneOrMore, section } from "../schema/combine.js";
@@ -34,7 +35,6 @@ import {
   witnessName,
   word,
 } from "../schema/values.js";
-import { isMapping } from "../schema/written-path.js";
 import { buildDatabase, checkDatabases, databaseSchema } from "./agent-database.js";
 import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
 import { AGENT_PORT, checkListen } from "./agent-listen.js";
@@ -340,7 +340,7 @@ export function parseAgentConfig(text: string, file: string, use: ConfigUse = "c
 /** Null when there are errors at a start. */
 function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null {
   const root = parseSection(agentFileSchema, file, [], findings);
-  if (!isMapping(file)) return null;
+  if (!isObject(file)) return null;
   const groups: GroupResources[] = [];
   const isBalancerOnly = file["groups"] === undefined && file["balancers"] !== undefined;
   const sections = isBalancerOnly ? {} : parseSection(groupsSchema, file["groups"], ["groups"], findings);

@@ -6,12 +6,12 @@
  */
 
 import type { SiteId } from "../core/base/ids.js";
-import type { SingleProbe } from "../core/model/config.js";
 import {
   type ClusterConfig,
   type DnsRecordSet,
   type EmbeddedDnsConfig,
   type GroupConfig,
+  type SingleProbe,
   type Timings,
   WITNESSES_MAX,
 } from "../core/model/config.js";

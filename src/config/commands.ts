@@ -21,56 +21,39 @@ import { probesOfGroup } from "./single-probes.js";
 export interface ConfiguredCommand {
   readonly path: Path;
   readonly command: readonly string[];
-  /** The step that runs it; null: it checks a service. */
-  readonly step: StepName | null;
 }
 
 /** All that a witness may have to run. */
-export function commandsOfCluster({
-  groups,
-  notify = [],
-}: ClusterConfig): Pick<ConfiguredCommand, "path" | "command">[] {
+export function commandsOfCluster({ groups, notify = [] }: ClusterConfig): ConfiguredCommand[] {
   return [...groups.flatMap(commandsOfGroup), ...commandsOfReceivers(notify)];
 }
 
 /** The commands that are notified of events. */
-export function commandsOfReceivers(
-  receivers: readonly ReceiverConfig[],
-): Pick<ConfiguredCommand, "path" | "command">[] {
+export function commandsOfReceivers(receivers: readonly ReceiverConfig[]): ConfiguredCommand[] {
   return receivers.flatMap(({ id, channel }) => {
     const command = notifierSpecOf(channel).command?.(channel);
     return command === undefined ? [] : [{ path: ["notify", id, channel.kind], command }];
   });
 }
 
-/** Those of one group. */
+/** The commands of one group. */
 export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
-  const { id, announce } = group;
+  const hooks = hooksOf(group);
+  const found = (at: Path, command: readonly string[] | undefined): ConfiguredCommand[] =>
+    command === undefined ? [] : [{ path: ["groups", group.id, ...at], command }];
+  const ownCommand = ({ at, hook }: StepHook): ConfiguredCommand[] => found([...at, "exec"], hook.command);
   return [
-    ...commandsOfSwitch(group),
-    ...hooksOf(group).flatMap(({ step, at, hook: { rehearse } }) =>
-      rehearse === undefined
-        ? []
-        : [
-            {
-              path: ["groups", id, ...at, ...(step === "route" ? ["exec"] : []), "rehearse"],
-              command: rehearse,
-              step,
-            },
-          ],
+    ...hooks.filter(({ step }) => step !== "announce").flatMap(ownCommand),
+    ...hooks.flatMap(({ step, at, hook }) =>
+      found([...at, ...(step === "route" ? ["exec"] : []), "rehearse"], hook.rehearse),
     ),
-    ...group.route.flatMap((one, at): ConfiguredCommand[] =>
-      isReadable(one)
-        ? [{ path: ["groups", id, "route", at, "exec", "read"], command: one.read.command, step: "route" }]
-        : [],
+    ...group.route.flatMap((one, at) =>
+      isReadable(one) ? found(["route", at, "exec", "read"], one.read.command) : [],
     ),
-    ...announce.flatMap((one, at) =>
-      "hook" in one ? [commandAt(id, "announce", ["announce", at], one.hook.command)] : [],
+    ...hooks.filter(({ step }) => step === "announce").flatMap(ownCommand),
+    ...probesOfGroup(group).flatMap(({ probe, path }) =>
+      found([...path, "exec"], checkSpecOf(probe).command?.(probe)),
     ),
-    ...probesOfGroup(group).flatMap(({ probe, path }) => {
-      const command = checkSpecOf(probe).command?.(probe);
-      return command === undefined ? [] : [commandAt(id, null, path, command)];
-    }),
   ];
 }
 
@@ -100,27 +83,8 @@ export function hooksOf({ fence, powerOff, drain, promote, route, announce = [] 
   return found;
 }
 
-/** Those of the steps up to the route, in their order. */
-function commandsOfSwitch(group: GroupConfig): (ConfiguredCommand & { readonly step: StepName })[] {
-  return hooksOf(group)
-    .filter(({ step }) => step !== "announce")
-    .map(({ step, at, hook }) => commandAt(group.id, step, at, hook.command));
-}
-
-function commandAt<Step extends StepName | null>(
-  group: string,
-  step: Step,
-  at: Path,
-  command: readonly string[],
-): ConfiguredCommand & { readonly step: Step } {
-  return { path: ["groups", group, ...at, "exec"], command, step };
-}
-
 /** The hooks of an agent's file. */
-export function commandsOfAgent({
-  group,
-  hooks,
-}: GroupResources): Pick<ConfiguredCommand, "path" | "command">[] {
+export function commandsOfAgent({ group, hooks }: GroupResources): ConfiguredCommand[] {
   return Object.entries(hooks).flatMap(([name, hook]) =>
     Object.entries({ exec: hook?.command, rehearse: hook?.rehearse }).flatMap(([key, command]) =>
       command === undefined ? [] : [{ path: ["groups", group, name, key], command }],
@@ -138,9 +102,7 @@ export function checkCommand([program = ""]: readonly string[], path: Path): Fin
 }
 
 /** What cannot be started on this machine, by this user; each program once. Never rejects. */
-export async function adviseCommandsHere(
-  commands: readonly Pick<ConfiguredCommand, "path" | "command">[],
-): Promise<Advice[]> {
+export async function adviseCommandsHere(commands: readonly ConfiguredCommand[]): Promise<Advice[]> {
   const programs = new Map<string, Path>();
   for (const { command, path } of commands) {
     const [program = ""] = command;

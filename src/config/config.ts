@@ -19,7 +19,6 @@ import {
   isError,
   type ProblemCode,
 } from "../schema/problem.js";
-import { isMapping } from "../schema/written-path.js";
 import { adviseConfig } from "./advise.js";
 import { buildDns, buildGroup, buildSites, buildTimings, buildWitnesses } from "./build.js";
 import { checkDraft, checkReplicatedSize } from "./check.js";
@@ -103,7 +102,7 @@ function valueAt(root: unknown, path: Advice["path"]): unknown {
 /** Reads each section on its own, so that all mistakes show at once. Null when there are errors at a start. */
 function readConfig(raw: unknown, findings: Finding[]): ClusterConfig | null {
   const root = parseSection(rootSchema, raw, [], findings);
-  if (!isMapping(raw)) return null;
+  if (!isObject(raw)) return null;
   const read = <T>(key: string, schema: z.ZodType<T, unknown>, ifOmitted?: object): T | null =>
     parseSection(schema, raw[key] === undefined ? ifOmitted : raw[key], [key], findings);
   const witnesses = read("witnesses", witnessesSchema);

@@ -3,8 +3,7 @@
  * probes every target, so more witnesses do not share the cost.
  */
 
-import type { ClusterConfig, ProbeSpec } from "../core/model/config.js";
-import { isSingleProbe } from "../core/model/config.js";
+import { type ClusterConfig, isSingleProbe, type ProbeSpec } from "../core/model/config.js";
 import { checkSpecOf } from "../kinds/checks/specs.js";
 import { singleProbes } from "./single-probes.js";
 

@@ -3,25 +3,16 @@
  *
  * `describeStep` is what hooks and webhooks are told. Names are stable; new ones may be added.
  */
-import type { ClusterConfig, GroupConfig, GroupSite } from "../core/model/config.js";
-import type { FormerRecords } from "../core/model/records.js";
-import type { Plan, Routed, StepKey, StepOutcome } from "../core/model/state.js";
+import type { ClusterConfig, GroupSite } from "../core/model/config.js";
+import type { StepOutcome } from "../core/model/state.js";
+import type { StepEffect } from "../core/witness/contract.js";
 import { failed } from "../io/outcome.js";
 
-export interface StepContext {
-  readonly key: StepKey;
-  readonly plan: Plan;
-  readonly group: GroupConfig;
-  /** The current records of the group's names. */
-  readonly routed: Routed | null;
-  /** Other records that they may have, from earlier configurations. */
-  readonly formerRecords?: readonly FormerRecords[];
+export interface StepContext extends StepEffect {
   /** The configuration of this witness now: cluster name, embedded zones, witnesses. */
   readonly config: ClusterConfig;
   /** The witness that runs the step. */
   readonly witness: string;
-  /** Budget of this step. */
-  readonly deadlineMs: number;
   /** Ends the step early: its deadline, a cancel, or the end of the process. */
   readonly signal: AbortSignal;
 }

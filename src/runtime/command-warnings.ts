@@ -4,10 +4,7 @@ import type { Log } from "../io/log/log.js";
 import { formatPath } from "../schema/problem.js";
 
 /** Not awaited: a program may be on an unresponsive file system. */
-export function warnOfCommands(
-  commands: readonly Pick<ConfiguredCommand, "path" | "command">[],
-  log: Log,
-): void {
+export function warnOfCommands(commands: readonly ConfiguredCommand[], log: Log): void {
   void adviseCommandsHere(commands).then((advice) => {
     for (const { code, path, message, remedy } of advice)
       log.warn({ code }, `${formatPath(path)}: ${message}. ${remedy}`);

@@ -3,12 +3,13 @@
  * keys.
  */
 import { z } from "zod";
+import { isObject } from "../core/model/shape.js";
 import { normalHostName } from "../io/net/host-port.js";
 import { knownKeys } from "./finding.js";
 import { type JsonSchema, jsonSchemaOf, withForm } from "./json-form.js";
 import { repeated } from "./problem.js";
 import { contradiction, id, Malformed, Refused } from "./values.js";
-import { isMapping, namedItem } from "./written-path.js";
+import { namedItem } from "./written-path.js";
 
 /** A key whose value is read on its own, with `parseSection`; `schema` is what reads it, for the JSON Schema. */
 export function section(schema: () => z.ZodType) {
@@ -56,8 +57,8 @@ export function byName<T>(schema: z.ZodType<T, unknown>, key: z.ZodType<string, 
 }
 
 function asMapping(value: unknown, context: z.core.$RefinementCtx): unknown {
-  if (!Array.isArray(value) && !isMapping(value)) return value;
-  const entries = isMapping(value)
+  if (!Array.isArray(value) && !isObject(value)) return value;
+  const entries = isObject(value)
     ? Object.entries(value)
     : value.flatMap((item, at): [string, unknown][] => {
         const named = namedItem(item);
@@ -72,7 +73,7 @@ function asMapping(value: unknown, context: z.core.$RefinementCtx): unknown {
     const refused = new Refused("appears twice", "Keep one of them.", { code: "duplicate", hide: true });
     report(context, refused, [entries[at]?.[0] ?? ""]);
   }
-  return isMapping(value) ? value : Object.fromEntries(entries);
+  return isObject(value) ? value : Object.fromEntries(entries);
 }
 
 /** The same with at least one entry. `what` is what one of them is called. */
@@ -90,7 +91,7 @@ export function shortOr<Short, Long>(
   example?: string,
 ) {
   const schema = z.unknown().transform((value, context): Short | Long => {
-    const isLong = isMapping(value);
+    const isLong = isObject(value);
     const result = isLong
       ? long.safeParse(value, { error: knownKeys })
       : short.safeParse(value, { error: knownKeys });

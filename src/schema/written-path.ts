@@ -5,13 +5,9 @@
  * mapping, a domain name with capitals or a final dot.
  */
 import { lookup } from "../core/model/group.js";
+import { isObject } from "../core/model/shape.js";
 import { normalHostName } from "../io/net/host-port.js";
 import type { Path } from "./problem.js";
-
-/** True for a YAML mapping. */
-export function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
 
 /** What a mapping or a list has there itself: a key may be called `constructor`. */
 function partOf(value: unknown, part: string | number): unknown {
@@ -26,7 +22,7 @@ function partOf(value: unknown, part: string | number): unknown {
 export function namedItem(
   item: unknown,
 ): { readonly name: string; readonly value: unknown; readonly isNested: boolean } | null {
-  if (!isMapping(item)) return null;
+  if (!isObject(item)) return null;
   const { name, ...rest } = item;
   if (typeof name === "string") return { name, value: rest, isNested: false };
   const [only, ...others] = Object.entries(item);
@@ -69,7 +65,7 @@ export function writtenPlace(root: unknown, path: Path): WrittenPlace {
   let value = root;
   const shown = path.filter((part) => {
     if (typeof part === "number" && value !== undefined && !Array.isArray(value)) return false;
-    const isThere = (typeof part === "number" || isMapping(value)) && partOf(value, part) !== undefined;
+    const isThere = (typeof part === "number" || isObject(value)) && partOf(value, part) !== undefined;
     const next = isThere
       ? [part]
       : typeof value === "object" && value !== null

@@ -84,7 +84,7 @@ function takeOverWithoutAgent(scene: Scene): string {
   const words: string[] = [];
   takeOver(world, world.process("w-b"), {
     to: "a",
-    patienceMs: 10 * LEASE_MS,
+    timeoutMs: 10 * LEASE_MS,
     onAsked: ({ groups }) => words.push(...groups.map(({ message }) => message)),
   });
   return words.join("\n");

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../config/agent-file.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import { CachedLookup, PEER_NAMES } from "../../io/net/cached-lookup.js";
 import type { HostPort } from "../../io/net/host-port.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
@@ -10,7 +11,7 @@ import { clientOnlyWarning, isLoopback } from "../../io/tls/warnings.js";
 import { parseAddress } from "../../protocol/transport/address.js";
 import { linkToAgent } from "../../protocol/transport/direct-path.js";
 import { directListenProblem } from "../../protocol/transport/errors.js";
-import { RateLimitedLog, type TransportLog } from "../../protocol/transport/log.js";
+import { RateLimitedLog } from "../../protocol/transport/log.js";
 import { type HostFinding, warning } from "./finding.js";
 
 /** Maximum wait for the answer of whatever has the port. Unit: ms. */
@@ -20,7 +21,7 @@ const ANSWER_MS = 3_000;
 export async function checkListen(
   config: AgentConfig,
   tls: TlsEndpoint,
-  log: TransportLog,
+  log: StructuredLog,
 ): Promise<HostFinding[]> {
   const { listen } = config;
   if (listen === undefined) return [];
@@ -55,7 +56,7 @@ async function answersAsAgent(
   { cluster, agent, site }: AgentConfig,
   address: HostPort,
   tls: TlsEndpoint,
-  log: TransportLog,
+  log: StructuredLog,
 ): Promise<boolean> {
   const nowMs = (): number => performance.now();
   const context = {

@@ -55,15 +55,6 @@ export interface AgentCoreOptions {
   readonly services?: Readonly<Record<string, number>>;
 }
 
-/** The status of one group on this host, for display. */
-export interface GateStatus {
-  readonly group: string;
-  /** The epoch under which traffic is let in; null: shut. */
-  readonly serving: Epoch | null;
-  readonly seen: Epoch;
-  readonly trouble: string | null;
-}
-
 /** A group whose ticket this host may hold. */
 interface HeldGroup extends FailsafeGroup {
   readonly orders: Orders;
@@ -153,16 +144,6 @@ export class Agent {
     const needMs = lookup(this.#options.services ?? {}, id);
     const services = needMs === undefined ? undefined : new Services(id, needMs, untilMonoMs, this.#context);
     return { id, gate, promises, orders, watches, services, database, memory, durable: memory, ...nothing };
-  }
-
-  /** The status of each group, for display. */
-  get leaseState(): readonly GateStatus[] {
-    return this.#groups.map(({ id, gate, memory }) => ({
-      group: id,
-      serving: gate.serving(this.#monoMs),
-      seen: memory.seen,
-      trouble: gate.trouble(this.#monoMs),
-    }));
   }
 
   /** Processes one input and returns the effects to perform, in order. */

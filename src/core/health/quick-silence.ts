@@ -8,8 +8,7 @@
  */
 
 import { checkSpecOf } from "../../kinds/checks/specs.js";
-import type { TargetConfig } from "../model/config.js";
-import { isSingleProbe } from "../model/config.js";
+import { isSingleProbe, type TargetConfig } from "../model/config.js";
 
 /** The number of probes sent in the time that one silent probe takes at the regular pace. */
 export const SPEED_UP = 4;

@@ -257,3 +257,5 @@ export function groupOfCommand(command: Command): string | null {
   const named = kind === "begin" || kind === "finish" ? key?.group : NAMES_GROUP.has(kind) ? group : null;
   return typeof named === "string" ? named : null;
 }
+
+export type CommandOf<Kind extends Command["kind"]> = Extract<Command, { kind: Kind }>;

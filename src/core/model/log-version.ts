@@ -18,24 +18,14 @@ import { lookup } from "./group.js";
 import type { State } from "./state.js";
 
 /**
- * The newest log version that changed behaviour beyond its new paths:
+ * The newest log version that changed behaviour beyond its new paths. Besides the changes named below:
  *
- *   1  groups named like a property of every object keep their epochs (state-machine/apply-config.ts)
- *   2  new checks have to pass once before they count (state-machine/new-checks.ts)
- *   3  each group keeps its last moves (state-machine/moves.ts)
- *   4  the history names only the first groups and new checks of a large configuration (state-machine/apply-config.ts)
- *   5  former configurations are kept, and changed records are written at once (state-machine/apply-config.ts)
- *   7  witnesses ask each other to probe again (witness/views/first-refusals.ts)
- *   8  witnesses pass beats on, and a switchover by policy counts as automatic (model/group.ts)
- *   9  a step that keeps failing is noted, which notifies people (witness/switching/reconciler.ts)
- *  10  a first ticket waits until no panel of an earlier cluster is in use (state-machine/apply-failsafe.ts)
- *  11  a primary that stays unknown is a critical event, such events go first, and pagers' incidents are kept
- *      (state-machine/notices.ts); a witness that is replaced in place keeps its servers' addresses
- *      (state-machine/apply-members.ts); takeovers (state-machine/takeover.ts); observations keep `wasDown`;
- *      a ticket may get its lease while agents are still ungated (state-machine/apply-lease.ts)
+ *   5  changed records are written at once (state-machine/apply-config.ts)
+ *   8  a switchover by policy counts as automatic (model/group.ts)
+ *  10  a first ticket waits until no failsafe of an earlier cluster is in use (state-machine/apply-failsafe.ts)
  *  12  hosts that are declared off leave the tickets that no longer list them (state-machine/apply-agents.ts)
- *  13  a switch that loses nothing says why, and former sources are remembered (state-machine/loss-claims.ts);
- *      a resume that skips epochs no longer vouches for the synced sites (state-machine/apply-group.ts)
+ *  13  former sources are remembered (state-machine/loss-claims.ts), and a resume that skips epochs no longer
+ *      vouches for the synced sites (state-machine/apply-group.ts)
  */
 const BEHAVIOUR_VERSION = 13;
 

@@ -9,8 +9,7 @@ import { agentHookMs, stopMsOf } from "../model/lease.js";
 import { primaryChecks } from "../model/primary-checks.js";
 import { routeDrainMs, routeMs } from "../model/route.js";
 import type { PlanKind, StepName, StepOutcome, StepRecord, Ticket } from "../model/state.js";
-import type { RetryConfig } from "../model/step.js";
-import { isOutOfReach, lacksMeans, STEP_ORDER } from "../model/step.js";
+import { isOutOfReach, lacksMeans, type RetryConfig, STEP_ORDER } from "../model/step.js";
 import { TRIES_OF_ONE } from "../model/turns.js";
 import { isForeignChange } from "./failure.js";
 

@@ -26,18 +26,19 @@ import type { RaftConfig } from "./settings.js";
 import { statusOf } from "./status.js";
 import { step } from "./step.js";
 import { tick } from "./tick.js";
-import type {
-  ConfState,
-  Entry,
-  HardState,
-  Message,
-  Ready,
-  Recovering,
-  Snapshot,
-  Status,
-  StepOutcome,
+import {
+  type ConfState,
+  type Entry,
+  type HardState,
+  LOCAL_APPEND_THREAD,
+  LOCAL_APPLY_THREAD,
+  type Message,
+  type Ready,
+  type Recovering,
+  type Snapshot,
+  type Status,
+  type StepOutcome,
 } from "./types.js";
-import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD } from "./types.js";
 
 export type { ConfChange, ConfChangeTransition } from "./conf-change.js";
 export type { ConfChangeSingle, ConfChangeType } from "./configuration.js";

@@ -5,11 +5,9 @@
  * was read.
  */
 import { assert } from "../base/assert.js";
-import type { LogIndex } from "../base/ids.js";
-import { isCount, NO_NODE, type NodeId } from "../base/ids.js";
+import { isCount, type LogIndex, NO_NODE, type NodeId } from "../base/ids.js";
 import { type Configuration, configurationOf, errorIn, fromConfState } from "./configuration.js";
-import type { EntryId } from "./log.js";
-import { ORIGIN } from "./log.js";
+import { type EntryId, ORIGIN } from "./log.js";
 import type { ConfState, Entry, HardState, Recovering } from "./types.js";
 
 /** What storage found at start. */

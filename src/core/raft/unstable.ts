@@ -29,10 +29,6 @@ export class Unstable {
     return this.#offset;
   }
 
-  get offsetInProgress(): LogIndex {
-    return this.#offsetInProgress;
-  }
-
   /** The snapshot that storage has not confirmed, handed over or not. */
   get snapshot(): Snapshot | null {
     return this.#snapshot;

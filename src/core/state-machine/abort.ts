@@ -11,7 +11,7 @@
  */
 import type { SiteId } from "../base/ids.js";
 import type { RefusalCode } from "../model/code.js";
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import { currentStep, isGranted, lookup, rollbackOwed, runningPlan } from "../model/group.js";
 import type { GroupState, Plan, State } from "../model/state.js";
 import { type Change, refused, type Stamp, withGroup } from "./change.js";
@@ -50,7 +50,7 @@ function wayBack(plan: Plan): SiteId | null {
 }
 
 /** Marks the running plan as aborted, so that no further step begins. */
-export function abort(state: State, stamp: Stamp, command: Extract<Command, { kind: "abort" }>): Change {
+export function abort(state: State, stamp: Stamp, command: CommandOf<"abort">): Change {
   const group = lookup(state.groups, command.group);
   const plan = group === undefined ? null : runningPlan(group);
   if (group === undefined || plan === null) return refused(`no plan of ${command.group} runs`);

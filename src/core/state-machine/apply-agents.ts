@@ -1,6 +1,7 @@
 /** `agent_host`, `agent_faults` and `retire`, and what other commands do to their part of the state. */
 import { type Epoch, epoch } from "../base/ids.js";
-import { type AgentCommand, type AgentFault, isSameFault, removedHolders } from "../model/agent-faults.js";
+import { type AgentFault, isSameFault, removedHolders } from "../model/agent-faults.js";
+import type { CommandOf } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { knownAgents } from "../model/known-agents.js";
@@ -8,22 +9,20 @@ import { AGENT_FAULTS_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { auditEvent, type Change, refused, withGroup } from "./change.js";
 
-type Of<K extends AgentCommand["kind"]> = Extract<AgentCommand, { kind: K }>;
-
 /** The other cluster may have used epochs that no agent saw. Half a generation (T3), so that no takeover lands here. */
 const UNSEEN_EPOCHS = 500;
 /** Bounds what a wrong epoch in an agent's report can cost. */
 const SKIPPED_EPOCHS_MAX = 1_000_000;
 
 /** Also forgets the hosts of agents that are gone. */
-export function agentHost(state: State, { agent, host, copies }: Of<"agent_host">): Change {
+export function agentHost(state: State, { agent, host, copies }: CommandOf<"agent_host">): Change {
   const known = knownAgents(state);
   const kept = Object.entries(state.agentHosts ?? {}).filter(([name]) => known.has(name));
   const agentHosts = Object.fromEntries([...kept, [agent, { host, copies }]]);
   return { kind: "changed", state: { ...state, agentHosts }, events: [] };
 }
 
-export function agentFaults(state: State, { group: id, faults }: Of<"agent_faults">): Change {
+export function agentFaults(state: State, { group: id, faults }: CommandOf<"agent_faults">): Change {
   const group = lookup(state.groups, id);
   if (group === undefined) return refused(`no group ${id} is configured`);
   const before = group.agentFaults ?? [];
@@ -47,7 +46,7 @@ export function faultText(group: string, { message, code }: AgentFault): string 
   return `${group}: ${message} [${code}]`;
 }
 
-export function retire(state: State, command: Of<"retire">): Change {
+export function retire(state: State, command: CommandOf<"retire">): Change {
   const group = lookup(state.groups, command.group);
   if (group?.ticket.epoch !== command.epoch || state.config?.version !== command.configVersion)
     return refused(`the ticket of ${command.group} or the configuration has changed`);

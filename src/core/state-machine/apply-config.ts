@@ -9,7 +9,7 @@
 
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import { shortened } from "../base/shortened.js";
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import {
   allTargets,
   type ClusterConfig,
@@ -87,11 +87,7 @@ export function newConfigRefusal(state: State, config: ClusterConfig): string | 
 }
 
 /** Replaces the configuration, and gives each witness and group its record, in the new order. */
-export function configure(
-  state: State,
-  stamp: Stamp,
-  command: Extract<Command, { kind: "configure" }>,
-): Change {
+export function configure(state: State, stamp: Stamp, command: CommandOf<"configure">): Change {
   const { change } = command;
   const config = withKnownGroups(command.config, state.config);
   const refusal = sourceRefusal(state, command) ?? configureRefusal(state, config);
@@ -198,10 +194,7 @@ function keepsVersions(state: State): boolean {
 }
 
 /** A file is accepted only while files are the source, and an operator's change only on top of its base version. */
-function sourceRefusal(
-  state: State,
-  { config, change }: Extract<Command, { kind: "configure" }>,
-): string | null {
+function sourceRefusal(state: State, { config, change }: CommandOf<"configure">): string | null {
   if (change !== undefined) return changeRefusal(state, config.version - 1)?.message ?? null;
   return configSourceOf(state) === "files" ? null : "the configuration no longer comes from files";
 }

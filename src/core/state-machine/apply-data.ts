@@ -1,14 +1,12 @@
 /** Where a group's data is, how far it has got, and what an operator allows to be given up. */
 import { epoch as asEpoch } from "../base/ids.js";
-import type { GroupConfig } from "../model/config.js";
-import { findGroup } from "../model/config.js";
+import type { CommandOf } from "../model/command.js";
+import { findGroup, type GroupConfig } from "../model/config.js";
 import { type DataCommand, hasAllWrites, type SyncRequest } from "../model/data.js";
 import { isGranted, lookup, runningPlan } from "../model/group.js";
 import type { GroupState, State } from "../model/state.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withSourceReplaced } from "./loss-claims.js";
-
-type Of<K extends DataCommand["kind"]> = Extract<DataCommand, { kind: K }>;
 
 /** Why the holder's request cannot be applied now; null if it can. */
 export function syncRefusal(group: GroupState, { epoch, after, synced }: SyncRequest): string | null {
@@ -45,7 +43,7 @@ export function changeData(state: State, stamp: Stamp, command: DataCommand): Ch
   return withGroup(state, { ...group, rejoins: [...others, request] }, auditEvent("note", group.id, message));
 }
 
-function synced(state: State, stamp: Stamp, group: GroupState, request: Of<"synced">): Change {
+function synced(state: State, stamp: Stamp, group: GroupState, request: CommandOf<"synced">): Change {
   const { site } = group.ticket;
   const refusal = syncRefusal(group, request);
   if (refusal !== null || site === null) return refused(refusal ?? "no site holds the ticket");
@@ -70,7 +68,7 @@ function synced(state: State, stamp: Stamp, group: GroupState, request: Of<"sync
   );
 }
 
-function reached(state: State, stamp: Stamp, group: GroupState, command: Of<"reached">): Change {
+function reached(state: State, stamp: Stamp, group: GroupState, command: CommandOf<"reached">): Change {
   const { epoch, branches, activity, followers } = command;
   if (epoch !== group.source?.epoch) return refused("the source has changed");
   const absent = (group.reached?.followers ?? []).filter(
@@ -81,7 +79,12 @@ function reached(state: State, stamp: Stamp, group: GroupState, command: Of<"rea
 }
 
 /** The source takes an epoch, which ends all readings of its former history, and all opinions based on them. */
-function acceptRestore(state: State, stamp: Stamp, group: GroupState, command: Of<"accept_restore">): Change {
+function acceptRestore(
+  state: State,
+  stamp: Stamp,
+  group: GroupState,
+  command: CommandOf<"accept_restore">,
+): Change {
   const { epoch, branches, abandons, by, detail } = command;
   if (epoch !== group.source?.epoch) return refused("the source has changed");
   if (runningPlan(group) !== null) return refused("a switch is running");

@@ -8,11 +8,11 @@
  */
 
 import { logIndex } from "../base/ids.js";
+import type { CommandOf } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import {
   compareVersions,
   type Failsafe,
-  type FailsafeCommand,
   type FormerMembers,
   failsafeOf,
   hasUnknownMembers,
@@ -24,11 +24,10 @@ import type { GroupState, State } from "../model/state.js";
 import { withAgentsOff } from "./apply-agents.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 
-type Of<K extends FailsafeCommand["kind"]> = Extract<FailsafeCommand, { kind: K }>;
 type Position = Pick<Stamp, "index">;
 
 /** Replaces the panel of a held ticket. */
-export function panel(state: State, stamp: Stamp, command: Of<"panel">): Change {
+export function panel(state: State, stamp: Stamp, command: CommandOf<"panel">): Change {
   const group = lookup(state.groups, command.group);
   if (group === undefined) return refused(`no group ${command.group} is configured`);
   const { ticket } = group;
@@ -45,7 +44,7 @@ export function panel(state: State, stamp: Stamp, command: Of<"panel">): Change 
 export function endMembers(
   state: State,
   stamp: Stamp,
-  { group: id, numbers, isPoweredOff }: Of<"panel_end">,
+  { group: id, numbers, isPoweredOff }: CommandOf<"panel_end">,
 ): Change {
   const group = lookup(state.groups, id) ?? lookup(state.retired ?? {}, id);
   if (group === undefined) return refused(`no group ${id} is configured`);
@@ -63,7 +62,11 @@ export function endMembers(
  * The hosts are off now, so their agents have forgotten every panel so far. The current panel is withdrawn in the same
  * entry: an agent that starts later needs a grant, and gets a newer panel that this statement does not cover.
  */
-export function hostsOff(state: State, stamp: Stamp, { agents, by }: Omit<Of<"hosts_off">, "kind">): Change {
+export function hostsOff(
+  state: State,
+  stamp: Stamp,
+  { agents, by }: Omit<CommandOf<"hosts_off">, "kind">,
+): Change {
   const event = auditEvent(
     "note",
     null,

@@ -2,7 +2,7 @@
 
 import { epoch } from "../base/ids.js";
 import { failureText } from "../model/clients.js";
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { REJOIN_WAITS } from "../model/data.js";
 import { grantEpoch, isLeased, lookup, runningPlan, workingMode } from "../model/group.js";
@@ -12,8 +12,6 @@ import { epochAhead, withFaults } from "./apply-agents.js";
 import { doubtedSource } from "./apply-data.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withServiceAwaited } from "./new-checks.js";
-
-type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
 /** Whether a resume would change anything. `budget`: the configured budget. */
 export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "budget">): boolean {
@@ -28,7 +26,7 @@ export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "bu
  * rejected proposal, restores the group's full budget of automatic switches, and skips the epochs that its agents have
  * seen in another cluster.
  */
-export function resume(state: State, command: Of<"resume">): Change {
+export function resume(state: State, command: CommandOf<"resume">): Change {
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
@@ -80,7 +78,7 @@ function confirmed(group: GroupState, { fence }: GroupConfig): Pick<GroupState, 
 }
 
 /** Records the current reason for not acting, once. */
-export function note(state: State, command: Of<"note">): Change {
+export function note(state: State, command: CommandOf<"note">): Change {
   const group = lookup(state.groups, command.group);
   if (group === undefined) return refused(`no group ${command.group} is configured`);
   if (group.notedCode === command.code) return refused(`${command.code ?? "nothing"} is noted already`);
@@ -93,7 +91,7 @@ export function note(state: State, command: Of<"note">): Change {
 }
 
 /** Records which site serves a group that has no ticket yet. */
-export function serving(state: State, { group: id, site, signs }: Of<"serving">): Change {
+export function serving(state: State, { group: id, site, signs }: CommandOf<"serving">): Change {
   const group = lookup(state.groups, id);
   const config = state.config === null ? undefined : findGroup(state.config, id);
   if (group?.observed === undefined) return refused(`${id} is not observed`);
@@ -104,7 +102,7 @@ export function serving(state: State, { group: id, site, signs }: Of<"serving">)
 }
 
 /** Records, once, that the group is not ready for a failover, or is ready again. */
-export function readiness(state: State, { group: id, code, message }: Of<"readiness">): Change {
+export function readiness(state: State, { group: id, code, message }: CommandOf<"readiness">): Change {
   const group = lookup(state.groups, id);
   if (group === undefined) return refused(`no group ${id} is configured`);
   const { notReady = null, ...rest } = group;
@@ -123,7 +121,7 @@ export function readiness(state: State, { group: id, code, message }: Of<"readin
 }
 
 /** Records, once, that clients are not served, or are served again. */
-export function clients(state: State, { nowMs }: Stamp, command: Of<"clients">): Change {
+export function clients(state: State, { nowMs }: Stamp, command: CommandOf<"clients">): Change {
   const { group: id, isServed, witnesses, text, forMs } = command;
   const group = lookup(state.groups, id);
   if (group === undefined || state.config === null) return refused(`no group ${id} is configured`);

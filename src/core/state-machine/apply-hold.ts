@@ -6,14 +6,12 @@
  *
  * Invariant: of overlapping holds, the one that ends last counts. So time never ends a hold that waits for a person.
  */
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import { lookup, runningPlan, workingMode } from "../model/group.js";
 import { holdDueAtMs } from "../model/hold.js";
 import type { GroupState, State } from "../model/state.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
-
-type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
 /** The group on a hold that only a person ends. */
 export function heldUntilResumed(group: GroupState, holdReason: string): GroupState {
@@ -24,7 +22,7 @@ export function heldUntilResumed(group: GroupState, holdReason: string): GroupSt
 }
 
 /** Stops automatic decisions, including a proposed one. It replaces an earlier hold, unless that one lasts longer. */
-export function hold(state: State, { nowMs }: Stamp, command: Of<"hold">): Change {
+export function hold(state: State, { nowMs }: Stamp, command: CommandOf<"hold">): Change {
   const group = lookup(state.groups, command.group);
   if (group === undefined) return refused(`no group ${command.group} is configured`);
   const holdReason = command.reason === "" ? command.by : `${command.by}: ${command.reason}`;
@@ -71,7 +69,7 @@ function heldFor(
  * Starts the clock of a hold without an end, reminds people of a long hold, or ends one whose time is up. Unlike
  * `resume`, that changes only the mode: nobody has looked at the failed sites or the budget.
  */
-export function holdTimer(state: State, { nowMs }: Stamp, { group: id }: Of<"hold_timer">): Change {
+export function holdTimer(state: State, { nowMs }: Stamp, { group: id }: CommandOf<"hold_timer">): Change {
   const group = lookup(state.groups, id);
   const config = state.config === null ? undefined : findGroup(state.config, id);
   if (group?.mode !== "hold" || config === undefined) return refused(`${id} is not on hold`);

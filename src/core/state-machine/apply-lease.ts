@@ -8,7 +8,7 @@
  * missing, it only lets leases be granted, which a bypassed gate needs to take effect without an interruption.
  */
 
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import {
@@ -25,7 +25,7 @@ import type { State, Ticket, TicketLease } from "../model/state.js";
 import { type Change, refused, withGroup } from "./change.js";
 
 /** The agents of the site that holds the ticket hold it as a lease from now on. */
-export function lease(state: State, command: Extract<Command, { kind: "lease" }>): Change {
+export function lease(state: State, command: CommandOf<"lease">): Change {
   const group = lookup(state.groups, command.group);
   const { config } = state;
   const configured = config === null ? undefined : findGroup(config, command.group);

@@ -8,7 +8,7 @@
  */
 
 import { type NodeId, nodeId } from "../base/ids.js";
-import type { Command } from "../model/command.js";
+import type { Command, CommandOf } from "../model/command.js";
 import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { calledOffText, isCalledOff } from "../model/legacy-text.js";
@@ -29,8 +29,6 @@ import type { State, WitnessRecord } from "../model/state.js";
 import { formerVoters } from "../model/takeover.js";
 import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { withVoterBack } from "./takeover.js";
-
-type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
 /** One change of Raft's configuration, in etcd's terms. */
 export interface MemberChange {
@@ -87,7 +85,7 @@ export function firstMembers(
 }
 
 /** A learner joins under the next node id. */
-export function memberAdd(state: State, stamp: Stamp, command: Of<"member_add">): Change {
+export function memberAdd(state: State, stamp: Stamp, command: CommandOf<"member_add">): Change {
   const { witness, node, replaces, by } = command;
   if (state.config === null) return refused("no configuration is replicated");
   if (node !== state.nextNode) return refused(`node ${node} is not the next one, ${state.nextNode}`);
@@ -123,7 +121,7 @@ export function memberAdd(state: State, stamp: Stamp, command: Of<"member_add">)
 }
 
 /** A learner votes from now on, and the one that it replaces leaves. */
-export function memberPromote(state: State, stamp: Stamp, command: Of<"member_promote">): Change {
+export function memberPromote(state: State, stamp: Stamp, command: CommandOf<"member_promote">): Change {
   const member = memberByNode(state, command.node);
   if (member === null) return refused(`node ${command.node} is no member`);
   if (member.role !== "learner") return refused(`node ${command.node} (${member.witness}) votes already`);
@@ -146,7 +144,7 @@ export function memberPromote(state: State, stamp: Stamp, command: Of<"member_pr
 }
 
 /** A member leaves. */
-export function memberRemove(state: State, stamp: Stamp, command: Of<"member_remove">): Change {
+export function memberRemove(state: State, stamp: Stamp, command: CommandOf<"member_remove">): Change {
   const member = memberByNode(state, command.node);
   if (member === null) return refused(`node ${command.node} is no member`);
   const members = state.members.filter((other) => other !== member);
@@ -178,7 +176,7 @@ export function calledOffAtMs({ history }: State, { witness, node }: Member): nu
 }
 
 /** A member is bound to its disk, once. */
-export function memberBind(state: State, command: Of<"member_bind">): Change {
+export function memberBind(state: State, command: CommandOf<"member_bind">): Change {
   const { node, disk } = command;
   const member = memberByNode(state, node);
   if (member === null) return refused(`node ${node} is no member`);

@@ -13,7 +13,7 @@
  */
 
 import type { SiteId } from "../base/ids.js";
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import { isUnsynced } from "../model/data.js";
 import { describeLoss } from "../model/data-text.js";
@@ -57,10 +57,8 @@ import { withBasis } from "./loss-claims.js";
 import { withMove } from "./moves.js";
 import { withTakeoverEnded } from "./takeover.js";
 
-type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
-
 /** Starts a plan under the next epoch and takes the ticket away. */
-export function decide(state: State, stamp: Stamp, command: Of<"decide">): Change {
+export function decide(state: State, stamp: Stamp, command: CommandOf<"decide">): Change {
   const change = startPlan(state, stamp, command);
   if (change.kind === "refused" || command.hostsOff === undefined) return change;
   const off = hostsOff(change.state, stamp, { agents: command.hostsOff, by: command.by });
@@ -68,7 +66,7 @@ export function decide(state: State, stamp: Stamp, command: Of<"decide">): Chang
   return { ...off, events: [...change.events, ...off.events] };
 }
 
-function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
+function startPlan(state: State, stamp: Stamp, command: CommandOf<"decide">): Change {
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
@@ -131,14 +129,18 @@ function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
   );
 }
 
-function isOfLiveService({ observed, plan }: GroupState, { from }: Of<"decide">): boolean {
+function isOfLiveService({ observed, plan }: GroupState, { from }: CommandOf<"decide">): boolean {
   return (
     observed !== undefined || (from === null && plan?.isOfLiveService === true && plan.status === "failed")
   );
 }
 
 /** Starts the plans of several groups; if one of them is refused, none starts. */
-export function decideTogether(before: State, stamp: Stamp, { decisions }: Of<"decide_together">): Change {
+export function decideTogether(
+  before: State,
+  stamp: Stamp,
+  { decisions }: CommandOf<"decide_together">,
+): Change {
   let state = before;
   const events: AuditEvent[] = [];
   for (const decision of decisions) {
@@ -156,7 +158,7 @@ export function decideTogether(before: State, stamp: Stamp, { decisions }: Of<"d
  */
 const AUTOMATIC: ReadonlySet<PlanKind> = new Set<PlanKind>(["initial", "failover", "failback"]);
 
-function decideRefusal(group: GroupState, command: Of<"decide">, isAutomatic: boolean): string | null {
+function decideRefusal(group: GroupState, command: CommandOf<"decide">, isAutomatic: boolean): string | null {
   const running = runningPlan(group);
   if (running !== null) return `a plan of ${group.id} runs (epoch ${running.epoch})`;
   if (command.epoch !== group.lastEpoch + 1) {
@@ -183,7 +185,7 @@ function decideRefusal(group: GroupState, command: Of<"decide">, isAutomatic: bo
 /** Whether the decision has the approval that it needs, for exactly this switch. */
 function approvalRefusal(
   group: GroupState,
-  command: Of<"decide">,
+  command: CommandOf<"decide">,
   isAutomatic: boolean,
   nowMs: number,
 ): string | null {
@@ -219,7 +221,7 @@ function pendingStep(step: StepName): StepRecord {
 }
 
 /** Begins the step at the cursor, or begins it again: after a failure, or where a former leader left it. */
-export function begin(state: State, stamp: Stamp, command: Of<"begin">): Change {
+export function begin(state: State, stamp: Stamp, command: CommandOf<"begin">): Change {
   const at = currentStepOf(state, command.key);
   if (typeof at === "string") return refused(at);
   const { group, plan, record } = at;
@@ -253,7 +255,7 @@ export function begin(state: State, stamp: Stamp, command: Of<"begin">): Change 
 }
 
 /** Records how the running attempt ended; `next` moves the plan on. */
-export function finish(state: State, stamp: Stamp, command: Of<"finish">): Change {
+export function finish(state: State, stamp: Stamp, command: CommandOf<"finish">): Change {
   const at = currentStepOf(state, command.key);
   if (typeof at === "string") return refused(at);
   const { group, plan, record } = at;
@@ -296,7 +298,7 @@ export function finish(state: State, stamp: Stamp, command: Of<"finish">): Chang
 }
 
 /** Gives the ticket to the running plan's target. */
-export function grant(state: State, stamp: Stamp, command: Of<"grant">): Change {
+export function grant(state: State, stamp: Stamp, command: CommandOf<"grant">): Change {
   const group = lookup(state.groups, command.group);
   const plan = group === undefined ? null : runningPlan(group);
   if (group === undefined || plan === null) return refused(`no plan of ${command.group} runs`);
@@ -347,7 +349,7 @@ export function grant(state: State, stamp: Stamp, command: Of<"grant">): Change 
 }
 
 /** Ends the running plan. */
-export function close(state: State, stamp: Stamp, command: Of<"close">): Change {
+export function close(state: State, stamp: Stamp, command: CommandOf<"close">): Change {
   const group = lookup(state.groups, command.group);
   const plan = group === undefined ? null : runningPlan(group);
   if (group === undefined || plan === null) return refused(`no plan of ${command.group} runs`);
@@ -402,7 +404,7 @@ function automaticSwitches(
   return { automaticAtMs: [...(group.automaticAtMs ?? []), stamp.nowMs].slice(-budget.switches) };
 }
 
-function endWords(plan: Plan, status: Of<"close">["status"]): string {
+function endWords(plan: Plan, status: CommandOf<"close">["status"]): string {
   if (status === "done") return "is done";
   const what = plan.aborted === null ? "failed" : "was stopped";
   // Before the reason, which a notice may cut. A rollback takes the data back, and reports its own loss.
@@ -420,7 +422,7 @@ function failedSitesAfter(
   state: State,
   group: GroupState,
   plan: Plan,
-  status: Of<"close">["status"],
+  status: CommandOf<"close">["status"],
 ): readonly SiteId[] {
   if (status === "done") return group.failedSites.filter((site) => site !== plan.to);
   if (plan.isOfLiveService) return group.failedSites;

@@ -6,16 +6,14 @@
  * index, so an answer can never apply to a different proposal from the one that the operator read.
  */
 
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import { isExpired, isSameSwitch, lookup, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
 import type { GroupState, Proposal, State } from "../model/state.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 
-type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
-
 /** Proposes a switch to an operator, replacing any older proposal. */
-export function propose(state: State, stamp: Stamp, command: Of<"propose">): Change {
+export function propose(state: State, stamp: Stamp, command: CommandOf<"propose">): Change {
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
@@ -44,7 +42,7 @@ export function propose(state: State, stamp: Stamp, command: Of<"propose">): Cha
 /** Policy's code for a group whose proposal waits. */
 const AWAITS_APPROVAL = "awaits_approval";
 
-function proposeRefusal(group: GroupState, command: Of<"propose">, nowMs: number): string | null {
+function proposeRefusal(group: GroupState, command: CommandOf<"propose">, nowMs: number): string | null {
   if (group.mode !== "approve") return `${group.id} is in mode ${group.mode}`;
   if (command.after !== group.lastEpoch) return `epoch ${group.lastEpoch} was used meanwhile`;
   if (runningPlan(group) !== null || rollbackOwed(group) !== null)
@@ -57,7 +55,7 @@ function proposeRefusal(group: GroupState, command: Of<"propose">, nowMs: number
 }
 
 /** Withdraws a proposal whose cause is gone. */
-export function withdraw(state: State, command: Of<"withdraw">): Change {
+export function withdraw(state: State, command: CommandOf<"withdraw">): Change {
   const at = findProposal(state, command);
   if (typeof at === "string") return refused(at);
   const { group, proposal } = at;
@@ -71,7 +69,7 @@ export function withdraw(state: State, command: Of<"withdraw">): Change {
 }
 
 /** An operator's rejection. It lasts until the cause is gone, policy wants something else, or the group is resumed. */
-export function reject(state: State, stamp: Stamp, command: Of<"reject">): Change {
+export function reject(state: State, stamp: Stamp, command: CommandOf<"reject">): Change {
   const at = findProposal(state, command);
   if (typeof at === "string") return refused(at);
   const { group, proposal } = at;
@@ -90,7 +88,7 @@ const REJECTED = "rejected";
 
 function findProposal(
   state: State,
-  command: Of<"withdraw"> | Of<"reject">,
+  command: CommandOf<"withdraw"> | CommandOf<"reject">,
 ): { readonly group: GroupState; readonly proposal: Proposal } | string {
   const group = lookup(state.groups, command.group);
   if (group === undefined) return `no group ${command.group} is configured`;

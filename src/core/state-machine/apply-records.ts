@@ -2,14 +2,12 @@
  * `records_begin` and `records_finish`, and which records a new configuration makes outdated (model/records.ts).
  */
 import type { Epoch } from "../base/ids.js";
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import type { GroupConfig } from "../model/config.js";
 import { grantEpoch, lookup } from "../model/group.js";
 import { externalZonesOf, FORMER_RECORDS_MAX, siteToUpdate } from "../model/records.js";
 import type { GroupState, State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, withGroup } from "./change.js";
-
-type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
 /** The group under the configuration `next`. `before`: undefined for a group that was removed and is back. */
 export function withChangedRecords(
@@ -47,7 +45,7 @@ export function withRecordsWritten(group: GroupState, epoch: Epoch): GroupState 
 }
 
 /** Gives the update of the records the next epoch. */
-export function recordsBegin(state: State, command: Of<"records_begin">): Change {
+export function recordsBegin(state: State, command: CommandOf<"records_begin">): Change {
   const group = lookup(state.groups, command.group);
   const site = group === undefined ? null : siteToUpdate(group);
   if (group?.outdated === undefined || site === null)
@@ -62,7 +60,7 @@ export function recordsBegin(state: State, command: Of<"records_begin">): Change
 }
 
 /** Records that the update is done, or why it fails. */
-export function recordsFinish(state: State, command: Of<"records_finish">): Change {
+export function recordsFinish(state: State, command: CommandOf<"records_finish">): Change {
   const group = lookup(state.groups, command.group);
   const site = group === undefined ? null : siteToUpdate(group);
   const { epoch, outcome } = command;
@@ -85,7 +83,7 @@ export function recordsFinish(state: State, command: Of<"records_finish">): Chan
 }
 
 function event(
-  { group, epoch }: Of<"records_begin" | "records_finish">,
+  { group, epoch }: CommandOf<"records_begin" | "records_finish">,
   message: string,
   detail: readonly string[] = [],
 ): AuditEvent {

@@ -4,14 +4,14 @@
  * The command lists the members that were asked: one that joined in between has not said what it can read.
  */
 
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { State } from "../model/state.js";
 import { withFirstFailsafe } from "./apply-failsafe.js";
 import { memberLabel } from "./apply-members.js";
 import { auditEvent, type Change, refused } from "./change.js";
 
-export function upgrade(state: State, command: Extract<Command, { kind: "upgrade" }>): Change {
+export function upgrade(state: State, command: CommandOf<"upgrade">): Change {
   const { version, nodes } = command;
   const before = logVersionOf(state);
   if (version <= before) return refused(`the log has version ${before} already`);

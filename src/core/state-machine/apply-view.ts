@@ -6,7 +6,7 @@
  * a witness falling silent or returning.
  */
 
-import type { Command } from "../model/command.js";
+import type { CommandOf } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { allWatched } from "../model/lease.js";
@@ -19,7 +19,7 @@ import { withoutExcused } from "./failed-services.js";
 import { withoutPassed } from "./new-checks.js";
 
 /** Stores one witness's view in the state; targets that are not configured are dropped. */
-export function observe(state: State, stamp: Stamp, command: Extract<Command, { kind: "observe" }>): Change {
+export function observe(state: State, stamp: Stamp, command: CommandOf<"observe">): Change {
   const before = lookup(state.witnesses, command.witness);
   if (before === undefined || state.config === null)
     return refused(`no witness ${command.witness} is configured`);
@@ -77,7 +77,7 @@ export function preflightsAfter(
 }
 
 /** Marks a witness as silent; all its opinions count as unknown from now on. */
-export function stale(state: State, stamp: Stamp, command: Extract<Command, { kind: "stale" }>): Change {
+export function stale(state: State, stamp: Stamp, command: CommandOf<"stale">): Change {
   const before = lookup(state.witnesses, command.witness);
   if (before === undefined) return refused(`no witness ${command.witness} is configured`);
   if (before.stale) return refused(`witness ${command.witness} is stale already`);

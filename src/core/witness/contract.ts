@@ -176,7 +176,7 @@ export type Input =
   | { readonly kind: "stop" };
 
 /** A step to carry out. */
-interface StepEffect {
+export interface StepEffect {
   readonly key: StepKey;
   readonly plan: Plan;
   readonly group: GroupConfig;

@@ -49,10 +49,10 @@ export class Leader {
     this.#parts = parts;
     this.reconciler = new Reconciler(context, {
       views: observer.views,
-      leaseGrantor: agents.leaseGrantor,
+      grantor: agents.grantor,
       failsafeMembers: agents.failsafeMembers,
       data: observer.data,
-      newSite: new NewSiteWatch(context, observer.detector, agents.leaseGrantor),
+      newSite: new NewSiteWatch(context, observer.detector, agents.grantor),
       bootstrap,
       upgrade: membership.upgrade,
       leadershipTransfer,
@@ -70,7 +70,7 @@ export class Leader {
   /** Called on becoming leader. No earlier leader can have granted a lease after `quietSinceMonoMs`. */
   begin(quietSinceMonoMs: number): void {
     this.#parts.leadershipTransfer.begin();
-    this.#parts.agents.leaseGrantor.begin(quietSinceMonoMs);
+    this.#parts.agents.grantor.begin(quietSinceMonoMs);
     this.#parts.alerts.notifier.begin();
     this.reconciler.begin();
   }

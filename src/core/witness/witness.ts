@@ -111,7 +111,7 @@ export class Witness {
       generations: this.#generations,
       detector,
       preflights,
-      leaseGrantor: this.#agents.leaseGrantor,
+      grantor: this.#agents.grantor,
       failsafeMembers: this.#agents.failsafeMembers,
     });
     this.#requestHandler = new RequestHandler(context, {
@@ -495,7 +495,7 @@ export class Witness {
       this.#bootstrap.onApplied();
       for (const read of reads) this.#onRead(read);
       if (applied.length > 0) this.#requests.answerReads();
-      this.#agents.leaseGrantor.update();
+      this.#agents.grantor.update();
       if (this.#observer.viewExchange.update() || applied.length > 0) this.#leader.onChange();
       this.#leader.reconcile();
       this.#membership.publishPeers();
@@ -506,7 +506,7 @@ export class Witness {
   /** A quorum has confirmed this leader. Each component knows the names of its own reads. */
   #onRead(read: ReadState): void {
     const name = decodeUtf8(read.context) ?? "";
-    this.#agents.leaseGrantor.onReadIndex(name, read.index);
+    this.#agents.grantor.onReadIndex(name, read.index);
     this.#requests.onReadIndex(name, read.index);
     this.#leader.onReadIndex(name);
   }

@@ -4,6 +4,7 @@
  */
 import { memoize } from "../../core/base/memoize.js";
 import { lookup } from "../../core/model/group.js";
+import { isObject } from "../../core/model/shape.js";
 
 /** Maximum number of members in one change. */
 export const MEMBERS_MAX = 16;
@@ -38,8 +39,8 @@ export function* changesOf(
   const { length } = keys ?? listOf(after);
   const dropped = Math.max(0, listOf(before).indexOf(listOf(after)[0]));
   if (keys === null) yield { path, dropped, length };
-  else if (!isRecord(before) || !areSame(keysOf(before), keys)) yield { path, keys };
-  const [items, record] = [listOf(before), isRecord(before) ? before : {}];
+  else if (!isObject(before) || !areSame(keysOf(before), keys)) yield { path, keys };
+  const [items, record] = [listOf(before), isObject(before) ? before : {}];
   let members: [Key, unknown][] = [];
   // Loop by index: an iterator would create garbage in Raft's thread for every unchanged member.
   for (let at = 0; at < length; at++) {
@@ -86,7 +87,7 @@ export class Copy<T> {
 /** A new container with those members of `old` that the shape keeps. */
 function reshaped(old: unknown, shape: Shape): Container {
   if ("keys" in shape)
-    return Object.fromEntries(shape.keys.map((key) => [key, isRecord(old) ? lookup(old, key) : undefined]));
+    return Object.fromEntries(shape.keys.map((key) => [key, isObject(old) ? lookup(old, key) : undefined]));
   const items = listOf(old).slice(shape.dropped, shape.dropped + shape.length);
   while (items.length < shape.length) items.push(undefined);
   return items as unknown as Container;
@@ -94,10 +95,6 @@ function reshaped(old: unknown, shape: Shape): Container {
 
 function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
-}
-
-function isRecord(value: unknown): value is Container {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Whether both lists have the same items, by identity. */

@@ -46,8 +46,6 @@ export interface AnswerRecord {
 
 /** What a server said. */
 export interface QueryAnswer {
-  /** "host:port" that answered. */
-  readonly server: string;
   /** "NOERROR", "NXDOMAIN", "SERVFAIL"… */
   readonly rcode: string;
   /** True when the server is authoritative for the zone (AA bit). */
@@ -55,7 +53,6 @@ export interface QueryAnswer {
   readonly answers: readonly AnswerRecord[];
   readonly authorities: readonly AnswerRecord[];
   readonly additionals: readonly AnswerRecord[];
-  readonly tookMs: number;
   /** The answer as decoded, for callers that need the bytes. */
   readonly message: DnsMessage;
 }
@@ -108,7 +105,6 @@ export async function queryDns(
   const deadline = Deadline.in(options.timeoutMs);
   const signal = options.signal ?? new AbortController().signal;
   const tcp = options.tcp ?? false;
-  const startedAt = performance.now();
   const channel = tcp ? await openTcp(to, deadline, signal) : openUdp(to, options.resendAfterMs);
   try {
     const request = queryMessage(name, TYPE[type], {
@@ -122,13 +118,11 @@ export async function queryDns(
     if (!tcp && (message.rcode === 1 || message.rcode === 4))
       message = await ask({ ...request, additionals: [] }, context);
     return {
-      server: to.text,
       rcode: rcodeName(fullRcode(message)),
       authoritative: message.authoritative,
       answers: message.answers.map(showRecord),
       authorities: message.authorities.map(showRecord),
       additionals: message.additionals.filter((record) => record.type !== TYPE.OPT).map(showRecord),
-      tookMs: performance.now() - startedAt,
       message,
     };
   } finally {

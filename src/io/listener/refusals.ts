@@ -2,14 +2,13 @@
  * Logs the connections that the listener closed: each source at most once a minute, and few sources, because whoever
  * floods a port would otherwise fill the disk with our own log.
  */
+
+import type { StructuredLog } from "../log/levels.js";
 import type { Reason } from "./admission.js";
 import { sourceOf } from "./source.js";
 
 /** The logger that the listener needs. */
-export interface ListenerLog {
-  info(fields: object, message: string): void;
-  warn(fields: object, message: string): void;
-}
+export type ListenerLog = Pick<StructuredLog, "info" | "warn">;
 
 const QUIET_MS = 60_000;
 /** Maximum number of sources logged per minute; the others are only counted. */

@@ -1,7 +1,6 @@
 /** One attempt to hand a message to its receiver: by webhook, by mail or to a command. */
 
-import type { ReceiverConfig } from "../../core/model/notify.js";
-import { RETRY_AFTER_MS_MAX, secretsOfChannel } from "../../core/model/notify.js";
+import { RETRY_AFTER_MS_MAX, type ReceiverConfig, secretsOfChannel } from "../../core/model/notify.js";
 import { oneLine } from "../../io/log/printable.js";
 import { resolveSecret } from "../../io/secrets/secret.js";
 import type { Delivery, Sender } from "./driver.js";

@@ -5,11 +5,12 @@
  * connection that has room, including one that opens a moment later: after a cut, that saves a round trip.
  */
 import { FIRST_FRAME_BYTES } from "../../io/limits/tcp-ports.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { ConnectionPool } from "./connection-pool.js";
 import { refusalReason } from "./errors.js";
 import type { Connection, ConnectionEnd, ConnectionOptions } from "./grpc/connection.js";
-import type { RateLimitedLog, TransportLog } from "./log.js";
+import type { RateLimitedLog } from "./log.js";
 import { AGENT_TIMING } from "./timing.js";
 import {
   AGENT_PROTOCOL,
@@ -27,7 +28,7 @@ export interface LinkContext {
   readonly self: Omit<AgentHello, "protocol" | "to">;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs: () => number;
-  readonly log: TransportLog;
+  readonly log: StructuredLog;
   readonly quiet: RateLimitedLog;
   readonly lookup: ConnectionOptions["lookup"];
   /** A link works for the first time, or again: what was sent over it before may have been lost. */

@@ -13,6 +13,7 @@ import type { AgentReply, AgentReport } from "../../core/model/agent.js";
 import type { FailsafeMessage } from "../../core/model/failsafe.js";
 import type { PeerAddress } from "../../core/witness/contract.js";
 import { FRAME_BYTES_MAX } from "../../io/limits/peers.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import { CachedLookup, PEER_NAMES } from "../../io/net/cached-lookup.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
 import { TlsDialer } from "../../io/tls/dialer.js";
@@ -22,7 +23,7 @@ import { parseAddress } from "./address.js";
 import { AgentLink, type LinkContact, type LinkContext, REPORT } from "./agent-link.js";
 import { DirectPath } from "./direct-path.js";
 import { REFUSAL_REASONS } from "./errors.js";
-import { RateLimitedLog, type TransportLog } from "./log.js";
+import { RateLimitedLog } from "./log.js";
 import { AGENT_TIMING } from "./timing.js";
 import {
   AGENT_STREAM_PATH,
@@ -62,7 +63,7 @@ export interface AgentTransportOptions {
   readonly onBack?: (from: WitnessId) => void;
   /** Called with each witness's answer to the hello of incarnation 0, unless it is empty. */
   readonly onStops?: (stops: readonly GroupStop[]) => void;
-  readonly log: TransportLog;
+  readonly log: StructuredLog;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs?: () => number;
   /** Absent: plain TCP. */

@@ -9,8 +9,7 @@
  */
 import type { HostPort } from "../../io/net/host-port.js";
 import type { Connection, ConnectionEnd } from "./grpc/connection.js";
-import type { RoundTrips } from "./statistics.js";
-import { clamp } from "./statistics.js";
+import { clamp, type RoundTrips } from "./statistics.js";
 import type { TransportTiming } from "./timing.js";
 
 /** One address of a peer, with its round-trip statistics. */

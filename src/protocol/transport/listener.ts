@@ -8,6 +8,7 @@
  */
 import { isIP, type LookupFunction, type Socket } from "node:net";
 import { TcpListener } from "../../io/listener/listener.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import {
   type Proof,
@@ -17,7 +18,6 @@ import {
 } from "../../io/tls/certificate-policy.js";
 import { listenError, REFUSAL_REASONS } from "./errors.js";
 import { GrpcServer, type GrpcServerOptions, turnAway } from "./grpc/server.js";
-import type { TransportLog } from "./log.js";
 import type { TransportTiming } from "./timing.js";
 
 /** The other side opens one stream; a few more are tolerated. */
@@ -54,7 +54,7 @@ export interface ListenerOptions {
   readonly nowMs: () => number;
   /** The stream handler of each gRPC method, by path. */
   readonly methods: GrpcServerOptions["methods"];
-  readonly log: TransportLog;
+  readonly log: StructuredLog;
   /** A connection with a valid certificate for `name` (`KIND/NAME`) was refused before its hello. */
   readonly onTurnedAway?: (name: string, address: string, reason: TlsRefusal["reason"]) => void;
   /** Resolves the witnesses' host names. */

@@ -1,24 +1,15 @@
-/**
- * What the transport needs of a logger (pino has this shape), and a rate limit: a message that repeats is logged once a
- * minute, with a count.
- */
-
-export interface TransportLog {
-  debug(fields: object, message: string): void;
-  info(fields: object, message: string): void;
-  warn(fields: object, message: string): void;
-  error(fields: object, message: string): void;
-}
+/** A rate limit for the transport's log: a message that repeats is logged once a minute, with a count. */
+import type { StructuredLog } from "../../io/log/levels.js";
 
 const QUIET_MS = 60_000;
 
 /** Logs each key at most once a minute. Memory is bounded: keys are reasons and peers, never unauthenticated input. */
 export class RateLimitedLog {
-  readonly #log: TransportLog;
+  readonly #log: StructuredLog;
   readonly #nowMs: () => number;
   readonly #last = new Map<string, { atMs: number; held: number }>();
 
-  constructor(log: TransportLog, nowMs: () => number) {
+  constructor(log: StructuredLog, nowMs: () => number) {
     this.#log = log;
     this.#nowMs = nowMs;
   }

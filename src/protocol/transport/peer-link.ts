@@ -10,6 +10,7 @@
  */
 import type { LogIndex, WitnessId } from "../../core/base/ids.js";
 import type { PeerMessage } from "../../core/witness/contract.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { ConnectionPool } from "./connection-pool.js";
 import type { Path } from "./connection-slot.js";
@@ -20,7 +21,7 @@ import {
   type ConnectionOptions,
   PEER_METHOD,
 } from "./grpc/connection.js";
-import type { RateLimitedLog, TransportLog } from "./log.js";
+import type { RateLimitedLog } from "./log.js";
 import { type Outgoing, PeerQueue, type QueueLimits, supersedingKey, trafficOf } from "./queue.js";
 import { OutgoingSnapshot, type SnapshotProgress } from "./snapshot-out.js";
 import type { TransportTiming } from "./timing.js";
@@ -54,7 +55,7 @@ export interface PeerLinkOptions {
   readonly limits: QueueLimits & { readonly frameBytes: number };
   readonly secure: ConnectionOptions["secure"];
   readonly nowMs: () => number;
-  readonly log: TransportLog;
+  readonly log: StructuredLog;
   readonly quiet: RateLimitedLog;
   readonly snapshots: SnapshotSending;
 }

@@ -14,7 +14,7 @@ import { crc32c } from "../../core/base/crc32c.js";
 import type { WitnessId } from "../../core/base/ids.js";
 import type { State } from "../../core/model/state.js";
 import type { Message } from "../../core/raft/types.js";
-import type { TransportLog } from "./log.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import { StateReader } from "./state-stream.js";
 import type {
   OfferMessage,
@@ -40,7 +40,7 @@ export interface IncomingOptions {
   /** Time without a chunk after which a partial snapshot is dropped. */
   readonly ageMs: number;
   readonly nowMs: () => number;
-  readonly log: TransportLog;
+  readonly log: StructuredLog;
   readonly answer: (to: WitnessId, status: SnapshotStatus) => void;
   readonly onSnapshot: (message: Message, origin: Origin) => void;
 }

@@ -13,14 +13,14 @@
  */
 
 import { performance } from "node:perf_hooks";
-import type { LogIndex, WitnessId } from "../../core/base/ids.js";
-import { isCount } from "../../core/base/ids.js";
+import { isCount, type LogIndex, type WitnessId } from "../../core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
 import { LOG_VERSION } from "../../core/model/log-version.js";
 import type { PeerAddress, PeerMessage } from "../../core/witness/contract.js";
 import { everyBeat } from "../../io/aligned-timers.js";
 import { CHUNK_BYTES_MAX, FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX } from "../../io/limits/peers.js";
 import { PEER_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import { CachedLookup, PEER_NAMES } from "../../io/net/cached-lookup.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
@@ -31,7 +31,7 @@ import { AgentInbound, type AgentInboundOptions } from "./agent-inbound.js";
 import { type RefusalReason, TransportError } from "./errors.js";
 import { type ArrivedBody, Inbound } from "./inbound.js";
 import { type ConnectedMachine, Listener } from "./listener.js";
-import { RateLimitedLog, type TransportLog } from "./log.js";
+import { RateLimitedLog } from "./log.js";
 import { PeerLink } from "./peer-link.js";
 import { IncomingSnapshots, type Origin } from "./snapshot-in.js";
 import type { SnapshotProgress } from "./snapshot-out.js";
@@ -82,7 +82,7 @@ export interface TransportOptions {
     readonly onReport: (report: AgentReport) => void;
     readonly onRefused?: AgentInboundOptions["onRefused"];
   };
-  readonly log: TransportLog;
+  readonly log: StructuredLog;
   readonly limits?: Partial<TransportLimits>;
   /** Absent: plain TCP. */
   readonly tls?: TlsEndpoint | undefined;
@@ -460,7 +460,7 @@ class GrpcTransport implements Transport {
 }
 
 /** The valid addresses; invalid ones are logged, because replicated data must not be able to stop a witness. */
-function usable(peer: WitnessId, addresses: readonly string[], log: TransportLog): HostPort[] {
+function usable(peer: WitnessId, addresses: readonly string[], log: StructuredLog): HostPort[] {
   return addresses.flatMap((text) => {
     try {
       return [parseAddress(text, `address of peer ${peer}`)];

@@ -12,8 +12,8 @@ import { epoch as epochOf, type SiteId } from "../../core/base/ids.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import type { Discovery } from "../../core/model/observation.js";
 import type { Fault } from "../../core/model/readiness.js";
-import type { FormerRecords } from "../../core/model/records.js";
-import type { GroupState, Plan, Routed, StepKey, StepName, StepOutcome } from "../../core/model/state.js";
+import type { GroupState, StepKey, StepName, StepOutcome } from "../../core/model/state.js";
+import type { StepEffect } from "../../core/witness/contract.js";
 import type { StructuredLog } from "../../io/log/levels.js";
 import { stepBindings } from "../../io/log/log.js";
 import { Deadline } from "../../io/net/deadline.js";
@@ -43,19 +43,6 @@ import { reconcileRoutes } from "./reconcile-routes.js";
 import { routeStep } from "./route-step.js";
 import { RouteWatch } from "./route-watch.js";
 import { type VerifyDns, verifyStep } from "./verify-step.js";
-
-/** A step to carry out, as the core's effect has it. */
-export interface StepOrder {
-  readonly key: StepKey;
-  readonly plan: Plan;
-  readonly group: GroupConfig;
-  /** Where the group's names have pointed until now. */
-  readonly routed: Routed | null;
-  /** Other records that the names may still have from earlier configurations. */
-  readonly formerRecords?: readonly FormerRecords[];
-  /** The step's time limit, including its own retries. */
-  readonly deadlineMs: number;
-}
 
 /** The part of a log that is used here. */
 export type ActuatorLog = Pick<StructuredLog, "info" | "warn">;
@@ -142,7 +129,7 @@ export class Actuator {
   }
 
   /** Carries the step out. While it runs, an order with the same key gets the same promise. */
-  run(order: StepOrder): Promise<StepOutcome> {
+  run(order: StepEffect): Promise<StepOutcome> {
     if (this.#isClosed) return Promise.resolve(failed("stopping", "this witness is stopping", true));
     const name = nameOf(order.key);
     const before = this.#attempts.get(name);
@@ -181,7 +168,7 @@ export class Actuator {
     const group = config === null ? undefined : findGroup(config, id);
     if (this.#isClosed || config === null || group === undefined || plan === null) return;
     const key: StepKey = { group: id, epoch: plan.epoch, step: "announce", attempt: 1 };
-    const order: StepOrder = { key, plan, group, routed, deadlineMs: ANNOUNCE_FAILURE_MS };
+    const order: StepEffect = { key, plan, group, routed, deadlineMs: ANNOUNCE_FAILURE_MS };
     const failures = await this.#untilClosed((signal) =>
       announceFailure({ ...order, config, witness: this.#witness, signal }),
     );
@@ -267,7 +254,7 @@ export class Actuator {
     return obstaclesOf(findings, { group, to: plan.to, steps, isRepair: routed?.site !== plan.from });
   }
 
-  async #perform(order: StepOrder, controller: AbortController): Promise<StepOutcome> {
+  async #perform(order: StepEffect, controller: AbortController): Promise<StepOutcome> {
     const config = this.#config();
     if (config === null) return failed("not_ready", "this witness has no configuration yet", true);
     const context: StepContext = { ...order, config, witness: this.#witness, signal: controller.signal };
@@ -289,7 +276,7 @@ export class Actuator {
   }
 
   async #start(
-    order: StepOrder,
+    order: StepEffect,
     controller: AbortController,
     before: Attempt | undefined,
   ): Promise<StepOutcome> {
@@ -395,7 +382,7 @@ function nothingToDo(step: StepName): StepOutcome {
 
 /** Aborts the step at its deadline, and gives it up if it does not end then. */
 async function withinDeadline(
-  { key, deadlineMs }: StepOrder,
+  { key, deadlineMs }: StepEffect,
   controller: AbortController,
   work: Promise<StepOutcome>,
 ): Promise<StepOutcome> {

@@ -8,8 +8,7 @@
 import { siteId } from "../../core/base/ids.js";
 import type { GroupConfig } from "../../core/model/config.js";
 import type { Discovery, ServingSign } from "../../core/model/observation.js";
-import type { ExternalZoneRoute, RouteConfig } from "../../core/model/route.js";
-import { isZoneRoute } from "../../core/model/route.js";
+import { type ExternalZoneRoute, isZoneRoute, type RouteConfig } from "../../core/model/route.js";
 import { rdataKey } from "../../io/dns/rdata.js";
 import { DriverError } from "../../io/driver-error.js";
 import type { RouteTools, ZoneDriver } from "../../kinds/routes/driver.js";

@@ -38,8 +38,6 @@ export interface WriterStats {
   readonly batches: number;
   /** Entries that became durable, overwritten ones included. */
   readonly entries: number;
-  /** Duration of the last finished group; 0 before the first. */
-  readonly lastWriteMs: number;
   /** Duration of the slowest group. */
   readonly slowestWriteMs: number;
   /** Durations of all groups. Unit: seconds. */
@@ -120,7 +118,7 @@ export class BatchWriter {
   #refusal: StorageError | null = null;
   #closing: Promise<void> | null = null;
   readonly #writeSeconds = new Histogram(WRITE_SECONDS);
-  readonly #counts = { writes: 0, batches: 0, entries: 0, lastWriteMs: 0, slowestWriteMs: 0 };
+  readonly #counts = { writes: 0, batches: 0, entries: 0, slowestWriteMs: 0 };
 
   /** `mark` and `log` are what is durable now, in the log and in both slots; for `commit` see `LogEnd`. */
   constructor(
@@ -385,7 +383,6 @@ export class BatchWriter {
       this.#counts.entries += pending.entryCount;
     }
     this.#writeSeconds.observe(tookMs / 1000);
-    this.#counts.lastWriteMs = tookMs;
     this.#counts.slowestWriteMs = Math.max(this.#counts.slowestWriteMs, tookMs);
   }
 

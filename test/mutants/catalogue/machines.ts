@@ -65,7 +65,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "a removed agent is retired before its lease has expired",
     ONE,
     "last lease has expired",
-    witness("leases/retirement", "removal.sinceMonoMs + this.#leaseGrantor.waitMs(lease)", "0"),
+    witness("leases/retirement", "removal.sinceMonoMs + this.#grantor.waitMs(lease)", "0"),
   ],
   [
     "a planned move stops the primary for a fence that cannot finish",

@@ -89,7 +89,7 @@ export const STORAGE: readonly Mutant[] = [
     breaks: "S3 NoStaleOrder",
     edits: [
       witness("leader", "this.cancelSteps();", "this.#recordUpdates.end();"),
-      witness("leases/agents", "this.leaseGrantor.end();", ""),
+      witness("leases/agents", "this.grantor.end();", ""),
     ],
   },
 ];

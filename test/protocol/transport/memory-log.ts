@@ -1,8 +1,8 @@
 /** A logger that keeps its lines for a test to inspect. */
-import type { TransportLog } from "../../../src/protocol/transport/log.js";
+import type { StructuredLog } from "../../../src/io/log/levels.js";
 
 /** Every line of a transport, in order. */
-export class MemoryLog implements TransportLog {
+export class MemoryLog implements StructuredLog {
   readonly lines: { level: string; fields: object; message: string }[] = [];
   debug = this.#at("debug");
   info = this.#at("info");

@@ -9,7 +9,8 @@ import { parseConfig } from "../../../src/config/config.js";
 import { epoch, logIndex, siteId, witnessId } from "../../../src/core/base/ids.js";
 import type { ClusterConfig, GroupConfig } from "../../../src/core/model/config.js";
 import type { GroupState, Plan, PlanKind, StepName } from "../../../src/core/model/state.js";
-import { Actuator, type ActuatorOptions, type StepOrder } from "../../../src/witness/steps/actuator.js";
+import type { StepEffect } from "../../../src/core/witness/contract.js";
+import { Actuator, type ActuatorOptions } from "../../../src/witness/steps/actuator.js";
 import { scratchDirectory } from "../../support/directories.js";
 import { freePort } from "../../support/ports.js";
 
@@ -84,7 +85,7 @@ export interface OrderOptions {
 }
 
 /** The order to carry out that step of a plan from a to b, epoch 7. Earlier steps are done. */
-export function order(config: ClusterConfig, step: StepName, options: OrderOptions = {}): StepOrder {
+export function order(config: ClusterConfig, step: StepName, options: OrderOptions = {}): StepEffect {
   const group = config.groups[0] as GroupConfig;
   const { attempt = 1, kind = "failover", deadlineMs = 60_000, to = "b" } = options;
   const number = epoch(options.epoch ?? 7);

@@ -39,15 +39,15 @@ const claimsOf = memoize((report: AgentReport) => new Map(report.groups.map((one
 export class AgentFaults {
   readonly #context: Context;
   readonly #processes: AgentProcesses;
-  readonly #leaseGrantor: Pick<LeaseGrantor, "terms">;
+  readonly #grantor: Pick<LeaseGrantor, "terms">;
   #updatedAtMonoMs = Number.NEGATIVE_INFINITY;
   /** By group and name: when this leader first and last heard it serve without a lease of this cluster. */
   readonly #strayed = new Map<string, { readonly firstMonoMs: number; readonly lastMonoMs: number }>();
 
-  constructor(context: Context, processes: AgentProcesses, leaseGrantor: Pick<LeaseGrantor, "terms">) {
+  constructor(context: Context, processes: AgentProcesses, grantor: Pick<LeaseGrantor, "terms">) {
     this.#context = context;
     this.#processes = processes;
-    this.#leaseGrantor = leaseGrantor;
+    this.#grantor = grantor;
   }
 
   /** Whether a stray may be serving the group: one on record, or one that the log does not have yet. */
@@ -71,7 +71,7 @@ export class AgentFaults {
   update(): void {
     const { state, awakeMs } = this.#context;
     if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
-    if (awakeMs - this.#updatedAtMonoMs < this.#leaseGrantor.terms.renewEveryMs) return;
+    if (awakeMs - this.#updatedAtMonoMs < this.#grantor.terms.renewEveryMs) return;
     this.#updatedAtMonoMs = awakeMs;
     for (const [key, { lastMonoMs }] of this.#strayed)
       if (awakeMs - lastMonoMs > this.#processes.leaseMs) this.#strayed.delete(key);

@@ -44,7 +44,7 @@ type Grantor = Pick<LeaseGrantor, "terms" | "leadingSinceMonoMs" | "forget">;
 
 export class AgentProcesses {
   readonly #context: Context;
-  readonly #leaseGrantor: Grantor;
+  readonly #grantor: Grantor;
   /** By agent, oldest first. */
   readonly #heard = new Map<string, AgentProcess[]>();
   readonly #strangers = new Set<string>();
@@ -53,19 +53,19 @@ export class AgentProcesses {
   readonly #warnedAtMonoMs = new Map<string, number>();
   #stalledAtMonoMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Context, leaseGrantor: Grantor) {
+  constructor(context: Context, grantor: Grantor) {
     this.#context = context;
-    this.#leaseGrantor = leaseGrantor;
+    this.#grantor = grantor;
   }
 
   get leaseMs(): number {
-    return grantorWaitMs(this.#leaseGrantor.terms);
+    return grantorWaitMs(this.#grantor.terms);
   }
 
   /** For how long this leader could have heard every agent, directly or through another witness. Unit: ms. */
   get listenedMs(): number {
     const { awakeMs } = this.#context;
-    return awakeMs - Math.max(this.#leaseGrantor.leadingSinceMonoMs ?? awakeMs, this.#stalledAtMonoMs);
+    return awakeMs - Math.max(this.#grantor.leadingSinceMonoMs ?? awakeMs, this.#stalledAtMonoMs);
   }
 
   onStalled(): void {
@@ -117,7 +117,7 @@ export class AgentProcesses {
       this.#strangers.delete(agent);
       if (known.has(agent)) continue;
       for (const byAgent of [this.#heard, this.#warnedAtMonoMs, this.#due]) byAgent.delete(agent);
-      this.#leaseGrantor.forget(agent);
+      this.#grantor.forget(agent);
     }
   }
 
@@ -145,7 +145,7 @@ export class AgentProcesses {
     const { state, awakeMs } = this.#context;
     const hostStatus = hostStatusOf(state, report);
     if (hostStatus !== "other") return hostStatus === "counts";
-    const sinceMonoMs = awakeMs - RECONNECT_REPORTS * this.#leaseGrantor.terms.renewEveryMs;
+    const sinceMonoMs = awakeMs - RECONNECT_REPORTS * this.#grantor.terms.renewEveryMs;
     return this.#counted(report.agent).every(({ lastAtMonoMs }) => lastAtMonoMs < sinceMonoMs);
   }
 
@@ -228,7 +228,7 @@ export class AgentProcesses {
     if (next?.report.host === undefined) return;
     const hasWaited =
       this.listenedMs > this.leaseMs &&
-      awakeMs - next.firstAtMonoMs >= RECONNECT_REPORTS * this.#leaseGrantor.terms.renewEveryMs;
+      awakeMs - next.firstAtMonoMs >= RECONNECT_REPORTS * this.#grantor.terms.renewEveryMs;
     if (host === undefined || hasWaited) propose(next.report.host);
   }
 }

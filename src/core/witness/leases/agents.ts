@@ -22,7 +22,7 @@ import { Retirement } from "./retirement.js";
 type HealthListener = (report: AgentReport, isHeardDirectly: boolean) => void;
 
 export class Agents {
-  readonly leaseGrantor: LeaseGrantor;
+  readonly grantor: LeaseGrantor;
   readonly failsafeMembers: FailsafeMembers;
   readonly processes: AgentProcesses;
   readonly powerOff: PowerOff;
@@ -35,14 +35,14 @@ export class Agents {
   constructor(context: WitnessContext, data: DataWatch, onHealth: HealthListener) {
     this.#context = context;
     this.#onHealth = onHealth;
-    this.leaseGrantor = new LeaseGrantor(context, (group) => data.forAgents(group));
-    this.processes = new AgentProcesses(context, this.leaseGrantor);
-    this.#faults = new AgentFaults(context, this.processes, this.leaseGrantor);
-    this.failsafeMembers = new FailsafeMembers(context, this.leaseGrantor, {
+    this.grantor = new LeaseGrantor(context, (group) => data.forAgents(group));
+    this.processes = new AgentProcesses(context, this.grantor);
+    this.#faults = new AgentFaults(context, this.processes, this.grantor);
+    this.failsafeMembers = new FailsafeMembers(context, this.grantor, {
       hasStray: (group) => this.#faults.hasStray(group),
       isCopyReporting: (name) => this.processes.isCopyReporting(name),
     });
-    this.#retirement = new Retirement(context, this.leaseGrantor, this.failsafeMembers);
+    this.#retirement = new Retirement(context, this.grantor, this.failsafeMembers);
     this.#dataRecords = new DataRecords(context, data);
     this.powerOff = new PowerOff(context, this.failsafeMembers);
   }
@@ -61,7 +61,7 @@ export class Agents {
 
   /** Called on losing leadership. */
   end(): void {
-    this.leaseGrantor.end();
+    this.grantor.end();
     this.#retirement.end();
   }
 
@@ -70,7 +70,7 @@ export class Agents {
    */
   onReport(from: WitnessId | null, report: AgentReport): boolean {
     const { role, isLeader, state } = this.#context;
-    const { processes, leaseGrantor } = this;
+    const { processes, grantor } = this;
     if (!processes.onReport(report)) return false;
     if (processes.showsHealth(report))
       this.#onHealth(report, from === null && !processes.isStranger(report.agent));
@@ -78,30 +78,30 @@ export class Agents {
     if (from !== null) return false;
     if (role.leader !== null) this.#context.send(role.leader, { kind: "agent_report", report });
     const replies = role.leader === null ? repliesWithoutLeader(state, report) : [];
-    if (replies.length > 0) leaseGrantor.answerAside(report, replies, null);
+    if (replies.length > 0) grantor.answerAside(report, replies, null);
     return false;
   }
 
   #asLeader(from: WitnessId | null, report: AgentReport): boolean {
     const { state } = this.#context;
-    const { processes, leaseGrantor } = this;
+    const { processes, grantor } = this;
     const { agent, groups } = report;
     const hostStatus = hostStatusOf(state, report);
     if (hostStatus !== "counts") {
       this.#faults.onReport(report);
       // A host that may be about to take the name over keeps what it has.
       if (hostStatus === "copy" || processes.isBesideOriginal(report))
-        leaseGrantor.answerAside(
+        grantor.answerAside(
           report,
           groups.map(({ group }) => replyToCopy(state, agent, group)),
           from,
         );
       return false;
     }
-    const known = leaseGrantor.contactOf(agent)?.report;
-    leaseGrantor.onReport(report, from);
+    const known = grantor.contactOf(agent)?.report;
+    grantor.onReport(report, from);
     // Every witness relays a copy, which is no reason to evaluate the waiting groups again.
-    if (leaseGrantor.contactOf(agent)?.report === known) return false;
+    if (grantor.contactOf(agent)?.report === known) return false;
     this.#faults.onReport(report);
     return true;
   }

@@ -12,7 +12,7 @@ export function dueLease(
   state: State,
   group: GroupConfig,
   current: GroupState,
-  leaseGrantor: Pick<LeaseGrantor, "asking" | "reportOf">,
+  grantor: Pick<LeaseGrantor, "asking" | "reportOf">,
 ): Command | null {
   const { epoch, ungated, lease, site } = current.ticket;
   const { config, witnesses } = state;
@@ -25,9 +25,9 @@ export function dueLease(
     !isUnheard(
       evaluateTarget(config, targetKey(group.id, site, agentTarget(agent)), { required: true }, witnesses),
     );
-  const asking = leaseGrantor.asking(group, current);
+  const asking = grantor.asking(group, current);
   const agents = asking.filter(
-    (agent) => leaseGrantor.reportOf(agent, group.id)?.ungated !== true && isKnown(agent),
+    (agent) => grantor.reportOf(agent, group.id)?.ungated !== true && isKnown(agent),
   );
   const isComplete = ungated.agents.every((agent) => agents.includes(agent));
   const isFirst = mayLeaseEarly && lease === undefined && asking.length > 0;

@@ -27,14 +27,14 @@ type Grantor = Pick<LeaseGrantor, "terms" | "waitMs" | "unstopped">;
 
 export class Retirement {
   readonly #context: Context;
-  readonly #leaseGrantor: Grantor;
+  readonly #grantor: Grantor;
   readonly #failsafeMembers: Pick<FailsafeMembers, "renumber">;
   #removals = new Map<string, Removal>();
   #updatedAtMonoMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Context, leaseGrantor: Grantor, failsafeMembers: Pick<FailsafeMembers, "renumber">) {
+  constructor(context: Context, grantor: Grantor, failsafeMembers: Pick<FailsafeMembers, "renumber">) {
     this.#context = context;
-    this.#leaseGrantor = leaseGrantor;
+    this.#grantor = grantor;
     this.#failsafeMembers = failsafeMembers;
   }
 
@@ -47,7 +47,7 @@ export class Retirement {
   update(): void {
     const { state, awakeMs, timings } = this.#context;
     if (state.config === null || logVersionOf(state) < AGENT_FAULTS_VERSION) return;
-    if (awakeMs - this.#updatedAtMonoMs < this.#leaseGrantor.terms.renewEveryMs) return;
+    if (awakeMs - this.#updatedAtMonoMs < this.#grantor.terms.renewEveryMs) return;
     this.#updatedAtMonoMs = awakeMs;
     const before = this.#removals;
     this.#removals = new Map();
@@ -78,8 +78,8 @@ export class Retirement {
     const mayKnow = (number: MembershipVersion): boolean => compareVersions(number, removal.floor) <= 0;
     if (lease === undefined || former.some(({ number }) => mayKnow(number))) return;
     if (panel !== undefined && mayKnow(floor)) return this.#failsafeMembers.renumber(group, state);
-    if (this.#context.awakeMs < removal.sinceMonoMs + this.#leaseGrantor.waitMs(lease)) return;
-    const unstopped = this.#leaseGrantor.unstopped(group.id, lease).map(({ agent }) => agent);
+    if (this.#context.awakeMs < removal.sinceMonoMs + this.#grantor.waitMs(lease)) return;
+    const unstopped = this.#grantor.unstopped(group.id, lease).map(({ agent }) => agent);
     const agents = removal.agents.filter((agent) => !unstopped.includes(agent));
     const key = `retire ${group.id}`;
     if (agents.length === 0 || this.#context.isProposed(key)) return;

@@ -32,18 +32,18 @@ type Context = Pick<WitnessContext, "state" | "monoMs" | "awakeMs">;
 export class NewSiteWatch {
   readonly #context: Context;
   readonly #detector: Pick<Detector, "confirmUp">;
-  readonly #leaseGrantor: Pick<LeaseGrantor, "contactOf" | "terms">;
+  readonly #grantor: Pick<LeaseGrantor, "contactOf" | "terms">;
   /** The latest one of each group. */
   readonly #questions = new Map<string, Question>();
 
   constructor(
     context: Context,
     detector: Pick<Detector, "confirmUp">,
-    leaseGrantor: Pick<LeaseGrantor, "contactOf" | "terms">,
+    grantor: Pick<LeaseGrantor, "contactOf" | "terms">,
   ) {
     this.#context = context;
     this.#detector = detector;
-    this.#leaseGrantor = leaseGrantor;
+    this.#grantor = grantor;
   }
 
   evaluate(input: PolicyInput, plan: Plan): NewSiteCheck {
@@ -80,10 +80,7 @@ export class NewSiteWatch {
     const missing = [...unconfirmed.map(({ id }) => id), ...(isEnough ? [] : silent.map(agentTarget))];
     question.isAnswered = missing.length === 0;
     question.checkedAtMonoMs = monoMs;
-    const slowestMs = Math.max(
-      this.#leaseGrantor.terms.renewEveryMs,
-      ...checks.map(({ timeoutMs }) => timeoutMs),
-    );
+    const slowestMs = Math.max(this.#grantor.terms.renewEveryMs, ...checks.map(({ timeoutMs }) => timeoutMs));
     const waitMs = TIMEOUT_MS[missing.length > unconfirmed.length ? "agents" : "checks"];
     return { missing, isOverdue: monoMs - askedAtMonoMs > waitMs + slowestMs };
   }
@@ -101,10 +98,10 @@ export class NewSiteWatch {
 
   /** Only a report sent after the decision can name its epoch. */
   #hasReported(agent: string, { group, epoch }: Plan, { askedAtAwakeMs }: Question): boolean {
-    const contact = this.#leaseGrantor.contactOf(agent);
+    const contact = this.#grantor.contactOf(agent);
     const claim = contact?.report.groups.find((one) => one.group === group);
     if (contact === undefined || claim === undefined) return false;
-    const isRecent = contact.arrivedAtMonoMs >= askedAtAwakeMs - this.#leaseGrantor.terms.renewEveryMs;
+    const isRecent = contact.arrivedAtMonoMs >= askedAtAwakeMs - this.#grantor.terms.renewEveryMs;
     return isRecent && claim.seen >= epoch && claim.trouble === null;
   }
 

@@ -60,7 +60,7 @@ type Context = Pick<
 /** The other witness components that the conductor uses. */
 interface Parts {
   readonly views: Views;
-  readonly leaseGrantor: Pick<LeaseGrantor, "evaluate" | "asking" | "reportOf">;
+  readonly grantor: Pick<LeaseGrantor, "evaluate" | "asking" | "reportOf">;
   readonly failsafeMembers: Pick<
     FailsafeMembers,
     "running" | "hasStray" | "isSilent" | "isOverdue" | "mayLeave"
@@ -252,7 +252,7 @@ export class Reconciler {
     const current = state.groups[group.id];
     this.#due.setWaiting(group.id, current !== undefined);
     if (current === undefined || this.#context.isProposed(`group ${group.id}`)) return;
-    const lease = dueLease(state, group, current, this.#parts.leaseGrantor);
+    const lease = dueLease(state, group, current, this.#parts.grantor);
     if (lease !== null) return void this.#context.propose(`group ${group.id}`, lease);
     let isComplete = true;
     const present = {
@@ -427,8 +427,8 @@ export class Reconciler {
     const { monoMs } = this.#context.moment;
     const leadingMs = monoMs - (this.#leadingSince?.monoMs ?? monoMs);
     const propose = (command: Command): void => this.#advance(input, command);
-    const { leaseGrantor, failsafeMembers, data } = this.#parts;
-    const holders = leaseGrantor.evaluate(
+    const { grantor, failsafeMembers, data } = this.#parts;
+    const holders = grantor.evaluate(
       group,
       input.state,
       plan,

@@ -38,7 +38,7 @@ import { ownRecord, servingSites, signsOfLaterSwitches, unknownServers } from ".
 interface Parts {
   readonly reachability: ReachabilityCheck;
   readonly detector: Pick<Detector, "viewOf">;
-  readonly leaseGrantor: Pick<LeaseGrantor, "leadingSinceMonoMs" | "terms">;
+  readonly grantor: Pick<LeaseGrantor, "leadingSinceMonoMs" | "terms">;
   readonly failsafeMembers: Pick<FailsafeMembers, "isSilent">;
   readonly preflights: Pick<PreflightSchedule, "reportsOf">;
   readonly generations: Generations;
@@ -129,10 +129,10 @@ export class TakeoverHandler {
   /** As the only voter: starts the switches that are due, and reports on all groups. */
   #moveGroups(request: TakeoverRequest): AdminResponse {
     const { state, isReady, awakeMs, self } = this.#context;
-    const { leaseGrantor, failsafeMembers } = this.#parts;
-    const leadingMs = awakeMs - (leaseGrantor.leadingSinceMonoMs ?? awakeMs);
+    const { grantor, failsafeMembers } = this.#parts;
+    const leadingMs = awakeMs - (grantor.leadingSinceMonoMs ?? awakeMs);
     // By then every agent within reach has shut its gate, and the others count as silent.
-    const hasListened = leadingMs > grantorWaitMs(leaseGrantor.terms) + leaseGrantor.terms.renewEveryMs;
+    const hasListened = leadingMs > grantorWaitMs(grantor.terms) + grantor.terms.renewEveryMs;
     const own = lookup(state.witnesses, self);
     if (!isReady || !hasListened || own?.stale !== false || own.abstaining) return this.#waiting(request);
     const inputs = this.#inputsOf(state);

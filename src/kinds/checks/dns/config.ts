@@ -6,8 +6,7 @@ import { oneOrMore, report } from "../../../schema/combine.js";
 import { describe, optional } from "../../../schema/describe.js";
 import { dnsName, hostPort, leaf, Malformed, Refused, TEXT, text, word } from "../../../schema/values.js";
 import { addressOf, type CheckConfig } from "../config.js";
-import type { DnsProbe } from "./spec.js";
-import { QUESTION_TYPES } from "./spec.js";
+import { type DnsProbe, QUESTION_TYPES } from "./spec.js";
 
 const schema = describe(
   z

@@ -4,13 +4,13 @@ import type { ClusterConfig } from "../../../core/model/config.js";
 import type { Fault } from "../../../core/model/readiness.js";
 import { type ProviderRoute, secretOf } from "../../../core/model/route.js";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
-import type { RouteResult } from "../preflight-context.js";
 import {
   EXCHANGE_MS,
   findingOf,
   ONE_ROUND,
   PROOF,
   type PreflightContext,
+  type RouteResult,
   standbysOf,
   UNTIL_SERIAL_CHANGES,
 } from "../preflight-context.js";

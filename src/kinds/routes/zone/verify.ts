@@ -53,8 +53,6 @@ export interface DnsVerifyReport {
   readonly isSilent: boolean;
   /** It was never asked: nobody knows where it is, or who serves the zone. */
   readonly isLost?: boolean;
-  /** Seconds for which a resolver may keep its old answer; null when unknown. */
-  readonly oldTtlSeconds: number | null;
   /**
    * When the old answer that it gave first runs out, in milliseconds from the start; null: it gave none. Whoever still
    * gives it afterwards follows somebody else.
@@ -159,8 +157,8 @@ async function poll(
 
 /** A server that could not be asked, as one that disagrees. */
 function reportOf({ server, why, isSilent }: LostServer): DnsVerifyReport {
-  const old = { oldTtlSeconds: null, oldEndsAtMs: null };
-  return { server, role: "authoritative", agreedAfterMs: null, answer: why, isSilent, isLost: true, ...old };
+  const unasked = { agreedAfterMs: null, isLost: true, oldEndsAtMs: null };
+  return { server, role: "authoritative", answer: why, isSilent, ...unasked };
 }
 
 /** The first few and a count of the rest, because the text goes into every witness's log. */
@@ -296,7 +294,6 @@ export async function verifyDns(
         agreedAfterMs: null,
         answer: NOT_ASKED,
         isSilent: true,
-        oldTtlSeconds: null,
         oldEndsAtMs: null,
       };
       for (;;) {
@@ -316,8 +313,7 @@ export async function verifyDns(
           const { isSilent, ttlSeconds } = seen;
           const oldEndsAtMs =
             report.oldEndsAtMs ?? (ttlSeconds === null ? null : tookMs() + ttlSeconds * 1000);
-          const old = { oldTtlSeconds: ttlSeconds, oldEndsAtMs };
-          report = { server, role, agreedAfterMs, answer: seen.text, isSilent, ...old };
+          report = { server, role, agreedAfterMs, answer: seen.text, isSilent, oldEndsAtMs };
           if (hasChanged) onProgress(report);
         }
         if (seen.isAgreed || signal.aborted || deadline.leftMs === 0) return report;

@@ -28,12 +28,12 @@ class Bench {
   rounds: string[] = [];
   nowMs = 0;
   seq = 0;
-  readonly leaseGrantor: LeaseGrantor;
+  readonly grantor: LeaseGrantor;
 
   constructor() {
     const { log } = this;
     const nowMs = (): number => this.nowMs;
-    this.leaseGrantor = new LeaseGrantor({
+    this.grantor = new LeaseGrantor({
       timings: { ...DOCUMENT.timings, tickMs: TICK_MS },
       get state() {
         return log.state;
@@ -56,7 +56,7 @@ class Bench {
     log.must({ kind: "begin", key: key(1, "route"), leader: LEADER });
     log.must({ kind: "finish", key: key(1, "route"), outcome: DONE, next: true });
     log.must({ kind: "close", group: "shop", epoch: epoch(1), status: "done", reason: "", hold: null });
-    this.leaseGrantor.begin();
+    this.grantor.begin();
     this.report();
     this.sent.splice(0);
   }
@@ -68,8 +68,8 @@ class Bench {
     const { agent = "a", incarnation = 1, relay = null } = more;
     const none = { group: "shop", seen: epoch(1), renew: null, serving: null, released: epoch(0) };
     const groups = [{ ...none, trouble: null, outcomes: [], ...claim }];
-    this.leaseGrantor.onReport({ agent, incarnation, seq: ++this.seq, groups }, relay);
-    this.leaseGrantor.update();
+    this.grantor.onReport({ agent, incarnation, seq: ++this.seq, groups }, relay);
+    this.grantor.update();
   }
 
   ask(
@@ -81,13 +81,13 @@ class Bench {
 
   confirm(): void {
     const [round] = this.rounds.splice(0);
-    if (round !== undefined) this.leaseGrantor.onReadIndex(round, this.log.state.appliedIndex);
-    this.leaseGrantor.update();
+    if (round !== undefined) this.grantor.onReadIndex(round, this.log.state.appliedIndex);
+    this.grantor.update();
   }
 
   pass(ms: number): void {
     this.nowMs += ms;
-    this.leaseGrantor.update();
+    this.grantor.update();
   }
 
   renewed(): (number | null | undefined)[] {
@@ -112,7 +112,7 @@ class Bench {
 
   fenced(): string | null {
     const { group: state, plan } = this.log;
-    return this.leaseGrantor.evaluate(FENCED, state, plan, () => false).fenced()?.code ?? null;
+    return this.grantor.evaluate(FENCED, state, plan, () => false).fenced()?.code ?? null;
   }
 }
 
@@ -133,7 +133,7 @@ test("a renewal is answered only when a quorum has confirmed the leader after it
 test("a round counts only when the log is applied up to what was committed when it began", () => {
   const bench = new Bench();
   bench.ask(1);
-  bench.leaseGrantor.onReadIndex(bench.rounds[0] ?? "", logIndex(bench.log.state.appliedIndex + 1));
+  bench.grantor.onReadIndex(bench.rounds[0] ?? "", logIndex(bench.log.state.appliedIndex + 1));
   bench.pass(10);
   assert.deepEqual(bench.renewed(), []);
 });
@@ -167,8 +167,8 @@ test("a revoked ticket is not renewed, and is over one lease after the last rene
 test("a new leader waits for one lease from its election: the last one may have renewed until then", () => {
   const bench = new Bench();
   bench.pass(60_000);
-  bench.leaseGrantor.end();
-  bench.leaseGrantor.begin();
+  bench.grantor.end();
+  bench.grantor.begin();
   bench.revoke();
   bench.pass(WAIT_MS + TICK_MS - 1);
   assert.equal(bench.fenced(), null);
@@ -305,7 +305,7 @@ test("a quorum round whose answers were lost is asked again, and does not end al
 
 test("a site's gates stand when each of its agents asks for the ticket that the site has", () => {
   const bench = new Bench();
-  const asking = (): readonly string[] => bench.leaseGrantor.asking(FENCED, bench.log.group);
+  const asking = (): readonly string[] => bench.grantor.asking(FENCED, bench.log.group);
   assert.deepEqual(asking(), [], "it reports, and may be about to lay its gate");
   bench.ask(1);
   assert.deepEqual(asking(), ["a"]);
@@ -333,7 +333,7 @@ test("on a long line a new ask does not wait for the round of another, and a cop
   bench.ask(2);
   assert.equal(bench.rounds.length, 2);
   for (const round of bench.rounds.splice(0)) {
-    bench.leaseGrantor.onReadIndex(round, bench.log.state.appliedIndex);
+    bench.grantor.onReadIndex(round, bench.log.state.appliedIndex);
     bench.pass(0);
   }
   assert.deepEqual(bench.renewed(), [1, 2]);
@@ -349,7 +349,7 @@ test("a round that ends after a later one does not shorten the wait for the late
   bench.pass(400);
   bench.ask(2);
   bench.confirm();
-  bench.leaseGrantor.onReadIndex(late, bench.log.state.appliedIndex);
+  bench.grantor.onReadIndex(late, bench.log.state.appliedIndex);
   bench.pass(1);
   assert.equal(bench.renewed().at(-1), 2);
   bench.revoke();
@@ -363,7 +363,7 @@ test("a standby is told the hardware addresses of the holder, and only while all
   const bench = new Bench();
   const told = (agent: string, hardware?: string): string | undefined => {
     const report = { agent, incarnation: 1, seq: ++bench.seq, groups: [] };
-    bench.leaseGrantor.onReport({ ...report, ...(hardware === undefined ? {} : { hardware }) }, null);
+    bench.grantor.onReport({ ...report, ...(hardware === undefined ? {} : { hardware }) }, null);
     return bench.sent.at(-1)?.reply.holderHardware;
   };
   assert.equal(told("b", "02:00:00:00:00:0b"), undefined, "the holder runs an older release");
