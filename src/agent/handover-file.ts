@@ -1,8 +1,9 @@
 /**
- * The file in which a process leaves its note (core/agent/handover-state.ts) for the next one.
+ * The file in which a process leaves its handover state (core/agent/handover-state.ts) for the next one.
  *
- * The note names the turn that its writer left in the kernel, and every new process replaces that turn before it does
- * anything else. So a note counts at most once, whatever happens to this file, and needs neither syncing nor deleting.
+ * The state names the turn that its writer left in the kernel, and every new process replaces that turn before it does
+ * anything else. So the state counts at most once, whatever happens to this file, and needs neither syncing nor
+ * deleting.
  */
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,10 +14,10 @@ import { HANDOVER_BYTES_MAX } from "../io/limits/host.js";
 import type { HostHandover } from "./host/contract.js";
 
 const NAME = "handover.json";
-/** Raise it when a field changes its meaning: a note of another format is ignored. */
+/** Raise it when a field changes its meaning: a file in another format is ignored. */
 const FORMAT = 1;
 
-/** The agent that a note belongs to. */
+/** The agent that the handover state belongs to. */
 interface Owner {
   readonly cluster: string;
   readonly agent: string;
@@ -26,6 +27,7 @@ interface Owner {
 
 export interface SavedHandover {
   readonly host: HostHandover;
+  /** The core's handover state (`note` is the stored name). */
   readonly note: HandoverState;
 }
 
@@ -42,7 +44,7 @@ export function saveHandover(owner: Owner, saved: SavedHandover): void {
   renameSync(`${path}.new`, path);
 }
 
-/** Throws a StorageError if the running agent could not save its note. */
+/** Throws a StorageError if the running agent could not save its handover state. */
 export function tryDisk({ dataDir }: Owner): void {
   const path = join(dataDir, `${NAME}.trial`);
   try {
@@ -65,7 +67,7 @@ export function loadHandover(owner: Owner, turn: number | null): SavedHandover |
     if (hostHandover(host, "host") !== null || !isHandoverState(note)) return null;
     return (host as HostHandover).turn === turn ? { host: host as HostHandover, note } : null;
   } catch {
-    // Without a note the agent needs a leader once, as after a crash.
+    // Without handover state the agent needs a leader once, as after a crash.
     return null;
   }
 }

@@ -1,10 +1,10 @@
 /**
- * Builds an agent out of the pure holder of tickets, its host, and the connections to the witnesses.
+ * Builds an agent out of its pure core, its host, and the connections to the witnesses.
  *
  * Order of start: the file, the disk, the host (whatever a previous process left is adopted or shut), and only then the
  * first report. Order of stop: everything is released, the witnesses are notified, the host is cleaned up. A handover
- * leaves the host as it is, and ends with the note. An agent also runs inside a witness (`pointsman run --agent FILE`);
- * it talks to that witness as to any other.
+ * leaves the host as it is, and ends by saving the handover state. An agent also runs inside a witness (`pointsman run
+ * --agent FILE`); it talks to that witness as to any other.
  */
 
 import { createHash, randomInt } from "node:crypto";
@@ -146,7 +146,7 @@ export async function startAgent(
     for (const [group, services] of host.services) deadlines[group] = await services.adopt();
     const saved = loadHandover(config, turn);
     if (saved !== null) host.inherit(saved.host);
-    // The writer of a note has made its epochs durable.
+    // The writer of handover state has made its epochs durable.
     const epochs = await (saved === null ? EpochFile.open : EpochFile.read)(dataDir, { cluster, agent });
     if (epochs.notice !== null) log.warn({ code: "storage_repaired" }, epochs.notice);
     const balancers = new Balancers(config.balancers ?? [], ({ group, epoch }, message) =>
@@ -358,7 +358,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   };
 }
 
-/** Leaves the host to a successor, and saves the note as the last act. Never rejects. */
+/** Leaves the host to a successor, and saves the handover state as the last act. Never rejects. */
 async function leave(
   config: AgentConfig,
   host: LinuxHost,

@@ -26,7 +26,7 @@ export interface AgentWorld {
   report(report: AgentReport): void;
   send(message: FailsafeMessage, address: string | null): void;
   publish(event: AgentEvent): void;
-  /** Called once. `thrown` is what broke, if something did. `note`: it has handed over. */
+  /** Called once. `thrown`: the error, if one caused the halt. `note`: the handover state, after a handover. */
   halt(code: number, reason: string, thrown: unknown, note?: HandoverState): void;
 }
 

@@ -1,8 +1,8 @@
 /**
- * Runs one `pointsman` command line; command-table.ts has the verbs.
+ * Runs one `pointsman` command line; command-table.ts lists the commands.
  *
- * Verbs throw `CliError` to exit with a code from exit-codes.ts; anything else that is thrown is a bug and exits with
- * 70. With `--json`, stdout is always JSON: a failure prints `{"error":{"code":…,"message":…}}` there, and the
+ * Commands throw `CliError` to exit with a code from exit-codes.ts; anything else that is thrown is a bug and exits
+ * with 70. With `--json`, stdout is always JSON: a failure prints `{"error":{"code":…,"message":…}}` there, and the
  * human-readable message goes to stderr.
  */
 import { CommanderError } from "commander";

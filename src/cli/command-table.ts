@@ -1,6 +1,6 @@
 /**
- * The verbs of the command, one file each. A command line loads only the verb that it names: all of them together are
- * 140 modules, which would delay each command and stay in the memory of each witness.
+ * The CLI's commands, one file each. A command line loads only the command that it names: all of them together are
+ * 140 modules, which would delay every start and stay in the memory of each witness.
  */
 import { userInfo } from "node:os";
 import { Command, Help, type Option } from "commander";
@@ -73,7 +73,7 @@ const COMMANDS: Record<string, Record<string, () => Promise<CommandEntry["regist
   },
 };
 
-/** The verb of that name. If there is none, all verbs, for the help and for suggestions after a typo. */
+/** The command of that name. If there is none, all commands, for the help and for suggestions after a typo. */
 export function loadCommands(name?: string): Promise<CommandEntry[]> {
   const all = Object.entries(COMMANDS).flatMap(([heading, entries]) =>
     Object.entries(entries).map(([entry, load]) => ({ heading, entry, load })),
@@ -84,7 +84,7 @@ export function loadCommands(name?: string): Promise<CommandEntry[]> {
   );
 }
 
-/** The program with these verbs, ready to parse. Parsing throws `CommanderError` and `CliError`. */
+/** The program with these commands, ready to parse. Parsing throws `CommanderError` and `CliError`. */
 export function programWith(entries: readonly CommandEntry[], cli: Cli): Command {
   const program = new Command("pointsman")
     .description(
@@ -98,7 +98,7 @@ export function programWith(entries: readonly CommandEntry[], cli: Cli): Command
     })
     .configureHelp({ optionDescription })
     .showHelpAfterError("(for help: pointsman --help, or pointsman COMMAND --help)");
-  // `--all` is not an option of the program, which would take it away from the verbs.
+  // `--all` is not an option of the program, which would take it away from the commands.
   const wholeHelp = program.helpInformation.bind(program);
   program.helpInformation = (context) =>
     program.args.includes("--all") ? wholeHelp(context) + exitCodeHelp() : everydayHelp(program);

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { columns } from "../text/table.js";
 
-/** By heading and verb. */
+/** The everyday commands, by heading and name. */
 const EVERYDAY: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "Set up": {
     demo: "try a failover on this machine",

@@ -5,7 +5,7 @@ import { loadCommands, programWith } from "./command-table.js";
 
 const entries = await loadCommands();
 
-/** The program with all its verbs, ready to parse. Parsing throws `CommanderError` and `CliError`. */
+/** The program with all its commands, ready to parse. Parsing throws `CommanderError` and `CliError`. */
 export function buildProgram(cli: Cli): Command {
   return programWith(entries, cli);
 }

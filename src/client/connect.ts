@@ -35,8 +35,8 @@ export class Reach {
   }
 
   /**
-   * The next address that is ready or has failed; null if none is left, or none settles within `patience`. The caller
-   * must close the connection.
+   * The next address that is ready or has failed; null if none is left, or none settles before the given deadline. The
+   * caller must close the connection.
    */
   async next(patience = this.#deadline): Promise<Reached | null> {
     // Every attempt ends by itself at the deadline and reports why, so wait for that.

@@ -1,10 +1,10 @@
 /**
- * Retries a write across the witnesses until its outcome is known or `patience` runs out.
+ * Retries a write across the witnesses until its outcome is known or the overall timeout expires.
  *
  * Every attempt carries the same session key (core/state-machine/sessions.ts), so the cluster applies the write once
  * and answers a duplicate as it did the original. Losing the leader therefore costs the user a few seconds, but leaves
- * no doubt about the outcome. Each round tries all addresses in turn. Attempts are shorter than `patience`, so that one
- * stopped witness cannot use it all up.
+ * no doubt about the outcome. Each round tries all addresses in turn. Attempts are shorter than that timeout, so that
+ * one stopped witness cannot use it all up.
  *
  * When time runs out, the result is `unknown_outcome` if any attempt may have been committed, whatever later attempts
  * returned.
@@ -28,7 +28,7 @@ const PAUSE_MIN_MS = 200;
 const PAUSE_MAX_MS = 2000;
 /** Minimum timeout of one attempt. Unit: ms. */
 const TRY_MIN_MS = 1000;
-/** Minimum number of attempts that fit into `patience`. */
+/** Minimum number of attempts that fit into the overall timeout. */
 const TRIES = 3;
 /** These occur before the session is looked up, so they say nothing about an earlier attempt. */
 const LOGIN_REFUSALS: readonly string[] = ["no_identity", "tls_required", "not_allowed"];
@@ -96,7 +96,7 @@ export async function retryCall<T extends object>(
       reach.close();
     }
     const waitMs = (pause ?? Deadline.in(pauseMs)).leftMs;
-    // An attempt started this late would overrun `patience`.
+    // An attempt started this late would overrun the overall timeout.
     if (waitMs + TRY_MIN_MS >= deadline.leftMs) throw unknown ?? failures.worst();
     await sleep(waitMs);
   }

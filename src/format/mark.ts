@@ -3,9 +3,9 @@
  *
  * The same bytes are stored in LevelDB (written in the batch of the entries) and in the mirror (see mark-files.ts). It
  * pins the whole log by the hash of its last entry, and its own predecessor by `previousDigest`: whether one mark is
- * the direct successor of another is therefore a fact that can be checked, not a guess from numbers (see judge.ts,
- * which needs it). Layout: magic:4 version:2 flags:2 diskId:16 sequence:8 term:8 vote:8 commit:8 base:(8 8 16) last:(8
- * 8 16) recovering:(8 8) previousDigest:16 node:8 zeros crc:4, 256 bytes, big-endian.
+ * the direct successor of another is therefore a fact that can be checked, not a guess from numbers (see
+ * verify-storage.ts, which needs it). Layout: magic:4 version:2 flags:2 diskId:16 sequence:8 term:8 vote:8 commit:8
+ * base:(8 8 16) last:(8 8 16) recovering:(8 8) previousDigest:16 node:8 zeros crc:4, 256 bytes, big-endian.
  */
 import { createHash } from "node:crypto";
 import { crc32c } from "../core/base/crc32c.js";

@@ -1,4 +1,4 @@
-/** The state a witness starts with, as read from its disk and verified by judge.ts. */
+/** The state a witness starts with, as read from its disk and verified by verify-storage.ts. */
 import { type LogIndex, logIndex, type Term } from "../core/base/ids.js";
 import type { Entry, HardState } from "../core/raft/types.js";
 import type { Adopted, StateSnapshot } from "../core/witness/contract.js";

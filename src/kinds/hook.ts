@@ -51,7 +51,7 @@ export function runHook(
   });
 }
 
-/** What a hook is told, and how long it may take. */
+/** A hook's input, and how long it may take. */
 export interface HookCall {
   /** One line of JSON on its standard input. */
   readonly facts: unknown;

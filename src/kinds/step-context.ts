@@ -1,7 +1,7 @@
 /**
- * What one attempt of a step knows: the plan, the group, and how long it may take.
+ * The context of one attempt of a step: the plan, the group, and how long it may take.
  *
- * `describeStep` is what hooks and webhooks are told. Names are stable; new ones may be added.
+ * `describeStep` builds the input of hooks and webhooks. Names are stable; new ones may be added.
  */
 import type { ClusterConfig, GroupSite } from "../core/model/config.js";
 import type { StepOutcome } from "../core/model/state.js";

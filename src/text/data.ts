@@ -28,7 +28,7 @@ export interface DataPoint {
   readonly notes: readonly string[];
 }
 
-/** The promise, each site, and the last switch's loss. `shownEpoch`: a plan whose loss is shown elsewhere. */
+/** Describes the loss guarantee, each site, and the last switch's loss, unless that switch's epoch is `shownEpoch`. */
 export function dataPoints(report: GroupReport, shownEpoch?: number): DataPoint[] {
   const { data } = report;
   if (data === undefined) return [];
@@ -44,7 +44,7 @@ export function dataPoints(report: GroupReport, shownEpoch?: number): DataPoint[
   ];
 }
 
-/** For a headline; null: nothing suggests a loss. */
+/** A switch's data loss in a few words, for a headline; null: nothing suggests a loss. */
 export function briefLoss(loss: DataLoss | undefined): string | null {
   if (loss?.setAside !== undefined) return `${formatTransactions(loss.setAside)} left behind`;
   return mayHaveLost(loss) ? "data may be lost" : null;
@@ -58,7 +58,7 @@ export function dataLines(report: GroupReport, paint: Paint, shownEpoch?: number
   );
 }
 
-/** What a failover may lose, and only those points that need attention. */
+/** The lines for the short status: how much a failover may lose, and only the points that need attention. */
 export function shortDataLines(report: GroupReport, paint: Paint): string[] {
   const [promise, ...points] = dataPoints(report);
   if (report.data === undefined || promise === undefined) return [];
@@ -71,12 +71,12 @@ export function shortDataLines(report: GroupReport, paint: Paint): string[] {
   ];
 }
 
-/** Null if the last report is too old to describe the present. */
+/** The facts about a site's database; null if its last report is too old to describe the present. */
 export function currentFacts({ staleAfterMs }: DataReport, { facts, ageMs }: SiteData): DataFacts | null {
   return ageMs !== null && ageMs <= staleAfterMs ? facts : null;
 }
 
-/** The report without the sentences that `dataPoints` says better. */
+/** The report without the sentences that `dataPoints` shows in a clearer form. */
 export function withoutDataReasons(report: GroupReport): GroupReport {
   const { data, readiness, standing } = report;
   if (data === undefined || data.source === null) return report;
@@ -90,7 +90,7 @@ export function withoutDataReasons(report: GroupReport): GroupReport {
     shown.some(({ facts, rejoinFailure }) =>
       code === REJOIN_WAITS ? facts?.diverged?.isWaiting : rejoinFailure && isRejoinFailure(message),
     );
-  // Witnesses that disagree are news.
+  // A verdict on which witnesses disagree adds information, so it is kept.
   const isRepeat = (one: TargetVerdict): boolean =>
     shown.some(({ site }) => fitnessAt(report, site) === one) &&
     one.verdict !== "unknown" &&

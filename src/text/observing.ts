@@ -1,4 +1,4 @@
-/** A group in mode `observe`, in the same words wherever it is shown. Pure. */
+/** Describes a group in mode `observe`, in the same words wherever it is shown. Pure. */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { observedSite } from "../core/model/diagnose.js";
 import { agentTarget } from "../core/model/lease.js";
@@ -6,20 +6,20 @@ import { withheldMove } from "../core/model/legacy-text.js";
 import type { TargetVerdict } from "../core/model/observation.js";
 import { formatExpected } from "./readiness.js";
 
-/** Fewer cannot outlive the loss of a site. */
+/** A cluster with fewer witnesses cannot survive the loss of a site. */
 export const WITNESSES_MIN = 3;
 
 export interface Observed {
-  /** The site that serves, or that policy assumes to. */
+  /** The site that serves, or that the policy assumes is serving. */
   readonly site: string;
   readonly isDown: boolean;
-  /** "served by a". */
+  /** The present state, such as "served by a". */
   readonly serving: string;
-  /** "would fail over to b in about 4 s". */
+  /** The forecast, such as "would fail over to b in about 4 s". */
   readonly outlook: string;
 }
 
-/** Null unless the group only observes. */
+/** Describes an observed group; null for a group in any other mode. */
 export function observedOf(report: GroupReport): Observed | null {
   const site = observedSite(report);
   return site === null ? null : describeObserved(report, site);
@@ -42,7 +42,7 @@ export function describeObserved({ group, sites, standing, readiness }: GroupRep
   return { site, isDown, serving, outlook };
 }
 
-/** In an observed group, an agent that does not run is a step still to take, and no fault. */
+/** Whether the target is an agent that does not run yet. In an observed group that is a setup step, not a fault. */
 export function isAwaitedAgent({ target, verdict, required }: TargetVerdict): boolean {
   return target.includes(`/${agentTarget("")}`) && verdict !== "up" && !required;
 }

@@ -11,11 +11,11 @@ export const JUST_MOVED_MS = 600_000;
 
 export interface Outcome {
   readonly group: string;
-  /** "failed over to b". */
+  /** The move in words, such as "failed over to b". */
   readonly what: string;
-  /** Null if the plan was only the last moment of a long outage. */
+  /** How long the plan took; null if it was only the last moment of a long outage. */
   readonly tookMs: number | null;
-  /** As `missingStandby` returns it. */
+  /** The remark from `missingStandby`, if no standby is left. */
   readonly standby: string | null;
 }
 
@@ -26,7 +26,7 @@ const VERBS: Partial<Record<Plan["kind"], string>> = {
   rollback: "rolled back to",
 };
 
-/** Null unless the group has just moved, and its new site is up. `nowMs`: cluster time. */
+/** The group's last move; null unless the group has just moved, and its new site is up. `nowMs`: cluster time. */
 export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
   const { id, plan } = report.group;
   if (plan?.status !== "done" || plan.endedAtMs === null || nowMs - plan.endedAtMs >= JUST_MOVED_MS)
@@ -43,7 +43,7 @@ export function outcomeOf(report: GroupReport, nowMs: number): Outcome | null {
     standby: missingStandby(report),
   });
   if (isTakeover(plan)) return outcome(`came back at ${plan.to} by a takeover`, null);
-  // The site had the ticket last, so this only ends an earlier switch that failed.
+  // The site had the ticket last, so this failover only ends an earlier switch that failed.
   if (plan.kind === "failover" && plan.from === null) return outcome(`resumed service at ${plan.to}`, null);
   return outcome(`${verb} ${plan.to}`, plan.endedAtMs - plan.startedAtMs);
 }
@@ -55,7 +55,7 @@ export function missingStandby({ group, sites, data }: GroupReport): string | nu
   return `No standby until ${others.map(({ site }) => site).join(" or ")} ${data === undefined ? "returns" : "has rejoined"}`;
 }
 
-/** "shop failed over to b in 1.4 s. No standby until a returns", without the last full stop. */
+/** Formats moves as "shop failed over to b in 1.4 s. No standby until a returns", without the last full stop. */
 export function formatOutcomes(outcomes: readonly Outcome[]): string {
   const moves = [...new Set(outcomes.map(({ what }) => what))].map((what) => {
     const alike = outcomes.filter((one) => one.what === what);

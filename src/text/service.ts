@@ -3,10 +3,10 @@ import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { withoutOdds } from "../core/model/legacy-text.js";
 import { named, span } from "./words.js";
 
-/** A cluster without a leader for a shorter time is about to elect one. Unit: ms. */
+/** A cluster that has had no leader for less than this is assumed to be electing one. Unit: ms. */
 const ELECTION_MS = 10_000;
 
-/** The most certain first. Only a `client` check says NOT SERVED. */
+/** Ordered from most to least certain. Only a `client` check says NOT SERVED. */
 const VERDICTS = ["NOT SERVED", "probably not served", "possibly not served"] as const;
 
 export interface Unserved {
@@ -25,14 +25,14 @@ export function isElection({ leaderContactAgeMs }: StatusReport): boolean {
   return leaderContactAgeMs !== null && leaderContactAgeMs < ELECTION_MS;
 }
 
-/** Null unless the group's `client` check fails. */
+/** The verdict NOT SERVED with its evidence if the group's `client` check fails; else null. */
 export function failedClientCheck({ group, clients }: GroupReport): Unserved | null {
   return clients?.state === "not_served"
     ? { group: group.id, verdict: "NOT SERVED", evidence: clients.message }
     : null;
 }
 
-/** Null if nothing current speaks against the group being served. With a leader, its verdicts report the rest. */
+/** Current evidence that the group is not served, or null. With a leader, site verdicts report any other evidence. */
 export function unservedOf(report: GroupReport, status: StatusReport): Unserved | null {
   const { group, clients, ownProbes, failsafe } = report;
   const failed = failedClientCheck(report);
@@ -58,7 +58,7 @@ export function unservedOf(report: GroupReport, status: StatusReport): Unserved 
   );
 }
 
-/** "shop and mail are NOT SERVED" with its evidence, for each degree of certainty. */
+/** One headline, such as "shop and mail are NOT SERVED", with its evidence for each degree of certainty. */
 export function unservedHeadlines(
   all: readonly Unserved[],
 ): { readonly headline: string; readonly evidence: string }[] {
@@ -77,12 +77,12 @@ export function unservedLines(status: StatusReport): string[] {
   return unservedHeadlines(all).map(({ headline, evidence }) => `${headline}: ${evidence}`);
 }
 
-/** The `client` check is slow to raise an alarm, but agents let nobody in without a ticket. */
+/** Also checks the ticket: the `client` check is slow to raise an alarm, but agents let nobody in without a ticket. */
 export function areClientsServed({ clients, group: { ticket } }: GroupReport): boolean {
   return clients?.state === "served" && !(ticket.status === "revoked" && ticket.lease !== undefined);
 }
 
-/** "served (http https://www.example.com/)"; null without a `client` check. */
+/** The `client` check's result, such as "served (http https://www.example.com/)"; null without such a check. */
 export function formatClients(report: GroupReport): string | null {
   if (report.clients === undefined) return null;
   const { state, forMs, check, message } = report.clients;

@@ -1,6 +1,6 @@
 /**
  * `pointsman status` without `--verbose`: two or three lines for a healthy group, and each problem once, with its
- * evidence and its remedy. Only what is known to be healthy or a repetition is left out. Pure.
+ * evidence and its remedy. Only repetitions and parts known to be healthy are left out. Pure.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { primaryOf } from "../core/model/diagnose.js";
@@ -40,7 +40,7 @@ const CAUTIONS: Readonly<Record<string, string>> = {
   agent_in_witness: "an agent inside a witness stops with it",
 };
 
-/** If `report` has its groups in brief, `full` has those that `overviewOf` shows. */
+/** `report` may have its groups in brief; `full` then has the details of the groups that `overviewOf` shows. */
 export function renderShortStatus(report: StatusReport, full: StatusReport, paint: Paint): string {
   const [status, details] = [printable(report), printable(full)];
   const isStandbyShown = sharedStandby(headlineOutcomes(status)) !== null;
@@ -186,7 +186,7 @@ function withShortReasons(report: GroupReport): GroupReport {
   };
 }
 
-/** What the group does or waits for, unless it is at rest. */
+/** The lines about the group's current action or wait, unless the group is at rest. */
 function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport, paint: Paint): string[] {
   const { group, standing } = report;
   const { plan } = group;
@@ -215,7 +215,7 @@ function policyLines(report: GroupReport, { clusterTimeMs: nowMs }: StatusReport
   ];
 }
 
-/** Whether it would fail over, without the obstacles that the lines above have named. */
+/** The lines on whether the group would fail over, without the obstacles that the lines above have named. */
 function readinessLines(
   report: GroupReport,
   status: StatusReport,

@@ -1,8 +1,9 @@
 /**
  * `pointsman status --verbose`, and the parts that short-status.ts shares with it.
  *
- * First a summary, then who answers and how old that is, then what is wrong, then each group: primary, why, plan, and
- * what each witness sees. Pure: a report and colours in, text out; every age counts from the report's own cluster time.
+ * First a summary, then the answering witness and the age of its state, then the problems, then each group: primary,
+ * policy status, plan, and each witness's view. Pure: a report and colours in, text out; every age counts from the
+ * report's own cluster time.
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
@@ -45,7 +46,7 @@ export function noGroupLines(status: StatusReport): string[] {
     : ["", isEmpty(status) ? "no group is configured" : "no group matches"];
 }
 
-/** The screen for many groups. `report` may have them in brief; `full` has those that `overviewOf` shows. */
+/** The screen for many groups. `report` may have them in brief; `full` details the groups that `overviewOf` shows. */
 export function renderOverview(report: StatusReport, full: StatusReport, paint: Paint): string {
   const [status, details] = [printable(report), printable(full)];
   const groups = overviewLines(status, details, paint, (one) => renderGroup(one, details, paint));
@@ -62,7 +63,7 @@ export function overviewLines(
   const lines: string[] = [];
   for (const { example, others } of shown) {
     const whole = details.groups.find(({ group }) => group.id === example.group.id);
-    // A new configuration may have removed it between the two answers.
+    // A new configuration may have removed the group between the two answers.
     if (whole !== undefined) lines.push("", ...render(whole));
     if (others.length > 0)
       lines.push(
@@ -146,7 +147,7 @@ function renderGroup(whole: GroupReport, status: StatusReport, paint: Paint): st
   return lines;
 }
 
-/** The mode, the fence and the partners. */
+/** The group's mode, fence and partners, as fields of its first line. */
 export function groupFields(report: GroupReport, paint: Paint): string[] {
   const { group, together } = report;
   return [
@@ -157,7 +158,7 @@ export function groupFields(report: GroupReport, paint: Paint): string[] {
   ];
 }
 
-/** What was wrong when the leader was lost. */
+/** The group's running plan and warnings at the time when the leader was lost. */
 export function pastLines(report: GroupReport, status: StatusReport, paint: Paint): string[] {
   const { plan } = report.group;
   const past = [
@@ -193,7 +194,7 @@ export function formatPolicyStatus(report: GroupReport): string {
   return withoutHoldReason(report.group, report.standing.message);
 }
 
-/** "primary lyon", or why there is none. */
+/** Names the primary, as in "primary lyon", or says why there is none. */
 export function formatPrimary(report: GroupReport, paint: Paint): string {
   const { ticket } = report.group;
   const observed = observedOf(report);

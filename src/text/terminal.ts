@@ -15,7 +15,7 @@ export type Paint = ReturnType<typeof pc.createColors>;
 /** No colours: for tests and files. */
 export const PLAIN: Paint = pc.createColors(false);
 
-/** A verb's interface to the terminal. */
+/** A command's interface to the terminal. */
 export interface Cli {
   /** Prints one or more lines of the result. */
   out(text: string): void;
@@ -25,7 +25,7 @@ export interface Cli {
   note(text: string): void;
   /** Shows progress in one line that the next call replaces, and only if stderr is a terminal. */
   progress(text: string): void;
-  /** Sets the exit code of a verb that has printed its own result. */
+  /** Sets the exit code of a command that has printed its own result. */
   finish(exit: number): void;
   /** The code given to `finish`, or 0. */
   readonly exit: number;
@@ -91,7 +91,7 @@ export function terminal(): Cli {
     },
     env,
     get interrupted() {
-      // Only a verb that asks for it handles the signals; the others exit at once, as the shell expects.
+      // Only a command that asks for it handles the signals; the others exit at once, as the shell expects.
       if (process.listenerCount("SIGINT") === 0) {
         for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
           if (!IGNORED_SIGNALS.includes(signal)) process.on(signal, interrupt);

@@ -1,10 +1,10 @@
 /**
- * What a new process keeps of the gates that it finds in the kernel (docs/internals/protocol.md, F7).
+ * Decides which of the kernel's gates a new process keeps open (docs/internals/protocol.md, F7).
  *
- * A group's gate is adopted if its door still admits traffic and the group has the resources that the gate was built
- * for. The table itself says what those were: it carries a fingerprint of each group. A table of release 0.2.0 has
- * none, so there the guarded addresses are compared. That is enough for safety, because a door stands for the group's
- * lease whatever is behind it; only an address that loses its guard could serve without one.
+ * A group's gate is adopted if it still admits traffic and the group has the resources that the gate was built
+ * for. The table itself identifies these resources: it carries a fingerprint of each group. A table of release 0.2.0
+ * has none, so there the guarded addresses are compared. That is enough for safety, because an open gate stands for the
+ * group's lease whatever is behind it; only an address that loses its guard could serve without one.
  */
 import { createHash } from "node:crypto";
 import type { GroupResources } from "../../config/host-config.js";
@@ -13,7 +13,7 @@ import type { GateListing, GuardedAddress } from "./gate-listing.js";
 import type { GateRules } from "./gate-rules.js";
 import { plain } from "./neighbours.js";
 
-/** A door that stays open. */
+/** A gate that stays open across the restart. */
 export interface AdoptedGate {
   readonly slot: Slot;
   /** When it stops admitting traffic, on the host's monotonic clock (`hostMs`). Unit: ms. */

@@ -31,7 +31,7 @@ export interface HostHandover {
 export interface HostStart {
   /** The turn that it took over; null: there was no table. */
   readonly turn: number | null;
-  /** By group: the doors that it adopted. */
+  /** The open gates that this process adopted, by group. */
   readonly openGates: ReadonlyMap<string, AdoptedGate>;
   /** The groups whose traffic it leaves alone. */
   readonly bypassed?: readonly string[];
@@ -44,7 +44,7 @@ type Order<K extends AgentEffect["kind"]> = Omit<Extract<AgentEffect, { readonly
  * in call order; those of different groups run concurrently.
  */
 export interface Host {
-  /** Rejects as `start` would, as far as that can be told while another process still serves. Changes nothing. */
+  /** Rejects as `start` would, as far as that can be checked while another process still serves. Changes nothing. */
   rehearse(): Promise<void>;
   /**
    * Adopts the open gates of unchanged groups, shuts all others, and begins to remove what was behind those. Rejects

@@ -1,7 +1,7 @@
 /**
  * Reads the tables that an earlier process left, from what `nft list table` prints.
  *
- * Only what gate-rules.ts writes is understood. Anything else counts as a shut door, so a listing that is misread costs
+ * Only what gate-rules.ts writes is understood. Anything else counts as a shut gate, so a listing that is misread costs
  * an interruption and never safety: the new process shuts every gate that it does not adopt.
  */
 import { isIP } from "node:net";
@@ -14,7 +14,7 @@ export interface GuardedAddress {
   readonly interface: string;
 }
 
-/** The door that a gate's chain lets traffic through. */
+/** The slot that a gate's chain lets traffic through. */
 export interface ListedOpening {
   readonly slot: Slot;
   /** What was left of its timer; 0: it has run out. Unit: ms. */

@@ -11,7 +11,7 @@
  * chains of all groups for each one.
  *
  * A new process takes the turn first, so that no earlier one can change anything any more. Only then does it read which
- * doors are open, and it leaves those open that it can adopt (adoption.ts).
+ * gates are open, and it keeps the ones that it can adopt (adoption.ts).
  *
  * `nft flush ruleset`, which some hosts run whenever their firewall is restarted, removes our table too, and with it
  * what keeps a site from serving. So the table is checked every second. When its number is not ours, it is installed
@@ -211,7 +211,7 @@ export class Gate {
     });
   }
 
-  /** Changes which sources always pass, and touches no door. */
+  /** Changes which sources always pass, without opening or shutting a gate. */
   updateAllowed(groups: readonly GroupResources[]): Promise<void> {
     return this.#enqueue(async () => {
       if (this.#rules === null || isDeepStrictEqual(groups, this.#options.groups)) return;
@@ -304,7 +304,7 @@ export class Gate {
 
   /**
    * Returns the turn that it replaced; null if there is none, or it cannot be had. Rejects if `nft` does not answer:
-   * there may be open doors to adopt.
+   * there may be open gates to adopt.
    */
   async #takeTurn(): Promise<number | null> {
     const ask = (line: string): Promise<number | null> =>
@@ -321,7 +321,7 @@ export class Gate {
     return null;
   }
 
-  /** Brings the listed tables up to date without shutting these doors. Null: they have to be installed again. */
+  /** Brings the listed tables up to date without shutting these gates. Null: they have to be installed again. */
   async #keepTables(listing: GateListing, openGates: GateStart["openGates"]): Promise<GateFeatures | null> {
     const { groups } = this.#options;
     const rulesWith = (features: GateFeatures): GateRules => new GateRules(this.#table, groups, features);

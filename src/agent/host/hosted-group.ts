@@ -98,7 +98,7 @@ export class HostedGroup {
     void this.#enqueue(() => Promise.all([this.#try(() => this.#addresses.start()), ...this.#withdraw()]));
   }
 
-  /** Takes over what is behind a door that admits traffic until then (`hostMs`). Changes nothing on the host. */
+  /** Takes over what is behind a gate that admits traffic until then (`hostMs`). Changes nothing on the host. */
   adopt(untilMs: number): void {
     this.#lease = { epoch: 0, untilMs };
     this.#isServing = true;

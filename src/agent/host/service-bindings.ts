@@ -79,7 +79,7 @@ export function unfitFaults(
   return bindings.flatMap((binding) => faultsOf(binding, problemOf(binding)));
 }
 
-/** Everything that is wrong, judged by what systemd has loaded and not by the files. */
+/** Every fault in the bindings as systemd has loaded them; the files may differ. */
 export function bindingFaults(bindings: readonly Binding[], lease: string): readonly HostFault[] {
   const unfit = unfitFaults(bindings);
   const outdated = "is not tied to the lease as the agent's file says: run `sudo pointsman agent units`";

@@ -1,4 +1,4 @@
-/** Starts and stops one group's units for the agent's core, and judges the result by their state. */
+/** Starts and stops one group's units for the agent's core, and verifies the result from their state. */
 import type { HostConfig, ServiceConfig } from "../../config/host-config.js";
 import type { HostFault } from "../../core/model/readiness.js";
 import { oneLine } from "../../io/log/printable.js";

@@ -200,7 +200,7 @@ async function checkDatabases(config: AgentConfig): Promise<HostFinding[]> {
       { message: messageOf(thrown) },
     ]);
     const faults = await database.check(null);
-    // Only a running agent is told the group's `loss`.
+    // Only a running agent learns the group's `loss`.
     const more = (await database.check(true)).filter(
       (one) => !faults.some(({ message }) => message === one.message),
     );

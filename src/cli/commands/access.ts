@@ -24,7 +24,6 @@ import {
 } from "../request/options.js";
 import { writeAndPrint } from "../request/write.js";
 
-/** Adds the verb and its subcommands. */
 export function registerAccess(program: Command, cli: Cli, user: string): void {
   const access = program.command("access").description("grant and revoke tokens, and revoke certificates");
   const list = access

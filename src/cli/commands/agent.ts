@@ -19,7 +19,6 @@ interface AgentOptions extends LogOptions {
 
 const DEFAULT_FILE = "/etc/pointsman/agent.yaml";
 
-/** Adds the verb and its subcommands. */
 export function registerAgent(program: Command, cli: Cli): void {
   const agent = withLogOptions(
     program

@@ -7,7 +7,6 @@ import { renderAgents } from "../render/agents.js";
 import { askRequest } from "../request/ask.js";
 import { type ClientOptions, withClientOptions } from "../request/options.js";
 
-/** Adds the verb. */
 export function registerAgents(program: Command, cli: Cli): void {
   const command = program
     .command("agents")

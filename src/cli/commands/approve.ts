@@ -14,7 +14,6 @@ interface ApproveOptions extends PlanOptions {
   readonly reason?: string;
 }
 
-/** Adds the verb. */
 export function registerApprove(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("approve")

@@ -13,7 +13,6 @@ interface BackupOptions extends ClientOptions {
 
 const PROGRESS_EVERY_MS = 500;
 
-/** Adds the verb. */
 export function registerBackup(program: Command, cli: Cli): void {
   const command = program
     .command("backup")

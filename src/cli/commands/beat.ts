@@ -4,7 +4,6 @@ import type { Cli } from "../../text/terminal.js";
 import { withClient } from "../request/ask.js";
 import { type ClientOptions, parseName, withClientOptions } from "../request/options.js";
 
-/** Adds the verb. */
 export function registerBeat(program: Command, cli: Cli): void {
   const command = program
     .command("beat")

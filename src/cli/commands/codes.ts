@@ -6,7 +6,6 @@ import { indent, wrap } from "../../text/table.js";
 import type { Cli } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 
-/** Adds the verb. */
 export function registerCodes(program: Command, cli: Cli): void {
   program
     .command("codes")

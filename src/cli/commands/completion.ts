@@ -1,6 +1,6 @@
 /**
- * `pointsman completion SHELL`: tab completion. The script only passes the typed line back to this verb, which looks it
- * up in the command tree, so an installed script is never out of date. No witness is asked.
+ * `pointsman completion SHELL`: tab completion. The script only passes the typed line back to this command, which looks
+ * it up in the command tree, so an installed script is never out of date. No witness is asked.
  */
 import { Argument, type Command, Option } from "commander";
 import type { Cli } from "../../text/terminal.js";
@@ -47,7 +47,7 @@ complete -c pointsman -f -a '(__pointsman)'`,
 /** A shell word, which may end inside quotes. */
 const WORD = /(?:\\.?|"[^"]*"?|'[^']*'?|[^\s\\"'])+/g;
 
-/** Adds the verb. `programFor`: the program as it is loaded for a first word. */
+/** `programFor` returns the program as it is loaded for a given first word. */
 export function registerCompletion(
   program: Command,
   cli: Cli,

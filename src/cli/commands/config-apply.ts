@@ -14,7 +14,7 @@ import {
   withChangeOptions,
 } from "../request/options.js";
 
-/** Adds these to the verb `config`. */
+/** Adds this file's subcommands to `config`. */
 export function registerConfigApply(config: Command, cli: Cli, user: string): void {
   const apply = config
     .command("apply")

@@ -12,7 +12,7 @@ interface ShowOptions extends ClientOptions {
   readonly from?: string;
 }
 
-/** Adds these to the verb `config`. */
+/** Adds this file's subcommands to `config`. */
 export function registerConfigShow(config: Command, cli: Cli): void {
   const show = config
     .command("show")

@@ -1,4 +1,4 @@
-/** `pointsman config`: the verbs about the configuration. */
+/** `pointsman config`: the subcommands for the configuration. */
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";

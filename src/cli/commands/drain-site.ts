@@ -8,7 +8,6 @@ import { renderDrain } from "../render/drain-site.js";
 import { withClient } from "../request/ask.js";
 import { parseDuration, parseName, reasonOption, withChangeOptions } from "../request/options.js";
 
-/** Adds the verb. */
 export function registerDrainSite(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("drain-site")

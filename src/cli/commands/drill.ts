@@ -14,7 +14,6 @@ import {
   withChangeOptions,
 } from "../request/options.js";
 
-/** Adds the verb. */
 export function registerDrill(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("drill")

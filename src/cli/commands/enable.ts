@@ -4,7 +4,6 @@ import type { Cli } from "../../text/terminal.js";
 import type { EnableOptions } from "../config/enable.js";
 import { groupArgument, parseDuration, reasonOption, withChangeOptions } from "../request/options.js";
 
-/** Adds the verb. */
 export function registerEnable(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("enable")

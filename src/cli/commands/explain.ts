@@ -14,7 +14,6 @@ interface ExplainResult {
   readonly status: StatusReport | null;
 }
 
-/** Adds the verb. */
 export function registerExplain(program: Command, cli: Cli): void {
   const command = program
     .command("explain")

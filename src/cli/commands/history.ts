@@ -23,7 +23,6 @@ interface HistoryOptions extends ClientOptions {
   readonly moves: boolean;
 }
 
-/** Adds the verb. */
 export function registerHistory(program: Command, cli: Cli): void {
   const command = program
     .command("history")

@@ -12,7 +12,6 @@ import {
 } from "../request/options.js";
 import { writeAndPrint } from "../request/write.js";
 
-/** Adds the verb. */
 export function registerHold(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("hold")

@@ -5,7 +5,6 @@ import { listed } from "../../text/words.js";
 import type { ImportOptions } from "../import/keepalived.js";
 import { QUESTIONS } from "../setup/questions.js";
 
-/** Adds the verb. */
 export function registerImport(program: Command, cli: Cli): void {
   const option = ({ flag, text, parse }: (typeof QUESTIONS)[keyof typeof QUESTIONS]): Option =>
     new Option(flag, text).argParser<unknown>(parse);

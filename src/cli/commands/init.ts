@@ -8,7 +8,6 @@ import { completeAnswers, GUIDED, type GuidedOptions, QUESTIONS } from "../setup
 /** With a name or address, `invite` and `join` take the place of these. */
 const FOR_COPYING = ["witnesses", "move", "interface"];
 
-/** Adds the verb. */
 export function registerInit(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("init")

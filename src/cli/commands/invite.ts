@@ -8,7 +8,6 @@ import type { AgentOptions } from "../join/invite-agent.js";
 import { isDefault, parseDuration, parseName, withChangeOptions } from "../request/options.js";
 import { dirOption } from "../setup/tls-dir.js";
 
-/** Adds the verb and its subcommands. */
 export function registerInvite(program: Command, cli: Cli, user: string): void {
   const verb = program
     .command("invite")

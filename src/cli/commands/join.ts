@@ -10,7 +10,6 @@ import type { JoinOptions } from "../join/joiner.js";
 import { readToken } from "../join/token.js";
 import { parseHost } from "../setup/options.js";
 
-/** Adds the verb. */
 export function registerJoin(program: Command, cli: Cli): void {
   program
     .command("join")

@@ -41,7 +41,6 @@ const ADMIN_PORT = 7401;
 const UPDATE_CONFIGURATION =
   'If the cluster is configured from files, list the witnesses in the configuration as `pointsman members` shows them, raise its "version", and copy it to all witnesses.';
 
-/** Adds the verb and its subcommands. */
 export function registerMembers(program: Command, cli: Cli, user: string): void {
   const members = program
     .command("members")

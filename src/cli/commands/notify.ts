@@ -20,7 +20,6 @@ type Results = NotifyTestReport["results"];
 
 const KINDS = ["mail", ...WEBHOOK_FORMATS.map((format) => (format === "json" ? "webhook" : format))];
 
-/** Adds the verb and its subcommands. */
 export function registerNotify(program: Command, cli: Cli, user: string): void {
   const notify = program.command("notify").description("add, remove and test the receivers of notifications");
   registerAdd(notify, cli, user);

@@ -13,7 +13,6 @@ import { type ClientOptions, groupArgument, parseName, withClientOptions } from 
 /** With nothing to move, there are no steps to show. */
 const NOTHING_TO_MOVE: ReadonlySet<string> = new Set<RefusalCode>(["unknown_site", "already_primary"]);
 
-/** Adds the verb. */
 export function registerPlan(program: Command, cli: Cli): void {
   const command = program
     .command("plan")

@@ -6,7 +6,6 @@ import type { Cli } from "../../text/terminal.js";
 import { type ChangeOptions, groupArgument, reasonOption, withChangeOptions } from "../request/options.js";
 import { writeAndPrint } from "../request/write.js";
 
-/** Adds the verb. */
 export function registerReject(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("reject")

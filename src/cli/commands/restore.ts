@@ -9,7 +9,6 @@ import { instant } from "../../text/words.js";
 import { LEAVE_OUT_EPOCHS } from "../recovery/new-directory.js";
 import { type RestoreOptions, restore } from "../recovery/restore.js";
 
-/** Adds the verb. */
 export function registerRestore(program: Command, cli: Cli): void {
   program
     .command("restore")

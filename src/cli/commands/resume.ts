@@ -6,7 +6,6 @@ import type { Cli } from "../../text/terminal.js";
 import { type ChangeOptions, groupArgument, withChangeOptions } from "../request/options.js";
 import { writeAndPrint } from "../request/write.js";
 
-/** Adds the verb. */
 export function registerResume(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("resume")

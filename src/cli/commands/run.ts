@@ -16,7 +16,7 @@ interface RunOptions extends LogOptions {
   readonly localActions?: boolean;
 }
 
-/** Adds the verb; the command ends with the exit code of the witness. */
+/** The command ends with the exit code of the witness. */
 export function registerRun(program: Command, cli: Cli): void {
   const command = program
     .command("run")
@@ -56,7 +56,7 @@ export function registerRun(program: Command, cli: Cli): void {
           { code: "commander.missingMandatoryOptionValue" },
         );
       tuneEngine();
-      // Loaded when used: the other verbs start three times as fast without the drivers.
+      // Loaded when used: the other commands start three times as fast without the drivers.
       const { runWitness } = await import("../../witness/main.js");
       const code = await runWitness({
         configFile: config,

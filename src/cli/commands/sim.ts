@@ -30,7 +30,6 @@ function wholeNumber(text: string): number {
   return value;
 }
 
-/** Adds the verb. */
 export function registerSim(program: Command, cli: Cli): void {
   program
     .command("sim")

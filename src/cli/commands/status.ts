@@ -34,7 +34,6 @@ interface StatusOptions extends ClientOptions {
   readonly check: boolean;
 }
 
-/** Adds the verb. */
 export function registerStatus(program: Command, cli: Cli): void {
   const command = program
     .command("status")

@@ -19,7 +19,6 @@ interface SwitchoverOptions extends PlanOptions {
   readonly primaryOff?: true;
 }
 
-/** Adds the verb. */
 export function registerSwitchover(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("switchover")

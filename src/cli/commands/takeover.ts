@@ -32,7 +32,6 @@ interface TakeoverOptions extends ClientOptions {
 const POLL_MS = 200;
 const UNFINISHED = "Keep the old site off, and repeat the command at the same witness";
 
-/** Adds the verb. */
 export function registerTakeover(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("takeover")

@@ -29,7 +29,6 @@ const folder = () => import("../setup/tls-folder.js");
 const replacing = () => import("../setup/tls-replace.js");
 const checking = () => import("../check/tls.js");
 
-/** Adds the verb and its subcommands. */
 export function registerTls(program: Command, cli: Cli, user: string): void {
   const tls = program.command("tls").description("create, renew and check certificates");
   const print = (issued: readonly Issued[], { json }: FolderOptions, directory = TLS_DIRECTORY): void =>

@@ -7,7 +7,6 @@ import type { Cli } from "../../text/terminal.js";
 import { parseName, type WriteOptions, withWriteOptions } from "../request/options.js";
 import { writeAndPrint } from "../request/write.js";
 
-/** Adds the verb. */
 export function registerTransfer(program: Command, cli: Cli): void {
   const command = program
     .command("transfer")

@@ -9,7 +9,6 @@ import { plural } from "../../text/words.js";
 import { LEAVE_OUT_EPOCHS } from "../recovery/new-directory.js";
 import type { RecoverOptions, Survivor } from "../recovery/unsafe-recover.js";
 
-/** Adds the verb. */
 export function registerUnsafeRecover(program: Command, cli: Cli): void {
   program
     .command("unsafe-recover")

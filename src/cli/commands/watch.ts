@@ -14,7 +14,6 @@ interface WatchOptions extends ClientOptions {
   readonly details: boolean;
 }
 
-/** Adds the verb. */
 export function registerWatch(program: Command, cli: Cli): void {
   const command = program
     .command("watch")

@@ -13,7 +13,7 @@ import { printAccepted } from "../render/accepted.js";
 import { askMembers } from "../request/members.js";
 import type { WriteOptions } from "../request/options.js";
 
-/** Options of the verbs that can wait. */
+/** Options of the commands that can wait. */
 export interface WaitOptions extends WriteOptions {
   readonly wait: boolean;
   readonly waitTimeout: number;

@@ -11,7 +11,7 @@ import { printAccepted } from "../render/accepted.js";
 import { withClient } from "../request/ask.js";
 import { parseDuration, type WriteOptions } from "../request/options.js";
 
-/** Options of a verb that begins a plan. */
+/** Options of a command that begins a plan. */
 export interface PlanOptions extends WriteOptions {
   readonly wait: boolean;
   readonly waitTimeout: number;

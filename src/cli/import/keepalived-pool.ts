@@ -87,7 +87,7 @@ function quorumOf(virtual: Statement, servers: readonly Server[], unchecked: num
   return null;
 }
 
-/** The most patient timing among the checks. Only the settings that have those values are taken. */
+/** The most tolerant timing among the checks. Only the settings that have the chosen values are taken. */
 function timingOf(checks: readonly Check[]): { interval: string; timeout: string; fall: number } {
   const largest = (
     keywords: string[][],

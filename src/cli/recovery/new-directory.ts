@@ -16,7 +16,7 @@ import { CliError, EXIT } from "../exit-codes.js";
 import { loadConfigOrThrow } from "../load-config.js";
 import { recoveryError } from "./recovery-codes.js";
 
-/** The option of both verbs, with its text and default. */
+/** The option of both commands, with its text and default. */
 export const LEAVE_OUT_EPOCHS = {
   flags: "--leave-out-epochs <n>",
   text: "skip this many epochs of each group: more than the old cluster can have used in the meantime",

@@ -9,7 +9,7 @@ import type { Deadline } from "../../io/net/deadline.js";
 import { cliErrorOf, usageError } from "../exit-codes.js";
 import { type AskOptions, isDefault } from "./options.js";
 
-// biome-ignore lint/performance/noBarrelFile: the verbs need these for every request
+// biome-ignore lint/performance/noBarrelFile: the commands need these for every request
 export { type Answered, type AnswerOf, cutOff, expectKind } from "../../client/ask.js";
 
 /** Calls `use` with a client built from the command's options. Throws `CliError` for each `AdminError`. */

@@ -1,5 +1,5 @@
 /**
- * The options and arguments that several verbs share: which addresses to ask, for how long, and how to print.
+ * The options and arguments that several commands share: which addresses to ask, for how long, and how to print.
  */
 
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
@@ -43,7 +43,7 @@ export function isDefault(address: readonly string[]): boolean {
   return address === DEFAULT_ADDRESSES;
 }
 
-/** Adds --address, the login, --timeout and --json. Call it last: the help shows a verb's own options first. */
+/** Adds --address, the login, --timeout and --json. Call it last: the help shows a command's own options first. */
 export function withClientOptions(command: Command): Command {
   command.hook("preAction", () => {
     const { address, identity, tokenFile } = command.opts<ClientOptions>();
@@ -98,7 +98,7 @@ export function withBy(command: Command, defaultBy: string): Command {
   );
 }
 
-/** The argument of all verbs that act on one group. */
+/** The argument of all commands that act on one group. */
 export function groupArgument(): Argument {
   return new Argument("<group>", "name of the group").argParser(parseName);
 }
@@ -108,13 +108,13 @@ export function reasonOption(description = "reason for the change; recorded in t
   return new Option("--reason <why>", description).argParser(parseText);
 }
 
-/** Options of the verbs that change something. */
+/** Options of the commands that change something. */
 export interface WriteOptions extends ClientOptions {
   /** How long a write is retried automatically; 0 means a single attempt. Unit: ms. */
   readonly patience: number;
 }
 
-/** Adds --patience to the options that all verbs have. */
+/** Adds --patience to the options that all commands have. */
 export function withWriteOptions(command: Command): Command {
   // An explicit --timeout applies to the whole command.
   command.hook("preAction", () => {

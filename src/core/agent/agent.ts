@@ -1,8 +1,8 @@
 /**
- * The holder of leases on one host. Like the witness's, its `step` is synchronous and deterministic.
+ * The agent's core, which holds one host's leases. Like the witness's, its `step` is synchronous and deterministic.
  *
  * It reports to every witness what it holds and wants, and follows the leader's replies: it requests leases (gate.ts),
- * also from the agents of other sites (panel-exchange.ts), runs the hooks that plans wait for (orders.ts), and
+ * also from the agents of other sites (promise-exchange.ts), runs the hooks that plans wait for (orders.ts), and
  * releases. Safety does not depend on its speed: its leases expire in the kernel, whatever happens to this process.
  * docs/internals/protocol.md has the proof.
  *
@@ -208,7 +208,7 @@ export class Agent {
     }
   }
 
-  /** Adopts the doors that are open, closes every other gate, and continues from the predecessor's note. */
+  /** Adopts the open gates, closes all others, and continues from the predecessor's handover state. */
   #onRestored(restored: Restored): void {
     const { monoMs, openGates = {}, note } = restored;
     assert(this.#groups.length === 0, "restored twice");

@@ -1,6 +1,6 @@
 /**
  * When a new agent leaves a group's traffic as it found it, so that a live service notices nothing
- * (docs/internals/protocol.md, H6). Its gate is then *bypassed*, until the first lease opens a door or another site is
+ * (docs/internals/protocol.md, H6). Its gate is then *bypassed*, until the first lease opens it or another site is
  * primary.
  *
  * Invariant: once a host has heard of a ticket and its gate has taken effect, that gate is never bypassed again.

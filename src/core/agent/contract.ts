@@ -1,11 +1,11 @@
 /**
- * The whole contract between the pure holder of leases and its host: two closed unions.
+ * The whole contract between the agent's pure core and its host: two closed unions.
  *
- * The gate of a group has two **slots**. Each slot has a door, and a kernel timer that runs without any process.
- * Traffic passes while some slot's door is open *and* that slot's timer runs. `arm` starts the timer of a slot whose
- * door is closed; `open` opens that door without touching the timer, and closes the other slot's. So a lease's time
- * starts before the lease is requested, and a program paused between any two system calls can never open late: the slot
- * that it then opens has already expired.
+ * The gate of a group has two **slots**. Each slot is open or closed, and has a kernel timer that runs without any
+ * process. Traffic passes while some slot is open *and* its timer runs. `arm` starts the timer of a closed slot; `open`
+ * opens that slot without touching the timer, and closes the other one. So a lease's time starts before the lease is
+ * requested, and a program paused between any two system calls can never open late: the slot that it then opens has
+ * already expired.
  *
  * Suspending the machine must not extend the timer in real time. If the kernel's timers stop during suspend, a second
  * condition that keeps counting (such as nftables' `meta time`) must close the gate too.
@@ -29,7 +29,7 @@ export type Slot = 0 | 1;
 /** No input is delivered more than this long after the last tick. Unit: ms. */
 export const TICK_MAX_MS = 60;
 
-/** A door that an earlier process left open, and that still lets traffic in. */
+/** A gate that an earlier process left open, and that still lets traffic in. */
 export interface OpenGate {
   readonly slot: Slot;
   /** Time until it stops doing so. Unit: ms. */
@@ -52,9 +52,10 @@ export interface GroupMemory {
 
 export type AgentInput =
   /**
-   * First input of an incarnation, once no earlier process can change the gate any more. `memory`: what the last
-   * `persist` wrote; empty on a blank disk. `openGates`: by group; the gates of all other groups are closed. `note`:
-   * from the process just before this one, if it handed over and nothing has touched the gate since.
+   * First input of an incarnation, once no earlier process can change the gate any more. `memory`: the data that the
+   * last `persist` wrote; empty on a blank disk. `openGates`: by group; the gates of all other groups are closed.
+   * `note`: the handover state of the process just before this one, if it handed over and nothing has touched the gate
+   * since.
    */
   | {
       readonly kind: "restored";
@@ -111,11 +112,11 @@ export type AgentInput =
     }
   /** The process was asked to stop: everything is closed, then `halt`. */
   | { readonly kind: "stop" }
-  /** A successor is about to start: open gates are renewed once more and stay open, then `halt` with a note. */
+  /** A successor is about to start: renew the open gates once more, leave them open, and `halt` with handover state. */
   | { readonly kind: "hand_over" };
 
 export type AgentEffect =
-  /** Shut the slot's door, if it is open, and start its timer: it runs out `forMs` from now. */
+  /** Shut the slot, if it is open, and start its timer: it runs out `forMs` from now. */
   | {
       readonly kind: "arm";
       readonly op: number;
@@ -124,7 +125,7 @@ export type AgentEffect =
       readonly forMs: number;
     }
   /**
-   * Open the slot's door and close the other one atomically, leaving the timer as armed. `fresh`: nothing was open
+   * Open the slot and close the other one atomically, leaving the timer as armed. `fresh`: nothing was open
    * before, so add the addresses and announce them. Otherwise keep them and extend their lifetimes.
    */
   | {
@@ -135,7 +136,7 @@ export type AgentEffect =
       readonly epoch: Epoch;
       readonly fresh: boolean;
     }
-  /** Close both doors, stop both timers, and remove addresses and routes, including an earlier incarnation's. */
+  /** Close both slots, stop both timers, and remove addresses and routes, including an earlier incarnation's. */
   | { readonly kind: "close"; readonly op: number; readonly group: string; readonly reason: string }
   /** Let all traffic pass, as if there were no gate, until the next `open` or `close`. */
   | { readonly kind: "bypass"; readonly op: number; readonly group: string }
@@ -157,8 +158,8 @@ export type AgentEffect =
   /** To every witness, over every connection; a newer report replaces one that still waits to be sent. */
   | { readonly kind: "report"; readonly report: AgentReport }
   /**
-   * To another agent, over every path: through each witness, and directly. An ask goes to `address` unless that
-   * is null, and a promise returns over the connections that its holder has opened. It may be lost.
+   * To another agent, over every path: through each witness, and directly. A lease request goes to `address` unless
+   * that is null, and a promise returns over the connections that its holder has opened. It may be lost.
    */
   | { readonly kind: "send"; readonly message: FailsafeMessage; readonly address: string | null }
   /** Run the agent's hook of that name; if it has none, report success at once. */
@@ -167,8 +168,9 @@ export type AgentEffect =
   | { readonly kind: "cancel"; readonly run: number }
   | { readonly kind: "publish"; readonly event: AgentEvent }
   /**
-   * Stop the process. Without a note, every gate is closed, or could not be closed and will expire. With one, finish
-   * the kernel operations already given, leave gates, addresses and routes in place, and save the note last of all.
+   * Stop the process. Without handover state (`note`), every gate is closed, or could not be closed and will expire.
+   * With it, finish the kernel operations already given, leave gates, addresses and routes in place, and save the state
+   * last of all.
    */
   | { readonly kind: "halt"; readonly reason: string; readonly note?: HandoverState };
 

@@ -447,7 +447,7 @@ export class Database {
       return false;
     const { key, to } = order;
     if (key.step === "promote" && leaseEndMonoMs === null) return false;
-    // The drain and the witnesses have judged another server's log, and this one may have less.
+    // The drain and the witnesses have evaluated another server's log, and this one may have less.
     if (key.step === "promote" && !this.#isSource && this.#spareIn === key.epoch) {
       if (this.#facts.member === "leader") this.#step = { key, outcome: NEW_LEADER };
       return false;

@@ -1,4 +1,4 @@
-/** How well the other sites keep up with this host's primary database, judged from its successive readings. */
+/** How well the other sites keep up with this host's primary database, according to its successive readings. */
 import type { SiteId } from "../base/ids.js";
 import type { DataFacts, Follower } from "../model/data.js";
 

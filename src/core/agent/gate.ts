@@ -73,7 +73,7 @@ export class Gate {
   /** The last `bypass`. */
   #bypassing: number | null = null;
   #failure: Failure | null = null;
-  /** Leases up to this ask are renewed at once. An adopted one has the number 0. */
+  /** Leases up to this request number are renewed at once. An adopted lease has the number 0. */
   #dueRequest = 0;
   /**
    * The last epoch that this host served under, or may have before a restart; 0 once the leader said that it is over.
@@ -89,7 +89,7 @@ export class Gate {
     this.#context = context;
   }
 
-  /** Takes over the door that an earlier process left open under that epoch. The next lease uses the other slot. */
+  /** Takes over the gate that an earlier process left open under that epoch. The next lease uses the other slot. */
   adopt({ slot, leftMs }: OpenGate, epoch: Epoch, monoMs: number): void {
     this.#open = {
       slot,
@@ -105,7 +105,7 @@ export class Gate {
     this.#context.publish({ kind: "gate", group: this.group, epoch, reason });
   }
 
-  /** Lets all traffic pass until a lease opens a door, or the gate is closed. */
+  /** Lets all traffic pass until a lease opens the gate, or until it is closed. */
   bypass(): void {
     this.#bypassed = "yes";
     this.#mayBeOpen = true;
@@ -164,7 +164,7 @@ export class Gate {
     return this.#open !== null && monoMs < endOf(this.#open) ? this.#open.epoch : null;
   }
 
-  /** When this process's running lease of the held epoch ends, whether or not its door is open; null: it has none. */
+  /** When this process's running lease of the held epoch ends, whether or not its slot is open; null: it has none. */
   leaseEnd(monoMs: number): number | null {
     const lease = this.#granted ?? this.#open;
     return lease?.epoch === this.#held && lease.ask > 0 && monoMs < endOf(lease) ? endOf(lease) : null;
@@ -207,7 +207,7 @@ export class Gate {
     return null;
   }
 
-  /** The whole panel has promised for the pending ask. That replaces the leader's grant, and nothing else it said. */
+  /** All failsafe members have promised for the pending request. That replaces only the grant in a leader's reply. */
   onPromised(monoMs: number): void {
     this.#grant();
     this.openGranted(monoMs);

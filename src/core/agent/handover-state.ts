@@ -1,8 +1,8 @@
 /**
- * What an agent's process hands to its successor on a planned restart, so that the two act as one without a leader.
+ * The state that an agent hands to its successor on a planned restart, so that the two act as one without a leader.
  *
- * A note may count only once, and only if no other process has run in between. The host ensures that by tying it to the
- * state of the kernel's gate (docs/internals/protocol.md, F7).
+ * The state may count only once, and only if no other process has run in between. The host ensures that by tying it to
+ * the state of the kernel's gate (docs/internals/protocol.md, F7).
  */
 import type { LogIndex } from "../base/ids.js";
 import type { AgentGroupReply } from "../model/agent.js";
@@ -30,6 +30,7 @@ export type NotedReply = Omit<AgentGroupReply, "renewed" | "orders">;
 
 export interface PromisesHandover {
   readonly token: number | null;
+  /** The membership version (`floor` is the stored name). */
   readonly floor: MembershipVersion;
   /** A leader has granted a lease to this process, or to one that handed over to it. */
   readonly isConfirmed: boolean;
@@ -37,7 +38,7 @@ export interface PromisesHandover {
   readonly sinceGrantMs: number;
 }
 
-/** Positions would go out of date in a note, and the peers are on disk. */
+/** Drops database positions, which would go out of date in the handover state, and the peers, which are on disk. */
 export function forHandover({ peers: _peers, ...reply }: NotedReply): NotedReply {
   if (reply.data === undefined) return reply;
   const { reading: _, expected: _expected, ...data } = reply.data;
@@ -90,7 +91,6 @@ const note = shape<HandoverState>({
   ),
 });
 
-/** Whether parsed JSON is a note. */
 export function isHandoverState(value: unknown): value is HandoverState {
   return note(value, "note") === null;
 }

@@ -45,7 +45,7 @@ export class PromiseExchange {
   readonly #context: AgentContext;
   readonly #groups: ReadonlyMap<string, FailsafeGroup>;
   readonly #startedAtMonoMs: number;
-  /** Groups that were removed from the agent's file. Their former panels end only when it reports their floors. */
+  /** Groups removed from the agent's file. Their former memberships end only when it reports their versions. */
   #strays = new Map<string, Promises>();
   /** By holder: the last message that was answered. */
   readonly #answered = new Map<string, Pick<FailsafeMessage, "incarnation" | "seq">>();
@@ -60,7 +60,7 @@ export class PromiseExchange {
     this.#startedAtMonoMs = monoMs;
   }
 
-  /** Takes the floors of the groups that the leader names and the agent's file does not. */
+  /** Takes the membership versions of the groups that the leader names and the agent's file does not. */
   onReplies(replies: readonly AgentGroupReply[], monoMs: number): void {
     const before = this.#strays;
     this.#strays = new Map();
@@ -112,7 +112,7 @@ export class PromiseExchange {
       const promises = this.#groups.get(ask.group)?.promises;
       if (promises === undefined) return false;
       const rises = compareVersions(ask.panel, promises.floor) > 0;
-      // A reply would have named that panel, so it belongs to a cluster that has since been replaced.
+      // A reply would have named that failsafe membership, so it belongs to a cluster that has since been replaced.
       if (rises && ask.panel.index <= heardIndex) return false;
       const isGiven = promises.give(ask, monoMs);
       if (isGiven && rises) this.#context.isReportDue = true;
@@ -133,8 +133,8 @@ export class PromiseExchange {
   }
 
   /**
-   * After each report: sends every pending lease request to its panel, in one message for each member. While no leader
-   * answers (`isAlone`), it also asks the other sites whether its bypassed gates may stay so.
+   * After each report: sends every pending lease request to the failsafe members, in one message for each member. While
+   * no leader answers (`isAlone`), it also asks the other sites whether its bypassed gates may stay so.
    */
   ask(monoMs: number, isAlone: boolean): void {
     this.#reported = new Set([...this.#groups.values()].map(({ gate }) => gate.ask?.ask));
@@ -167,10 +167,10 @@ export class PromiseExchange {
     }
   }
 
-  /** Opens the gates whose panels have promised. */
+  /** Opens the gates whose failsafe members have all promised. */
   open(monoMs: number): void {
     for (const { gate, promises } of this.#groups.values()) {
-      // The leader must also hear of an ask that needs no promise.
+      // The leader must also hear of a lease request that needs no promise.
       const ask = this.#reported.has(gate.ask?.ask) ? gate.ask : null;
       if (ask !== null && gate.isHeld(ask.epoch) && promises.use(ask.ask, monoMs)) gate.onPromised(monoMs);
     }

@@ -1,11 +1,11 @@
 /**
- * One agent's part in one group's failsafe (model/failsafe.ts): the promises that it gives as a member of a panel, and
- * those that it collects as a holder.
+ * One agent's part in one group's failsafe (model/failsafe.ts): the promises that it gives as a failsafe member, and
+ * the ones that it collects as a holder.
  *
  * Invariants, which docs/internals/protocol.md builds on:
- * - the floor only rises, and no promise below it is given or used; it is forgotten only together with the token;
- * - a holder uses a panel only after a leader has granted it a lease, so never one from a deposed leader alone;
- * - a lease needs the promise of every member, each for that very ask.
+ * - the membership version only rises, and no promise below it is given or used; it is forgotten only with the token;
+ * - a holder uses a membership only after a leader has granted it a lease, so never one from a deposed leader alone;
+ * - a lease needs the promise of every member, each for that very lease request.
  */
 import type { AgentGroupReply } from "../model/agent.js";
 import {
@@ -35,17 +35,17 @@ export class Promises {
   readonly #token: number | null;
   floor: MembershipVersion;
   #isConfirmed: boolean;
-  /** The panel of the last reply; null: it had none. */
+  /** The failsafe membership in the leader's last reply; null: the reply had none. */
   #panel: { readonly number: MembershipVersion; readonly members: readonly FailsafeMember[] } | null = null;
-  /** When a promise was last given or used: below the floor, and at it. A start counts as one. */
+  /** When a promise was last given or used: below the current membership version, and at it. A start counts as one. */
   #belowAtMonoMs: number;
   #lastAtMonoMs: number;
-  /** The members that have promised for the ask with that number, under the current floor. */
+  /** The members that have promised for the lease request with that number, under the current version. */
   #collected = { ask: 0, from: new Set<string>() };
   #lastGrant: { readonly ask: number; readonly atMonoMs: number };
   readonly #contacts = new Map<string, Contact>();
 
-  /** `token`: null if the group is not in the agent's file. `note`: what the previous process handed over. */
+  /** `token`: null if the group is not in the agent's file. `note`: the previous process's handover state. */
   constructor(group: string, token: number | null, monoMs: number, note?: PromisesHandover) {
     this.#group = group;
     this.#token = note?.token ?? token;
@@ -56,7 +56,7 @@ export class Promises {
     this.#lastGrant = { ask: 0, atMonoMs: monoMs - (note?.sinceGrantMs ?? 0) };
   }
 
-  /** Takes floor, panel and grant from the leader's reply. Returns true if the floor rose. */
+  /** Takes the membership version, members and grant from the leader's reply. Returns true if the version rose. */
   onReply({ floor = NO_VERSION, panel, renewed }: AgentGroupReply, monoMs: number): boolean {
     this.#panel = panel === undefined ? null : { number: floor, members: panel };
     if (renewed !== null) {
@@ -74,7 +74,7 @@ export class Promises {
     return true;
   }
 
-  /** As a member: whether to promise for that ask. */
+  /** As a member: whether to promise for that lease request. */
   give({ panel, token }: PromiseRequest, monoMs: number): boolean {
     if (token !== this.#token || compareVersions(panel, this.floor) < 0) return false;
     this.#raise(panel);
@@ -82,14 +82,14 @@ export class Promises {
     return true;
   }
 
-  /** The panel that this holder may use; null: none. */
+  /** The failsafe members whose promises this holder may use; null: none. */
   get #members(): readonly FailsafeMember[] | null {
     const panel = this.#panel;
     if (panel === null || !this.#isConfirmed) return null;
     return compareVersions(panel.number, this.floor) < 0 ? null : panel.members;
   }
 
-  /** As a holder: what to ask each member that has not yet promised for that ask. */
+  /** As a holder: a request for each member that has not yet promised for lease request number `ask`. */
   requestsFor(
     ask: number,
     monoMs: number,
@@ -108,7 +108,7 @@ export class Promises {
     });
   }
 
-  /** A promise for this incarnation has arrived. `pending`: the ask that is waiting for an answer, if any. */
+  /** A promise for this incarnation has arrived. `pending`: the lease request that awaits an answer, if any. */
   onPromise(
     from: string,
     promise: PromiseRequest,
@@ -130,7 +130,7 @@ export class Promises {
     return this.#collected.ask === ask && this.#collected.from.has(agent);
   }
 
-  /** Whether the panel's promises replace the leader's answer to that ask. If so, they count as used. */
+  /** Whether the members' promises replace the leader's answer to that lease request. If so, they count as used. */
   use(ask: number, monoMs: number): boolean {
     const isComplete = this.#members?.every(({ agent }) => this.#hasPromised(agent, ask)) === true;
     if (isComplete) this.#lastAtMonoMs = monoMs;

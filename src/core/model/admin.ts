@@ -403,6 +403,7 @@ export interface GroupReport {
   readonly sites: readonly SiteVerdict[];
   /** How the old primary is kept from serving; `none` is shown as "unfenced". */
   readonly fence: "none" | "exec" | "agent";
+  /** Why the group stays or moves (`standing` is the wire name). */
   readonly standing: PolicyStatus;
   /** Absent in the answer of an older release. */
   readonly readiness?: Readiness;

@@ -72,7 +72,7 @@ export interface AgentGroupReport {
 
 /** A request for a lease. The same request is repeated until it is answered or abandoned. */
 export interface LeaseRequest {
-  /** Counts the requests of one incarnation, from 1. */
+  /** Numbers the lease requests of one incarnation, from 1 (`ask` is the wire name). */
   readonly ask: number;
   readonly epoch: Epoch;
   /** The `leaseMs` that the agent's timer was computed from; a longer one than the ticket allows is not answered. */
@@ -93,7 +93,7 @@ export interface AgentReply {
   /** The last entry of the log that this was made from. A reply older than one already received is stale. */
   readonly index: LogIndex;
   readonly terms: LeaseTerms;
-  /** One for each group of the report, each that lists the agent, and each whose former panels involve it. */
+  /** One for each group that is in the report, lists the agent, or involves it in a former failsafe membership. */
   readonly groups: readonly AgentGroupReply[];
   /**
    * The `hardware` of the agents that hold these groups at other sites: on a shared network they legitimately answer
@@ -119,9 +119,9 @@ export interface AgentGroupReply {
   readonly primary: SiteId | null;
   /** Hooks to run now; each is repeated until its outcome is in the log. */
   readonly orders: readonly Order[];
-  /** Absent: the group has never had a panel. */
+  /** The membership version (`floor` is the wire name). Absent: the group has never had a failsafe membership. */
   readonly floor?: MembershipVersion;
-  /** For a holder: the panel, whose number is `floor`. Absent: none. */
+  /** For a holder: the failsafe members of version `floor` (`panel` is the wire name). Absent: no membership. */
   readonly panel?: readonly FailsafeMember[];
   /** How long services may outlast a lease: for a holder, as the ticket records it. Absent: not at all. */
   readonly stopMs?: number;

@@ -41,7 +41,7 @@ export function withFingerprint(history: DataHistory, fingerprint: string | null
   return { ...history, branches: history.branches.with(-1, { ...last, fingerprint }) };
 }
 
-/** The branches by which a later reading is judged. */
+/** The branches against which a later reading is checked. */
 export function newestOf(history: DataHistory | undefined): readonly Branch[] {
   return history?.branches.slice(-COMPARED_MAX) ?? [];
 }
@@ -70,7 +70,7 @@ export interface HistoryLimits {
   readonly lossBytes: number;
   /** What a move to another site would keep, so that none of it need be lost. */
   readonly elsewhere: readonly Branch[];
-  /** Why no history can be shown to be the newest. */
+  /** Why no history can be shown to be the newest (`doubt` is the wire name). */
   readonly doubt?: string;
 }
 

@@ -10,7 +10,7 @@ import type { GroupConfig } from "./config.js";
 import type { Branch, DataHistory, HistoryLimits } from "./data-history.js";
 import type { GroupState, Plan, StepOutcome } from "./state.js";
 
-/** The name under which witnesses judge whether a site's data is fit, as a check for promotion. */
+/** The name under which witnesses evaluate whether a site's data is fit, as a check for promotion. */
 export const DATA_TARGET = "database state";
 /** The code of an agent's fault while its rejoin needs an operator. */
 export const REJOIN_WAITS = "rejoin_waits";

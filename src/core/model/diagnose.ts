@@ -145,7 +145,7 @@ function addStandbys(found: Conditions, report: GroupReport): void {
   const site = report.data?.sites.find(({ facts }) => facts?.diverged?.isWaiting)?.site;
   if (report.readiness?.warnings.some(({ code }) => code === REJOIN_WAITS))
     found.add("rejoin_waits", { site });
-  // The agent has told this witness, but the fault is not in the log yet.
+  // The agent has reported the fault to this witness, but it is not in the log yet.
   else if (site !== undefined) found.add("rejoin_waits", { site }, { severity: "info" });
 }
 

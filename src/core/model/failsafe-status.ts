@@ -1,4 +1,4 @@
-/** What operators are told about a group's failsafe (failsafe.ts). No decision depends on any of this. */
+/** A group's failsafe (failsafe.ts) as it is shown to operators. No decision depends on any of this. */
 
 import type { ClientStatus } from "./clients.js";
 import type { DataStatus } from "./data.js";
@@ -21,11 +21,11 @@ export interface FailsafeStatus {
 
 export interface PromiseStatus {
   readonly agent: string;
-  /** How it answers the primary's agents, at worst. `unknown`: they have not told the answering witness. */
+  /** The member's worst path to the primary's agents. `unknown`: they have not reported to the answering witness. */
   readonly path: MemberAnswer["path"] | "unknown";
 }
 
-/** What an agent has just told this witness directly about one group, so it is known without a leader too. */
+/** An agent's recent report on one group, sent directly to this witness and so known without a leader too. */
 export interface AgentFailsafe {
   readonly agent: string;
   readonly isServing: boolean;

@@ -1,10 +1,10 @@
 /**
- * The failsafe: a primary keeps its lease while it reaches the leader or all agents of its panel.
+ * The failsafe: a primary keeps its lease while it reaches the leader or all failsafe members.
  *
- * A *panel* is the set of agents at the other sites whose promises together replace the leader's answer. The *floor*
- * numbers the changes of a group's panel: no agent gives or uses a promise under a panel below the floor that it knows.
- * A fence must wait until every former panel has ended. docs/internals/protocol.md has the rules (F1 to F9) and the
- * proof.
+ * The *failsafe members* are the agents at the other sites whose promises together replace the leader's answer. Each
+ * set of them is a *failsafe membership* (unrelated to Raft's), numbered by a *membership version*: no agent gives or
+ * uses a promise below the highest version that it knows. A fence must wait until every former membership has ended.
+ * docs/internals/protocol.md has the rules (F1 to F9) and the proof.
  */
 import { type Epoch, epoch, type LogIndex, logIndex } from "../base/ids.js";
 import type { SourceReading } from "./data.js";
@@ -13,13 +13,13 @@ import type { GroupState } from "./state.js";
 /** The note on a group that cannot move, because its silent primary may be serving on the failsafe. */
 export const PRIMARY_SILENT = "primary_silent";
 
-/** The group's `lastEpoch` and the log index when its panel changed. */
+/** The group's `lastEpoch` and the log index when its failsafe membership changed. */
 export interface MembershipVersion {
   readonly epoch: Epoch;
   readonly index: LogIndex;
 }
 
-/** Below every panel. */
+/** Lower than the version of every failsafe membership. */
 export const NO_VERSION: MembershipVersion = { epoch: epoch(0), index: logIndex(0) };
 
 /** Negative if `a` is lower. Epochs come first, because restoring a backup twice repeats log indexes. */
@@ -29,26 +29,27 @@ export function compareVersions(a: MembershipVersion, b: MembershipVersion): num
 
 export interface FailsafeMember {
   readonly agent: string;
-  /** A random number that the agent keeps for as long as it remembers its floor. */
+  /** A random number that the agent keeps for as long as it remembers its membership version. */
   readonly token: number;
   /** Where it listens for other agents, as host:port; absent: it is reached only through witnesses. */
   readonly address?: string;
 }
 
-/** A panel that was replaced or withdrawn, and that a holder may still be using. */
+/** A failsafe membership that was replaced or withdrawn, and that a holder may still be using. */
 export interface FormerMembers {
-  /** The floor while it was current. */
+  /** This membership's version. */
   readonly number: MembershipVersion;
-  /** Null: any panel of an earlier cluster, since the ticket is new or was restored. */
+  /** Null: any membership of an earlier cluster, since the ticket is new or was restored. */
   readonly members: readonly string[] | null;
-  /** Agents whose hosts were powered off after the panel was withdrawn; absent: none. */
+  /** Agents whose hosts were powered off after the membership was withdrawn; absent: none. */
   readonly off?: readonly string[];
 }
 
 /** The replicated part of a group's failsafe. */
 export interface Failsafe {
+  /** The membership version (`floor` is the stored name). */
   readonly floor: MembershipVersion;
-  /** The current panel, whose number is the floor. Absent: none. Empty: `failsafe: always`, which needs no promise. */
+  /** The current members (`panel` is the stored name). Absent: none. Empty: `failsafe: always`, needing no promise. */
   readonly panel?: readonly FailsafeMember[];
   /** Those that have not ended, oldest first. */
   readonly former: readonly FormerMembers[];
@@ -60,7 +61,7 @@ export function failsafeOf({ failsafe }: GroupState): Failsafe {
   return failsafe ?? NO_FAILSAFE;
 }
 
-/** Agents may still be serving on the promises of an earlier cluster's panel, so no lease may be granted. */
+/** Whether agents may still serve under an earlier cluster's failsafe membership. If so, no lease may be granted. */
 export function hasUnknownMembers(group: GroupState): boolean {
   return failsafeOf(group).former.some(({ members }) => members === null);
 }
@@ -75,7 +76,7 @@ export function unaidedHolders(group: GroupState): readonly string[] {
   );
 }
 
-/** The silent holders that keep a fence waiting: they may be using a panel that no member can end. */
+/** The silent holders that keep a fence waiting: they may be using a failsafe membership that no member can end. */
 export function awaitedHolders(group: GroupState, isSilent: (agent: string) => boolean): readonly string[] {
   const { panel, former } = failsafeOf(group);
   const current = panel === undefined ? [] : [{ members: panel.map(({ agent }) => agent), off: undefined }];
@@ -84,7 +85,7 @@ export function awaitedHolders(group: GroupState, isSilent: (agent: string) => b
   return holders.filter((agent) => isSilent(agent) && unended.some(({ off }) => !off?.includes(agent)));
 }
 
-/** Whether the agent may be giving or using promises under a known former panel of the group. */
+/** Whether the agent may be giving or using promises under a known former failsafe membership of the group. */
 export function involves(group: GroupState, agent: string): boolean {
   const isHolder = group.ticket.lease?.agents.includes(agent) === true;
   return failsafeOf(group).former.some(
@@ -93,15 +94,16 @@ export function involves(group: GroupState, agent: string): boolean {
 }
 
 export type FailsafeCommand =
-  /** Replaces the panel, if the floor is still `after` and the ticket is held under `epoch`. Null: no panel. */
+  /** Sets the members (null: none) if the version is still `after` and the ticket is held under `epoch`. */
   | {
+      /** The stored name for a failsafe membership, here and in `panel_end`. */
       readonly kind: "panel";
       readonly group: string;
       readonly epoch: Epoch;
       readonly after: MembershipVersion;
       readonly members: readonly FailsafeMember[] | null;
     }
-  /** No gate is open under these former panels, and none ever will be. */
+  /** No gate is open under these former memberships, and none ever will be. */
   | {
       readonly kind: "panel_end";
       readonly group: string;
@@ -115,15 +117,15 @@ export type FailsafeCommand =
 /** What an agent reports about one group's failsafe. */
 export interface FailsafeReport {
   readonly group: string;
-  /** The highest floor or panel number that it has heard. */
+  /** The highest membership version that the agent has heard (`floor` is the wire name). */
   readonly floor: MembershipVersion;
-  /** Time since it last gave or used a promise below that floor, or else since it started. Unit: ms. */
+  /** Time since the agent last gave or used a promise below that version, or else since it started. Unit: ms. */
   readonly quietMs: number;
   /** Null: the group is not in its file, so it gives no promise. */
   readonly token: number | null;
   /** It lets traffic in, and would have stopped by now without the failsafe. */
   readonly isInUse: boolean;
-  /** At a holder: how each member of its panel answers. A member that was first asked a moment ago is left out. */
+  /** At a holder: how each failsafe member answers. A member that was first asked a moment ago is left out. */
   readonly answers: readonly MemberAnswer[];
 }
 
@@ -133,25 +135,26 @@ export interface MemberAnswer {
   readonly path: "direct" | "relayed" | "none";
 }
 
-/** From one agent to another, directly or through any witness. A promise repeats the asks that it agrees to. */
+/** From one agent to another, directly or through any witness. `ask` is the wire name of a lease request. */
 export interface FailsafeMessage {
   readonly kind: "ask" | "promise";
   readonly from: string;
   readonly to: string;
-  /** The holder's incarnation in both kinds: ask numbers restart in each process. */
+  /** The holder's incarnation in both kinds: request numbers restart in each process. */
   readonly incarnation: number;
   /** Numbers the holder's messages, so that a member answers only the first copy. */
   readonly seq: number;
+  /** The lease requests (`asks` is the wire name). A promise repeats the ones that it agrees to. */
   readonly asks: readonly PromiseRequest[];
-  /** In an ask: the groups whose gates the sender bypasses. In a promise: those of them that it must shut (H6). */
+  /** In a request: the groups whose gates the sender bypasses. In a promise: which of them it must shut (H6). */
   readonly bypassed?: readonly string[];
 }
 
 export interface PromiseRequest {
   readonly group: string;
-  /** The panel's number. */
+  /** The membership version (`panel` is the wire name). */
   readonly panel: MembershipVersion;
-  /** The member's token, as listed in the panel. */
+  /** The member's token, as listed in the membership. */
   readonly token: number;
   /** The number of the holder's lease request. */
   readonly ask: number;

@@ -23,7 +23,7 @@ export function isLeased(ticket: Ticket): boolean {
   return ticket.lease !== undefined;
 }
 
-/** The epoch of the plan that gave the ticket: what targets that compare epochs were told last. */
+/** The epoch of the plan that gave the ticket: the last one sent to targets that compare epochs. */
 export function grantEpoch(ticket: Ticket): Epoch {
   return ticket.grantEpoch ?? ticket.epoch;
 }

@@ -118,7 +118,7 @@ export interface Digest {
   readonly omitted: Readonly<Partial<Record<NotifyEvent, number>>>;
 }
 
-/** A condition that a pager was told of. */
+/** A condition that was reported to a pager. */
 export type Incident = Pick<Notice, "event" | "subject">;
 
 /** So many subjects get their own incident for one event. The rest share one, whose subject is `OTHER_SUBJECTS`. */

@@ -77,7 +77,7 @@ export interface ViewHeader {
 export interface ViewContent {
   readonly observations: readonly Observation[];
   readonly unheard: readonly UnheardSite[];
-  /** Only for groups that have never had a primary. */
+  /** Discovery results (`looks` is the wire name), only for groups that have never had a primary. */
   readonly looks: readonly Discovery[];
   /** Absent: none. */
   readonly preflights?: readonly Preflight[];

@@ -9,16 +9,16 @@ import type { GroupConfig, TargetKey } from "./config.js";
 import { isSkippable, type StepName } from "./step.js";
 
 /**
- * Who is stopped by a fault. `this_witness`: another witness may succeed (a key, a program, a link). `any_witness`: the
- * fault is the same for all (a record that was edited, an agent's interface). `nobody`: the switch works around it.
+ * Which witnesses a fault stops. `this_witness`: another witness may succeed (a key, a program, a link). `any_witness`:
+ * the fault is the same for all (a record that was edited, an agent's interface). `nobody`: the switch works around it.
  */
 export const FAULT_SCOPES = ["this_witness", "any_witness", "nobody"] as const;
 
-/** What a preflight check found wrong. */
+/** A problem that a preflight check found. */
 export interface Fault {
-  /** The step that would hit it. */
+  /** The step that would hit the fault. */
   readonly step: StepName;
-  /** It concerns only a switch to this site; null: any switch. */
+  /** The fault concerns only a switch to this site; null: any switch. */
   readonly site: SiteId | null;
   readonly stops: (typeof FAULT_SCOPES)[number];
   /** A failover skips the server, but a planned move needs every one. */
@@ -41,7 +41,7 @@ export function isDiskFault({ code }: Fault): boolean {
 const ROUTE_FINDINGS = ["route_mismatch", "route_unreadable", "route_repeated", "route_contested"] as const;
 export type RouteFinding = (typeof ROUTE_FINDINGS)[number];
 
-/** What the leader found when it read a route back. The group is not ready, although no switch is stopped. */
+/** Whether the leader found the fault by reading a route back. It stops no switch, but makes the group not ready. */
 export function isRouteFinding({ code }: Pick<Fault, "code">): boolean {
   return ROUTE_FINDINGS.some((one) => one === code);
 }
@@ -49,13 +49,13 @@ export function isRouteFinding({ code }: Pick<Fault, "code">): boolean {
 /** The code of the warning about a service's certificate. Its message is `TARGET: WARNING`. */
 export const SERVICE_CERTIFICATE = "service_certificate";
 
-/** A check gives this witness no verdict, or would give none if its target failed. */
+/** The fault for a check that gives this witness no verdict, or would give none if its target failed. */
 export function noVerdictFault(target: TargetKey, site: SiteId, why: string): Fault {
   // Other witnesses find the target at the start of the message.
   return { step: "precheck", site, stops: "nobody", code: "no_verdict", message: `${target} ${why}` };
 }
 
-/** What an agent found wrong with its host; it concerns a switch to the agent's site. */
+/** A problem that an agent found on its host; it concerns a switch to the agent's site. */
 export interface HostFault extends Pick<Fault, "code" | "message"> {
   /** False: the host could still serve. */
   readonly blocks: boolean;
@@ -66,7 +66,7 @@ export const FAULTS_MAX = 4;
 /** Longer messages are truncated. Unit: UTF-16 units. */
 const FAULT_TEXT_MAX = 400;
 
-/** The worst of the faults, with their messages truncated: what may be reported. */
+/** The faults to report: the worst ones, with their messages truncated. */
 export function worstFaults(faults: readonly Fault[]): readonly Fault[] {
   const rank = ({ stops, step }: Fault): number =>
     stops === "nobody" || step === "drain" || step === "announce" ? 2 : stops === "this_witness" ? 0 : 1;
@@ -76,20 +76,20 @@ export function worstFaults(faults: readonly Fault[]): readonly Fault[] {
     .map((fault) => ({ ...fault, message: cutFaultText(fault.message) }));
 }
 
-/** At most `FAULT_TEXT_MAX` long. */
+/** Truncates the text to `FAULT_TEXT_MAX`. */
 export function cutFaultText(text: string): string {
   if (text.length <= FAULT_TEXT_MAX) return text;
   return `${text.slice(0, FAULT_TEXT_MAX - 3).replace(/[\ud800-\udbff]$/, "")}...`;
 }
 
-/** Whether a failover that hits the fault fails. It has no drain, and goes on without a step that may be skipped. */
+/** Whether the fault would stop a failover, which has no drain and goes on without a step that may be skipped. */
 export function stopsFailover(group: GroupConfig, { step, stops }: Fault): boolean {
   if (stops === "nobody" || step === "drain") return false;
   const onFailure = group.steps?.[step]?.onFailure;
   return step === "announce" ? onFailure === "wait" : !(step === "verify" && onFailure === "skip");
 }
 
-/** Whether a switchover or failback that hits the fault fails, if it has that step. */
+/** Whether the fault would stop a switchover or failback that includes the fault's step. */
 export function stopsPlanned(group: GroupConfig, { step, stops, stopsPlannedMove }: Fault): boolean {
   const onFailure = group.steps?.[step]?.onFailure;
   if (step === "announce" ? onFailure !== "wait" : onFailure === "skip" && isSkippable(step)) return false;
@@ -105,12 +105,12 @@ export interface PreflightResult {
   readonly faults: readonly Fault[];
 }
 
-/** What one witness reports of one group: its own check, and those of the agents that it hears. */
+/** One witness's report on one group: its own preflight check, and the checks of the agents that it hears. */
 export interface Preflight {
   readonly group: string;
-  /** False: its own check has not ended yet. */
+  /** False: the witness's own check has not ended yet. */
   readonly checked: boolean;
-  /** The group's `lastEpoch` when it found its own faults; 0 without any, so that a switch changes no report. */
+  /** The group's `lastEpoch` when the witness found its own faults; 0 if none, so that a switch changes no report. */
   readonly epoch: Epoch;
   readonly faults: readonly Fault[];
 }
@@ -141,7 +141,7 @@ export function isSamePreflight(one = UNCHECKED, other = UNCHECKED): boolean {
   );
 }
 
-/** The witness has checked the group, and has found no fault, or has checked again since the last switch. */
+/** Whether the witness has checked the group, and either found no fault or checked again since the last switch. */
 export function isChecked(
   report: RecordedPreflight | undefined,
   group: { readonly lastEpoch: Epoch },
@@ -151,7 +151,7 @@ export function isChecked(
 
 /**
  * The faults that still hold. A witness that has not heard of the last switch yet sees its records as foreign,
- * so what it reports about the names counts only for the epoch of its check.
+ * so the faults that it reports about DNS names count only for the epoch of its check.
  */
 export function currentFaults(
   report: RecordedPreflight | undefined,
@@ -163,7 +163,7 @@ export function currentFaults(
     : faults.filter(({ stops, site }) => stops === "this_witness" || site !== null);
 }
 
-/** `pending`: not now, and every obstacle clears by itself, as a hold-down does. */
+/** `pending`: the group is not ready now, but every obstacle clears by itself, as a hold-down does. */
 export const READINESS_STATES = ["ready", "pending", "not_ready"] as const;
 
 export interface Readiness {
@@ -172,13 +172,13 @@ export interface Readiness {
   readonly to: SiteId | null;
   /** The switch would wait for a person's approval. */
   readonly needsApproval: boolean;
-  /** Null where `to` is. */
+  /** The expected outage; null if `to` is null. */
   readonly outage: Outage | null;
-  /** What would stop the failover, the worst first; empty when it is ready. */
+  /** The problems that would stop the failover, worst first; empty when the group is ready. */
   readonly obstacles: readonly Obstacle[];
-  /** Faults that would not stop it. */
+  /** Faults that would not stop the failover. */
   readonly warnings: readonly Obstacle[];
-  /** Limits of the chosen setup. They are no faults, so monitoring ignores them. Absent: none. */
+  /** Limits of the chosen setup. They are not faults, so monitoring ignores them. Absent: none. */
   readonly cautions?: readonly Obstacle[];
 }
 
@@ -187,7 +187,7 @@ export interface Obstacle {
   readonly code: string;
   /** One sentence without a full stop. */
   readonly message: string;
-  /** The witnesses that found it; empty: it follows from the replicated state. */
+  /** The witnesses that found the obstacle; empty: it follows from the replicated state. */
   readonly witnesses: readonly WitnessId[];
   /** See `Fault`. An older witness omits it. */
   readonly isMisdirected?: boolean;
@@ -197,11 +197,11 @@ export interface Obstacle {
 
 /** How long clients would be without service. Unit: ms. */
 export interface Outage {
-  /** From the failure of a service until the traffic is moved. */
+  /** The time from the failure of a service until the traffic is moved. */
   readonly serviceMs: number;
-  /** The same when the whole site falls silent. */
+  /** The time until the traffic is moved when the whole site falls silent. */
   readonly siteMs: number;
-  /** The part of both that the steps of the switch take. */
+  /** The part of `serviceMs` and `siteMs` that the steps of the switch take. */
   readonly switchMs: number;
   /** How many of the group's last moves `switchMs` is based on; if none, it counts as 0. */
   readonly measuredMoves: number;
@@ -243,5 +243,5 @@ export const READINESS_CODES = {
   unchecked: "no witness that would carry out the switch has finished its preflight check",
 } as const satisfies Record<string, string>;
 
-/** The code of policy and readiness for a primary that is neither up nor down for a majority. */
+/** The code that policy and readiness give when no majority sees the primary as either up or down. */
 export const PRIMARY_UNKNOWN = "primary_unknown";

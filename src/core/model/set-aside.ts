@@ -1,6 +1,6 @@
 /**
- * What rejoins have found only at their own site. An agent repeats its finding until its next promotion, so the state
- * remembers which ones people were told of.
+ * Data that rejoins have found only at their own site. An agent repeats its finding until its next promotion, so the
+ * state remembers which findings have been reported.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
 import type { Diverged } from "./data.js";

@@ -201,7 +201,7 @@ export interface GroupState {
   readonly notServed?: NotServed;
   /** Its last plans that have ended, oldest first, each as one string (move.ts); absent: none. */
   readonly moves?: readonly string[];
-  /** Absent: the group has never had a panel. */
+  /** Absent: the group has never had a failsafe membership. */
   readonly failsafe?: Failsafe;
   /** Absent: it is not waiting for a takeover to give it a primary. */
   readonly takeover?: GroupTakeover;
@@ -212,7 +212,7 @@ export interface GroupState {
   /** At most one for each site. Absent: none. */
   readonly rejoins?: readonly RejoinRequest[];
   readonly formerSources?: readonly FormerSource[];
-  /** The latest of each site. */
+  /** Each site's latest reported finding (`toldFindings` is the stored name). */
   readonly toldFindings?: readonly ReportedFinding[];
   /** The worst first. Absent: none. */
   readonly agentFaults?: readonly AgentFault[];

@@ -1,8 +1,8 @@
 /**
  * Which groups a status includes, and how much of each.
  *
- * The witness applies the filter, so that an answer costs what was asked for. A witness of an older release ignores it,
- * and the command then applies the same functions to the whole answer.
+ * The witness applies the filter, so that it computes only the requested parts. A witness of an older release ignores
+ * the filter, and the command then applies the same functions to the whole answer.
  */
 
 import { atOnce, mapEach, type Work } from "../base/work.js";
@@ -14,10 +14,10 @@ import { isNotUp } from "./observation.js";
 import type { Obstacle } from "./readiness.js";
 import type { GroupState } from "./state.js";
 
-/** For callers that ask only about the witness. Within a process only: on the wire an empty list is no filter. */
+/** Selects no group, for a status of the witness alone. In-process only: on the wire an empty list is no filter. */
 export const NO_GROUPS: StatusFilter = { groups: [] };
 
-/** A group before it is evaluated. */
+/** A group that the filter may select. Its report is computed only on demand. */
 export interface Candidate {
   readonly state: GroupState;
   readonly sites: readonly { readonly site: string }[];
@@ -71,14 +71,14 @@ export function* filteredStatus(
   };
 }
 
-/** The status as a witness that knows filters would have given it. */
+/** Applies the filter to the status, unless the answering witness has already done so. */
 export function ensureFiltered(status: StatusReport, filter: StatusFilter): StatusReport {
   if (status.selection !== undefined) return status;
   const candidates = status.groups.map((one) => ({ state: one.group, sites: one.sites, report: () => one }));
   return atOnce(filteredStatus(status, candidates, filter));
 }
 
-/** The site has the ticket or had it last, or a switch from or to it is running. */
+/** Whether the site has the ticket or had it last, or a switch from or to it is running. */
 function isAt({ ticket, plan, observed }: GroupState, site: string): boolean {
   return (
     (ticket.site ?? observed?.site) === site ||
@@ -86,7 +86,7 @@ function isAt({ ticket, plan, observed }: GroupState, site: string): boolean {
   );
 }
 
-/** Without evidence, steps and the targets that are up: enough to say what is wrong, and how bad it is. */
+/** The report without evidence, steps and healthy targets. It still shows each problem and its severity. */
 function briefReport(report: GroupReport): GroupReport {
   const { group, sites, fence, standing, readiness, failsafe, clients, ownProbes } = report;
   const { plan, proposal } = group;

@@ -45,6 +45,7 @@ export function formerVoters({ members, takeover }: Pick<State, "members" | "tak
 }
 
 export type TakeoverMessage =
+  /** A reachability check (`roll_call` is the wire name). */
   | { readonly kind: "roll_call" }
   | ReachabilityReply
   /** The receiver's generation is superseded, and it is this node in the new one. */

@@ -180,7 +180,7 @@ function ownAction(input: PlanInput, plan: Plan): PlanAction {
   }
 }
 
-/** The old primary may have gone on writing until its fence, so the lag is judged once more. */
+/** The old primary may have gone on writing until its fence, so the lag is checked once more. */
 function grantAction(input: PlanInput, plan: Plan): PlanAction {
   const { loss, excess = null } = input.evaluateLoss?.() ?? {};
   if (excess === null) return { kind: "grant", epoch: plan.epoch, site: plan.to, ...(loss && { loss }) };

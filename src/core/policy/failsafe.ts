@@ -63,7 +63,7 @@ function isMissing({ group, state, verdicts, isSilent, isOverdue }: PolicyInput,
   );
 }
 
-/** The former panels that a fence or a first ticket is waiting for, with the remedy; null: none. */
+/** The former failsafe memberships that a fence or a first ticket is waiting for, with the remedy; null: none. */
 export function whyPromisesRun(input: PolicyInput, to: SiteId): string | null {
   const { state } = input;
   const remedy = `make sure that the silent hosts are powered off, then run ${primaryOffCommand(input, to)}`;

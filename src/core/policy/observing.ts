@@ -33,7 +33,7 @@ export function asIfEnabled(input: PolicyInput, site = presumedSite(input)): Pol
       mode: "automatic",
       ticket: { ...state.ticket, status: "held", site, ...(lease && { lease }) },
     },
-    // A standby's data is judged against a source, and there is none before the first ticket.
+    // A standby's data is evaluated against a source, and there is none before the first ticket.
     verdicts: input.verdicts.map((one) => ({
       ...one,
       targets: one.targets.filter(({ target }) => !target.endsWith(`/${DATA_TARGET}`)),

@@ -36,8 +36,8 @@ interface Successor {
 }
 
 /**
- * What `decide` would do if `primary`, which holds the ticket, were down now and the group not on hold. `to`: the site
- * that would take over, at once or after the hindrance has passed. `unseen`: a target of that site that no majority
+ * The result of `decide` if `primary`, which holds the ticket, were down now and the group not on hold. `to`: the site
+ * that would take over, at once or after the obstacle has passed. `unseen`: a target of that site that no majority
  * would see up if the witnesses at `primary` failed too. `noticedMs`: how long it may take to detect a failure.
  */
 export function ifPrimaryFailed(

@@ -19,7 +19,7 @@ import {
   type SoftState,
 } from "./types.js";
 
-/** What the caller was last told, and what the member receives at `advance`. */
+/** The state last reported to the caller, and the input that the member receives at `advance`. */
 export interface Reported {
   softState: SoftState;
   hardState: HardState;

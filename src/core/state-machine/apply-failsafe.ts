@@ -1,10 +1,11 @@
 /**
- * `panel`, `panel_end` and `hosts_off`, and what other commands do to a group's panels (model/failsafe.ts).
+ * How `panel`, `panel_end`, `hosts_off` and other commands change a group's failsafe memberships (model/failsafe.ts).
  *
- * Invariants: the floor only rises, and is above every former panel that is known. Only a held ticket has a current
- * panel. A former panel is kept until it has ended or the fence is finished, even if its site regains the ticket or its
- * group is removed. While panels are unknown the floor does not change, so an agent that reports exactly that floor has
- * taken part in no panel after it, even if the same backup was restored before.
+ * Invariants: the membership version only rises, and is above every former membership that is known. Only a held ticket
+ * has a current membership. A former membership is kept until it has ended or the fence is finished, even if its site
+ * regains the ticket or its group is removed. While memberships are unknown the version does not change, so an agent
+ * that reports exactly that version has taken part in no membership after it, even if the same backup was restored
+ * before.
  */
 
 import { logIndex } from "../base/ids.js";
@@ -26,7 +27,7 @@ import { auditEvent, type Change, refused, type Stamp, withGroup } from "./chang
 
 type Position = Pick<Stamp, "index">;
 
-/** Replaces the panel of a held ticket. */
+/** Replaces the failsafe membership of a held ticket. */
 export function panel(state: State, stamp: Stamp, command: CommandOf<"panel">): Change {
   const group = lookup(state.groups, command.group);
   if (group === undefined) return refused(`no group ${command.group} is configured`);
@@ -40,7 +41,7 @@ export function panel(state: State, stamp: Stamp, command: CommandOf<"panel">): 
   return withGroup(state, { ...group, failsafe });
 }
 
-/** Forgets former panels, also those of a removed group. */
+/** Forgets former failsafe memberships, even for a removed group. */
 export function endMembers(
   state: State,
   stamp: Stamp,
@@ -59,8 +60,9 @@ export function endMembers(
 }
 
 /**
- * The hosts are off now, so their agents have forgotten every panel so far. The current panel is withdrawn in the same
- * entry: an agent that starts later needs a grant, and gets a newer panel that this statement does not cover.
+ * The hosts are off now, so their agents have forgotten every failsafe membership so far. The current one is withdrawn
+ * in the same entry: an agent that starts later needs a grant, and gets a newer membership that this statement does not
+ * cover.
  */
 export function hostsOff(
   state: State,
@@ -91,17 +93,17 @@ export function withHostsOff(state: State, stamp: Position, agents: readonly str
   return { ...state, groups, ...retired };
 }
 
-/** Withdraws the current panel, if there is one: the ticket is revoked, or the group removed. */
+/** Withdraws the current failsafe membership, if there is one: the ticket is revoked, or the group removed. */
 export function withoutMembers(group: GroupState, stamp: Position): GroupState {
   return failsafeOf(group).panel === undefined ? group : { ...group, failsafe: raised(group, stamp) };
 }
 
-/** The fence is finished, so no panel so far can be used again. */
+/** The fence is finished, so no failsafe membership so far can be used again. */
 export function withFormerEnded(group: GroupState, stamp: Position): GroupState {
   return failsafeOf(group).former.length === 0 ? group : withoutFormer(group, stamp, () => true);
 }
 
-/** A restored group: the old cluster may have had any panel since the backup. */
+/** A restored group: the old cluster may have had any failsafe membership since the backup. */
 export function withRestoredFailsafe(group: GroupState, stamp: Position): GroupState {
   const { floor, former } = raised(group, stamp);
   const known = former.filter(({ members }) => members !== null);
@@ -134,7 +136,7 @@ function withoutFormer(
     : after;
 }
 
-/** A higher floor, and no current panel. */
+/** The group's failsafe with a higher membership version, and no current membership. */
 function raised(group: GroupState, stamp: Position): Failsafe {
   const { floor, panel: members, former } = failsafeOf(group);
   // The commands of one entry share its index.

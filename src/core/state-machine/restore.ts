@@ -7,10 +7,9 @@
  *
  * The old cluster may have decided, and carried out, more than is known here. So nothing moves automatically until an
  * operator has checked: every group is on hold, and a running plan or pending rollback is closed as failed, leaving the
- * ticket as it is (a resume decides afresh from there). Agents get no lease until then, nor while a panel of the
- * old cluster may be in use (apply-failsafe.ts). Every group also skips more
- * epochs than can have been used meanwhile, so that each epoch is still used by only one plan, and targets that compare
- * epochs accept the next.
+ * ticket as it is (a resume decides afresh from there). Agents get no lease until then, nor while a failsafe membership
+ * of the old cluster may be in use (apply-failsafe.ts). Every group also skips more epochs than can have been used
+ * meanwhile, so that each epoch is still used by only one plan, and targets that compare epochs accept the next.
  *
  * Who restored and when are arguments, because all members of the new cluster must produce a byte-identical state.
  */

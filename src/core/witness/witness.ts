@@ -41,7 +41,7 @@ import { TakeoverHandler } from "./takeover/takeover.js";
 import { Observer } from "./views/observer.js";
 import { WitnessContext, type WitnessOptions } from "./witness-context.js";
 
-/** Maximum rounds of draining and conducting in one step. More would mean that a task does not terminate. */
+/** Maximum rounds of draining and reconciling in one step. More would mean that a task does not terminate. */
 const ROUNDS_MAX = 100;
 /** Bytes of applied log that trigger a snapshot, and entries kept for followers that are slightly behind. */
 const LIMITS = { snapshotBytes: 16 * 1024 * 1024, keepEntries: 2000 };

@@ -1,5 +1,5 @@
 /**
- * One group in a few words: how urgent it is, whether its clients are served, and what a person has to do. Pure.
+ * One group in a few words: how urgent it is, whether its clients are served, and the action needed. Pure.
  */
 
 import type { GroupReport } from "../../core/model/admin.js";
@@ -41,17 +41,17 @@ export interface GroupFacts extends Wording {
   /** Groups with the same cause are summarised in one line. */
   readonly cause: string;
   readonly sites: readonly Pick<SiteVerdict, "site" | "verdict" | "sinceMs">[];
-  /** The site that it is leaving or has just left, or else its own. */
+  /** The site that the group is leaving or has just left, or else the site of its ticket. */
   readonly origin: string | null;
   readonly agents: readonly AgentView[];
   readonly outcome: Outcome | null;
-  /** By its `client` check. */
+  /** Set if the group's `client` check fails. */
   readonly unserved: Unserved | null;
 }
 
 interface Wording {
   readonly state: GroupCondition;
-  /** For the table. */
+  /** The short text for the group's row in the table. */
   readonly status: string;
   /** A sentence without a full stop, which names the group. */
   readonly headline: string;
@@ -114,7 +114,7 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
   };
 }
 
-/** What clients see goes first. `inside`: what the sites' own checks say, and what is being done. */
+/** Puts the failed `client` check first. `inside`: the wording for the sites' own checks and any action under way. */
 function notServed({ group, verdict, evidence }: Unserved, inside: Wording): Wording {
   const [headline, detail] = [`${group} is ${verdict}`, stopped(`Evidence: ${evidence}`)];
   if (["down", "approval", "moving"].includes(inside.state))
@@ -129,7 +129,7 @@ function notServed({ group, verdict, evidence }: Unserved, inside: Wording): Wor
   return { ...PLAIN, state: "down", status: verdict, headline, detail, advice };
 }
 
-/** Clients are sent to a site that is down, or that was told to stop serving. */
+/** Whether clients are sent to a site that is down, or that was ordered to stop serving. */
 function isWithoutService({ group, sites, fence }: GroupReport): boolean {
   const { ticket, routed, plan } = group;
   const reached = routed?.site ?? ticket.site ?? group.observed?.site ?? null;
@@ -223,7 +223,7 @@ function observing(
   };
 }
 
-/** Words the condition that a person should look at first. */
+/** Describes a group with no running plan by the condition that a person should look at first. */
 function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean, nowMs: number): Wording {
   const { group, standing } = report;
   const { id, plan, ticket } = group;
@@ -383,7 +383,7 @@ function powerOffAdvice(group: string, to: string): string {
   return `If the silent hosts are really lost, power them off, then run \`pointsman switchover ${group} --to ${to} --primary-off\`.`;
 }
 
-/** ", after about 14 s without service", as far as that is known. */
+/** The end of a sentence about a failover: the approval that it needs, or else its expected outage, if known. */
 function expected({ readiness }: GroupReport): string {
   if (readiness?.needsApproval === true) return " once you approve";
   return readiness?.outage == null ? "" : ` ${formatExpected(readiness.outage)}`;

@@ -22,7 +22,7 @@ export const EXABGP_ROUTES_BYTES_MAX = 1024 * 1024;
  */
 export const EPOCHS_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Size of the note that an agent leaves for its successor. Each group takes about 400 bytes. Unit: bytes. */
+/** Size of the handover state that an agent leaves for its successor. Each group takes about 400 bytes. Unit: bytes. */
 export const HANDOVER_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Output of `ip`, `arping` or `ping`. Ten addresses and their neighbours take 10 KB. Unit: bytes. */

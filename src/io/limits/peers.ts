@@ -47,7 +47,7 @@ export const SNAPSHOT_MEMBERS_MAX = 1024;
 /** Size of a snapshot's Raft membership. Unit: bytes. */
 export const SNAPSHOT_HEAD_BYTES_MAX = 16 * 1024;
 
-/** Agents in one group's panel: those of all sites but the primary. */
+/** Failsafe members of one group: the agents of all sites but the primary. */
 export const FAILSAFE_MEMBERS_MAX = 1024;
 
 /** Rate limit for the failsafe's messages from one agent to another, on each path. An agent sends a few a second. */

@@ -56,8 +56,8 @@ export function requireAllowed(ref: object): void {
  * The bytes of a secret. Rejects with `SecretError`.
  *
  * A token may be any word, even one that looks like a mistake, such as `NAME=token`. A "check" refuses such a token. A
- * caller that needs it at run time passes "start", and gets it unchanged, with a `doubt`: the server may well accept
- * it.
+ * caller that needs it at run time passes "start", and gets it unchanged, with a warning in `doubt`: the server may
+ * well accept it.
  */
 export async function resolveSecret(
   ref: SecretRef,

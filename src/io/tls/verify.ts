@@ -30,7 +30,7 @@ export interface Identity {
 /** How many days before its end there is a warning about a CA, and a warning and an error about a certificate. */
 export const EXPIRY_DAYS = { authority: 180, warning: 30, error: 7 } as const;
 
-/** OpenSSL's objections that `verifyCertificate` and its callers judge instead. The last: a trusted CA is no root. */
+/** OpenSSL's objections that `verifyCertificate` and its callers check instead. The last: a trusted CA is no root. */
 const TOLERATED = ["CERT_HAS_EXPIRED", "CERT_NOT_YET_VALID", "UNABLE_TO_GET_ISSUER_CERT"];
 export const UNSIGNED = "is not signed by the cluster's certificate authority";
 

@@ -24,7 +24,7 @@ export interface JobOutcome extends StepOutcome {
   readonly history?: DataHistory;
 }
 
-/** What every kind is told besides its own settings. */
+/** The context that every kind of database gets besides its own settings. */
 export interface DatabasePlace {
   readonly group: string;
   readonly site: SiteId;

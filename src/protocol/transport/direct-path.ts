@@ -1,9 +1,9 @@
 /**
- * The failsafe's direct path, which needs no witness: a holder dials the members of its panel, and a member answers
+ * The failsafe's direct path, which needs no witness: a holder dials the failsafe members, and a member answers
  * over the same streams (direct-port.ts).
  *
- * Invariant: asks leave, and promises arrive, only over connections that this agent has dialled. So an agent's key
- * alone, which cannot be revoked here, is not enough to promise in its name: that also takes its address.
+ * Invariant: lease requests leave, and promises arrive, only over connections that this agent has dialled. So an
+ * agent's key alone, which cannot be revoked here, is not enough to promise in its name: that also takes its address.
  */
 import type { FailsafeMessage } from "../../core/model/failsafe.js";
 import { DIRECT_FRAME_BYTES_MAX } from "../../io/limits/peers.js";
@@ -31,7 +31,7 @@ interface Member {
   askedMs: number;
 }
 
-/** A link is closed when its agent has not been asked for this long: it has left the panel. Unit: ms. */
+/** A link is closed when its agent has not been asked for this long: it is no longer a failsafe member. Unit: ms. */
 const UNUSED_MS = 60_000;
 
 export class DirectPath {
@@ -46,7 +46,7 @@ export class DirectPath {
     this.#options = options;
     const { listen } = options;
     if (listen === null) return;
-    // Loaded in the background: after a restart, the first ask is what the running lease waits for.
+    // Loaded in the background: after a restart, the running lease depends on the first lease request.
     Promise.all([import("./direct-port.js"), options.mayListen])
       .then(([{ DirectPort }]) => {
         if (!this.#isClosed) this.#port = new DirectPort(context, { ...options, listen });

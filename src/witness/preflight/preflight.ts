@@ -48,7 +48,7 @@ export interface PreflightOptions {
   readonly witness: string;
   /** Default: files and environment, as the configuration says. */
   readonly secrets?: Secrets;
-  /** What providers have told the steps about waiting. */
+  /** The waits that providers have demanded of the steps. */
   readonly throttles?: ReadonlyMap<string, Throttle>;
   readonly askBalancer?: PreflightContext["askBalancer"];
   /** Called with an error that no check should raise. */

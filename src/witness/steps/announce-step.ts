@@ -1,8 +1,8 @@
 /**
- * The announce step: tell everybody who is listed, side by side. Each is tried, whatever becomes of the others.
+ * The announce step: notify everybody who is listed, side by side. Each is tried, whatever becomes of the others.
  *
- * A repeated attempt tells only those who were not told; one at another witness tells all, and the idempotency key lets
- * them notice.
+ * A repeated attempt notifies only the subscribers that were missed; one at another witness notifies all, and the
+ * idempotency key lets them notice.
  *
  * A switch that failed has no such step: the leader notifies subscribers as soon as it has ended.
  */
@@ -54,7 +54,7 @@ export async function announceStep(
 }
 
 /**
- * Notifies subscribers of the context's failed or undone plan; resolves with those who could not be told.
+ * Notifies subscribers of the context's failed or undone plan; resolves with the ones that it missed.
  * Never rejects.
  */
 export async function announceFailure(context: StepContext): Promise<Part[]> {

@@ -3,9 +3,9 @@
  *
  * LevelDB reorders writes that are not awaited (measured: 5 % of pairs of batches on one key), so it is never given a
  * write while another is running. An append is encoded and hashed when it is submitted, in parallel with the previous
- * sync. Each group is one batch and one mark, in the order that judge.ts requires; writes complete in call order. The
- * first failure is final: all waiting and later writes are rejected with it (fail-stop), because the disk's contents
- * are unknown after a failed sync.
+ * sync. Each group is one batch and one mark, in the order that verify-storage.ts requires; writes complete in call
+ * order. The first failure is final: all waiting and later writes are rejected with it (fail-stop), because the disk's
+ * contents are unknown after a failed sync.
  *
  * A new commit index alone does not cause a sync: after a crash, Raft recovers it from the leader or by electing one.
  * It waits for earlier writes, and reaches the disk with the next write, or soon after the last.
@@ -270,8 +270,8 @@ export class BatchWriter {
 
   /** See `Storage.compact`. An install may be submitted at any `await`. */
   async #compact(snapshot: StateSnapshot, keepFrom: LogIndex): Promise<LogIndex> {
-    // The entries that the snapshot covers must be durable first: judge.ts treats a snapshot ahead of the log as a
-    // rolled-back disk.
+    // The entries that the snapshot covers must be durable first: verify-storage.ts treats a snapshot ahead of the log
+    // as a rolled-back disk.
     await this.#durableBase();
     const { base, last } = this.#log.state;
     if (snapshot.index < base.index) return await this.#durableBase();
@@ -395,7 +395,7 @@ export class BatchWriter {
       previousDigest: digestOf(this.#markBytes),
     };
     const bytes = encodeMark(mark);
-    // The log first and the mirror second: judge.ts proves why, and why nothing may be acknowledged in
+    // The log first and the mirror second: verify-storage.ts proves why, and why nothing may be acknowledged in
     // between.
     await this.#parts.store.write(changes, bytes);
     await this.#parts.mirror.write(bytes);

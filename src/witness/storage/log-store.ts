@@ -2,9 +2,9 @@
  * LevelDB behind a small interface: opened, read as a whole, written one synced batch at a time.
  *
  * It is not trusted to have kept anything (docs/internals/decisions.md, "The disk": one flipped bit and it opens
- * without an error, shorter), so nothing is interpreted here: all rows go to judge.ts. Two of its behaviours are
- * compensated for: `sync` is false by default; and the names of its files are not synced, so a power cut could lose the
- * whole newest log file.
+ * without an error, shorter), so nothing is interpreted here: all rows go to verify-storage.ts. Two of its behaviours
+ * are compensated for: `sync` is false by default; and the names of its files are not synced, so a power cut could lose
+ * the whole newest log file.
  */
 import { statSync } from "node:fs";
 import { rm } from "node:fs/promises";

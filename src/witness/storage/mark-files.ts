@@ -4,7 +4,7 @@
  * A write goes to the slot that does not hold the newest mark, so a crash in the middle corrupts at most the older one.
  * When the witness has been idle for a moment, the newest mark is written to the other slot too ("settling"): from then
  * on even the loss of a whole slot file hides nothing. The files have a fixed size and are overwritten in place: no
- * directory entry changes after the first start. What the mirror proves, and what it does not, is in judge.ts.
+ * directory entry changes after the first start. What the mirror proves, and what it does not, is in verify-storage.ts.
  */
 import { constants, write } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";

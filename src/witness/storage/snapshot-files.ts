@@ -7,7 +7,7 @@
  * running between them. It is synced every few MB, so that an append's sync does not wait for all of it.
  *
  * The newest two are kept: if the newest is corrupted, the previous one works as long as the log reaches back to it.
- * judge.ts decides which one to use; this module verifies every byte of every file at startup.
+ * verify-storage.ts decides which one to use; this module verifies every byte of every file at startup.
  */
 import { open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";

@@ -6,8 +6,8 @@
  * predecessor, and a mark of all that was acknowledged is stored both in LevelDB and in a mirror next to it.
  * `openStorage` compares them and has one of three outcomes: everything is there; something acknowledged is missing
  * (`recovering`: do not vote, do not acknowledge); or it throws, for a directory that must not be used. The proof is in
- * judge.ts. A snapshot replaces the log before its base, in a file of its own (snapshot-files.ts); nothing is cut
- * before it is durable.
+ * verify-storage.ts. A snapshot replaces the log before its base, in a file of its own (snapshot-files.ts); nothing is
+ * cut before it is durable.
  *
  *   identity.json   cluster, witness, disk, node id    mirror.a, mirror.b   the newest mark, alternating
  *   log/            LevelDB                            lock/                held while a process uses the directory

@@ -25,7 +25,7 @@ import { dashboardUrl } from "./notifier.js";
 const LOOK_EVERY_MS = 2000;
 const GROUPS_MAX = 200;
 
-/** What this process has told one receiver. */
+/** The alarm state that this process has reported to one receiver. */
 interface DeliveryState {
   /** The groups whose alarm may have arrived, and whose end has not. True: the alarm is known to stand there. */
   readonly open: Map<string, boolean>;

@@ -35,7 +35,7 @@ interface Outage {
   ended: Alarm | null;
 }
 
-/** What this process has told one receiver. */
+/** The alarm state that this process has reported to one receiver. */
 interface DeliveryState {
   /** The outages whose alarm may have arrived, and whose end has not; oldest first. */
   unresolved: readonly Outage[];

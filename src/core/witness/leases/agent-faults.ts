@@ -1,6 +1,7 @@
 /**
- * What the leader finds wrong in agents' reports, and keeps in the log so that every witness shows it and a later
- * leader still knows (model/agent-faults.ts). Only a leader can judge: a follower's state may be older than the report.
+ * The faults that the leader finds in agents' reports, and keeps in the log so that every witness shows them and a
+ * later leader still knows (model/agent-faults.ts). Only a leader can evaluate a report: a follower's state may be
+ * older than it.
  *
  * Invariant: a stray stays on record until it has obeyed this cluster for a lease, or an operator declares it off. The
  * other faults last while the agent's reports show them.
@@ -157,7 +158,7 @@ export class AgentFaults {
     );
   }
 
-  /** It has heard a cluster that was further on, so it drops this one's replies or panels (T6, F4). */
+  /** Whether the agent heard a cluster that was further on, so drops our replies or failsafe memberships (T6, F4). */
   #isForeign(report: AgentReport, state: GroupState): boolean {
     const { floor } = failsafeOf(state);
     const own = failsafeReportOf(report, state.id)?.floor ?? floor;
@@ -167,7 +168,7 @@ export class AgentFaults {
     );
   }
 
-  /** With this cluster's floor it has left every other panel, and the last door that it reported has shut by now. */
+  /** An agent with this cluster's membership version has left all others, and its last reported open gate has shut. */
   #hasObeyed(name: string, state: GroupState, reporting: readonly AgentProcess[]): boolean {
     if (this.#strayed.has(`${state.id} ${name}`)) return false;
     const { floor } = failsafeOf(state);

@@ -128,7 +128,7 @@ function ordersTo(state: GroupState, config: GroupConfig, plan: Plan, agent: str
   return [{ key, plan: kind, from, to, reason, deadlineMs }];
 }
 
-/** The groups included in the agent's reply: those it reports, those that list it, and those that await its floor. */
+/** The groups in an agent's reply: each that it reports, that lists it, or that awaits its membership version. */
 export function groupsOf(
   { config, groups, retired = {} }: State,
   agent: string,

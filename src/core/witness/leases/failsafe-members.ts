@@ -1,8 +1,8 @@
 /**
- * The leader's part in the failsafe (model/failsafe.ts): it keeps each ticket's panel up to date, and commits the end
- * of former panels, so that a later leader need not hear from their agents again.
+ * The leader's part in the failsafe (model/failsafe.ts): it keeps each ticket's failsafe members up to date, and
+ * commits the end of former memberships, so that a later leader need not hear from their agents again.
  *
- * Safety does not depend on who is in a panel. The choice serves availability: a silent member would make the panel
+ * Safety does not depend on who is a member. The choice serves availability: a silent member would make the membership
  * useless to the holder, and could not end it for a failover.
  */
 import { straysOf } from "../../model/agent-faults.js";
@@ -42,10 +42,10 @@ export interface Strays {
   isCopyReporting(name: string): boolean;
 }
 
-/** No new panel is committed while this many former ones have not ended, which bounds the state. */
+/** No new failsafe membership is committed while this many former ones have not ended, which bounds the state. */
 const FORMER_MAX = 16;
 const OVERDUE_REPORTS = 2;
-/** The panel stays as it is, because the leader does not know enough yet. */
+/** The failsafe membership stays as it is, because the leader does not know enough yet. */
 const UNCHANGED = "unchanged";
 
 export class FailsafeMembers {
@@ -81,7 +81,7 @@ export class FailsafeMembers {
     return this.#context.awakeMs - arrivedAtMonoMs > OVERDUE_REPORTS * this.#contacts.terms.renewEveryMs;
   };
 
-  /** The former panels of the group that may still be in use. */
+  /** The former failsafe memberships of the group that may still be in use. */
   running(state: GroupState): readonly FormerMembers[] {
     const { former } = failsafeOf(state);
     if (former.length === 0) return former;
@@ -111,7 +111,8 @@ export class FailsafeMembers {
 
   /**
    * A restored cluster starts with its backup's configuration, but S1 relies on its file to list all agents and to keep
-   * `always`. Returns the file's version of a group with unknown panels, while that file is not yet in force.
+   * `always`. Returns the file's version of a group with unknown failsafe memberships, while that file is not yet in
+   * force.
    */
   #comingGroup(state: GroupState): GroupConfig | undefined {
     const { options, state: cluster } = this.#context;
@@ -160,17 +161,17 @@ export class FailsafeMembers {
     // The coming fence would wait for a silent holder again, although an operator has declared its host off.
     const isLeaving = (runningPlan(state)?.to ?? state.ticket.site) !== state.ticket.site;
     if (panel === null && isLeaving && holdersOf(group, state.ticket).some(this.isSilent)) return;
-    // The floor rises before the first panel, so that a member never looks like an agent that has heard of none.
+    // The version rises before the first membership, so that a member never looks like an agent that has heard of none.
     this.propose(state, compareVersions(floor, NO_VERSION) === 0 ? null : wanted);
   }
 
-  /** Gives the panel a new number, which only the present holders learn. */
+  /** Gives the failsafe membership a new version, which only the present holders learn. */
   renumber(group: GroupConfig, state: GroupState): void {
     const wanted = this.#wanted(group, state);
     if (wanted !== UNCHANGED && failsafeOf(state).former.length < FORMER_MAX) this.propose(state, wanted);
   }
 
-  /** Proposes that panel in place of the current one; null: none. */
+  /** Proposes that failsafe membership in place of the current one; null: none. */
   propose(state: GroupState, members: readonly FailsafeMember[] | null): void {
     const key = `panel ${state.id}`;
     if (this.#context.isProposed(key)) return;
@@ -178,10 +179,10 @@ export class FailsafeMembers {
     this.#context.propose(key, { kind: "panel", group: state.id, epoch: state.ticket.epoch, after, members });
   }
 
-  /** The panel that the ticket should have; null: none. */
+  /** The failsafe membership that the ticket should have; null: none. */
   #wanted(group: GroupConfig, state: GroupState): readonly FailsafeMember[] | null | typeof UNCHANGED {
     if (group.fence.kind !== "agent" || group.failsafe === "off") return null;
-    // A holder that cannot learn of a new panel would lose the old one, and one that does not serve needs none.
+    // A holder that cannot learn of a new membership would lose the old one, and one that does not serve needs none.
     if (!holdersOf(group, state.ticket).some((agent) => this.#isServing(agent, state))) return UNCHANGED;
     if (group.failsafe === "always") return [];
     const others = group.sites.flatMap(({ site }) =>
@@ -209,7 +210,7 @@ export class FailsafeMembers {
     return !isComplete ? UNCHANGED : members.length === 0 ? null : members;
   }
 
-  /** The agent has just reported that it serves under the ticket, and its release can use a panel. */
+  /** The agent has just reported that it serves under the ticket, and its release can use a failsafe membership. */
   #isServing(agent: string, { id, ticket }: GroupState): boolean {
     const contact = this.#contacts.contactOf(agent);
     if (

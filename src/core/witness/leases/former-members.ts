@@ -1,9 +1,9 @@
 /**
- * When a former panel has ended: no gate is open on its promises, and none ever will be (docs/internals/protocol.md, F6
- * and F9).
+ * Decides when a former failsafe membership has ended: no gate is open on its promises, and none ever will be
+ * (docs/internals/protocol.md, F6 and F9).
  *
  * A lease on promises needs the holder and every member. So it is enough that one member, or every holder, has been
- * quiet for a whole lease and the services' `stop`, and will stay so. What an agent has reported stays true, whoever
+ * quiet for a whole lease and the services' `stop`, and will stay so. An agent's report stays true, whoever
  * leads later.
  */
 import { memoize } from "../../base/memoize.js";
@@ -81,24 +81,24 @@ export function hasEnded(
     return false;
   const sitesWithout = (has: (agent: string) => boolean): number =>
     config.sites.filter(({ site }) => !agentsAt(config, site).every(has)).length;
-  // Any panel joins two sites, except the empty one. A host that is off may have promised a moment before, so it shows
-  // nothing about the other sites.
+  // Any membership joins two sites, except the empty one. A host that is off may have promised a moment before, so it
+  // shows nothing about the other sites.
   return sitesWithout(isQuietOrOff) === 0 || (config.failsafe !== "always" && sitesWithout(isQuiet) <= 1);
 }
 
-/** Since when the agent has neither given nor used a promise under the panel, for good; null: it may still do so. */
+/** Since when the agent has given and used no promise under the membership, for good; null: it still may. */
 function quietSince(panel: FormerMembers, state: GroupState, contact: AgentContact): number | null {
   const { report, arrivedAtMonoMs, firstAtMonoMs } = contact;
   const { id, ticket } = state;
   const own = failsafeReportOf(report, id);
   if (panel.members === null) {
-    // A process without a token has never promised. A higher floor than this cluster's is that of another cluster.
+    // A process without a token has never promised. A version above this cluster's comes from another cluster.
     if (own === undefined || own.token === null) return firstAtMonoMs;
     return compareVersions(own.floor, failsafeOf(state).floor) === 0 ? arrivedAtMonoMs - own.quietMs : null;
   }
   if (own !== undefined)
     return compareVersions(own.floor, panel.number) > 0 ? arrivedAtMonoMs - own.quietMs : null;
-  // An older release reports no floor. Only its release shows that this is not a late report from before the panel.
+  // An older agent reports no version. Only its `released` shows that the report does not predate the membership.
   const released = report.groups.find(({ group }) => group === id)?.released ?? 0;
   return ticket.status === "revoked" && released >= ticket.epoch ? firstAtMonoMs : null;
 }

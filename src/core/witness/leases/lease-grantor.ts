@@ -408,7 +408,7 @@ export class LeaseGrantor {
 
   /**
    * The agents' progress on their part of the running plan, as far as this leader knows. `mayPromisesRun`: whether a
-   * former panel may still be in use.
+   * former failsafe membership may still be in use.
    */
   evaluate(
     group: GroupConfig,
@@ -425,7 +425,7 @@ export class LeaseGrantor {
 
   /**
    * A revoked ticket is free when every agent that could hold it has said that it holds nothing and never will, or when
-   * every lease that was ever granted has expired and every panel has ended.
+   * every lease that was ever granted has expired and every failsafe membership has ended.
    */
   #fenced(
     group: GroupConfig,
@@ -448,7 +448,7 @@ export class LeaseGrantor {
           one.incarnation === this.#agents.get(agent)?.report.incarnation,
       );
     const holders = lease?.agents ?? (site === null ? [] : agentsAt(group, site));
-    // Unknown panels may be in use at any site.
+    // Unknown failsafe memberships may be in use at any site.
     if (hasUnknownMembers(state) && mayPromisesRun()) return null;
     if (holders.every(isReleased))
       return done(

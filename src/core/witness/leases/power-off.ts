@@ -1,9 +1,9 @@
 /**
  * Runs a group's `powerOff` hook when a failover waits for silent hosts that may be serving on the failsafe.
  *
- * The panel is withdrawn before the hook starts, so a host that comes back needs a grant and a newer panel
- * (docs/internals/protocol.md, F8). The ticket is left alone: if the hook fails because the link is cut, the primary
- * loses nothing.
+ * The failsafe membership is withdrawn before the hook starts, so a host that comes back needs a grant and a newer
+ * membership (docs/internals/protocol.md, F8). The ticket is left alone: if the hook fails because the link is cut, the
+ * primary loses nothing.
  */
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { failsafeOf, type MembershipVersion, PRIMARY_SILENT } from "../../model/failsafe.js";
@@ -21,7 +21,7 @@ const RETRY_MS = 10_000;
 export class PowerOff {
   readonly #context: Context;
   readonly #failsafeMembers: Pick<FailsafeMembers, "isSilent" | "propose">;
-  /** By group: the panels that had been withdrawn when its running hook started. */
+  /** By group: the failsafe memberships that had been withdrawn when its running hook started. */
   readonly #running = new Map<string, readonly MembershipVersion[]>();
   readonly #endedAtMonoMs = new Map<string, number>();
 
@@ -53,7 +53,7 @@ export class PowerOff {
   #start(group: GroupConfig, state: GroupState): void {
     const { panel, former } = failsafeOf(state);
     if (panel !== undefined) return this.#failsafeMembers.propose(state, null);
-    // Unknown panels may be in use at any site, and the hook powers off only one.
+    // Unknown failsafe memberships may be in use at any site, and the hook powers off only one.
     const numbers = former.flatMap(({ number, members }) => (members === null ? [] : [number]));
     const { site, epoch } = state.ticket;
     if (numbers.length === 0 || site === null) return;

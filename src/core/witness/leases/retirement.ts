@@ -1,8 +1,9 @@
 /**
  * Takes removed agents out of the tickets that still wait for them (docs/internals/protocol.md, M3).
  *
- * A removed agent gets no further lease and hears of no further panel. So it has stopped for good once its last lease
- * has expired, and every panel from before its removal has ended. A new leader counts both from its own first look.
+ * A removed agent gets no further lease and hears of no further failsafe membership. So it has stopped for good once
+ * its last lease has expired, and every membership from before its removal has ended. A new leader counts both from
+ * when it first sees the removal.
  */
 import { removedHolders } from "../../model/agent-faults.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
@@ -19,7 +20,7 @@ interface Removal {
   readonly agents: readonly string[];
   readonly configVersion: number;
   readonly sinceMonoMs: number;
-  /** The highest panel that they can know. */
+  /** The highest failsafe membership version that the removed agents can know. */
   readonly floor: MembershipVersion;
 }
 

@@ -28,6 +28,7 @@ export interface Founder {
 }
 
 export interface BootstrapMessage {
+  /** The wire name of a bootstrap message. */
   readonly kind: "muster";
   /**
    * If `founded`: the disks that founded the cluster, or empty if the sender joined later. Otherwise: the disks this

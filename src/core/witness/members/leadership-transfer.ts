@@ -205,7 +205,7 @@ export class LeadershipTransfer {
     return true;
   }
 
-  /** Lets another witness lead, if that is better. `evaluated`: the groups that the conductor has just evaluated. */
+  /** Lets another witness lead, if that is better. `evaluated`: the groups that the reconciler has just evaluated. */
   update(evaluated: readonly Pick<GroupConfig, "id">[]): void {
     this.#yieldToPreferred();
     for (const { id } of evaluated) if (this.yieldAfterFailure(id)) return;
@@ -250,7 +250,7 @@ export class LeadershipTransfer {
     const step = `${id} ${plan.epoch} ${record.step}`;
     if (isUnreadable(outcome)) this.#unreadable.set(id, step);
     if (this.#unreadable.get(id) === step || !needsAnotherLeader(record)) return false;
-    // The conductor has just run, and proposed either the end of the plan or the next attempt.
+    // The reconciler has just run, and proposed either the end of the plan or the next attempt.
     if (this.#context.isProposed(`group ${id}`)) return false;
     if ((lacksMeans(outcome) || record.step === "announce") && this.#isBusyWithOthers(id, record))
       return false;

@@ -283,7 +283,7 @@ export class RequestHandler {
     const tooNew = this.#membership.upgrade.refusalOf(command);
     // A refusal whose code not every member can read is answered without the log.
     if (tooNew !== null) return answer(validated.kind === "refused" ? validated : tooNew);
-    // This key stops the conductor from making decisions based on a configuration that is about to be replaced.
+    // This key stops the reconciler from making decisions based on a configuration that is about to be replaced.
     const key = command.kind === "configure" ? "configure" : `request ${id}`;
     const proposed = this.#context.propose(key, command, id, write.session);
     if (proposed) this.#requests.onProposed(id, origin, write.session);

@@ -1,8 +1,9 @@
 /**
  * Whether a group's failsafe is available or in use, and what that means for its readiness.
  *
- * It joins the replicated panel with what agents tell this witness directly, so it also works without a leader. It is
- * `unavailable` only for a cause that has lasted a lease or needs an operator: a reload or a switch raises no warning.
+ * It joins the replicated failsafe members with agents' direct reports to this witness, so it also works without a
+ * leader. It is `unavailable` only for a cause that has lasted a lease or needs an operator: a reload or a switch
+ * raises no warning.
  */
 import { shortened } from "../../base/shortened.js";
 import { targetKey } from "../../model/config.js";
@@ -20,7 +21,7 @@ import type { Obstacle } from "../../model/readiness.js";
 import type { State } from "../../model/state.js";
 import type { PolicyInput } from "../../policy/policy.js";
 
-/** After a switch, the leader has this many leases to commit a panel before its absence is a fault. */
+/** After a switch, the leader has this many leases to commit failsafe members before their absence is a fault. */
 const SETTLING_LEASES = 5;
 const NAMED_MAX = 5;
 /** From worst to best. */
@@ -117,7 +118,7 @@ function describeMembers(panel: readonly FailsafeMember[], promises: readonly Pr
   return `${shortened(parts, NAMED_MAX)}${advice}`;
 }
 
-/** What keeps the leader from committing a panel (failsafe-members.ts), with the remedy; null: nothing is known to. */
+/** Why the leader commits no failsafe members (failsafe-members.ts), with the remedy; null: no cause is known. */
 function whyNotSetUp(known: Known): string | null {
   const { cluster, group, state, heard, olderWitnesses } = known;
   const { site: primary } = state.ticket;
@@ -146,7 +147,7 @@ function whyNotSetUp(known: Known): string | null {
     : null;
 }
 
-/** The agents for which unknown panels cannot end (former-members.ts), with the remedy; null: time alone ends them. */
+/** The agents that unknown memberships await (former-members.ts), with the remedy; null: time alone ends them. */
 function whoIsAwaited(known: Known): string | null {
   const { group, state, heard } = known;
   const { floor, former } = failsafeOf(state);

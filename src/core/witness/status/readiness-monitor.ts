@@ -41,7 +41,7 @@ export class ReadinessMonitor {
     this.#watched.clear();
   }
 
-  /** `evaluated`: the groups that the conductor has just evaluated. */
+  /** `evaluated`: the groups that the reconciler has just evaluated. */
   update(evaluated: readonly Pick<GroupConfig, "id">[]): void {
     const { state, moment } = this.#context;
     if (logVersionOf(state) < READINESS_SINCE_VERSION) return;

@@ -1,6 +1,6 @@
 /**
  * A group's readiness, from the replicated state alone, so that every witness gives the same answer. Only the warnings
- * and cautions about the failsafe, and stalled disks, also use what this witness hears directly.
+ * and cautions about the failsafe, and stalled disks, also use reports that reach this witness directly.
  *
  * Four questions: would the primary's failure be noticed, would the policy move the group, would it still if the
  * primary's whole site went dark, and could a surviving witness then carry out the steps?
@@ -54,7 +54,7 @@ import { failsafeReadiness, withLoggedSilence } from "./failsafe-status.js";
 import { expectedOutage } from "./outage.js";
 
 const NAMED_MAX = 5;
-/** A rejoin that takes longer is worth telling people about. Unit: ms. */
+/** A rejoin that takes longer than this is reported as overdue. Unit: ms. */
 const REJOIN_MS = 60_000;
 /** Time for the witnesses to re-evaluate the databases after a move. Unit: ms. */
 const EVALUATED_MS = 3000;
@@ -64,7 +64,7 @@ interface Found extends Obstacle {
   readonly passes: boolean;
 }
 
-/** `input.verdicts` must be those of `state.witnesses`. */
+/** `input.verdicts` must be computed from `state.witnesses`. */
 export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveStatus): Readiness {
   const { config, group, state: current } = input;
   if (group.mode === "observe") return whileObserving(state, input);
@@ -86,7 +86,7 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
   const monitors = monitorReadiness(input, primary, to);
   const cautions = [...failsafe.cautions, ...monitors.cautions, ...coldStandby(input, to)];
   const undetectable = whyUndetectable(state, input, primary, left);
-  // Witnesses that restart know nothing for a moment. The leader notes it if it lasts (readiness-monitor.ts).
+  // Restarted witnesses briefly have no opinion. The leader logs an unknown primary if it lasts (readiness-monitor.ts).
   const isBrief =
     undetectable?.code === PRIMARY_UNKNOWN &&
     current.notReady !== PRIMARY_UNKNOWN &&
@@ -154,7 +154,7 @@ function whileObserving(state: State, input: PolicyInput): Readiness {
   };
 }
 
-/** Readiness is not known yet or no longer relevant: what matters is what the group is doing now. */
+/** The readiness of a group whose primary is missing or down: it reports the group's current activity instead. */
 function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Readiness {
   const { action, code: why, message, noteworthy } = policyStatus(input);
   const plan = runningPlan(input.state);
@@ -183,7 +183,7 @@ function coldStandby({ group, state }: PolicyInput, to: SiteId | null): Obstacle
   return [{ code: "cold_standby", message, witnesses: [] }];
 }
 
-/** It stops no step, and still makes the group not ready, so that people hear of it. */
+/** Whether the fault makes the group not ready although it stops no step, so that people hear of it. */
 function isFinding(fault: Pick<Fault, "code">): boolean {
   return isRouteFinding(fault) || fault.code === "agent_refused";
 }
@@ -204,7 +204,7 @@ function changeOfStandby(to: SiteId | null, next: SiteId): Found {
   return { code: "standby_changes", message, witnesses: [], passes: true };
 }
 
-/** What would stop the failover if the witnesses at the primary's site failed with it. `left`: the survivors. */
+/** The obstacles to a failover if the witnesses at the primary's site failed with it. `left`: the survivors. */
 function withoutSite(
   state: State,
   { config, group }: PolicyInput,
@@ -233,7 +233,7 @@ function withoutSite(
     const count = `${left.length} of ${config.witnesses.length} witnesses would be left, and ${needed} are needed`;
     return [lasting("no_majority", `${ifSiteFailed}, ${count}: ${remedy}`)];
   }
-  // The policy prefers a standby that the others see, so if they do not see this one, there is no better one.
+  // The policy prefers a standby that the surviving witnesses see, so if they do not see this one, none is better.
   if (unseen === undefined) return [];
   const blind = left.filter((id) => !unseen.up.includes(id)).join(", ");
   return [
@@ -244,7 +244,7 @@ function withoutSite(
   ];
 }
 
-/** The survivors must also be able to write the failover to their logs. */
+/** The obstacles from faulty disks: the surviving witnesses must be able to write the failover to their logs. */
 function withoutDisks(
   state: State,
   { config, group, heard = [] }: PolicyInput,
@@ -315,7 +315,7 @@ function evaluatePreflights(
 
 /**
  * Whether the step would have no attempt left if the witnesses that fail at it led first. `stopping`: the faults of
- * each witness. One that lacks a key or a program hands over at once, and costs the step no attempt.
+ * each witness. A witness that lacks a key or a program hands over at once, and costs the step no attempt.
  */
 function usesUpAttempts(group: GroupConfig, fault: Fault, stopping: readonly (readonly Fault[])[]): boolean {
   const costsAttempts = (one: Fault): boolean =>

@@ -2,8 +2,8 @@
  * Lets the leader put consecutive commands of a plan into one log entry, where nothing has to happen between them. A
  * failover then commits twice before the new site may serve: up to the fence's `begin`, and from its `finish` on.
  *
- * The predicted state only chooses the next command, which keeps its compare-and-set. Nothing is run, told to an agent,
- * or judged to be fenced before it is committed.
+ * The predicted state only chooses the next command, which keeps its compare-and-set. Nothing is run, sent to an agent,
+ * or considered fenced before it is committed.
  */
 import { logIndex } from "../../base/ids.js";
 import { type Command, groupOfCommand } from "../../model/command.js";

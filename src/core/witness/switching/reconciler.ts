@@ -57,7 +57,7 @@ type Context = Pick<
   "self" | "options" | "state" | "moment" | "openWindows" | "emit" | "warn" | "propose" | "isProposed"
 >;
 
-/** The other witness components that the conductor uses. */
+/** The other witness components that the reconciler uses. */
 interface Parts {
   readonly views: Views;
   readonly grantor: Pick<LeaseGrantor, "evaluate" | "asking" | "reportOf">;
@@ -514,7 +514,7 @@ export class Reconciler {
     }
   }
 
-  /** Notifies operators of a fence that has waited two leases for former panels: it has no deadline. */
+  /** Notifies operators of a fence that has waited two leases for former failsafe memberships: it has no deadline. */
   #noteSilentPrimary(input: PolicyInput, plan: Plan): void {
     const { group, state, nowMs } = input;
     const { step, begunAtMs } = currentStep(plan) ?? {};

@@ -62,7 +62,7 @@ export class RecordUpdates {
     attempt.ended = { outcome, retryAtMonoMs: this.#context.monoMs + pauseMs };
   }
 
-  /** Does what is due, on a leader; after the conductor, so that a switch goes first. */
+  /** Does what is due, on a leader; after the reconciler, so that a switch goes first. */
   update(): void {
     const { config, groups } = this.#context.state;
     if (config === null) return;

@@ -2,7 +2,7 @@
  * Asks Alertmanager whether an alert fires.
  *
  * A restarted Alertmanager knows no alert until Prometheus sends it again. Meanwhile the absence of an alert that was
- * firing is no opinion. Other alerts are not doubted, or every restart would block failovers.
+ * firing is no opinion. Other alerts are trusted, or every restart would block failovers.
  */
 import { memoize } from "../../../core/base/memoize.js";
 import type { ProbeResult } from "../../../core/model/observation.js";

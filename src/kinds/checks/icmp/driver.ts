@@ -19,7 +19,7 @@ const KILLED_START_MS = 100;
 /** The first iputils that takes a fraction for -W. Earlier ones read 0.5 as "for ever", and other pings refuse it. */
 const FRACTIONS_SINCE = 20190324;
 
-/** Whether this machine's `ping` takes a fraction; undefined until it has told its version. */
+/** Whether this machine's `ping` takes a fraction; undefined until it has reported its version. */
 let takesFractions: boolean | undefined;
 
 /** Pings once. Never rejects. */

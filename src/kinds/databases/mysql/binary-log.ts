@@ -137,7 +137,7 @@ export async function isRewritten(
 
 /**
  * Whether the server has written transactions behind its agent's back, under GTIDs that the source has as `known`.
- * Null: that cannot be told.
+ * Null: that cannot be determined.
  */
 export async function hasReusedGtids(
   server: Server,

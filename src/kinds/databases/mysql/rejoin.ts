@@ -103,7 +103,7 @@ export class Rejoining {
       : this.#discard({ ranges: surplus(executed, known), files });
   }
 
-  /** A read-only source may be a restored one that is about to be refused, so nothing is judged by it. */
+  /** A read-only source may be a restored one that is about to be refused, so nothing is compared with it. */
   async #readSource(): Promise<State> {
     let state: State | undefined;
     const isOpen = async (): Promise<boolean> => {

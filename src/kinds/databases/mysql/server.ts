@@ -26,7 +26,7 @@ export interface MysqlConfig<Kind = string> extends ServerConfig {
   readonly user: string;
 }
 
-/** The agent's note in the data directory. */
+/** The agent's marker file in the data directory. */
 export const MARK = ".pointsman";
 /** MySQL does not look for tablespaces in a hidden directory. */
 export const OLD = ".pointsman-old";

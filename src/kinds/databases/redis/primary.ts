@@ -61,7 +61,7 @@ export async function promote(
     throw new DatabaseError("this database is empty", "database_behind", false);
   }
   await writeSeal(config.config, PROMOTED);
-  // After a downgrade, an agent of 0.3.0 would judge the data by its outdated file.
+  // After a downgrade, an agent of 0.3.0 would check the data against its outdated file.
   await rm(join(place.stateDir, "marker.json"), { force: true }).catch(() => {});
   const files = await logFiles(session, config.data);
   const tail = last && (await tailAfter(files, [last.branch, last.beat, 0], signal).catch(() => null));

@@ -136,7 +136,7 @@ export class Rejoining {
     );
   }
 
-  /** Null: it cannot be told. */
+  /** Returns null if the tail cannot be determined. */
   async #ownTail(session: Session, ours: Marker, theirs: Marker): Promise<Tail | null> {
     let point = commonPoint(ours, theirs);
     if (point === null) return null;

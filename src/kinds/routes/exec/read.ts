@@ -22,7 +22,7 @@ export interface ReadContext extends Pick<StepContext, "group" | "witness" | "si
   readonly config: { readonly cluster: string };
 }
 
-/** The command is not told the expected value, and gets the same input whoever asks. Never rejects. */
+/** The command is not given the expected value, and gets the same input whoever asks. Never rejects. */
 export async function readValue(
   { read: { command }, values = [], timeoutMs }: ReadableRoute,
   { config: { cluster }, group, witness, signal }: ReadContext,

@@ -3,7 +3,7 @@ import type { SiteId } from "../../../core/base/ids.js";
 import { list, name, shape, text } from "../../../core/model/shape.js";
 import { type Drain, drain, type LimitedRoute, limitFields, type RouteSpec } from "../spec.js";
 
-/** A backend of HAProxy, at one or more instances, each told by its runtime API. */
+/** A backend of HAProxy, at one or more instances, each controlled through its runtime API. */
 export interface HaproxyRoute extends LimitedRoute {
   readonly kind: "haproxy";
   /** `host:port`, or the absolute path of a unix socket, of each instance. */

@@ -2,7 +2,8 @@
  * Whether a standby's servers would work once they are made ready.
  *
  * HAProxy checks no server in maintenance, so the witness connects to the addresses that HAProxy has. It may not see
- * the network as HAProxy does: it judges only if it reaches the primary's servers, and only a refusal is blocking.
+ * the network as HAProxy does: it evaluates the standby only if it reaches the primary's servers, and only a refusal is
+ * blocking.
  */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { Fault } from "../../../core/model/readiness.js";

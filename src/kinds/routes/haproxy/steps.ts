@@ -1,13 +1,13 @@
 /**
- * A group's backend at every instance of HAProxy: drained before a planned move, switched in the route step, looked at
+ * A group's backend at every instance of HAProxy: drained before a planned move, switched in the route step, checked
  * in the verify step.
  *
- * HAProxy compares nothing, so each change is preceded by a look: a mark of a higher epoch means that this order comes
- * from the past. Between look and change lie milliseconds; what was read longer ago is read again, because a process
+ * HAProxy compares nothing, so each change is preceded by a read: a mark of a higher epoch means that this order comes
+ * from the past. Between read and change lie milliseconds; an older reading is repeated, because a process
  * that was frozen in between may have slept through a switch.
  *
  * An instance may be as dead as its site. After an unplanned switch one that never answers is named and passed
- * over, provided that another one was told; a planned move has time and needs them all.
+ * over, provided that another one was switched; a planned move has time and needs them all.
  */
 
 import type { StepOutcome } from "../../../core/model/state.js";
@@ -61,7 +61,7 @@ export function verifyBalancer(
 ): Promise<StepOutcome> {
   const order = orderOf(route, context);
   return runAtEach(route, context, timeoutMs, (view) => {
-    // One that was restarted since has forgotten the switch, and is told again.
+    // An instance that was restarted since has forgotten the switch, and is switched again.
     const decision = evaluateSwitch(order, view);
     if (decision === null || !("kind" in decision) || decision.kind !== "done") return decision;
     const unlisted = findUnlisted(route, order.ready, view);

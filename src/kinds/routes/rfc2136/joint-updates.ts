@@ -144,7 +144,7 @@ async function sendJointly(parts: readonly Part[], timeoutMs: number): Promise<v
   const deadline = Deadline.in(Math.min(timeoutMs, ...parts.map((part) => part.context.deadline.leftMs / 2)));
   const result = await sendUpdate(update, { ...first.context, deadline, signal: stop.signal }).then(
     (): Result => "done",
-    // One that cannot be encoded was not sent, and its owner is told when it goes alone.
+    // An update that cannot be encoded was not sent; its owner gets the error when it is tried alone.
     (error: unknown): Result => (error instanceof DnsError ? error : "alone"),
   );
   for (const part of parts) part.resolve(result);

@@ -62,7 +62,7 @@ export interface OtherRecord {
   /** Canonical. */
   readonly name: string;
   readonly type: string;
-  /** As in a zone file, as far as other-records.ts judges it. */
+  /** The value as in a zone file, as far as other-records.ts checks it. */
   readonly value: string;
 }
 

@@ -142,7 +142,7 @@ const members = message<{ readonly members: readonly FailsafeMember[] }>({
     FAILSAFE_MEMBERS_MAX,
   ),
 });
-/** A message of its own, because an empty panel differs from none. */
+/** A message of its own, because an empty failsafe membership differs from none. */
 const panel: Codec<readonly FailsafeMember[]> = {
   encode: (value) => members.encode({ members: value }),
   decode: (wire) => members.decode(wire).members,
