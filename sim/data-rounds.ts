@@ -14,7 +14,7 @@ const [GROUP = ""] = FIRST_GROUPS;
 /** Several plans, and the longest backoff of a rejoin. Unit: ms. */
 const WITHIN_MS = 70_000;
 const OPERATOR_MS = 1500;
-/** Long enough for every witness to judge the standbys fit. Unit: ms. */
+/** Long enough for every witness to evaluate the standbys as fit. Unit: ms. */
 const STEADY_MS = 3000;
 
 export function playData(scene: Scene): void {

@@ -18,7 +18,7 @@ import { leads, type Process, type World } from "../world.js";
 const POLL_MS = 50;
 /** A host that has reached the leader for this long has heard it, shut its gate and stopped its services. Unit: ms. */
 const IN_TOUCH_MS = 5000;
-/** The roll call before a takeover listens for longer than this. Unit: ms. */
+/** The reachability check before a takeover listens for longer than this. Unit: ms. */
 const REACHABILITY_MS = 1200;
 
 /** What the one-primary checker may excuse. */

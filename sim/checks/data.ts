@@ -178,7 +178,7 @@ class DataCheck {
     if (plan?.acceptsLoss === true) this.#forced.add(plan.to);
     const database = this.#databases.find(({ site }) => site === source?.site);
     if (plan !== null && database !== undefined && database.site !== before) {
-      // A restore after the promotion is no loss of the plan's. `#checkResumed` judges it by the record.
+      // A restore after the promotion is no loss of the plan's. `#checkResumed` checks it against the record.
       const isKept = (write: Write): boolean =>
         database.has(write) || (database.isRestored && isRecorded(write, group.reached));
       const lost = this.#acknowledged.filter((write) => !isKept(write));

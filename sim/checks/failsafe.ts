@@ -1,7 +1,7 @@
 /**
- * The failsafe does its job (S10): while the ticket is held, and the holder and its whole panel run, reach each other
- * and know the same panel, an open gate never shuts, whatever the witnesses do. A quick planned restart counts as
- * running. A gate that was shut must also open again.
+ * The failsafe does its job (S10): while the ticket is held, and the holder and all its failsafe members run, reach
+ * each other and know the same membership, an open gate never shuts, whatever the witnesses do. A quick planned restart
+ * counts as running. A gate that was shut must also open again.
  *
  * What an agent knows is derived from the messages that it got, not from what it says.
  */
@@ -101,7 +101,7 @@ export class FailsafeCheck {
     }
   }
 
-  /** What is left of a lease after an undisturbed renewal and one repetition of its ask. */
+  /** What is left of a lease after an undisturbed renewal and one repetition of its request. */
   #spareMs(host: Host, terms: LeaseTerms): number {
     const { network, options } = this.#world;
     const renewalMs = terms.renewEveryMs + 2 * network.delayMs[1] + 2 * GATE_MS * host.gates.size;
@@ -141,7 +141,7 @@ export class FailsafeCheck {
     );
   }
 
-  /** The holder and its panel, if all conditions hold at this moment; otherwise null. */
+  /** The holder and its failsafe members, if all conditions hold at this moment; otherwise null. */
   #partyOf(host: Host, group: string): readonly Host[] | null {
     const current = this.#state.groups[group];
     const known = this.#known.get(host);

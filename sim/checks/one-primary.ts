@@ -18,7 +18,7 @@ import { type Excuses, NO_EXCUSES } from "./conditions.js";
 
 const NAME = "S1 OnePrimary";
 const KEEPS = "S1 AgentKeepsItsWord";
-/** A report of this age reached the leader before it judged the fence, and is not yet outdated. Unit: ms. */
+/** A report of this age reached the leader before it evaluated the fence, and is not yet outdated. Unit: ms. */
 const HEARD_MS = [400, 900] as const;
 
 /** `excuses`: the conditions of S1 that are broken, in a run that may break any. */

@@ -1,7 +1,7 @@
 /**
  * Services run where they should (S11). Until the grace period after a lease has passed, only word that its epoch is
- * over may stop them: not a lapse, an agent's restart or a higher floor. And a host that serves starts them.
- * one-primary.ts checks that they run nowhere else.
+ * over may stop them: not a lapse, an agent's restart or a higher membership version. And a host that serves starts
+ * them. one-primary.ts checks that they run nowhere else.
  */
 import type { AgentEffect, AgentInput, Slot } from "../../src/core/agent/contract.js";
 import type { AgentGroupReply } from "../../src/core/model/agent.js";

@@ -289,7 +289,7 @@ export class Host {
     this.#tickedAtMs = this.#around.agenda.nowMs;
     this.isOlder = this.isOlderInstalled;
     if (this.isOlder) {
-      // It replaces the kernel's table, and the note goes with that.
+      // It replaces the kernel's table, and the handover state goes with that.
       for (const gate of this.gates.values()) gate.close();
       this.#note = null;
     }
@@ -391,7 +391,7 @@ export class Host {
     this.#input(this.#incarnation, { kind: "stop" });
   }
 
-  /** SIGUSR2: the process ends, and leaves its gates and a note to the next one. */
+  /** SIGUSR2: the process ends, and leaves its gates and its handover state to the next one. */
   handOver(): void {
     // An older release does not handle the signal.
     if (this.isOlder) return this.kill();

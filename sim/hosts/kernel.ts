@@ -1,6 +1,6 @@
 /**
- * The gate of one group in a host's kernel: two slots, each with a timer and a door (src/core/agent/contract.ts). It
- * keeps working when the agent is stopped or dead.
+ * The gate of one group in a host's kernel: two slots, each open or shut and with its own timer
+ * (src/core/agent/contract.ts). It keeps working when the agent is stopped or dead.
  *
  * Timers use the machine's monotonic clock, which stops during sleep, and may fire late by the allowed slack. A second
  * condition, on the wall clock, closes a slot that expired while the machine slept.
@@ -20,7 +20,7 @@ export class KernelGate {
   readonly #clock: MachineClock;
   readonly #dice: Dice;
   #slots: readonly [SlotState, SlotState] = [shut(), shut()];
-  /** Under which epoch a door was opened last. */
+  /** The epoch under which a slot was last opened. */
   epoch = 0;
   /** Everything passes: no agent has run here yet, or it leaves the traffic alone. */
   isBypassed = false;
@@ -54,7 +54,7 @@ export class KernelGate {
     return this.#clock.wallMs(nowMs) + nowMs * (this.#clock.rate - 1);
   }
 
-  /** The door that lets traffic in now, as a new process reads it. */
+  /** The open slot that lets traffic in now, as a new process reads it. */
   door(nowMs: number): OpenGate | null {
     const slot = this.#slots[0].isOpen ? 0 : 1;
     const { endsAtMonoMs, endsAtWallMs } = this.#slots[slot];

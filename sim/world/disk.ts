@@ -202,7 +202,7 @@ export class Disk {
 
   /**
    * Damages the disk while its witness is down. Losing both the newest slot and the log's tail between two starts is
-   * more than the storage guarantees to detect (claim 4 of judge.ts), so the second of these is skipped.
+   * more than the storage guarantees to detect (claim 4 of verify-storage.ts), so the second of these is skipped.
    */
   damage(damage: Damage, dice: Dice): void {
     const other = damage === "slot" ? "batches" : damage === "batches" ? "slot" : null;

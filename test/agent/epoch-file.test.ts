@@ -115,7 +115,7 @@ test("a start under a wrong name leaves nothing that keeps the right agent out",
     assert.deepEqual((await EpochFile.open(directory, OWNER)).memory, { shop: AT_4 });
   }));
 
-test("a damaged file is told, and does not keep the site from serving", () =>
+test("a damaged file is reported, and does not keep the site from serving", () =>
   inDirectory(async (directory) => {
     const { file } = await EpochFile.open(directory, OWNER);
     await file.write({ shop: AT_4 });

@@ -1,4 +1,4 @@
-/** Which saved notes count for a new process. */
+/** Which saved handover states count for a new process. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,14 +20,14 @@ function saved(t: TestContext) {
   return { owner, path: join(dataDir, "handover.json") };
 }
 
-test("a note counts only for the process that took over its turn", (t) => {
+test("a handover state counts only for the process that took over its turn", (t) => {
   const { owner } = saved(t);
   assert.deepEqual(loadHandover(owner, 77), SAVED);
   assert.equal(loadHandover(owner, 78), null);
   assert.equal(loadHandover(owner, null), null);
 });
 
-test("a note of another cluster, agent, site, boot or format is ignored, and so is a damaged one", (t) => {
+test("a handover state of another cluster, agent, site, boot or format is ignored, and so is a damaged one", (t) => {
   const { owner, path } = saved(t);
   const text = readFileSync(path, "utf8");
   const others = ["cluster", "agent", "site", "boot", "format", "host", "note"].map((key) =>

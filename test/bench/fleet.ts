@@ -87,7 +87,7 @@ async function served(answers: Answers, host: HostName): Promise<void> {
   await until(`host ${host} serves every group`, look, { timeoutMs });
 }
 
-/** Waits until every group's plan is over, and it has a panel and two healthy sites. */
+/** Waits until every group's plan is over, and it has failsafe members and two healthy sites. */
 function settled(on: Deployment): Promise<readonly GroupReport[]> {
   const look = async (): Promise<readonly GroupReport[]> => {
     const reports = (await on.status("c")).groups;

@@ -10,7 +10,7 @@
  *   --bytes N     size of a value (default 100)
  *   --clients N,N numbers of clients, in that order (default 64,1: the many warm the code for the one)
  *   --tls         the witnesses require TLS
- *   --ours        without etcd: for profiling (whether a change costs something is told by cost.ts)
+ *   --ours        without etcd: for profiling (cost.ts shows whether a change costs something)
  *
  * Three witnesses (profile `wan`, two sites of three services that they probe) and three members of Debian's
  * etcd-server run as processes on loopback, with their data below the temporary directory; client processes

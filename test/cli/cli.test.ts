@@ -651,7 +651,7 @@ describe("members", () => {
     ),
   });
 
-  /** The backend answers the looks one after the other, the last one for ever. */
+  /** The backend answers the polls one after the other, the last one for ever. */
   function show(...reports: readonly MembersReport[]): void {
     const { answer } = backend;
     let at = 0;

@@ -1,4 +1,4 @@
-/** A command line loads only its own verb, and cannot tell the difference. */
+/** A command line loads only its own command, and cannot tell the difference. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadCommands, programWith } from "../../src/cli/command-table.js";
@@ -9,7 +9,7 @@ import { run } from "./command.js";
 const cli = terminal();
 const whole = buildProgram(cli);
 
-test("each verb is loaded alone under its name, with the same options", async () => {
+test("each command is loaded alone under its name, with the same options", async () => {
   for (const verb of whole.commands) {
     const { commands } = programWith(await loadCommands(verb.name()), cli);
     assert.deepEqual(
@@ -19,7 +19,7 @@ test("each verb is loaded alone under its name, with the same options", async ()
   }
 });
 
-test("any other first word gets all verbs", async () => {
+test("any other first word gets all commands", async () => {
   for (const word of [undefined, "help", "--help", "stauts", "constructor"])
     assert.equal((await loadCommands(word)).length, whole.commands.length, word);
 });
@@ -33,7 +33,7 @@ test("the help fits one screen, however it is asked for", async () => {
   }
 });
 
-test("the verbs that it leaves out are in the whole help, and are suggested after a typo", async () => {
+test("the commands that it leaves out are in the whole help, and are suggested after a typo", async () => {
   for (const line of ["--help --all", "--all -h", "help --all"]) {
     const { stdout } = await run(line.split(" "));
     for (const verb of whole.commands) assert.ok(stdout.includes(`\n  ${verb.name()} `), verb.name());

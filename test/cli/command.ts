@@ -1,6 +1,6 @@
 /**
  * The `pointsman` command in tests. `run` and `call` stay in this process. `start` spawns the program, which costs a
- * second: use it only for signals, pipes and exit codes, and for the verbs `run`, `agent` and `demo`.
+ * second: use it only for signals, pipes and exit codes, and for the commands `run`, `agent` and `demo`.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -20,6 +20,8 @@ test(
     ),
 );
 
-test("fish completes verbs, flags, choices and files", { skip: skipWithout("fish", "script") }, (context) =>
-  completesIn(context, "fish", "pointsman completion fish | source"),
+test(
+  "fish completes commands, flags, choices and files",
+  { skip: skipWithout("fish", "script") },
+  (context) => completesIn(context, "fish", "pointsman completion fish | source"),
 );

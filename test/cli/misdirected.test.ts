@@ -93,7 +93,7 @@ test("beside an older member the fault is logged without its new field, once, an
   assert.equal(checkStatus(response.status).state, "critical");
 });
 
-test("a name that another cluster manages is told from one that no cluster does", () => {
+test("a name that another cluster manages is distinguished from one that no cluster does", () => {
   const found = [markOf("other"), []].flatMap((mark) => faultsWith(1, mark));
   assert.deepEqual(
     found.map((one) => namesEpochRecord(one)),

@@ -1,4 +1,4 @@
-/** `pointsman run` as a real process of one witness, and what the other verbs say of it. */
+/** `pointsman run` as a real process of one witness, and what the other commands say of it. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { until } from "../support/until.js";

@@ -52,7 +52,7 @@ test("no key is overwritten but by `renew`, which keeps the hosts and leaves peo
   assert.equal(certificate().publicKey.equals(old.publicKey), false);
 });
 
-test("`config check` judges the mode and, with --witness, the files", async (t) => {
+test("`config check` validates the mode and, with --witness, the files", async (t) => {
   const { at, run, read } = folder(t);
   await run(`${INIT} --move www.example.com`);
   const codes = async (tls: string, witness?: string): Promise<string[]> => {

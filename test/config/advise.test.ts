@@ -320,7 +320,7 @@ describe("config check warns of", () => {
     assert.ok(codes.includes("single_site_group") && codes.includes("nothing_moves"), codes.join());
   });
 
-  test("a program that cannot be started here is told once, and those that can are not", async () => {
+  test("a program that cannot be started here is reported once, and those that can are not", async () => {
     const hook = (exec: string) => `{ exec: [${exec}] }`;
     const text = `${GOOD}    drain: ${hook("sh")}\n    promote: ${hook("/absent")}\n    fence: ${hook("/absent, x")}\n`;
     const { config } = accept(text.replace("/bin/check", "sh"));

@@ -49,7 +49,7 @@ for (const [what, after, lines] of [
     ["witnesses w-c: admin 10.3.0.5:7401 → 10.3.0.5:7402"],
   ],
 ] as const)
-  test(`the difference is told in the document's words: ${what}`, () =>
+  test(`the difference is shown in the document's words: ${what}`, () =>
     assert.deepEqual(linesOf(GOOD, after), lines));
 
 test("a hook's command is shown, and the path of a webhook is not", () => {

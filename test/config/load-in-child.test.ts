@@ -14,7 +14,7 @@ let directory = "";
 
 before(async () => {
   directory = temporaryDirectory("child");
-  // Neither is a value of JSON, and what is refused is told with its value.
+  // Neither is a value of JSON, and what is refused is reported with its value.
   await writeFile(join(directory, "odd.yaml"), "cluster: .nan\nversion: 123456789012345678901234567890\n");
 });
 after(() => removeDirectory(directory));

@@ -113,7 +113,7 @@ test("confirm comes from the target, else from `probes`, else is absent, and nee
   assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config: accept(shared).config, hash: "" }), 7);
 });
 
-test("any, all and atLeast are one kind of check, whose parts are judged as single checks are", () => {
+test("any, all and atLeast are one kind of check, whose parts are validated as single checks are", () => {
   const parts = "[{ tcp: h:1 }, { grpc: { address: h:2, tls: { verify: false } } }, { tcp: h:3 }]";
   const needed = [`any: ${parts}`, `all: ${parts}`, `atLeast: 2, of: ${parts}`].map((check) => {
     const { config, hash, warnings } = accept(withCheck(check));

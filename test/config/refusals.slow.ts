@@ -8,7 +8,7 @@ test("a document of a megabyte that is nothing but aliases is refused while some
   assert.match(refuse(`a: &x 1\nb:\n${"  - *x\n".repeat(140_000)}`)[0]?.message ?? "", /aliases too often/);
 });
 
-/** What judging takes of a processor, whatever else the machine does. Unit: s. */
+/** The processor time that validation takes, whatever else the machine does. Unit: s. */
 const cpuS = (text: string): number => {
   const before = process.cpuUsage();
   refuse(text);
@@ -21,7 +21,7 @@ test("30,000 unknown keys are counted without comparing each with each", () => {
   assert.ok(cpuS(text) < 10);
 });
 
-test("a number of any length is judged in no time", () => {
+test("a number of any length is validated in no time", () => {
   for (const key of ["probes: { falseAlarm", "timings: { maxClockDrift"])
     assert.ok(cpuS(`${key}: "${"1".repeat(400_000)}x" }\n`) < 5, key);
 });

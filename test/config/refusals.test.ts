@@ -738,14 +738,14 @@ describe("a wrong document", () => {
     ['cluster: "acme\nversion: 1\n', 3, /a quote above is not closed/],
     ["a:\n  - id: a\n   site: b\n", 3, /Align it with the first key after the dash/],
   ] as const)
-    test(`a slip of the pen is told in plain words: ${JSON.stringify(text)}`, () => {
+    test(`a slip of the pen is reported in plain words: ${JSON.stringify(text)}`, () => {
       const [error] = refuse(text);
       assert.ok(error !== undefined);
       assert.equal(error.line, line);
       assert.match(formatProblem(error), says);
     });
 
-  test("of many problems the first are told, and how many follow", () => {
+  test("of many problems the first are reported, and how many follow", () => {
     const errors = refuse(withStrayKeys(300));
     assert.equal(errors.length, 6);
     const last = errors.at(-1);

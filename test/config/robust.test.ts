@@ -17,7 +17,7 @@ const example = readFileSync(
   "utf8",
 );
 
-/** Judges the text and checks what must hold of every judgement. */
+/** Validates the text and checks what must hold of every result. */
 function judge(text: string): void {
   const result = parseConfig(text, "f");
   if (result.kind === "refused") {

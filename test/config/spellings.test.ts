@@ -95,7 +95,7 @@ describe("another spelling gives the same configuration", () => {
   });
 });
 
-describe("a mistake is told once, at its line, with its cause", () => {
+describe("a mistake is reported once, at its line, with its cause", () => {
   const rows: (readonly [text: string, line: number, says: RegExp])[] = [
     [`$ cat pointsman.yaml\n# the cluster\n${GOOD}`, 1, /text before the document/],
     [`\`\`\`yaml\n${GOOD}\`\`\`\n`, 1, /belongs to a chat or a README/],
@@ -206,7 +206,7 @@ describe("what was taken in silence for something else: a check refuses it, a st
   });
 });
 
-test("one mistake in hundreds of places is told a few times, and hides no other", () => {
+test("one mistake in hundreds of places is reported a few times, and hides no other", () => {
   const names = Array.from({ length: 200 }, (_, at) => `          T${at}: { tcp: h:1 }\n`).join("");
   const errors = refuse(`${changed(["          db:", `${names}          db:`])}tls: { mode: x }\n`);
   assert.deepEqual(

@@ -335,7 +335,7 @@ async function handOver(cluster: Cluster): Promise<void> {
   const stopped = cluster.stop(leader);
   const next = await cluster.leader(others);
   assert.deepEqual(await stopped, { code: 0, signal: null });
-  // A witness whose patience ended asks first whether it could win; one that was handed the leadership does
+  // A witness whose election timeout expired asks first whether it could win; one that was handed the leadership does
   // not.
   const told = await logged(cluster, leader, (msg) => msg === "stopping: SIGTERM");
   const roles = (await cluster.logLines(next))

@@ -12,7 +12,7 @@ import { Hooks } from "./harness/hooks.js";
 import { startWebhookReceiver, type WebhookReceiver } from "./harness/listeners.js";
 import { LOOPBACK } from "./harness/machine.js";
 
-/** The events that a webhook was told of, as `event subject`. */
+/** The events that a webhook was notified of, as `event subject`. */
 function eventsAt({ received }: WebhookReceiver): string[] {
   return received.flatMap(({ body }) =>
     (body["events"] as { event: string; subject: string }[]).map(

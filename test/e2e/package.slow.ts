@@ -86,7 +86,7 @@ function skipped(test: TestContext): boolean {
   return offline !== null;
 }
 
-it("an installed package prints its help and judges a document", async (test) => {
+it("an installed package prints its help and validates a document", async (test) => {
   if (skipped(test)) return;
   const help = await run(command, ["--help"], directory);
   assert.equal(help.exit, 0, help.stderr);

@@ -14,7 +14,7 @@ import { Hooks } from "./harness/hooks.js";
 import { startWebhookReceiver } from "./harness/listeners.js";
 import { LOOPBACK } from "./harness/machine.js";
 
-/** Types `pointsman VERB shop …` until it is not refused for something that passes, and gives its answer. */
+/** Types `pointsman COMMAND shop …` until it is not refused for something that passes, and gives its answer. */
 async function type(cluster: Cluster, verb: string, ...words: readonly string[]) {
   const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
   const options = ["--by", "ann", "--json", "--patience", "60s", "--timeout", "20s"];

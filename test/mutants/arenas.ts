@@ -59,6 +59,6 @@ function told(error: unknown): Pick<Found, "checker" | "what"> {
   const what = error instanceof Error ? error.message : String(error);
   const checker = /^I\d+( \w+)?/.exec(what)?.[0];
   if (checker !== undefined) return { checker, what };
-  // What the histories demand at their end is told in words of their own.
+  // The checks at the end of a history report failures in their own wording.
   return { checker: error instanceof InvariantError ? "I20 NoThrow" : "I17 Convergence", what };
 }

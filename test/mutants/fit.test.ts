@@ -11,7 +11,7 @@ import { edited, FAMILIES } from "./mutant.js";
 
 const DIST = new URL("../../", import.meta.url);
 
-test("a mutant whose patch no longer fits the code is told by name", () => {
+test("a mutant whose patch no longer fits the code is reported by name", () => {
   const texts = new Map<string, string>();
   const misfits = MUTANTS.flatMap(({ id, edits }) => {
     for (const { file } of edits) {

@@ -1,5 +1,5 @@
 /**
- * What the documents name exists: links, scripts, verbs with their flags, paths, decisions. Whoever is
+ * What the documents name exists: links, scripts, commands with their flags, paths, decisions. Whoever is
  * misled by a document at 3 am does not come back to it.
  */
 import assert from "node:assert/strict";
@@ -110,7 +110,7 @@ test("every npm script that a file names exists, and so does the program named a
   assert.deepEqual(missing, []);
 });
 
-test("every verb and flag of pointsman that a document names exists", () => {
+test("every command and flag of pointsman that a document names exists", () => {
   const program = buildProgram(terminal());
   // A command stands in back quotes, or alone in a line of a block, after a prompt or a runner of some kind.
   const inline = found(COMMANDS, /`pointsman ([^`\n]+)`/g);

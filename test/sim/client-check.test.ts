@@ -171,7 +171,7 @@ test("a TTL does not hide that the new primary is down", () => {
   assert.match(told.join(), /^shop is NOT SERVED/);
 });
 
-test("the last witness reports all its groups in one message, with its own probes and its doubt", () => {
+test("the last witness reports all its groups in one message, with its own probes and its warning", () => {
   const { world, told, alarms, at, loseSiteAndTieBreaker } = scene({ groups: 2 });
   loseSiteAndTieBreaker();
   world.run(20_000);

@@ -33,7 +33,7 @@ class ReportScene extends DataScene {
   }
 }
 
-scenario("a few transactions are told once to all who heard the claim, whoever restarts", (seed) => {
+scenario("a few transactions are reported once to all who heard the claim, whoever restarts", (seed) => {
   const scene = new ReportScene(seed, "none", { notify: true }, withDefaultPager).settlesAt("a");
   const received: string[] = [];
   scene.at("b").ailments.add("stalled");
@@ -66,7 +66,7 @@ scenario("a few transactions are told once to all who heard the claim, whoever r
   assert.deepEqual(scene.group()?.plan?.loss?.setAside, { transactions });
 });
 
-scenario("a rejoin that waits is told before consent and not again, and so is the next one", (seed) => {
+scenario("a rejoin that waits is reported before consent and not again, and so is the next one", (seed) => {
   const scene = new ReportScene(seed, LOSS).settlesAt("a");
   for (const round of [1, 2]) {
     scene.diverge();
@@ -94,7 +94,7 @@ scenario("a late rejoin corrects its own switch, not the latest", (seed) => {
   );
 });
 
-scenario("uncounted data that turns up after a clean rejoin is told, and blames no switch", (seed) => {
+scenario("uncounted data that turns up after a clean rejoin is reported, and blames no switch", (seed) => {
   const scene = new ReportScene(seed, "none").settlesAt("a");
   scene.switchover("b");
   scene.settlesAt("b");

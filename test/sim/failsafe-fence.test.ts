@@ -47,7 +47,10 @@ function record(scene: Scene, kind: Packet["kind"]): () => void {
   return replay;
 }
 
-/** Runs until b-1 has reported the fence's floor; then it can reach only site a. Returns what ends that. */
+/**
+ * Runs until b-1 has reported the fence's membership version; then it can reach only site a. Returns a function that
+ * ends the cut.
+ */
 function loseMemberAfterFloor(scene: Scene): () => void {
   scene.apart("a-1");
   scene.untilFence();
@@ -61,34 +64,40 @@ function finishFence(scene: Scene, heal: () => void): void {
   scene.movesTo("b");
 }
 
-scenario("F1: without a panel, a primary that is cut off stops", (seed) => {
+scenario("F1: without a failsafe membership, a primary that is cut off stops", (seed) => {
   const scene = new Scene(seed, { failsafe: "off" }).begin();
   scene.apart("a-1");
   scene.movesTo("b");
 });
 
-scenario("F1: a member on an older release means no panel, and does not delay a failover", (seed) => {
-  const scene = new Scene(seed, { sites: 3 }).begin();
-  scene.host("c-1").isOlderInstalled = true;
-  scene.crash("c-1");
-  scene.untilPanel(null);
-  scene.apart("a-1");
-  scene.movesTo("b");
-});
+scenario(
+  "F1: a member on an older release means no failsafe membership, and does not delay a failover",
+  (seed) => {
+    const scene = new Scene(seed, { sites: 3 }).begin();
+    scene.host("c-1").isOlderInstalled = true;
+    scene.crash("c-1");
+    scene.untilPanel(null);
+    scene.apart("a-1");
+    scene.movesTo("b");
+  },
+);
 
-scenario("F1: a fence waits for a panel that was replaced without the agents' knowledge", (seed) => {
-  const scene = new Scene(seed).begin();
-  const hear = scene.deaf("b-1");
-  scene.apart("a-1");
-  scene.apply(withFailsafe("off"));
-  scene.untilPanel(null);
-  scene.untilFence();
-  scene.serves("a");
-  hear();
-  scene.movesTo("b");
-});
+scenario(
+  "F1: a fence waits for a failsafe membership that was replaced without the agents' knowledge",
+  (seed) => {
+    const scene = new Scene(seed).begin();
+    const hear = scene.deaf("b-1");
+    scene.apart("a-1");
+    scene.apply(withFailsafe("off"));
+    scene.untilPanel(null);
+    scene.untilFence();
+    scene.serves("a");
+    hear();
+    scene.movesTo("b");
+  },
+);
 
-scenario("F1: a site that regains its ticket keeps its former panels", (seed) => {
+scenario("F1: a site that regains its ticket keeps its former failsafe memberships", (seed) => {
   // The rollback fails soon, because a-1 never hears of it.
   const route = { deadlineMs: LEASE_MS, retry: { limit: 1, backoffMs: 0, backoffMaxMs: 0 }, onFailure: null };
   const scene = new Scene(
@@ -153,7 +162,7 @@ scenario(
 );
 
 scenario(
-  "F3: late promises for earlier asks open nothing, not even at a successor that reuses their numbers",
+  "F3: late promises for earlier requests open nothing, not even at a successor that reuses their numbers",
   (seed) => {
     const scene = new Scene(seed).begin();
     const replay = record(scene, "promise");
@@ -167,7 +176,7 @@ scenario(
 );
 
 scenario(
-  "F3: a member that crashes after hearing of the fence promises nothing, despite an earlier note",
+  "F3: a member that crashes after hearing of the fence promises nothing, despite an earlier handover state",
   (seed) => {
     const scene = new Scene(seed).begin();
     scene.reload("b-1");
@@ -188,7 +197,7 @@ scenario("F3: a member that drops a group and takes it up again promises nothing
   finishFence(scene, heal);
 });
 
-scenario("F4: a late reply does not give a holder its former panel back", (seed) => {
+scenario("F4: a late reply does not give a holder its former failsafe membership back", (seed) => {
   const scene = new Scene(seed, { failsafe: "always" }).begin();
   const replay = record(scene, "reply");
   scene.serves("a", LEASE_MS / 4);
@@ -208,7 +217,7 @@ scenario("F5: a member that has just crashed has been quiet only since its start
 });
 
 scenario(
-  "F5: a holder that cannot shut its gate ends the panel only a lease after its last promise",
+  "F5: a holder that cannot shut its gate ends the failsafe membership only a lease after its last promise",
   (seed) => {
     const scene = new Scene(seed).begin();
     const hear = scene.deaf("b-1");
@@ -246,7 +255,7 @@ scenario("F6: the wait is for the longest lease that the ticket has had", (seed)
   scene.movesTo("b");
 });
 
-scenario("F6: an agent outside the panel cannot end it", (seed) => {
+scenario("F6: an agent outside the failsafe membership cannot end it", (seed) => {
   const scene = new Scene(seed, { sites: 3 }).begin();
   scene.host("c-1").powerOff();
   scene.untilPanel(["b-1"]);
@@ -259,12 +268,12 @@ scenario("F6: an agent outside the panel cannot end it", (seed) => {
 
 for (const isListed of [true, false])
   scenario(
-    `F6: one holder of two cannot end the panel, if the other is ${isListed ? "silent" : "removed"}`,
+    `F6: one holder of two cannot end the failsafe membership, if the other is ${isListed ? "silent" : "removed"}`,
     (seed) => {
       const scene = new Scene(seed, { agents: 2 }).begin();
       const hear = scene.deaf("b-1", "b-2");
       scene.apart("a-2");
-      // Otherwise a-1 would tell the members of the panel that replaces a-2's (M3).
+      // Otherwise a-1 would tell the members about the failsafe membership that replaces a-2's (M3).
       const tell = scene.deaf("a-1");
       if (!isListed) scene.apply(withoutAgent("a-2"));
       failService(scene);
@@ -276,7 +285,7 @@ for (const isListed of [true, false])
     },
   );
 
-scenario("F6: a late report of an older release ends no panel", (seed) => {
+scenario("F6: a late report of an older release ends no failsafe membership", (seed) => {
   const scene = new Scene(seed).begin();
   const member = scene.host("b-1");
   member.isOlderInstalled = true;
@@ -300,7 +309,7 @@ scenario("F6: a late report of an older release ends no panel", (seed) => {
   scene.movesTo("b");
 });
 
-scenario("F6: a member that was downgraded still ends its panel", (seed) => {
+scenario("F6: a member that was downgraded still ends its failsafe membership", (seed) => {
   const scene = new Scene(seed).begin();
   const hear = blockFence(scene);
   scene.host("b-1").isOlderInstalled = true;
@@ -309,7 +318,7 @@ scenario("F6: a member that was downgraded still ends its panel", (seed) => {
   scene.movesTo("b");
 });
 
-scenario("F6: a member that no configuration lists any more still ends its panel", (seed) => {
+scenario("F6: a member that no configuration lists any more still ends its failsafe membership", (seed) => {
   const scene = new Scene(seed, { agents: 2 }, (config) =>
     withoutAgent("a-2")(withoutAgent("b-2")(config)),
   ).begin();
@@ -323,7 +332,7 @@ scenario("F6: a member that no configuration lists any more still ends its panel
 });
 
 scenario(
-  "F6: a fence by command also waits for the panel, after the configuration has dropped its agents",
+  "F6: a fence by command also waits for the failsafe membership, after the configuration has dropped its agents",
   (seed) => {
     const scene = new Scene(seed).begin();
     const hear = scene.deaf("b-1");
@@ -339,7 +348,7 @@ scenario(
 );
 
 scenario(
-  "F6: a holder whose asks arrive, and who hears nothing, delays a failover by a lease at most",
+  "F6: a holder whose requests arrive, and who hears nothing, delays a failover by a lease at most",
   (seed) => {
     const scene = new Scene(seed).begin();
     scene.drop(["report", "reply", "promise"], "a-1");
@@ -348,7 +357,7 @@ scenario(
   },
 );
 
-scenario("F7: a member's successor remembers the floor", (seed) => {
+scenario("F7: a member's successor remembers the membership version", (seed) => {
   const scene = new Scene(seed).begin();
   const heal = loseMemberAfterFloor(scene);
   scene.reload("b-1");
@@ -367,7 +376,7 @@ scenario("F7: a new process releases only after shutting the gate that it adopte
   scene.movesTo("b");
 });
 
-scenario("F7: what a killed process had ordered does not open its successor's door", (seed) => {
+scenario("F7: what a killed process had ordered does not open its successor's slot", (seed) => {
   const scene = new Scene(seed).begin();
   let isOpening = false;
   scene.hosts.onStep = ({ agent }, _, effects) => {
@@ -375,7 +384,7 @@ scenario("F7: what a killed process had ordered does not open its successor's do
   };
   scene.until("a-1 orders a door to be opened", () => isOpening);
   scene.crash("a-1");
-  // The successor learns that it holds the ticket, and then arms a door again and again in vain.
+  // The successor learns that it holds the ticket, and then arms a slot again and again in vain.
   let isArming = false;
   scene.hosts.onStep = ({ agent }, _, effects) => {
     isArming = agent === "a-1" && effects.some(({ kind }) => kind === "arm");
@@ -450,36 +459,39 @@ scenario("F8: the powerOff hook lets a lost site fail over by itself", (seed) =>
   scene.serves("b");
 });
 
-scenario("F8: a slow powerOff hook does not end a panel that the site got after it booted", (seed) => {
-  const powerOff = { command: ["/bin/true"], timeoutMs: 60_000 };
-  const scene = new Scene(
-    seed,
-    { failsafe: "always" },
-    withGroups((group) => ({ ...group, powerOff })),
-  ).begin();
-  const { world } = scene;
-  let isRunning = false;
-  world.watch({
-    onEffect: (_, { kind }) => {
-      isRunning ||= kind === "power_off";
-    },
-  });
-  const heal = scene.cut("site a", "*");
-  scene.until("the hook starts", () => isRunning);
-  scene.hold();
-  scene.host("a-1").powerOff();
-  scene.host("a-1").start();
-  heal();
-  scene.untilPanel([]);
-  scene.apart("a-1");
-  scene.switchover("b");
-  scene.untilFence();
-  const leader = scene.leader();
-  const outcome = { kind: "done", code: "ok", message: "off", retriable: false, detail: "" } as const;
-  world.input(leader, leader.incarnation, { kind: "powered_off", group: "shop", outcome });
-  scene.serves("a");
-  scene.movesTo("b");
-});
+scenario(
+  "F8: a slow powerOff hook does not end a failsafe membership that the site got after it booted",
+  (seed) => {
+    const powerOff = { command: ["/bin/true"], timeoutMs: 60_000 };
+    const scene = new Scene(
+      seed,
+      { failsafe: "always" },
+      withGroups((group) => ({ ...group, powerOff })),
+    ).begin();
+    const { world } = scene;
+    let isRunning = false;
+    world.watch({
+      onEffect: (_, { kind }) => {
+        isRunning ||= kind === "power_off";
+      },
+    });
+    const heal = scene.cut("site a", "*");
+    scene.until("the hook starts", () => isRunning);
+    scene.hold();
+    scene.host("a-1").powerOff();
+    scene.host("a-1").start();
+    heal();
+    scene.untilPanel([]);
+    scene.apart("a-1");
+    scene.switchover("b");
+    scene.untilFence();
+    const leader = scene.leader();
+    const outcome = { kind: "done", code: "ok", message: "off", retriable: false, detail: "" } as const;
+    world.input(leader, leader.incarnation, { kind: "powered_off", group: "shop", outcome });
+    scene.serves("a");
+    scene.movesTo("b");
+  },
+);
 
 scenario(
   "a member that is reverted to a memory snapshot is caught causing two primaries: S1 excludes that",

@@ -89,7 +89,7 @@ export class Scene {
     watchData(this.world, this.hosts);
   }
 
-  /** Runs until site a serves every group, and its agents have heard of the panel. */
+  /** Runs until site a serves every group, and its agents have heard of the failsafe membership. */
   begin(): this {
     for (const { id } of this.config.groups) this.movesTo("a", id);
     this.world.run(LEASE_MS);
@@ -229,7 +229,7 @@ export class Scene {
     throw new Violation("Stuck", `not within ${withinMs} ms: ${what}; ${JSON.stringify(this.group())}`);
   }
 
-  /** Runs until the panel has these members, and the agents have had time to hear of it. Null: no panel. */
+  /** Runs until these are the failsafe members, and the agents have had time to hear of it. Null: no membership. */
   untilPanel(agents: readonly string[] | null): void {
     this.until(`the panel is ${agents}`, () => {
       const group = this.group();

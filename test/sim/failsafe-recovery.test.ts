@@ -1,6 +1,6 @@
 /**
- * Agents may be serving on a panel that the witnesses know nothing of: that of a cluster which was restored or
- * re-created (rule F9 of docs/internals/protocol.md), or that of a group under its former name.
+ * Agents may be serving on a failsafe membership that the witnesses know nothing of: that of a cluster which was
+ * restored or re-created (rule F9 of docs/internals/protocol.md), or that of a group under its former name.
  */
 
 import assert from "node:assert/strict";
@@ -18,7 +18,7 @@ import {
   withLease,
 } from "./failsafe-fixture.js";
 
-/** A cluster that got its first panel after the backup was taken. */
+/** A cluster that got its first failsafe membership after the backup was taken. */
 function backedUp(
   seed: number,
   shape: Partial<ClusterShape> = {},
@@ -40,7 +40,7 @@ function onlyGroups(scene: Scene, ...ids: string[]): Edit {
   return (config) => ({ ...config, groups: scene.whole.groups.filter(({ id }) => ids.includes(id)) });
 }
 
-scenario("F9: a restored cluster resumes its primary, with a new panel", (seed) => {
+scenario("F9: a restored cluster resumes its primary, with a new failsafe membership", (seed) => {
   const scene = new Scene(seed).begin();
   scene.replaceCluster(scene.state);
   scene.untilOpen("");
@@ -164,20 +164,23 @@ function servesUnfenced(scene: Scene, forMs?: number): void {
     throw new Violation("S1 OnePrimary", "a fence would not wait for a");
 }
 
-scenario("F9: a backup that is restored twice waits for the panel of the cluster in between", (seed) => {
-  const { scene, backup } = backedUp(seed);
-  scene.replaceCluster(backup);
-  scene.resume();
-  scene.untilPanel(["b-1"]);
-  const { appliedIndex } = scene.state;
-  scene.apart("a-1");
-  scene.replaceCluster(backup);
-  growLog(scene, appliedIndex);
-  servesUnfenced(scene);
-  scene.crash("b-1");
-  scene.switchover("b", { primaryDown: true });
-  scene.movesTo("b");
-});
+scenario(
+  "F9: a backup that is restored twice waits for the failsafe membership of the cluster in between",
+  (seed) => {
+    const { scene, backup } = backedUp(seed);
+    scene.replaceCluster(backup);
+    scene.resume();
+    scene.untilPanel(["b-1"]);
+    const { appliedIndex } = scene.state;
+    scene.apart("a-1");
+    scene.replaceCluster(backup);
+    growLog(scene, appliedIndex);
+    servesUnfenced(scene);
+    scene.crash("b-1");
+    scene.switchover("b", { primaryDown: true });
+    scene.movesTo("b");
+  },
+);
 
 scenario("F9: a newer backup replaces a restored cluster whose log has grown longer", (seed) => {
   const { scene, backup } = backedUp(seed);
@@ -199,7 +202,7 @@ scenario("F9: a newer backup replaces a restored cluster whose log has grown lon
 });
 
 scenario(
-  "F9: after two restores, a member gives no promise under a panel that it had never heard of",
+  "F9: after two restores, a member gives no promise under a failsafe membership that it had never heard of",
   (seed) => {
     const { scene, backup } = backedUp(seed);
     growLog(scene, backup.appliedIndex + 40);
@@ -236,7 +239,7 @@ scenario(
   },
 );
 
-scenario("a renamed group waits until the panel of its former name has ended", (seed) => {
+scenario("a renamed group waits until the failsafe membership of its former name has ended", (seed) => {
   const scene = new Scene(seed, { sites: 3, groups: 2 }, (config) => ({
     ...config,
     groups: config.groups.slice(0, 1),
@@ -264,7 +267,7 @@ scenario("a renamed group waits until the panel of its former name has ended", (
   scene.movesTo("c", "mail");
 });
 
-scenario("a group that is removed and comes back still waits for its former panel", (seed) => {
+scenario("a group that is removed and comes back still waits for its former failsafe membership", (seed) => {
   const scene = new Scene(seed).begin();
   scene.deaf("a-1");
   const hear = scene.deaf("b-1");

@@ -73,7 +73,7 @@ for (const agent of ["a-1", "b-1"])
       scene.serves("a");
     });
 
-scenario("a dead member leaves the panel, so that the others' promises are enough", (seed) => {
+scenario("a dead member leaves the failsafe membership, so that the others' promises are enough", (seed) => {
   const scene = new Scene(seed, { sites: 3 }).begin();
   scene.host("b-1").powerOff();
   scene.serves("a");
@@ -81,7 +81,7 @@ scenario("a dead member leaves the panel, so that the others' promises are enoug
   scene.serves("a");
 });
 
-scenario("an added agent joins the panel, and a removed one leaves it", (seed) => {
+scenario("an added agent joins the failsafe membership, and a removed one leaves it", (seed) => {
   const scene = new Scene(seed, { agents: 2 }, withoutAgent("b-2")).begin();
   scene.apply(() => withoutAgent("b-1")(scene.whole));
   scene.serves("a", LEASE_MS);

@@ -1,4 +1,4 @@
-/** What an operator is told about a group with services. */
+/** What an operator is shown about a group with services. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";

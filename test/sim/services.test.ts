@@ -112,7 +112,7 @@ scenario("restarts of the agent stop nothing, and a reboot starts the services",
   runsAt(scene, "a");
 });
 
-scenario("a higher floor stops nothing, and promises extend the deadline", (seed) => {
+scenario("a higher membership version stops nothing, and promises extend the deadline", (seed) => {
   const scene = serving(seed, { stopMs: 1500 });
   scene.crash("b-1");
   keepsRunning(scene, 2 * LEASE_MS);
@@ -192,21 +192,24 @@ scenario("a failover whose start failed can be resumed at the same site", (seed)
 });
 
 for (const rule of ["F6", "F9"])
-  scenario(`${rule}: a panel ends only when the services on its promises have stopped`, (seed) => {
-    const scene = serving(seed, { stopMs: 2500, failsafe: "off" });
-    const backup = scene.state;
-    scene.apply(withGroups(({ failsafe: _, ...group }) => group));
-    scene.untilPanel(["b-1"]);
-    scene.apart("a-1");
-    const hear = scene.deaf("b-1");
-    if (rule === "F9") {
-      scene.replaceCluster(backup);
-      scene.switchover("b", { primaryDown: true });
-    }
-    keepsRunning(scene, 5 * LEASE_MS);
-    hear();
-    runsAt(scene, "b");
-  });
+  scenario(
+    `${rule}: a failsafe membership ends only when the services on its promises have stopped`,
+    (seed) => {
+      const scene = serving(seed, { stopMs: 2500, failsafe: "off" });
+      const backup = scene.state;
+      scene.apply(withGroups(({ failsafe: _, ...group }) => group));
+      scene.untilPanel(["b-1"]);
+      scene.apart("a-1");
+      const hear = scene.deaf("b-1");
+      if (rule === "F9") {
+        scene.replaceCluster(backup);
+        scene.switchover("b", { primaryDown: true });
+      }
+      keepsRunning(scene, 5 * LEASE_MS);
+      hear();
+      runsAt(scene, "b");
+    },
+  );
 
 for (const host of ["heard", "cut off", "stuck"])
   scenario(`F9: a backup names the wrong primary, and the right one is ${host}`, (seed) => {

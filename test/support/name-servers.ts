@@ -145,7 +145,7 @@ function bindConfig(dir: string, server: ServerPlace, keys: readonly TestKey[]) 
   return [
     `options { directory "${dir}"; listen-on ${isV6 ? "{ none; }" : listen}; listen-on-v6 ${isV6 ? listen : "{ none; }"};`,
     "pid-file none; session-keyfile none; recursion no; dnssec-validation no; empty-zones-enable no;",
-    // As docs/guides/dns.md advises: the second change within 5 s would be told late. BIND 9.20 gives its zones to
+    // As docs/guides/dns.md advises: the second change within 5 s would be announced late. BIND 9.20 gives its zones to
     // nobody unless it is told to.
     server.secondaryPort === undefined
       ? "notify no; };"

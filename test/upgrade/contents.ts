@@ -81,7 +81,10 @@ async function pinnedWitnesses(root: string, directory: string): Promise<unknown
   return ["w-a", "w-b", "w-c"].filter((witness) => pins.has(witness));
 }
 
-/** The note that an agent left for its successor. It counts only until a reboot, so it is dated to this boot first. */
+/**
+ * The handover state that an agent left for its successor. It counts only until a reboot, so it is dated to this boot
+ * first.
+ */
 async function handoverNote(root: string, dataDir: string): Promise<unknown> {
   const { loadHandover } = await moduleOf<typeof noteFiles>(root, "agent/handover-file.js");
   const path = join(dataDir, "handover.json");

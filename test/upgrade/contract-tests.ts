@@ -29,7 +29,7 @@ export function testContract(release: Released, root: () => string, changeEvery 
   const isFirst = release === RELEASES["0.1.0"];
 
   test(
-    `every verb, flag, exit code, error code, call, message and field of ${version} is still there`,
+    `every command, flag, exit code, error code, call, message and field of ${version} is still there`,
     options,
     async () => {
       const released = installReleased(release);

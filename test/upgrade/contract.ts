@@ -31,7 +31,7 @@ export interface CommandLine {
   readonly required: readonly string[];
 }
 
-/** Verbs, flags with their values and defaults, and exit codes. */
+/** Commands, flags with their values and defaults, and exit codes. */
 export async function commandLine(root: string): Promise<CommandLine> {
   const program = await moduleOf<{ readonly buildProgram: typeof buildProgram }>(root, "cli/program.js");
   const cli = await moduleOf<{ readonly terminal: typeof terminal }>(root, "cli/terminal.js");

@@ -61,7 +61,7 @@ export interface Evaluated {
 }
 
 /**
- * Judges the release's examples, and changes of them, as it and the build in `now` would at a start. One value in
+ * Validates the release's examples, and changes of them, as it and the build in `now` would at a start. One value in
  * `changeEvery` is changed.
  */
 export async function compareDocuments(

@@ -1,5 +1,6 @@
 /**
- * Scripts around the `pointsman` command: what each verb answers with `--json`, of either build, asked of either build.
+ * Scripts around the `pointsman` command: what each command answers with `--json`, of either build, asked of either
+ * build.
  */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -68,7 +69,7 @@ export async function answersTo(
   return answers;
 }
 
-/** The answers to every verb of 0.1.0 that asks witnesses. The group ends at the other site. */
+/** The answers to every command of 0.1.0 that asks witnesses. The group ends at the other site. */
 export async function everyVerb(root: string, cluster: Cluster): Promise<Answers> {
   const { ticket } = await cluster.group(await cluster.leader());
   const to: SiteName = ticket.site === "a" ? "b" : "a";

@@ -6,7 +6,7 @@ import { machineWarnings, tokenWarnings } from "../../src/witness/credential-war
 
 const END_MS = 1000 * DAY_MS;
 
-test("a certificate is told at 30, 7, 1 and 0 days, a token at 14 and 1, and a bad file once a day", (t) => {
+test("a certificate is reported at 30, 7, 1 and 0 days, a token at 14 and 1, and a bad file once a day", (t) => {
   const certificates = [{ name: "agent/a", expiresWallMs: END_MS }];
   const report = { mode: "require", certificates, unproven: [], warnings: [] } as const;
   const token = { name: "ci", role: "viewer", sha256: "", expiresWallMs: END_MS } as const;

@@ -1,4 +1,4 @@
-/** What a witness reads only when it starts: how the trial judges changes of it, and what the next start takes. */
+/** What a witness reads only when it starts: how the trial validates changes of it, and what the next start takes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";

@@ -75,7 +75,9 @@ test("a client that knows the old host is led to the new one by itself, for IPv4
   assert.doesNotMatch(addressesOf(1), /10\.77\.0\.50|fd77::50/);
 });
 
-test("who missed the announcement because a cable was out is told when it is back", { skip }, async (t) => {
+test("a neighbour that missed the announcement because a cable was out gets it when it is back", {
+  skip,
+}, async (t) => {
   const agent = await begin(t, 1);
   await agent.serve({ forMs: LONG_MS });
   // It may still believe the host of the test before, until the first announcement is there.
@@ -135,7 +137,7 @@ test("a network that answers for a host that is gone does not keep the address f
   );
 });
 
-test("an address that a person put on is neither changed nor removed, and he is told", {
+test("an address that a person put on is neither changed nor removed, and is reported", {
   skip,
 }, async (t) => {
   segment.run(1, "ip", ["addr", "add", `${V4}/32`, "dev", "eth0"]);

@@ -99,7 +99,7 @@ test("an open gate is adopted as it is, and a client sees no gap", { skip }, asy
   await until("the adopted addresses are removed", () => !/10\.77\.0\.5|fd77::50/.test(addresses()));
 });
 
-test("the turn is taken before the doors are read, so a frozen tool cannot open another one", {
+test("the turn is taken before the slots are read, so a frozen tool cannot open another one", {
   skip,
 }, async (t) => {
   const { segment, start, turn, nft } = scene(t);
@@ -121,7 +121,7 @@ test("the turn is taken before the doors are read, so a frozen tool cannot open 
   assert.match(nft(`list chain inet ${TABLE} gate-web`), /@lease-web-0/);
 });
 
-test("arming the adopted slot shuts its door first: the old lease is never extended", { skip }, async (t) => {
+test("arming the adopted slot shuts it first: the old lease is never extended", { skip }, async (t) => {
   const { start, answers } = scene(t);
   await (await start([WEB])).host.serve({ slot: 1, forMs: LONG_MS });
   const { host } = await start([WEB]);
@@ -130,7 +130,9 @@ test("arming the adopted slot shuts its door first: the old lease is never exten
   assert.ok(!answers("10.77.0.50"));
 });
 
-test("a door lasts until its wall-clock condition, if that comes before its timer", { skip }, async (t) => {
+test("an open gate lasts until its wall-clock condition, if that comes before its timer", {
+  skip,
+}, async (t) => {
   const { start, segment, nft } = scene(t);
   const endIn = (ms: number): void => {
     const time = new Date(Date.now() + ms).toISOString().slice(0, 19).replace("T", " ");

@@ -47,7 +47,7 @@ function running(): number {
   return [...rules().matchAll(/ timeout /g)].length;
 }
 
-/** Whether some slot's door is open and its timer runs. */
+/** Whether some slot is open and its timer runs. */
 function passes(): boolean {
   const text = rules();
   const openGates = [...text.matchAll(/meta protocol @(lease-web-\d) .*return/g)].map(([, set]) => set);

@@ -33,7 +33,7 @@ function order(name: HookOrder["name"], plan: HookOrder["plan"]): HookOrder {
 
 const PLAN = { kind: "failover", from: "us", to: "eu", reason: "us is down" } as const;
 
-test("a hook of an agent is told who, what and why, in its environment and as JSON", async () => {
+test("a hook of an agent is given who, what and why, in its environment and as JSON", async () => {
   const script = "env | grep ^POINTSMAN_ | sort; cat";
   const outcome = await runAgentHook(
     configWith("promote", script),
@@ -100,7 +100,7 @@ test("a watchdog that is not there, or that nobody reads, is refused with what t
   await assert.rejects(new Watchdog(fifo).start(), /ENXIO/);
 });
 
-test("a hook beside a database is told the primary's last reading, which is empty if unknown", async () => {
+test("a hook beside a database is given the primary's last reading, which is empty if unknown", async () => {
   const config = configWith(
     "promote",
     'echo "$POINTSMAN_PRIMARY_POSITION/$POINTSMAN_PRIMARY_AGE_MS/$POINTSMAN_SYNCED"',

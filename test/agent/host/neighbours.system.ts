@@ -138,7 +138,7 @@ test("a host without an address of its own in the network hears who has the addr
   await refuses(t);
 });
 
-test("an arping that is another program than that of iputils is told", { skip }, async (t) => {
+test("an arping that is another program than that of iputils is reported", { skip }, async (t) => {
   const root = unpackDebian(t, ["arping", "libpcap0.8", "libnet1"]);
   if (root === null) return;
   const start = `LD_LIBRARY_PATH=$(echo ${root}/usr/lib/*-linux-gnu) exec ${root}/usr/sbin/arping "$@"`;

@@ -224,7 +224,9 @@ test("ExaBGP: when the helper alone is killed, the agent controls the route thro
   await until("the router has forgotten it", () => sendsTo() === null);
 });
 
-test("a routing daemon that does not run is told of, with its socket and what to do", { skip }, async (t) => {
+test("a routing daemon that does not run is reported, with its socket and what to do", {
+  skip,
+}, async (t) => {
   const routes = [{ kind: "bird", socket: join(folder, "nobody.ctl"), protocol: "vip" }] as const;
   const agent = new HostProcess(segment, 2, { groups: [groupResources({ routes })] });
   t.after(() => agent.process.kill("SIGKILL"));

@@ -164,7 +164,7 @@ for (const [name, work] of Object.entries<() => Promise<unknown>>({
     assert.match(message, /^nft gave no answer within 30000 ms: is this host overloaded/);
   });
 
-test("a BIRD that never stops talking is told of, with its socket, in a message of bounded length", async (t) => {
+test("a BIRD that never stops talking is reported, with its socket, in a message of bounded length", async (t) => {
   slowClock(t);
   const folder = temporaryDirectory("bird");
   const path = join(folder, "bird.ctl");

@@ -8,7 +8,7 @@ import { scratchDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { refusal } from "./gate-refusal.js";
 
-test("an agent without the right to change the gate is told which right it needs", {
+test("an agent without the right to change the gate reports which right it needs", {
   skip: skipWithoutNetns(),
 }, async (t) => {
   const folder = scratchDirectory(t, "unfit");

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { refusal } from "./gate-refusal.js";
 
-test("a host without nft is told which package has it", async () => {
+test("on a host without nft, the error says which package has it", async () => {
   const error = await refusal("/nonexistent");
   assert.equal(error.code, "hands_no_nft");
   assert.match(error.message, /install the package nftables/);

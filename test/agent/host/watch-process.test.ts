@@ -110,7 +110,7 @@ test("by its name: it runs while any process has that name", async (t) => {
   assert.deepEqual(told, ["runs", `no process is named ${name}`, "runs"]);
 });
 
-test("the end of a unit's main process is told before systemd knows of it", async (t) => {
+test("the end of a unit's main process is reported before systemd knows of it", async (t) => {
   const { start, tool, watch } = scene(t);
   const main = await start();
   tool("systemctl", `MainPID=${main.pid}\nActiveState=active\n`);

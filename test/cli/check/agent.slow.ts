@@ -93,7 +93,7 @@ test("an address is looked at where it will be", { skip }, () => {
 const nft = (pattern: string, answer: string): string => `exec 2>&1
 while read -r line; do case "$line" in ${pattern}) echo '${answer}' ;; *) echo "$line" | ${NFT} -i ;; esac; done`;
 
-test("a kernel that is too old for the file is told, with what it refuses", { skip }, () => {
+test("a kernel that is too old for the file is reported, with what it refuses", { skip }, () => {
   const reset = "{ ports: { tcp: [80, 8000-8099], refuse: reset } }";
   assert.deepEqual(check(reset), {});
   const refused = "Error: Could not process rule: Operation not supported";
@@ -106,13 +106,13 @@ test("a kernel that is too old for the file is told, with what it refuses", { sk
   assert.match(other["nftables"] ?? "", /^it refuses the rules of this file /);
 });
 
-test("a flowtable is told, because its connections pass by the gate", { skip }, () => {
+test("a flowtable is reported, because its connections pass by the gate", { skip }, () => {
   const tables = "table inet f {\n flowtable ft {\n hook ingress priority filter\n }\n}";
   const found = check(NEAR, { tools: { nft: nft('"list flowtables"', tables) } });
   assert.match(found["flowtable ft"] ?? "", /^\? connections that it forwards/);
 });
 
-test("a watchdog that waits for a minute is told", { skip }, () => {
+test("a watchdog that waits for a minute is reported", { skip }, () => {
   const device = join(folder, "watchdog0");
   const about = join(folder, "class/watchdog/watchdog0");
   mkdirSync(about, { recursive: true });
@@ -123,7 +123,7 @@ test("a watchdog that waits for a minute is told", { skip }, () => {
   assert.match(found[`watchdog ${device}`] ?? "", /^\? it resets this host only after 60 s/);
 });
 
-test("a service that a hook started is told, because it ends with the agent", { skip }, () => {
+test("a service that a hook started is reported, because it ends with the agent", { skip }, () => {
   const unit = join(folder, "cgroup/system.slice/pointsman-agent.service");
   mkdirSync(unit, { recursive: true });
   // Its parent ends, as a hook does.
@@ -134,7 +134,7 @@ test("a service that a hook started is told, because it ends with the agent", { 
   assert.match(found["process sleep 61"] ?? "", /^\? a hook started it, and it ends at the next restart/);
 });
 
-test("a protocol of BIRD that keeps its route without the agent is told", { skip }, async () => {
+test("a protocol of BIRD that keeps its route without the agent is reported", { skip }, async () => {
   const socket = join(folder, "bird.ctl");
   const protocols = `protocol device { } protocol direct vip { disabled yes; ipv4; interface "lo"; }
     protocol static fixed { disabled yes; ipv4; route 10.50.0.1/32 blackhole; }`;

@@ -93,7 +93,7 @@ test("a short file that is too long to be replicated is refused, but starts", ()
   assert.equal(parseConfig(text, "f", "start").kind, "accepted");
 });
 
-test("a document that is too long is told how to become shorter", async () => {
+test("the error for a document that is too long says how to shorten it", async () => {
   const { errors, totals } = await check(documentOf(10_000, () => ROUTE));
   assert.match(`${errors[0]?.message} ${errors[0]?.remedy}`, /1 MiB.*on one line.*split the groups/);
   assert.equal(totals, null);

@@ -106,7 +106,7 @@ test("the timer runs, and the epoch is on disk, before the lease is asked for; t
   assert.equal(bench.claim.serving, 5);
 });
 
-test("a late answer is good for what its lease has left, counted from before the ask, and for no longer", () => {
+test("a late answer is good for what its lease has left, counted from before the request, and for no longer", () => {
   const bench = new Bench();
   bench.say({ held: epoch(5) });
   const first = bench.claim.renew?.ask ?? null;
@@ -120,7 +120,7 @@ test("a late answer is good for what its lease has left, counted from before the
   assert.equal(bench.claim.serving, null);
 });
 
-test("an ask whose lease has run out is given up, and its answer opens nothing any more", () => {
+test("a request whose lease has run out is given up, and its answer opens nothing any more", () => {
   const bench = new Bench();
   bench.say({ held: epoch(5) });
   const first = bench.claim.renew?.ask ?? null;
@@ -167,7 +167,7 @@ test("a lease that nobody renews is taken for lost when it runs out, and is got 
   assert.ok(bench.kinds().includes("open"));
 });
 
-test("an epoch below one that any incarnation has seen is refused, and people are told", () => {
+test("an epoch below one that any incarnation has seen is refused, and people are notified", () => {
   const bench = new Bench({ shop: 7 });
   bench.kinds();
   bench.say({ held: epoch(5) });
@@ -305,7 +305,7 @@ test("an agent that a document gives to another site holds nothing of that site'
   bench.serve();
 });
 
-test("a demotion that fails is told, for nobody waits for it", () => {
+test("a demotion that fails is reported, for nobody waits for it", () => {
   const bench = new Bench();
   bench.serve();
   bench.say({ over: epoch(5) });
@@ -376,7 +376,7 @@ test("a host that was promoted and never opened undoes that when another one get
   assert.deepEqual(hooks(), []);
 });
 
-test("what served here before is told until the first ticket, and never of what an agent has left itself", () => {
+test("what served here before is reported until the first ticket, and never of what an agent has left itself", () => {
   const found = { shop: "has 10.0.0.1 on eth0" };
   const options = { agent: "a-1", site: siteId("a"), incarnation: 7, groups: ["shop"], found };
   for (const [memory, told] of [

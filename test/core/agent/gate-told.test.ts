@@ -1,14 +1,14 @@
-/** What people are told of a gate: whoever reads that it opened also reads that it shut, whatever shut it. */
+/** How a gate's changes are reported: whoever reads that it opened also reads that it shut, whatever shut it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Agent } from "../../../src/core/agent/agent.js";
 import type { AgentEffect, AgentInput } from "../../../src/core/agent/contract.js";
 import { epoch, logIndex, siteId } from "../../../src/core/base/ids.js";
 
-test("a lease that runs out without a word from the witnesses is told like any other end", () => {
+test("a lease that runs out without a word from the witnesses is reported like any other end", () => {
   const holder = new Agent({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] });
   const told: string[] = [];
-  /** A host on which everything works at once, and witnesses that grant every ask until they fall silent. */
+  /** A host on which everything works at once, and witnesses that grant every lease request until they fall silent. */
   let isSilent = false;
   const give = (input: AgentInput): void => {
     for (const effect of holder.step(input)) onEffect(effect);

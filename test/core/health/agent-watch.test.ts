@@ -53,7 +53,9 @@ test("an agent is not taken for silent by a shorter lease of which it has not he
   assert.equal(watch.observations.find(({ target }) => target.endsWith("agent a"))?.opinion, "up");
 });
 
-/** An agent that holds epoch 1, reports every 500 ms, and is granted each ask; its gate is as `serving` says. */
+/**
+ * An agent that holds epoch 1, reports every 500 ms, and is granted each lease request; its gate is as `serving` says.
+ */
 class Holder {
   readonly watch = new AgentWatch();
   monoMs = 0;

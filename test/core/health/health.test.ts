@@ -252,7 +252,7 @@ describe("stall of the witness itself", () => {
     assert.equal(bench.detector.view().abstaining, false);
   });
 
-  test("what is asked once in ten minutes is asked at once after a restart, and until it is judged", () => {
+  test("what is asked once in ten minutes is asked at once after a restart, and until it is evaluated", () => {
     const lag = targetOf("lag", { required: false, intervalMs: 600_000 });
     const bench = new Bench(configOf({ a: [targetOf("web"), lag] }));
     bench.run(5000);

@@ -1,5 +1,5 @@
 /**
- * Silence of a whole host: targets that fall silent together are judged together, and never too soon.
+ * Silence of a whole host: targets that fall silent together are evaluated together, and never too soon.
  */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";

@@ -55,7 +55,7 @@ test("targets that a change brings are begun a hundred each second, and all with
   assert.deepEqual(begunEachSecond(afterLargeChange(2000), 2), [300, 500]);
 });
 
-test("after a stall a witness judges again without waiting for targets whose turn has not come", () => {
+test("after a stall a witness evaluates health again without waiting for targets whose turn has not come", () => {
   const bench = afterLargeChange(300_000);
   assert.ok(bench.tick(600).stalled);
   bench.run(1100);

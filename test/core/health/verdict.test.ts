@@ -176,7 +176,7 @@ describe("verdict on a site", () => {
     assert.equal(half.sinceMs, 40);
   });
 
-  test("one required target that nobody can judge makes it unknown", () => {
+  test("one required target that nobody can evaluate makes it unknown", () => {
     const found = site({ web: ["up@1", "up@1", "up@1"], db: ["up@1", "unknown@1", "down@1"] });
     assert.equal(found.verdict, "unknown");
     assert.equal(found.sinceMs, null);
@@ -201,7 +201,7 @@ describe("verdict on a site", () => {
     assert.equal(verdict("down@9"), "down");
   });
 
-  test("a check for promotion that fails does not take its site down, and is told", () => {
+  test("a check for promotion that fails does not take its site down, and is reported", () => {
     const lag = targetOf("lag", { required: false, forPromotion: true });
     const config = configOf({ a: [targetOf("web"), lag] });
     const records = recordsOf({

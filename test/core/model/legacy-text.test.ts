@@ -140,7 +140,7 @@ test("a timeout reads the same, however long the wait was", async (context) => {
   assert.match(legacy.withoutTimeouts(error.message), /^\D* in time\D*$/);
 });
 
-test("a failed rejoin is told from other faults", async (context) => {
+test("a failed rejoin is distinguished from other faults", async (context) => {
   const { world, hosts, command, report } = await cluster(context, WITH_DATA);
   const jobs = hosts.dataJobs("shop").find(({ database }) => database.site === "a") ?? assert.fail();
   jobs.faults.set("rejoin", "fails");
@@ -281,7 +281,7 @@ test("a hold is removed from the policy's sentence, whatever its reason says", (
   assert.equal(legacy.withoutHold(group, standing.message), before);
 });
 
-test("drills and takeovers are told from other moves", async (context) => {
+test("drills and takeovers are distinguished from other moves", async (context) => {
   const { world, primary, command, report } = await cluster(context, { tickMs: 50, oneCheck: true });
   const kindOfMove = (): boolean[] =>
     [legacy.isDrill, legacy.isTakeover].map((is) => is(report().group.plan ?? assert.fail()));

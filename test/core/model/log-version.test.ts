@@ -1,4 +1,4 @@
-/** How log versions are told from a command, raised, and applied. log-ledger.test.ts checks that none is missing. */
+/** How log versions are derived from a command, raised, and applied. log-ledger.test.ts checks that none is missing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, nodeId, siteId } from "../../../src/core/base/ids.js";
@@ -48,7 +48,7 @@ test("a command needs the highest version of all that it holds", () => {
   for (const [command, version] of cases) assert.equal(versionOf(command), version, JSON.stringify(command));
 });
 
-test("a damaged entry whose words are no text is judged all the same", () => {
+test("a damaged entry whose words are no text is assigned a log version all the same", () => {
   for (const code of [{ toString: null }, [{ toString: null }]])
     assert.equal(THIS_RELEASE.versionOf({ kind: "refuse", code, message: "" } as unknown as Command), 0);
 });

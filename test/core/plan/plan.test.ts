@@ -180,7 +180,7 @@ test("a plan without further steps is granted and closed as done", () => {
   assert.equal(action.kind === "close" && action.status, "done");
 });
 
-test("precheck is judged by any leader at once: up passes, down stops, unknown is asked again", () => {
+test("precheck is evaluated by any leader at once: up passes, down stops, unknown is asked again", () => {
   const cases: [PlanKind, Opinion, string][] = [
     ["switchover", "up", "done ok next"],
     ["switchover", "down", "failed target_down final"],

@@ -174,7 +174,7 @@ export class SmallWorld {
     this.#decide({ plan, from, to, reason, evidence, by: "ann", approves: proposal.index });
   }
 
-  /** What a person's approval would be told now: `ok`, or the refusal. */
+  /** The answer that a person's approval would get now: `ok`, or the refusal. */
   judge(to: SiteId | null = null): string {
     const judged = validateJointApproval(this.#policyInput(), to);
     return judged.kind === "ok" ? "ok" : `${judged.code}: ${judged.message}`;

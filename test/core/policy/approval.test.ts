@@ -81,7 +81,7 @@ test("a person who has read of one site does not approve another", () => {
   assert.equal(world.judge(), "ok");
 });
 
-test("what nobody answered in time is proposed anew, so that whoever watches is told again", () => {
+test("what nobody answered in time is proposed anew, so that whoever watches is notified again", () => {
   const world = proposed();
   const { log } = world;
   const first = log.group.proposal?.index;

@@ -477,7 +477,7 @@ const CASES: readonly Case[] = [
     says: /site a serves already: .*site b serves already: .*`pointsman switchover shop --to SITE`/,
   },
   {
-    name: "nothing is promoted beside a site that may serve, as long as nobody can look",
+    name: "nothing is promoted beside a site that may serve, as long as discovery fails everywhere",
     state: fresh,
     seen: ["up", "up", "up"],
     look: { problem: "no route to 192.0.2.53" },
@@ -485,7 +485,7 @@ const CASES: readonly Case[] = [
     says: /no route to 192.0.2.53/,
   },
   {
-    name: "one witness that cannot look does not speak for those that have not looked yet",
+    name: "one witness whose discovery fails does not speak for those that have not run theirs yet",
     state: fresh,
     seen: ["up", "up", "up"],
     look: { problem: "no route to 192.0.2.53" },
@@ -511,7 +511,7 @@ const CASES: readonly Case[] = [
     says: /exactly one database must be writable/,
   },
   {
-    name: "the first look is waited for",
+    name: "discovery is waited for",
     state: fresh,
     seen: ["up", "up", "up"],
     look: null,
@@ -691,7 +691,7 @@ const CASES: readonly Case[] = [
     seen: ["up", "up", "up"],
     expect: "primary_up",
   },
-  // The primary is not judged.
+  // The primary is not evaluated.
   {
     name: "silence moves nothing",
     state: held,
@@ -791,7 +791,7 @@ const CASES: readonly Case[] = [
     expect: "failover a b",
   },
   {
-    name: "all looking down is told before the hold-down",
+    name: "all looking down is reported before the hold-down",
     state: switched,
     seen: ["down", "down", "down"],
     expect: "all_down",
@@ -1128,7 +1128,7 @@ test("explain says what would have to change", () => {
   );
 });
 
-test("a person's switchover is judged by plan, site and health, not by hold, hold-down or past failures", () => {
+test("a person's switchover is validated by plan, site and health, not by hold, hold-down or past failures", () => {
   const judge = (to: SiteId, of: Omit<Case, "name" | "expect">) => validateSwitchover(inputOf(of), to);
   const all = ["up", "up", "up"] as const;
   const code = (result: ReturnType<typeof judge>) =>
@@ -1177,7 +1177,7 @@ test("durations read like a clock, not like a float", () => {
   for (const [ms, words] of cases) assert.equal(duration(ms), words);
 });
 
-test("each reason why witnesses cannot tell which site serves is told once", () => {
+test("each reason why witnesses cannot tell which site serves is reported once", () => {
   const input = inputOf({ state: fresh, seen: ["up", "up", "up"], look: { problem: "the key is wrong" } });
   const heard = (input.heard ?? []).map((view) => {
     const problem = "www has A 203.0.113.9";

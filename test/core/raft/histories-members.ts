@@ -1,7 +1,7 @@
 /**
  * Random histories in which the members themselves change: changes of the configuration of every kind, snapshots and
- * compaction, crashes that lose what was not written, messages lost, doubled and reordered; judged by the same observer
- * as histories.ts, and made of numbers like those.
+ * compaction, crashes that lose what was not written, messages lost, doubled and reordered; checked by the same
+ * observer as histories.ts, and made of numbers like those.
  */
 import assert from "node:assert/strict";
 import { nodeId } from "../../../src/core/base/ids.js";

@@ -253,7 +253,7 @@ test("unknown targets and witnesses are dropped, and equal views have equal enco
   ]);
 });
 
-test("a witness that falls silent, abstains or is heard again is told once, with its own since", () => {
+test("a witness that falls silent, abstains or is heard again is reported once, with its own since", () => {
   const log = started();
   const observe = (abstaining: boolean): Command => ({
     kind: "observe",
@@ -619,7 +619,7 @@ test("automatic switches are counted up to the budget, a person's are not, and r
   assert.equal(log.group.automaticAtMs, undefined);
 });
 
-test("a standing reason is noted once, and its end too", () => {
+test("a policy status is recorded once, and its end too", () => {
   const log = withPrimary();
   const note = (code: string | null): Command => ({
     kind: "note",

@@ -1,4 +1,4 @@
-/** Panels in the log: which commands change them, and that none is forgotten while it may be in use. */
+/** Failsafe memberships in the log: which commands change them, and that none is forgotten while it may be in use. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, term } from "../../../src/core/base/ids.js";
@@ -52,7 +52,7 @@ function formerMembers(log: Log) {
   return failsafeOf(log.group).former.map(({ members }) => members);
 }
 
-test("a panel that is replaced or revoked is kept below the floor until the fence is finished", () => {
+test("a replaced or revoked failsafe membership is kept below the group's version until the fence is finished", () => {
   const log = withPrimary(DOCUMENT);
   log.must(panel(log, [MEMBER]));
   log.must(panel(log, [MEMBER, { agent: "c", token: 8 }]));
@@ -65,7 +65,7 @@ test("a panel that is replaced or revoked is kept below the floor until the fenc
   assert.deepEqual(formerMembers(log), []);
 });
 
-test("a deposed leader's panel is refused after another panel, and after a revocation that left the floor alone", () => {
+test("a deposed leader's failsafe membership is refused after another one, and after a revocation that kept the version", () => {
   const log = withPrimary(DOCUMENT);
   const late = panel(log, [MEMBER]);
   log.must(panel(log, null));
@@ -75,7 +75,7 @@ test("a deposed leader's panel is refused after another panel, and after a revoc
   assert.equal(log.push(later).accepted, false);
 });
 
-test("hosts that are off are struck from the panels so far, and not from a later one", () => {
+test("hosts that are off are struck from the failsafe memberships so far, and not from a later one", () => {
   const log = withPrimary(DOCUMENT);
   log.must(panel(log, []));
   assert.deepEqual(unaidedHolders(log.group), ["a"]);
@@ -89,7 +89,7 @@ test("hosts that are off are struck from the panels so far, and not from a later
   assert.deepEqual(unaidedHolders(log.group), ["a"]);
 });
 
-test("a removed group keeps its panel until that ends, also if the group comes back", () => {
+test("a removed group keeps its failsafe membership until that ends, also if the group comes back", () => {
   const log = withPrimary(DOCUMENT);
   log.must(panel(log, [MEMBER]));
   const number = failsafeOf(log.group).floor;
@@ -101,7 +101,7 @@ test("a removed group keeps its panel until that ends, also if the group comes b
   assert.deepEqual(formerMembers(log), []);
 });
 
-test("after an upgrade only a group without a ticket waits for unknown panels, and their end raises the floor", () => {
+test("after an upgrade only a group without a ticket waits for unknown failsafe memberships, and their end raises the version", () => {
   const upgrade = (log: Log): Log => {
     log.must({ kind: "upgrade", version: 10, nodes: log.state.members.map(({ node }) => node) });
     return log;

@@ -143,7 +143,7 @@ test("a receiver that is away for days is owed two messages of bounded size, whi
   assert.deepEqual(Object.keys(second.omitted), ["resumed"], "the least grave events made room");
 });
 
-test("a witness that flaps for an hour is told three times, then once a window, and at once again after a calm", () => {
+test("a witness that flaps for an hour is reported three times, then once a window, and at once again after a calm", () => {
   const log = started(DOCUMENT);
   log.must(BACK);
   const messages = Array.from({ length: 120 }, (_, at) => (at % 2 === 0 ? LOST : BACK)).flatMap((command) => {

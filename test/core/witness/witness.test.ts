@@ -19,7 +19,7 @@ class Hand {
   readonly witness: Witness;
   monoMs = 1000;
   disk: "prompt" | "slow" = "prompt";
-  /** Audit records that were told while it started. */
+  /** Audit records that were reported while it started. */
   readonly audited: string[] = [];
 
   /** `config`: its own file. */
@@ -172,7 +172,7 @@ test("a leader that has not applied an entry of its own term neither acts nor an
   assert.ok(h.witness.state.config !== null, "then it begins");
 });
 
-test("a witness that goes on judging by an older document counts as not heard of, so that nothing waits for it", () => {
+test("a witness that goes on evaluating health by an older document counts as not heard of, so that nothing waits for it", () => {
   const h = new Hand({ ...twoSites(), version: 2 }).start().lead();
   const header = {
     witness: PEER,
@@ -394,7 +394,7 @@ test("a leader that is told to stop hands over at any moment, also just after it
   }
 });
 
-test("what was committed before this incarnation is not told again; what is committed in it is told", () => {
+test("what was committed before this incarnation is not reported again; what is committed in it is reported", () => {
   const entry = (index: number, command: Command): Entry => ({
     term: term(1),
     index: logIndex(index),

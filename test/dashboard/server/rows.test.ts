@@ -1,4 +1,4 @@
-/** A group at rest is not judged in every round, and its row is still that of the present state. */
+/** A group at rest is not evaluated in every round, and its row is still that of the present state. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
@@ -32,7 +32,7 @@ function scene() {
       return reported();
     },
   });
-  /** Checks the facts against new ones; says whether the group was judged. */
+  /** Checks the facts against new ones; says whether the group was evaluated. */
   const round = (): boolean => {
     const before = judged;
     assert.deepEqual(rows.all(log.nowMs), [groupFacts(reported(), log.state.history, log.nowMs)]);
@@ -41,7 +41,7 @@ function scene() {
   return { log, observe, round };
 }
 
-test("a group at rest is judged once in a period", () => {
+test("a group at rest is evaluated once in a period", () => {
   const { log, round } = scene();
   const judged = Array.from({ length: 20 }, () => {
     log.nowMs += REFRESH_MS / 10;

@@ -1,5 +1,5 @@
 /**
- * An exec hook that writes down what it was told, and that a test can hold in the midst of its work.
+ * An exec hook that writes down what it was given, and that a test can hold in the midst of its work.
  *
  * The hook appends one line of JSON to a journal when it begins and one when it ends, and in between waits as
  * long as a file of its step's name stands in the hold directory. Like a real hook it outlives a leader that

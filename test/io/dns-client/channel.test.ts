@@ -183,7 +183,7 @@ test("a truncated answer and a TCP side that is silent end when the one budget e
   assert.ok(performance.now() - startedAt < 1_500);
 });
 
-test("a port without a server is told as such, over UDP and over TCP, and nothing was sent", async () => {
+test("a port without a server is reported as such, over UDP and over TCP, and nothing was sent", async () => {
   const address = `127.0.0.1:${await freePort()}`;
   for (const tcp of [false, true]) {
     await assert.rejects(

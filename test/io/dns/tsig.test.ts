@@ -100,7 +100,7 @@ test("an answer with any single bit turned over is not believed", () => {
   }
 });
 
-test("an answer signed at another time than ours is told as clock skew, with both clocks", () => {
+test("an answer signed at another time than ours is reported as clock skew, with both clocks", () => {
   const { key, tsig, answer } = vector(0);
   assert.deepEqual(verifyAnswer(answer, key, tsig.mac, tsig.timeSigned + 300).kind, "authentic");
   assert.deepEqual(verifyAnswer(answer, key, tsig.mac, tsig.timeSigned - 301), {

@@ -41,7 +41,7 @@ describe("a program", () => {
     ["env-arguments", "#!/usr/bin/env sh -e\n", /write #!\/usr\/bin\/env -S sh -e/],
   ];
   for (const [name, text, expected] of scripts) {
-    test(`a script is told before it fails: ${JSON.stringify(text)}`, async () => {
+    test(`a faulty script is reported before it fails: ${JSON.stringify(text)}`, async () => {
       const path = write(name, text);
       assert.notEqual(await exitCode(path), 0, "the system runs it");
       assert.match(await told(path), expected);
@@ -72,7 +72,7 @@ describe("a program", () => {
     assert.equal(await told("sh"), "");
   });
 
-  test("one whose arguments are in its name is told with the right list", async () => {
+  test("one whose arguments are in its name is reported with the right list", async () => {
     assert.match(
       await told("/usr/local/bin/power-off-site --now"),
       /in one word with its arguments: write \[\/usr\/local\/bin\/power-off-site, --now\]$/,
@@ -85,7 +85,7 @@ describe("a program", () => {
   });
 });
 
-test("a command in one word is told from a path with a blank, and never with a secret", () => {
+test("a command in one word is distinguished from a path with a blank, and never with a secret", () => {
   const lists: readonly (readonly [string, string | null])[] = [
     ["/bin/hook --now", "[/bin/hook, --now]"],
     ["ipmitool power off", "[ipmitool, power, off]"],

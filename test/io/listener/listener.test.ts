@@ -45,7 +45,7 @@ function dial(port: number): { readonly socket: Socket; isOpen: boolean; text: s
   return client;
 }
 
-test("a connection that asks for something stays, one that does not is closed and told once", async (t) => {
+test("a connection that asks for something stays, one that does not is closed and reported once", async (t) => {
   const { port, log } = await served(t, 300);
   const before = refusedConnections.get("metrics") ?? 0;
   const silent = [dial(port), dial(port), dial(port)];

@@ -399,7 +399,7 @@ describe("exec", () => {
     own.close();
   });
 
-  test("it is told its target, and control characters do not reach the evidence", async () => {
+  test("it is given its target, and control characters do not reach the evidence", async () => {
     await expectEnd(spec('echo "$POINTSMAN_TARGET"'), "ok", /: shop\/a\/web$/);
     await expectEnd(spec("printf 'red \\033[31m alert'"), "ok", /: red \[31m alert$/);
   });

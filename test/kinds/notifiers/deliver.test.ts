@@ -111,7 +111,7 @@ test("a server without STARTTLS, or with an unknown certificate, gets neither pa
   for (const { server } of [plain, unknown]) assert.deepEqual([server.passwords, server.mails], [[], []]);
 });
 
-test("a wrong password is told, and not shown although the server repeats it", async (t) => {
+test("a wrong password is reported, and not shown although the server repeats it", async (t) => {
   const { mail } = await mailTo(t);
   const { accepted, text } = await send({ mail: { ...mail, secretFile: secret(`${MAIL_PASSWORD} staple`) } });
   assert.equal(accepted, "no");
@@ -239,7 +239,7 @@ test("a long message keeps its gravest events, counts the others and fits Discor
   assert.match(content, /Not listed: 297 switch_done, 300 switch_begun\./);
 });
 
-test("what goes wrong with a webhook is told without its secret URL", async (t) => {
+test("what goes wrong with a webhook is reported without its secret URL", async (t) => {
   stoppedClock(t);
   const { url } = await web(t, 404);
   const missing = join(root, "missing");

@@ -21,7 +21,7 @@ const budget = { timeoutMs: 60_000, signal: new AbortController().signal };
 /** CPU time that tells linear from quadratic work. Unit: ms. */
 const LINEAR_MS = 5000;
 
-test("a list of wrong items is judged up to the first one", () => {
+test("a list of wrong items is validated up to the first one", () => {
   let judged = 0;
   const content = z.custom<string>((value) => {
     judged++;

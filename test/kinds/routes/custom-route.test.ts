@@ -1,5 +1,5 @@
 /**
- * A company's own API as a route, and several routes in one step: what each is told, what is not done twice, and what
+ * A company's own API as a route, and several routes in one step: what each is given, what is not done twice, and what
  * the whole step says.
  */
 import assert from "node:assert/strict";

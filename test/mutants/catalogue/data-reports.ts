@@ -1,4 +1,4 @@
-/** Family Z: what people are told about lost data. Each names the scenario that catches it. */
+/** Family Z: what people are shown about lost data. Each names the scenario that catches it. */
 import { type Edit, type Mutant, model, stateMachine, witness } from "../mutant.js";
 
 const TOLD = "S12 SetAsideIsTold";
@@ -11,7 +11,7 @@ function bug(id: string, what: string, breaks: string, name: string, ...edits: E
 export const DATA_REPORTS: readonly Mutant[] = [
   bug(
     "Z50",
-    "only a rejoin that needs consent is told",
+    "only a rejoin that needs consent is reported",
     TOLD,
     "a few transactions",
     model("set-aside", "found.transactions !== 0", "found.isWaiting"),
@@ -25,7 +25,7 @@ export const DATA_REPORTS: readonly Mutant[] = [
   ),
   bug(
     "Z52",
-    "only a site's first finding is told",
+    "only a site's first finding is reported",
     TOLD,
     "and so is the next one",
     model("set-aside", " && one.id === found.id", ""),

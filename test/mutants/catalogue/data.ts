@@ -89,14 +89,14 @@ export const DATA: readonly Mutant[] = [
   ),
   bug(
     "Z11",
-    "C5: asks for promises carry no reading",
+    "C5: requests for promises carry no reading",
     BOUNDED,
     "during the fence calls",
     agent("promise-exchange", "database?.reading(monoMs)", "undefined"),
   ),
   bug(
     "Z12",
-    "C5: the lag is not judged again after the fence",
+    "C5: the lag is not evaluated again after the fence",
     BOUNDED,
     "during the fence calls",
     plan("plan", "excess === null", "true"),

@@ -18,9 +18,9 @@ const STUCK = { from: "own", breaks: "a failover ends" };
 export const FAILSAFE: readonly Mutant[] = [
   {
     id: "S1",
-    what: "F1: no panel counts as an empty one",
+    what: "F1: the lack of a failsafe membership counts as an empty one",
     ...FENCED,
-    scenario: fence("without a panel"),
+    scenario: fence("without a failsafe membership"),
     edits: [
       agent(
         "promises",
@@ -31,9 +31,9 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S2",
-    what: "F1: a new panel forgets the old one",
+    what: "F1: a new failsafe membership forgets the old one",
     ...FENCED,
-    scenario: fence("a panel that was replaced"),
+    scenario: fence("a failsafe membership that was replaced"),
     edits: [
       stateMachine(
         "apply-failsafe",
@@ -44,7 +44,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S3",
-    what: "F1: a grant to the same site forgets the former panels",
+    what: "F1: a grant to the same site forgets the former failsafe memberships",
     ...FENCED,
     scenario: fence("regains its ticket"),
     edits: [
@@ -57,14 +57,14 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S4",
-    what: "F1: a dead agent stays in the panel",
+    what: "F1: a dead agent stays in the failsafe membership",
     ...OUTAGE,
     scenario: serving("a dead member"),
     edits: [witness("leases/failsafe-members", "others.filter((one) => !this.isSilent(one))", "others")],
   },
   {
     id: "S5",
-    what: "F2: a panel is used without a grant",
+    what: "F2: a failsafe membership is used without a grant",
     ...ONE,
     scenario: fence("deposed leader"),
     edits: [agent("promises", "panel === null || !this.#isConfirmed", "panel === null")],
@@ -85,7 +85,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S8",
-    what: "F3: the promise for an earlier ask counts",
+    what: "F3: the promise for an earlier lease request counts",
     ...FENCED,
     scenario: fence("late promises"),
     edits: [agent("promises", "promise.ask !== pending", "pending === null")],
@@ -106,7 +106,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S11",
-    what: "F3: a group that returns to an agent's file gets its old token, and the note lacks the log index, which covers that",
+    what: "F3: a group that returns to an agent's file gets its old token, and the handover state lacks the log index, which covers that",
     ...FENCED,
     scenario: fence("drops a group"),
     edits: [
@@ -120,14 +120,14 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S12",
-    what: "F4: a member ignores its floor",
+    what: "F4: a member ignores its membership version",
     ...FENCED,
     scenario: fence("until a member has heard"),
     edits: [agent("promises", " || compareVersions(panel, this.floor) < 0", "")],
   },
   {
     id: "S13",
-    what: "F4: a holder ignores its floor, and the age of a reply, since either check covers the other",
+    what: "F4: a holder ignores its membership version, and the age of a reply, since either check covers the other",
     ...FENCED,
     scenario: fence("a late reply"),
     edits: [
@@ -141,7 +141,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S14",
-    what: "F4: a revocation does not withdraw the panel",
+    what: "F4: a revocation does not withdraw the failsafe membership",
     ...FENCED,
     scenario: fence("until a member has heard"),
     edits: [stateMachine("apply-plan", "...withoutMembers(group, stamp), ticket", "...group, ticket")],
@@ -175,16 +175,16 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S18",
-    what: "F6: the fence ignores panels",
+    what: "F6: the fence ignores failsafe memberships",
     ...FENCED,
     scenario: fence("until a member has heard"),
     edits: [witness("leases/lease-grantor", "if (mayPromisesRun())", "if (false)")],
   },
   {
     id: "S19",
-    what: "F6: an agent outside a panel ends it",
+    what: "F6: an agent outside a failsafe membership ends it",
     ...FENCED,
-    scenario: fence("outside the panel"),
+    scenario: fence("outside the failsafe membership"),
     edits: [
       witness(
         "leases/former-members",
@@ -195,14 +195,14 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S20",
-    what: "F6: one holder of two ends a panel",
+    what: "F6: one holder of two ends a failsafe membership",
     ...FENCED,
     scenario: fence("the other is silent"),
     edits: [witness("leases/former-members", "lease?.agents.every(", "lease?.agents.some(")],
   },
   {
     id: "S21",
-    what: "F6: the holders that are still listed end a panel",
+    what: "F6: the holders that are still listed end a failsafe membership",
     ...FENCED,
     scenario: fence("the other is removed"),
     edits: [
@@ -211,7 +211,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S22",
-    what: "F6: any report of an older release ends a panel",
+    what: "F6: any report of an older release ends a failsafe membership",
     ...FENCED,
     scenario: fence("a late report"),
     edits: [
@@ -224,14 +224,14 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S23",
-    what: "F6: an older release never ends a panel",
+    what: "F6: an older release never ends a failsafe membership",
     ...STUCK,
     scenario: fence("was downgraded"),
     edits: [witness("leases/former-members", "released >= ticket.epoch", "false")],
   },
   {
     id: "S24",
-    what: "F6: the wait for a panel has the drift's sign turned round",
+    what: "F6: the wait for a failsafe membership has the drift's sign turned round",
     ...FENCED,
     scenario: fence("a slow clock"),
     edits: [
@@ -244,14 +244,14 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S25",
-    what: "F6: the wait for a panel is the configured lease, not the ticket's",
+    what: "F6: the wait for a failsafe membership is the configured lease, not the ticket's",
     ...FENCED,
     scenario: fence("the longest lease"),
     edits: [witness("leases/former-members", "(lease?.waitMs ?? waitMs)", "waitMs")],
   },
   {
     id: "S26",
-    what: "F6: an agent reports no floor for a group that has left its file",
+    what: "F6: an agent reports no membership version for a group that has left its file",
     ...STUCK,
     scenario: fence("no configuration lists"),
     edits: [agent("agent", "this.#exchange.onReplies(reply.groups, this.#monoMs);", "")],
@@ -270,7 +270,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S28",
-    what: "F7: a new process arms the door that is open",
+    what: "F7: a new process arms the slot that is open",
     ...OUTAGE,
     scenario: serving("planned restarts"),
     edits: [agent("gate", "ask: 0,", "slot: 1 - slot, ask: 0,")],
@@ -284,16 +284,16 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S30",
-    what: "F7: a note counts twice",
+    what: "F7: a handover state counts twice",
     ...FENCED,
     scenario: fence("crashes after hearing"),
     edits: [host("{ note: this.#note };\n        this.#note = null;", "{ note: this.#note };")],
   },
   {
     id: "S31",
-    what: "F7: the note lacks the floor, and the log index, which covers that",
+    what: "F7: the handover state lacks the membership version, and the log index, which covers that",
     ...FENCED,
-    scenario: fence("remembers the floor"),
+    scenario: fence("remembers the membership version"),
     edits: [
       agent("promises", "note?.floor ?? NO_VERSION", "NO_VERSION"),
       agent("handover-state", "{ ...reply, renewed: null,", "{ ...reply, floor: undefined, renewed: null,"),
@@ -302,7 +302,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S32",
-    what: "F8: --primary-off also covers a panel that the host gets later",
+    what: "F8: --primary-off also covers a failsafe membership that the host gets later",
     ...FENCED,
     scenario: fence("an earlier one does not"),
     edits: [
@@ -320,7 +320,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S33",
-    what: "F8: the hook also ends a panel that was withdrawn after it started",
+    what: "F8: the hook also ends a failsafe membership that was withdrawn after it started",
     ...FENCED,
     scenario: fence("a slow powerOff hook"),
     edits: [
@@ -340,7 +340,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S35",
-    what: "F8: a note outlives a reboot",
+    what: "F8: a handover state outlives a reboot",
     ...ONE,
     scenario: fence("stays shut when it boots"),
     edits: [host("}\n        this.#note = null;\n    }", "}\n    }")],
@@ -438,7 +438,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S47",
-    what: "F9: the higher floor of another cluster counts",
+    what: "F9: the higher membership version of another cluster counts",
     ...FENCED,
     scenario: recovery("restored twice"),
     edits: [
@@ -447,14 +447,14 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S48",
-    what: "F9: floors are compared by their index alone",
+    what: "F9: membership versions are compared by their index alone",
     ...STUCK,
     scenario: recovery("a newer backup"),
     edits: [model("failsafe", "a.epoch - b.epoch || ", "")],
   },
   {
     id: "S49",
-    what: "F9: a member promises under any panel above its floor, even a replaced cluster's",
+    what: "F9: a member promises under any failsafe membership above its version, even a replaced cluster's",
     ...ONE,
     scenario: recovery("never heard of"),
     edits: [agent("promise-exchange", "rises && ask.panel.index <= heardIndex", "false")],
@@ -468,14 +468,14 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S51",
-    what: "removing a group does not withdraw its panel",
+    what: "removing a group does not withdraw its failsafe membership",
     ...ONE,
     scenario: recovery("a renamed group"),
     edits: [stateMachine("apply-config", "...withoutMembers(old, stamp),", "...old,")],
   },
   {
     id: "S52",
-    what: "replies leave out the floor of a removed group",
+    what: "replies leave out the membership version of a removed group",
     ...STUCK,
     scenario: recovery("a renamed group"),
     edits: [
@@ -484,7 +484,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S53",
-    what: "a renamed group does not wait for the panel of its former name",
+    what: "a renamed group does not wait for the failsafe membership of its former name",
     ...ONE,
     scenario: recovery("a renamed group"),
     edits: [witness("leases/failsafe-members", "this.#mayBeRenamed(state, group)", "false")],
@@ -505,7 +505,7 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S56",
-    what: "the note lacks the panel",
+    what: "the handover state lacks the failsafe membership",
     ...OUTAGE,
     scenario: serving("planned restarts"),
     edits: [
@@ -514,14 +514,14 @@ export const FAILSAFE: readonly Mutant[] = [
   },
   {
     id: "S57",
-    what: "the note lacks the token",
+    what: "the handover state lacks the token",
     ...OUTAGE,
     scenario: serving("planned restarts"),
     edits: [agent("promises", "note?.token ?? token", "token")],
   },
   {
     id: "S58",
-    what: "the note lacks the leader's leave to serve",
+    what: "the handover state lacks the leader's leave to serve",
     ...OUTAGE,
     scenario: serving("and then resumes"),
     edits: [

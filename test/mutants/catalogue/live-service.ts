@@ -27,7 +27,7 @@ export const LIVE_SERVICE: readonly Mutant[] = [
   ),
   bug(
     "I2",
-    "G6: any ask shows that the gate is in effect",
+    "G6: any lease request shows that the gate is in effect",
     IN_EFFECT,
     "never got a lease",
     witness("leases/lease-adoption", "?.ungated !== true", "!== null"),

@@ -56,7 +56,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     witness("leases/agent-faults", "!this.#hasObeyed(one.agent, state, reporting)", "false"),
   ],
   [
-    "a removed agent is retired while its panel runs",
+    "a removed agent is retired while its failsafe membership runs",
     ONE,
     "by promises",
     witness("leases/retirement", "compareVersions(number, removal.floor) <= 0", "false"),

@@ -79,7 +79,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
   },
   {
     id: "N9",
-    what: "nobody is told of a step that is retried without end",
+    what: "nobody is notified of a step that is retried without end",
     from: "own",
     breaks: TOLD,
     edits: [witness("switching/reconciler", "this.#noteRetries(input, plan, action.key, turns)", "false")],

@@ -120,9 +120,9 @@ export const SERVICES: readonly Mutant[] = [
   ),
   bug(
     "X15",
-    "F6: a panel ends without waiting for `stop`",
+    "F6: a failsafe membership ends without waiting for `stop`",
     FENCED,
-    "F6: a panel",
+    "F6: a failsafe membership",
     witness(
       "leases/former-members",
       QUIET,
@@ -131,9 +131,9 @@ export const SERVICES: readonly Mutant[] = [
   ),
   bug(
     "X16",
-    "F9: an unknown panel ends without waiting for `stop`",
+    "F9: an unknown failsafe membership ends without waiting for `stop`",
     FENCED,
-    "F9: a panel",
+    "F9: a failsafe membership",
     witness(
       "leases/former-members",
       QUIET,
@@ -156,7 +156,7 @@ export const SERVICES: readonly Mutant[] = [
   ),
   bug(
     "X19",
-    "F6: a holder ends its panel while its services run",
+    "F6: a holder ends its failsafe membership while its services run",
     ONE,
     "a renamed group",
     witness("leases/former-members", "hasLeftovers(agent) === false", "true"),

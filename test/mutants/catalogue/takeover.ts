@@ -9,7 +9,7 @@ const DATA = "S5 NoUnfitPrimary";
 
 const BUGS: readonly (readonly [what: string, breaks: string, scenario: string | null, edit: Edit])[] = [
   [
-    "the roll call's result is ignored",
+    "the reachability check's result is ignored",
     NEEDLESS,
     null,
     witness("takeover/takeover", "this.#parts.reachability.objection()", "null"),

@@ -240,7 +240,7 @@ test("the refusal of a listed agent is reported with its address, and without th
   assert.doesNotMatch(JSON.stringify(one.refusals), /elsewhere|c-1/);
 });
 
-test("an agent cannot choose the address under which people are told of it", async (t) => {
+test("an agent cannot choose the address under which it is reported", async (t) => {
   const one = await witness(t, 1);
   agent(t, { w1: one.address }).transport.send(report(1, { remote: "192.0.2.1" }));
   assert.equal((await until("the report", () => one.reports[0])).remote, "127.0.0.1");
@@ -335,7 +335,7 @@ test("an agent whose machine was paused, with its clock, is heard again soon aft
   await until("a report after the pause", () => (one.reports.at(-1)?.seq ?? 0) > before);
 });
 
-test("a check of the host is told its groups' `stop`", async (t) => {
+test("a check of the host is given its groups' `stop`", async (t) => {
   const stopsOf = (name: string) => [{ group: `of-${name}`, stopMs: 30_000 }];
   const { address } = await witness(t, 1, { agents: { siteOf: () => "a", stopsOf, onReport: () => {} } });
   const told: unknown[] = [];

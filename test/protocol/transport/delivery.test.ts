@@ -87,7 +87,7 @@ test("a path slower than any dial's deadline is found by a patient dial, and the
   assert.ok((stats?.rttMs ?? 0) >= 2 * delayMs);
 });
 
-test("a peer that is silent for long is told once, and so is its return; a short gap is no news", async (t) => {
+test("a peer that is silent for long is reported once, and so is its return; a short gap is no news", async (t) => {
   const port = await freePort();
   const address = `127.0.0.1:${port}`;
   const a = await member(1, [[2, address]]);

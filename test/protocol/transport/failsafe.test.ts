@@ -126,7 +126,7 @@ async function listening(
   return { b, port, address };
 }
 
-test("a witness without a leader relays an ask and its promise, also one too large for a single write", async (t) => {
+test("a witness without a leader relays a lease request and its promise, also one too large for a single write", async (t) => {
   const port = await witness(t);
   const { b } = await listening(t, port);
   const a = agent(t, "a", port);
@@ -167,7 +167,7 @@ for (const [to, what, wrong] of [
   });
 
 for (const to of ["w1", "b"] as const)
-  test(`${to} drops a flood of asks beyond its rate`, async (t) => {
+  test(`${to} drops a flood of lease requests beyond its rate`, async (t) => {
     // The clock stands still, so only the burst is allowed.
     const witnessPort = await witness(t, { nowMs: () => 0 });
     const { b, port } = await listening(t, witnessPort, { nowMs: () => 0 });
@@ -183,7 +183,7 @@ for (const [how, ofA, ofB] of [
   ["with TLS", { tls: A }, { tls: B }],
   ["without TLS", {}, {}],
 ] as const)
-  test(`${how}, an ask and its promise need no witness`, async (t) => {
+  test(`${how}, a lease request and its promise need no witness`, async (t) => {
     const { b, address } = await listening(t, null, ofB);
     const a = agent(t, "a", null, ofA);
     a.transport.sendMessage(ask(1), address);

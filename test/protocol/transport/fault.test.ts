@@ -15,7 +15,7 @@ import { until } from "../../support/until.js";
 import { heartbeat, member, NOWHERE } from "./helpers.js";
 import { hello, openStream } from "./raw-stream.js";
 
-test("a fault met while a peer's message is worked on ends its stream, is told, and nothing else", async (t) => {
+test("a fault met while a peer's message is worked on ends its stream, is reported, and nothing else", async (t) => {
   const port = await freePort();
   const faulty = await member(2, [[1, NOWHERE]], {
     listen: [`127.0.0.1:${port}`],

@@ -4,7 +4,7 @@
  *
  * `node link-node.js '{"number":1,"listen":[…],"peers":[[2,"host:port"]],"heartbeatMs":50}'`. A heartbeat
  * carries the sender's CLOCK_MONOTONIC in ms as its commit index, which every process of one machine shares,
- * so that age can be told on arrival. Lines: `ready`, then `got <peer> <sentMs> <nowMs>`; `stats` on standard
+ * so that age can be measured on arrival. Lines: `ready`, then `got <peer> <sentMs> <nowMs>`; `stats` on standard
  * input is answered by `stats <json>`.
  */
 import { witnessId } from "../../../src/core/base/ids.js";

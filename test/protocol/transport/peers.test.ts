@@ -144,7 +144,7 @@ test("a peer that moves is reached at its new address, and connections to addres
   await until("a message", () => b.got.length === 1);
 });
 
-test("an address that nobody can dial is told and left out; a peer without any is still heard", async (t) => {
+test("an address that nobody can dial is reported and left out; a peer without any is still heard", async (t) => {
   const { one: b, at } = await listening(t, 2, [[1, NOWHERE]]);
   const a = await member(1, [[2, at]]);
   t.after(() => a.transport.close());

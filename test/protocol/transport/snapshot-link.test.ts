@@ -29,7 +29,7 @@ interface Pair {
   readonly b: Member;
   readonly relay: Relay;
   readonly ports: readonly [number, number];
-  /** What `onSnapshotSent` of w1 was told. */
+  /** The results passed to w1's `onSnapshotSent`. */
   readonly told: { to: string; index: number; ok: boolean }[];
   /** Options for another incarnation of w1. */
   readonly again: Partial<TransportOptions>;

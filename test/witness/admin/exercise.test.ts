@@ -133,7 +133,7 @@ test("what is asked in one message beyond the window waits, and what is applied 
   await until("all are answered", () => answers.length === 300);
 });
 
-test("a client that goes away is told to the backend, and a server that stops ends the stream", async (t) => {
+test("a client that goes away is reported to the backend, and a server that stops ends the stream", async (t) => {
   stream.write({ requests: [{ tag: 1, data: Buffer.from("a") }] });
   await until("it arrives", () => backend.waiting.length === 1);
   await closeGracefully(t, server, once(stream, "error"));

@@ -202,7 +202,7 @@ test("a stale witness answers with a short TTL and says so, or fails, as configu
   }
 });
 
-test("a zone that cannot be served fails alone, and a person is told which record is wrong", async () => {
+test("a zone that cannot be served fails alone, and a person is shown which record is wrong", async () => {
   try {
     current = {
       zones: [
@@ -398,7 +398,7 @@ test("however many questions come at once, over UDP or TCP, the others have thei
   assert.ok(most <= 4, `${most} questions were answered in one turn`);
 });
 
-test("questions over UDP that nobody has time for are dropped and counted, and a person is told", async (t) => {
+test("questions over UDP that nobody has time for are dropped and counted, and a person is notified", async (t) => {
   const told: string[] = [];
   const slow = await startDnsServer({
     host: "127.0.0.1",
@@ -489,7 +489,7 @@ test("a peer that asks and never reads does not fill our memory", async () => {
   assert.equal((await ask("app.pm.test", "A")).answers.length, 2);
 });
 
-test("a port that another program has is told with address and remedy", async () => {
+test("a port that another program has is reported with address and remedy", async () => {
   for (const [blocker, protocol] of [
     ["udp", "UDP"],
     ["tcp", "TCP"],

@@ -96,7 +96,7 @@ test("a webhook's certificate is verified, and it gets no request", async (t) =>
   assert.deepEqual(await codes(""), ["api_tls"]);
 });
 
-test("a rehearsal is told the standby, and its fault concerns that site", async (t) => {
+test("a rehearsal is given the standby, and its fault concerns that site", async (t) => {
   stoppedClock(t);
   const rehearse = await script(
     await directoryOf(t),

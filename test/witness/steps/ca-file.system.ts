@@ -10,8 +10,8 @@ import { actuatorOf, configure, order } from "./fixture.js";
 
 stoppedClock();
 
-test("PowerDNS, a webhook that moves traffic and one that is told of it each have a caFile", async (context) => {
-  /** What PowerDNS was told last, as it gives it back. */
+test("PowerDNS, a webhook that moves traffic and one that is notified of it each have a caFile", async (context) => {
+  /** The last change sent to PowerDNS, as PowerDNS returns it. */
   let told = JSON.stringify({ rrsets: [] });
   const { url, caFile } = await startHttpsServer(context, async (request, answer) => {
     const body = await text(request);

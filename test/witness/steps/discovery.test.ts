@@ -1,4 +1,4 @@
-/** What a look at the names tells of a group that never had a primary. Nothing is changed. */
+/** What discovery learns from the names of a group that never had a primary. Nothing is changed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -10,7 +10,7 @@ import { actuatorOf, configure } from "./fixture.js";
 
 stoppedClock();
 
-test("a look names the site to which the names point, and a record that no site has", async (context) => {
+test("discovery names the site to which the names point, and a record that no site has", async (context) => {
   const server = await startCloudflare();
   context.after(() => server.close());
   const route = `{ zone: example.com, zoneId: "${server.zoneId}", url: "${server.url}", secretEnv: K }`;
@@ -41,7 +41,7 @@ test("a look names the site to which the names point, and a record that no site 
   }
 });
 
-test("first looks take turns at a server, and one that is asked for again is made once", async (context) => {
+test("discoveries take turns at a server, and one that is asked for again is made once", async (context) => {
   const route = "{ zone: example.com, server: 127.0.0.1:9, key: { name: k, secretEnv: K }, concurrency: 2 }";
   const config = configure(`    route: [{ rfc2136: ${route} }]`);
   let reads = 0;

@@ -7,7 +7,7 @@ import { ANY_ROUTE, actuatorOf, configure, directoryOf, order, script } from "./
 const withHook = (program: string) =>
   configure(`${ANY_ROUTE}\n    fence: agent\n    powerOff: { exec: [${program}] }`);
 
-test("the hook is told the site, and no run can be mistaken for a repetition", async (context) => {
+test("the hook is given the site, and no run can be mistaken for a repetition", async (context) => {
   const lines = 'echo "$POINTSMAN_STEP $POINTSMAN_FROM $POINTSMAN_EPOCH $POINTSMAN_IDEMPOTENCY_KEY"';
   const config = withHook(await script(await directoryOf(context), "off", lines));
   const { actuator } = actuatorOf(context, config);

@@ -130,7 +130,7 @@ describe("the verify step", { concurrency: true }, () => {
     assert.deepEqual(leaks, []);
   });
 
-  test("a resolver that keeps the old answer is told at the step's own deadline, and fails nothing", async (context) => {
+  test("a resolver that keeps the old answer is reported at the step's own deadline, and fails nothing", async (context) => {
     const resolvers = [await server(context, OLD)];
     const options = {
       kind: "switchover",

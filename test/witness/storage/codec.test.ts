@@ -213,7 +213,7 @@ test("parts of a snapshot file that were swapped, doubled, left out or taken fro
   }
 });
 
-test("a snapshot of a newer format is told from a damaged one", () => {
+test("a snapshot of a newer format is distinguished from a damaged one", () => {
   const [header, trailer] = framesOf([]);
   assert.ok(header !== undefined && trailer !== undefined);
   const text = Buffer.from(header).subarray(16).toString().replace('"format":1', '"format":9');

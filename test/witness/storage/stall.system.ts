@@ -10,7 +10,7 @@ import { logIndex } from "../../../src/core/base/ids.js";
 import { mountFrozenDisk } from "../../support/frozen-disk.js";
 import { entries, entry, hardState, open, readBack, snapshotAt } from "./disk.js";
 
-test("on a frozen disk nothing is acknowledged, and what is outstanding is told; thawed, all goes on", async (t) => {
+test("on a frozen disk nothing is acknowledged, and what is outstanding is reported; thawed, all goes on", async (t) => {
   const disk = mountFrozenDisk(t);
   if (disk === null) return;
   const directory = join(disk.path, "data");

@@ -1,6 +1,6 @@
 /**
  * Every byte of a small data directory that has been compacted, or got its log by an install: damaged,
- * opened, judged.
+ * opened, verified.
  *
  * The directories are small on purpose, so that each bit and each length can be tried. They are made once and
  * held in memory; a case writes them anew, damages one file in one way and opens. Honest is what damage.ts

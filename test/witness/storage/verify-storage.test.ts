@@ -1,5 +1,5 @@
 /**
- * Losses inside LevelDB that its own files can hardly be made to show on demand, put to the judge as data:
+ * Losses inside LevelDB that its own files can hardly be made to show on demand, passed to `verifyStorage` as data:
  * batches dropped from the middle while later ones survive. What is left may be a whole chain, of the wrong
  * version.
  */
@@ -41,7 +41,7 @@ function markFor(log: readonly Entry[]): Mark {
   };
 }
 
-/** Judges the rows of `found` under a mark for `intended`, which both LevelDB and the mirror hold. */
+/** Verifies the rows of `found` under a mark for `intended`, which both LevelDB and the mirror hold. */
 function judgeRows(found: RawLog["rows"], intended: readonly Entry[]): Verification {
   const mark = encodeMark(markFor(intended));
   const log: RawLog = { identity: encodeIdentity(DISK), mark, rows: found, problem: null };

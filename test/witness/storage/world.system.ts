@@ -120,7 +120,7 @@ test("a failing sync is fatal, and what was acknowledged before it is there", {
   assert.deepEqual(restored.entries, stateAfter(restored.hardState.term).entries);
 });
 
-// The order of the two syncs is what the proof in judge.ts rests on, and no crash of a process can show it:
+// The order of the two syncs is what the proof in verify-storage.ts rests on, and no crash of a process can show it:
 // the kernel keeps what was written. So each of the two is made to fail alone, and the append must fail with
 // it.
 for (const [point, errno, code, what] of [

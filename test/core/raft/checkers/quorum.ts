@@ -6,7 +6,7 @@
  * it is applied, and the follower may not have applied it yet: when one voter of four was removed, two disks are
  * enough, but the follower still counts four voters. This is safe, for two reasons. Whoever stores the next change
  * knows that this one is committed, and does not stand for election before applying it; so a candidate is one
- * change behind at most. And majorities of neighbouring configurations meet. A commit must therefore be judged
+ * change behind at most. And majorities of neighbouring configurations meet. A commit must therefore be checked
  * before others learn of it.
  *
  * Counted here by hand and not with the core's own arithmetic, which may be what is wrong.

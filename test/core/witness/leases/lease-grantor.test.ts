@@ -324,7 +324,7 @@ test("agents are told at once of another pace, for witnesses expect it from now 
   );
 });
 
-test("on a long line a new ask does not wait for the round of another, and a copy of an ask begins none", () => {
+test("on a long line a new lease request does not wait for the round of another, and a copy of a request begins none", () => {
   const bench = new Bench();
   bench.ask(1);
   bench.pass(TICK_MS);
@@ -359,7 +359,7 @@ test("a round that ends after a later one does not shorten the wait for the late
   assert.equal(bench.fenced(), "expired");
 });
 
-test("a standby is told the hardware addresses of the holder, and only while all of them are known", () => {
+test("a standby is given the hardware addresses of the holder, and only while all of them are known", () => {
   const bench = new Bench();
   const told = (agent: string, hardware?: string): string | undefined => {
     const report = { agent, incarnation: 1, seq: ++bench.seq, groups: [] };

@@ -115,7 +115,7 @@ test("copies of a named write wait for the first one in the log, also when its c
   assert.equal(requests.joins("sixth", client, session), false);
 });
 
-test("a refusal of a named write goes through the log, unless it is to be asked again; of another it is told at once", () => {
+test("a refusal of a named write goes through the log, unless it is to be asked again; of another it is reported at once", () => {
   const session = { id: "session-of-a-test", sequence: 1 };
   const no = refuse("not_held", "m");
   assert.deepEqual(entryOf({ ...WRITE, session }, no), { kind: "refuse", code: "not_held", message: "m" });

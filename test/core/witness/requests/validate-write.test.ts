@@ -18,7 +18,7 @@ function judged({ state, nowMs }: Log, write: GroupWrite): string {
   return result.kind === "refused" ? result.code : result.kind;
 }
 
-test("every write on a group is outdated with another epoch, and judged as usual with the group's own", () => {
+test("every write on a group is outdated with another epoch, and validated as usual with the group's own", () => {
   const log = withPrimary();
   for (const kind of ["switchover", "approve", "reject", "hold", "resume", "abort"] as const) {
     const write = { ...common, kind, to: B };

@@ -19,7 +19,7 @@ const TERM = term(3);
 const PROMOTE: StepKey = { group: "shop", epoch: epoch(1), step: "promote", attempt: 1 };
 
 /**
- * A conductor over a log that takes everything at once; the plan's promote was begun by `by` at cluster time 0.
+ * A reconciler over a log that takes everything at once; the plan's promote was begun by `by` at cluster time 0.
  * `underWay`: the key of a proposal that is in the log and not applied.
  */
 function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
@@ -199,7 +199,7 @@ test("a rollback is ordered under its own epoch, later than that of the switch t
   assert.deepEqual(orders, [back]);
 });
 
-test("a step is told the records of earlier configurations, which it may replace", () => {
+test("a step is given the records of earlier configurations, which it may replace", () => {
   const { reconciler, begin, reconcile, write, effects } = stage();
   write({ kind: "upgrade", version: LOG_VERSION, nodes: [1, 2, 3].map(nodeId) });
   const withAddress = (version: number, address: string): Command => {

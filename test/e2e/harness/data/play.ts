@@ -1,4 +1,4 @@
-/** Plays one case on a scene, waits until the group has recovered, and has the result judged. */
+/** Plays one case on a scene, waits until the group has recovered, and has the result checked. */
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import type { DataLoss } from "../../../../src/core/model/data.js";
@@ -73,7 +73,7 @@ export async function settleAndJudge(
       hasAsked: scene.discarded.has(diverged?.id ?? ""),
     };
   }
-  // All rows since the first start are judged each time, except those whose loss was accounted for.
+  // All rows since the first start are checked each time, except those whose loss was accounted for.
   const acks = [...writers.acks];
   const contents = await finalContents(scene);
   const { lost, broken } = judge({

@@ -91,7 +91,7 @@ export class Lab {
   });
   /** The key's secret, in base64. */
   readonly secret = /secret "(.*)"/.exec(this.#key)?.[1] ?? "";
-  /** The visits before this one have been judged or excused. */
+  /** The visits before this one have been checked or excused. */
   #judged = 0;
 
   /** Runs `body` in a new lab, and removes that. */

@@ -87,7 +87,7 @@ export class Machine extends Systemd {
     return terminal;
   }
 
-  /** Waits until `pointsman VERB` prints that. */
+  /** Waits until `pointsman COMMAND` prints that. */
   async shows(verb: string, pattern: RegExp): Promise<void> {
     const look = async (): Promise<boolean> => {
       assert.match(await this.run(`pointsman ${verb}`), pattern);

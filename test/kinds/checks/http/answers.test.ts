@@ -124,7 +124,7 @@ describe("a compressed page", () => {
     }
   });
 
-  test("that says something else is down, and one that ends early is judged as far as it goes", async () => {
+  test("that says something else is down, and one that ends early is evaluated as far as it goes", async () => {
     for (const [coding, body] of CODED.slice(0, 6)) {
       for (const part of [body, body.subarray(0, -6)]) {
         const { url } = await serve(answer(`${PLAIN}\nContent-Encoding: ${coding}`, part), "close");

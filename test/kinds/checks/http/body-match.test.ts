@@ -29,7 +29,7 @@ function judge(pattern: string, body: string, url = "http://10.1.0.10/"): Promis
   return evaluateBody(spec, { status: 200, body, cut: false, rttMs: 1, where: "10.1.0.10:80" });
 }
 
-test("a loop before the word that is looked for costs nothing, and the page is judged", async () => {
+test("a loop before the word that is looked for costs nothing, and the page is evaluated", async () => {
   for (const pattern of [".*ready.*", "\\s+ready", "[^<]*?ready"]) {
     const result = await judge(pattern, " x".repeat(32_768));
     assert.equal(result.kind, "definite", result.text);
@@ -63,7 +63,7 @@ test("without its first loop a pattern is found in just the same texts", () => {
   );
 });
 
-test("a pattern that takes too long on a page says nothing of that target, and costs no other its judgement", async () => {
+test("a pattern that takes too long on a page says nothing of that target, and costs no other its evaluation", async () => {
   const pattern = "(\\w+\\s?)+ready";
   const page = "x".repeat(5000);
   const neighbour = "http://10.3.0.10/";

@@ -5,7 +5,7 @@ import { drainByAgents } from "../../../../src/kinds/routes/balancer/steps.js";
 import { twoSites } from "../../../sim/two-sites.js";
 import { order } from "../../../witness/steps/fixture.js";
 
-test("a drain passes on the agent's doubt about its count", async () => {
+test("a drain passes on the agent's warning about its count", async () => {
   const config = twoSites();
   const context = { ...order(config, "drain"), config, witness: "w-a", signal: new AbortController().signal };
   const drain = { timeoutMs: 1000, sessions: 0 };

@@ -266,7 +266,7 @@ describe("HAProxy", { concurrency: true, skip: skipHaproxy() }, () => {
     assert.equal(alone.kind, "failed", "nobody was told");
   });
 
-  test("names that haproxy.cfg has not, and a socket without rights, are told with the remedy", async (context) => {
+  test("names that haproxy.cfg has not, and a socket without rights, are reported with the remedy", async (context) => {
     const [haproxy, weak] = await Promise.all([balancer(context), balancer(context, { level: "user" })]);
     const config = `[{ haproxy: { socket: ${haproxy.socket}, backend: shop, servers: { a: a1, b: b9 } } }]`;
     const unknown = await step(context, config, "route");

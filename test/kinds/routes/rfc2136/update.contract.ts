@@ -359,7 +359,7 @@ export function routeContract(kind: NameServerKind): void {
       }
     });
 
-    test("a wildcard that answers for a missing name is told, not fought", async () => {
+    test("a wildcard that answers for a missing name is reported, not fought", async () => {
       const outcome = await route(order("x.wild", 1, "a"));
       // On a machine that is late the update was sent twice: then "failed" would claim more than is known.
       assert.notEqual(outcome.kind, "done");
@@ -390,7 +390,7 @@ export function routeContract(kind: NameServerKind): void {
       assert.deepEqual(dig("keys"), []);
     });
 
-    test("clock skew beyond the fudge is told with both clocks and the remedy", async () => {
+    test("clock skew beyond the fudge is reported with both clocks and the remedy", async () => {
       for (const [skewSeconds, word] of [
         [3_600, "ahead"],
         [-3_600, "behind"],
@@ -409,7 +409,7 @@ export function routeContract(kind: NameServerKind): void {
       assert.equal(outcome.kind, "done", outcome.message);
     });
 
-    test("a zone that the server does not have is told, and no name outside the zone is ever sent", async () => {
+    test("a zone that the server does not have is reported, and no name outside the zone is ever sent", async () => {
       const outcome = await route(
         order("x", 1, "a", {
           zone: "other.test",

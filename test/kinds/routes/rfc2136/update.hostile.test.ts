@@ -58,7 +58,7 @@ test("a long text that somebody left at a name does not fill the log", async (t)
   assert.ok(outcome.message.length < 2000 && !outcome.message.includes("\n"), outcome.message.slice(0, 200));
 });
 
-test("a group that no DNS message can hold is told so", async (t) => {
+test("a group that no DNS message can hold is reported as such", async (t) => {
   const server = await speaker(t, () => ({}));
   const values = Array.from({ length: 300 }, (_, at) => `${at} ${"x".repeat(240)}`);
   const much = [{ name: "app.example.test", type: "TXT" as const, values }];

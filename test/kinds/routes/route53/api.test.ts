@@ -137,7 +137,7 @@ test("when many groups move at once, all are changed before anybody looks whethe
   assert.equal(server.sets.length, names.length);
   const first = server.asked.indexOf("GetChange");
   const changed = server.asked.slice(0, first).filter((name) => name === "ChangeResourceRecordSets").length;
-  // The last one may just be on its way from its look to its change.
+  // The last one may just be on its way from its read to its change.
   assert.ok(changed >= names.length - 1, `${changed} were changed before`);
 });
 

@@ -130,7 +130,7 @@ export function providerContract({ name, skip = false, compares, start }: Provid
       await stands("b", 7);
     });
 
-    test("an order that is overtaken between its look and its change", async (context) => {
+    test("an order that is overtaken between its read and its change", async (context) => {
       const { lab, proxy, run, stands } = await providerScene(context, start);
       assert.equal((await run("route", { to: "a", epoch: 6 })).kind, "done");
       let overtaken: StepOutcome | null = null;
@@ -151,7 +151,7 @@ export function providerContract({ name, skip = false, compares, start }: Provid
       await stands("a", 8);
     });
 
-    test("a wrong key is told with the remedy, and neither the message nor the log repeats it", async (context) => {
+    test("a wrong key is reported with the remedy, and neither the message nor the log repeats it", async (context) => {
       const { run, lines } = await providerScene(context, start);
       const secret = "wrong-and-never-to-be-shown";
       const outcome = await run("route", { secret });

@@ -147,7 +147,7 @@ describe("Cloudflare's own ways", () => {
     assert.equal(server.busy.times, 999);
   });
 
-  test("a lasting refusal is told with its reason; a proxied name needs no time to live", async (context) => {
+  test("a lasting refusal is reported with its reason; a proxied name needs no time to live", async (context) => {
     const { server, move } = await scene(context, 10);
     const refused = await move(6, "a");
     assert.deepEqual([refused.code, refused.retriable], ["api_rejected", false]);

@@ -391,7 +391,7 @@ test("a server that names hundreds of name servers is not followed, and another 
   }
 });
 
-test("what a server says is told in one line, however much it is", async (t) => {
+test("what a server says is reported in one line, however much it is", async (t) => {
   const texts = Array.from({ length: 200 }, (_, at) => encodeValue("TXT", `${at}\n${"x".repeat(240)}`));
   const records: DnsRecordSet[] = [{ name: "app.example.test", type: "TXT", values: ["ok"] }];
   const loud = await speaker(t, ({ name, type }) => ({

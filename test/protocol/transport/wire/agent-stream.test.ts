@@ -39,7 +39,7 @@ test("the largest message fits on the direct path, and one with more groups is r
   assert.equal(decodeAgentFrame(frame(AGENT_GROUPS_MAX + 1)).kind, "refused");
 });
 
-test("the fields of a very large reply with panels can be counted", () => {
+test("the fields of a very large reply with failsafe memberships can be counted", () => {
   const [[reply], [word]] = [
     fc.sample(agentReply, 1),
     fc.sample(
