@@ -7,7 +7,7 @@
 
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
-import { hasUnknownMembers } from "../../src/core/model/failsafe.js";
+import { hasUnknownFailsafe } from "../../src/core/model/failsafe.js";
 import type { State } from "../../src/core/model/state.js";
 import type { Entry } from "../../src/core/raft/types.js";
 import type { Host } from "../hosts/host.js";
@@ -117,7 +117,7 @@ function checkGrants({ groups }: State, { granted }: Era, hosts: () => readonly 
   for (const group of Object.values(groups)) {
     const { id, ticket } = group;
     // A restored ticket may name the wrong site, and gives no lease yet.
-    if (ticket.unconfirmed === true || (ticket.grantEpoch !== undefined && hasUnknownMembers(group)))
+    if (ticket.unconfirmed === true || (ticket.grantEpoch !== undefined && hasUnknownFailsafe(group)))
       continue;
     if (ticket.status !== "held" || ticket.epoch <= (granted.get(id) ?? 0)) continue;
     granted.set(id, ticket.epoch);

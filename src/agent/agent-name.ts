@@ -16,9 +16,9 @@ export interface NameHolder {
   readonly holds: () => boolean;
 }
 
-/** Returns the function that releases the name. Rejects with `agent_running` if it is taken after `patienceMs`. */
-export async function claimName(name: string, patienceMs = 0): Promise<() => void> {
-  const endMs = performance.now() + patienceMs;
+/** Returns the function that releases the name. Rejects with `agent_running` if it is taken after `timeoutMs`. */
+export async function claimName(name: string, timeoutMs = 0): Promise<() => void> {
+  const endMs = performance.now() + timeoutMs;
   for (;;) {
     const release = await tryName(name);
     if (release !== null) return release;

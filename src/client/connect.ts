@@ -38,12 +38,12 @@ export class Reach {
    * The next address that is ready or has failed; null if none is left, or none settles before the given deadline. The
    * caller must close the connection.
    */
-  async next(patience = this.#deadline): Promise<Reached | null> {
+  async next(deadline = this.#deadline): Promise<Reached | null> {
     // Every attempt ends by itself at the deadline and reports why, so wait for that.
-    const isLimited = patience !== this.#deadline;
+    const isLimited = deadline !== this.#deadline;
     while (this.#pending.size > 0 || this.#tryNext()) {
       const others = this.#untried.length > 0;
-      const waitMs = others ? Math.min(HEAD_START_MS, patience.leftMs) : patience.leftMs;
+      const waitMs = others ? Math.min(HEAD_START_MS, deadline.leftMs) : deadline.leftMs;
       const timer = new AbortController();
       const { signal } = timer;
       const late = others || isLimited ? [sleep(waitMs, null, { signal }).catch(() => null)] : [];
@@ -54,7 +54,7 @@ export class Reach {
         if (!(first.connection instanceof Error)) this.#unclaimed.delete(first.connection);
         return first;
       }
-      if (isLimited && patience.leftMs === 0) return null;
+      if (isLimited && deadline.leftMs === 0) return null;
       this.#tryNext();
     }
     return null;

@@ -200,8 +200,8 @@ export const readers = [
     inputs: anyText(fc.constant(LISTING), ["\n", "\t", "}", "{ ", "1h", "ms", "9999", "gate-", '"', ", "]),
     call: (text) => readListing(text),
     holds: ({ groups }) => {
-      for (const { door, addresses } of groups.values()) {
-        assert.ok(door === null || (door.timerMs >= 0 && !Number.isNaN(door.untilWallMs)));
+      for (const { opening, addresses } of groups.values()) {
+        assert.ok(opening === null || (opening.timerMs >= 0 && !Number.isNaN(opening.untilWallMs)));
         assert.ok(addresses.every(({ address }) => isIP(address) !== 0));
       }
     },

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import type { ClusterShape } from "../../sim/document.js";
 import { Violation } from "../../sim/violation.js";
-import { hasUnknownMembers } from "../../src/core/model/failsafe.js";
+import { hasUnknownFailsafe } from "../../src/core/model/failsafe.js";
 import type { State } from "../../src/core/model/state.js";
 import {
   type Edit,
@@ -160,7 +160,7 @@ scenario("F9: an agent on an older release does not block a restored cluster", (
 /** Site a goes on serving for an earlier cluster. No switch to b would begin (M5), but a fence would also wait. */
 function servesUnfenced(scene: Scene, forMs?: number): void {
   scene.serves("a", forMs);
-  if (!hasUnknownMembers(scene.group() ?? assert.fail()))
+  if (!hasUnknownFailsafe(scene.group() ?? assert.fail()))
     throw new Violation("S1 OnePrimary", "a fence would not wait for a");
 }
 

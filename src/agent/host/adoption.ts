@@ -37,16 +37,16 @@ export function adoptionOf(
   const wanted = new Map(groups.map((group) => [group.group, group]));
   const openGates = new Map<string, AdoptedGate>();
   const outdated = new Map<string, readonly GuardedAddress[]>();
-  for (const [name, { addresses, door }] of listing.groups) {
+  for (const [name, { addresses, opening }] of listing.groups) {
     const group = wanted.get(name);
     const isSame =
       group !== undefined &&
       (listing.fingerprints?.has(groupFingerprint(group)) ?? places(addresses) === places(group.addresses));
     if (!isSame) outdated.set(name, addresses);
-    if (!isSame || door === null) continue;
-    const untilWallMs = door.untilWallMs ?? at.wallMs + door.timerMs;
-    const leftMs = Math.min(door.timerMs, untilWallMs - at.wallMs);
-    if (leftMs > 0) openGates.set(name, { slot: door.slot, untilMs: at.hostMs + leftMs, untilWallMs });
+    if (!isSame || opening === null) continue;
+    const untilWallMs = opening.untilWallMs ?? at.wallMs + opening.timerMs;
+    const leftMs = Math.min(opening.timerMs, untilWallMs - at.wallMs);
+    if (leftMs > 0) openGates.set(name, { slot: opening.slot, untilMs: at.hostMs + leftMs, untilWallMs });
   }
   return { openGates, outdated };
 }

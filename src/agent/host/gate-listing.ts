@@ -25,7 +25,7 @@ export interface ListedOpening {
 
 export interface ListedGroup {
   readonly addresses: readonly GuardedAddress[];
-  readonly door: ListedOpening | null;
+  readonly opening: ListedOpening | null;
   readonly isBypassed?: true;
 }
 
@@ -53,7 +53,7 @@ export function readListing(text: string): GateListing {
     const group = name.slice("gate-".length);
     groups.set(group, {
       addresses: [],
-      door: openingOf(group, rules, sets),
+      opening: openingOf(group, rules, sets),
       ...(rules[0] === "return" && { isBypassed: true }),
     });
   }

@@ -283,7 +283,8 @@ export class Gate {
     for (const [name, { isBypassed }] of listing.groups) if (!isBypassed) this.#bypassed.delete(name);
     const features = await this.#keepTables(listing, openGates);
     if (features === null) return { features: await this.#installAll(), turn, openGates: new Map() };
-    for (const [name, { door }] of listing.groups) if (door !== null) this.#open.set(name, door.slot);
+    for (const [name, { opening }] of listing.groups)
+      if (opening !== null) this.#open.set(name, opening.slot);
     return { features, turn, openGates };
   }
 
@@ -294,8 +295,8 @@ export class Gate {
       await this.#ask(FAMILIES.map((family) => `list table ${family} ${this.#table}`).join("\n")),
     );
     const { openGates, outdated } = adoptionOf(listing, this.#options.groups, at);
-    const others = [...listing.groups].flatMap(([name, { door }]) =>
-      door === null || openGates.has(name) ? [] : [name],
+    const others = [...listing.groups].flatMap(([name, { opening }]) =>
+      opening === null || openGates.has(name) ? [] : [name],
     );
     if (others.length > 0) await this.#change(endTimers(this.#table, listing.tables, others));
     await retryLost(async () => this.#options.clear?.([...outdated.values()].flat()));
@@ -333,8 +334,8 @@ export class Gate {
       if (!isBuiltFrom(listing, rules)) {
         if (kept.length === 0) return null;
         const reopen = kept.flatMap((group) => {
-          const door = openGates.get(group.group);
-          return door === undefined ? [] : rules.open(group, door.slot, door.untilWallMs);
+          const opening = openGates.get(group.group);
+          return opening === undefined ? [] : rules.open(group, opening.slot, opening.untilWallMs);
         });
         const text = [
           rules.rewrite(listing.tables, kept),

@@ -78,8 +78,8 @@ export class LinuxHost implements Host {
     if (!time)
       this.#weak("a host that wakes up from sleep may serve for a moment: preventing that needs Linux 5.4");
     for (const [name, group] of this.#groups) {
-      const door = openGates.get(name);
-      if (door !== undefined) group.adopt(door.untilMs);
+      const opening = openGates.get(name);
+      if (opening !== undefined) group.adopt(opening.untilMs);
       else if (!this.isBypassed(name)) group.start();
     }
     if (this.#config.groups.flatMap(ownAddresses).length > 0) prepareLauncher();

@@ -11,9 +11,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { openDatabases } from "../../agent/databases.js";
 import { unitFaults } from "../../agent/host/database-units.js";
 import { describeWatch, findProcess } from "../../agent/host/find-process.js";
+import { servicesOf } from "../../agent/host/services.js";
 import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
-import type { GroupResources, ProcessWatch } from "../../config/host-config.js";
+import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
+import { shortStopFault } from "../../core/model/lease.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
 import { expiryWarning } from "../../io/tls/warnings.js";
 import { type BalancerConfig, openBalancer } from "../../kinds/balancers/drivers.js";
@@ -26,7 +28,6 @@ import type { ConfigProblem } from "../../schema/problem.js";
 import { pathExists } from "../path-exists.js";
 import { checkHost } from "./agent-host.js";
 import { checkListen } from "./agent-listen.js";
-import { checkServices } from "./agent-services.js";
 import { type HostFinding, warning } from "./finding.js";
 
 /** The whole result; also its JSON form. */
@@ -214,4 +215,24 @@ async function checkDatabases(config: AgentConfig): Promise<HostFinding[]> {
     findings.push(...(found.length > 0 ? found : [{ what: what + limit, problem: null, isNeeded: true }]));
   }
   return findings;
+}
+
+/**
+ * `pointsman agent check` for `services`: are the units tied to the lease, and does a failover wait long enough?
+ * `stops`: what the witnesses said; null: none answered.
+ */
+export function checkServices(
+  config: HostConfig,
+  stops: readonly GroupStop[] | null,
+): Promise<HostFinding[]>[] {
+  return [...servicesOf(config)].map(async ([group, services]) => {
+    const faults = await services.faults().catch((thrown: unknown) => [{ message: messageOf(thrown) }]);
+    const problems = faults.length === 0 ? [null] : faults.map(({ message }) => message);
+    const units = problems.map((problem) => ({ what: `services of ${group}`, problem, isNeeded: true }));
+    if (stops === null) return units;
+    const stopMs = stops.find((one) => one.group === group)?.stopMs ?? 0;
+    const problem = shortStopFault(services.needMs, stopMs)?.message ?? null;
+    const length = problem === null ? ` (${(stopMs - services.needMs) / 1000} s)` : "";
+    return [...units, { what: `grace period of ${group}${length}`, problem, isNeeded: true }];
+  });
 }

@@ -3,12 +3,22 @@
  */
 import type { Command } from "commander";
 import { siteId } from "../../core/base/ids.js";
+import type { StatusReport, WriteRequest } from "../../core/model/admin.js";
+import { withoutStrayRemedy } from "../../core/model/legacy-text.js";
 import { Deadline } from "../../io/net/deadline.js";
-import type { Cli } from "../../text/terminal.js";
+import { type Cli, printable } from "../../text/terminal.js";
+import { listed } from "../../text/words.js";
+import { calledOffError } from "../exit-codes.js";
 import { followPlan, type PlanOptions, withWaiting } from "../follow/plan.js";
-import { switchWithPrimaryOff } from "../follow/primary-off.js";
 import { askWhenReady } from "../follow/readiness.js";
+import { printAccepted } from "../render/accepted.js";
+import { silentAgents } from "../render/agents.js";
+import { askRequest } from "../request/ask.js";
+import { confirmed } from "../request/confirm.js";
 import { groupArgument, parseName, reasonOption, withChangeOptions } from "../request/options.js";
+import { askWrite } from "../request/write.js";
+
+type Switchover = Extract<WriteRequest, { readonly kind: "switchover" }>;
 
 interface SwitchoverOptions extends PlanOptions {
   readonly to: string;
@@ -55,4 +65,54 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
     const waitTimeout = deadline.leftMs;
     await followPlan({ group, what: "switchover", to }, accepted, { ...options, waitTimeout }, cli);
   });
+}
+
+/**
+ * `switchover --primary-off`: shows what the operator vouches for, sends it once, and follows the switch to its end.
+ *
+ * A refusal is never waited out, because the statement is about the hosts that are silent now. Minutes later it might
+ * cover a host that is only cut off.
+ * Throws `CliError` if the operator declines, the cluster refuses, or the switch fails.
+ */
+async function switchWithPrimaryOff(request: Switchover, options: PlanOptions, cli: Cli): Promise<void> {
+  const { group, to } = request;
+  const look = async (): Promise<StatusReport> =>
+    (await askRequest(options, cli.note, { kind: "status", linearizable: true }, "status")).status;
+  const stateIn = ({ groups }: StatusReport) => groups.find((one) => one.group.id === group)?.group;
+  const before = await look();
+  // The cluster refuses an unknown group, with the names of the others.
+  if (stateIn(before) !== undefined) await vouch(before, group, options, cli);
+  const accepted = await askWrite(request, options, cli);
+  const follow = (epoch: typeof accepted.epoch, what: string): Promise<void> =>
+    followPlan({ group, what, to }, { ...accepted, epoch }, { ...options, wait: true }, cli);
+  if (accepted.epoch !== null) return follow(accepted.epoch, "switchover");
+  // No plan was started. One that was waiting may have ended already.
+  const { plan = null, mode } = stateIn(await look()) ?? {};
+  const earlier = stateIn(before)?.plan;
+  if (plan?.to === to && (plan.epoch !== earlier?.epoch || earlier.status === "running"))
+    return follow(plan.epoch, plan.kind);
+  printAccepted(accepted, options, cli);
+  if (mode === "hold") cli.note(`${group} is still on hold. To let ${to} serve: pointsman resume ${group}`);
+}
+
+/** In a script, the flag itself is the confirmation. */
+async function vouch(status: StatusReport, group: string, { json }: PlanOptions, cli: Cli): Promise<void> {
+  const moving = status.groups.filter(
+    (one) => one.group.id === group || one.together?.includes(group) === true,
+  );
+  const silent = [...new Set(moving.flatMap((one) => silentAgents(one, status)))];
+  const strays = moving
+    .flatMap(({ readiness }) => readiness?.obstacles ?? [])
+    .filter(({ code }) => code === "agent_stray");
+  // The rest of the message recommends this very command.
+  for (const message of new Set(strays.map((one) => withoutStrayRemedy(one.message))))
+    cli.note(`This covers a silent stray too: ${printable(message)}.`);
+  const none = strays.length === 0 ? "none seems silent now" : "no other seems silent now";
+  const now = silent.length === 0 ? none : `now: ${printable(listed(silent))}`;
+  cli.note(
+    `You vouch that the hosts of the silent agents (${now}) are powered off, and stay off until this command ends.`,
+  );
+  cli.note("A host that is only cut off, paused or hibernating could serve beside the new primary.");
+  if (process.stdin.isTTY && !json && !(await confirmed("Are they powered off? [y/N] ")))
+    throw calledOffError("nothing was changed");
 }

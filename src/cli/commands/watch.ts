@@ -6,8 +6,15 @@ import type { Place } from "../../protocol/admin/requests.js";
 import type { WatchMessage } from "../../protocol/admin/wire.js";
 import { renderWatchMessage } from "../../text/record.js";
 import type { Cli } from "../../text/terminal.js";
-import { followEvents } from "../follow/events.js";
+import { withClient } from "../request/ask.js";
 import { type ClientOptions, parseName, parsePlace, withClientOptions } from "../request/options.js";
+
+/** What to watch. `from`: start with the records after that position; null: only new events. */
+interface Watch {
+  readonly group: string | null;
+  readonly from: Place | null;
+  readonly onMessage: (message: WatchMessage) => void;
+}
 
 interface WatchOptions extends ClientOptions {
   readonly from?: Place;
@@ -40,5 +47,16 @@ export function registerWatch(program: Command, cli: Cli): void {
       if (line !== null) cli.out(line);
     };
     await followEvents({ group: group ?? null, from, onMessage }, options, cli);
+  });
+}
+
+/**
+ * Follows the events of the cluster until Ctrl-C.
+ * Keeps one watch going over all addresses until interrupted; throws when no address ever answered.
+ */
+function followEvents({ group, from, onMessage }: Watch, options: ClientOptions, cli: Cli): Promise<void> {
+  return withClient(options, cli.note, async (client) => {
+    for await (const message of client.watch({ group, since: from, signal: cli.interrupted }))
+      onMessage(message);
   });
 }

@@ -28,7 +28,7 @@ export interface Phases {
 }
 
 /** Maximum wait for anything that the demo expects; long enough for a busy machine. */
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const POLL_MS = 500;
 
 export type Say = (line: string) => void;
@@ -38,7 +38,7 @@ export async function runScript(lab: Lab, observer: Observer, say: Say): Promise
   const phases: Phases[] = [];
 
   say("1 of 5: the witnesses elect a leader and make the preferred site, a, primary.");
-  await observer.expect("site a becomes primary", PATIENCE_MS, 0, isDone);
+  await observer.expect("site a becomes primary", TIMEOUT_MS, 0, isDone);
   await expectName(lab, "a");
   await expectBothUp(lab);
   say(`  All three witnesses answer ${NAME} with the address of site a, ${ADDRESS["a"]}.`);
@@ -47,7 +47,7 @@ export async function runScript(lab: Lab, observer: Observer, say: Say): Promise
   let mark = observer.records.length;
   const killedAtMs = Date.now();
   await lab.kill("a/api");
-  await observer.expect("the failover to site b is done", PATIENCE_MS, mark, isDone);
+  await observer.expect("the failover to site b is done", TIMEOUT_MS, mark, isDone);
   await expectName(lab, "b");
   phases.push(measure("failover", observer.records.slice(mark), killedAtMs));
   say(`  ${NAME} now has the address of site b, ${ADDRESS["b"]}: ${formatPhases(phases.at(-1))}.`);
@@ -63,7 +63,7 @@ export async function runScript(lab: Lab, observer: Observer, say: Say): Promise
   const askedAtMs = Date.now();
   const leader = await lab.withDrainHeld(() => killLeaderInSwitchover(lab, observer, mark));
   say(`  ${leader} was the leader, and is killed; the others go on.`);
-  const done = await observer.expect("the next leader finishes the switchover", PATIENCE_MS, mark, isDone);
+  const done = await observer.expect("the next leader finishes the switchover", TIMEOUT_MS, mark, isDone);
   await expectName(lab, "a", leader);
   const epochs = new Set(
     observer.records.slice(mark).flatMap((record) => (record.kind === "decision" ? [record.epoch] : [])),
@@ -89,7 +89,7 @@ async function killLeaderInSwitchover(lab: Lab, observer: Observer, mark: number
   // If the reply that accepted it was lost, every further request is refused.
   const isDecided = (): boolean => observer.records.slice(mark).some(({ kind }) => kind === "decision");
   await until("site a is stable enough for a switchover", async () => isDecided() || switchover(lab, "a"));
-  await observer.expect("the drain step begins", PATIENCE_MS, mark, (record) =>
+  await observer.expect("the drain step begins", TIMEOUT_MS, mark, (record) =>
     isStep(record, "drain", "step_begun"),
   );
   const leader = await until("a leader is known", async () => (await status(lab)).raft.leader ?? false);
@@ -136,13 +136,13 @@ function formatPhases(phases: Phases | undefined): string {
   return `${detect === null ? "" : `detect ${detect} ms, `}agree ${agree} ms, route ${route} ms, verify ${verify} ms, total ${total} ms`;
 }
 
-/** Polls until `look` returns something other than false; throws after `PATIENCE_MS`. */
+/** Polls until `look` returns something other than false; throws after `TIMEOUT_MS`. */
 async function until<T>(what: string, look: () => Promise<T | false>): Promise<T> {
-  const deadlineMs = Date.now() + PATIENCE_MS;
+  const deadlineMs = Date.now() + TIMEOUT_MS;
   for (;;) {
     const seen = await look().catch(() => false as const);
     if (seen !== false) return seen;
-    if (Date.now() > deadlineMs) throw new Error(`not true within ${PATIENCE_MS / 1000} s: ${what}`);
+    if (Date.now() > deadlineMs) throw new Error(`not true within ${TIMEOUT_MS / 1000} s: ${what}`);
     // The demo's processes keep this one alive; once they are stopped, this timer must not.
     await new Promise((resolve) => setTimeout(resolve, POLL_MS).unref());
   }

@@ -30,7 +30,7 @@ export async function askWhenReady(
   cli: Cli,
 ): Promise<AcceptedResponse> {
   if (!options.wait) return askWrite(request, options, cli);
-  const told = new Set<string>();
+  const shown = new Set<string>();
   let unexplained = "";
   for (;;) {
     const patience = Math.min(options.patience, deadline.leftMs);
@@ -46,9 +46,9 @@ export async function askWhenReady(
     // A follower's preview misses problems that only the leader has; a repeated refusal shows that they persist.
     if (obstacle === "lasting" || (obstacle === "none" && refusal.message === unexplained)) throw refusal;
     unexplained = obstacle === "none" ? refusal.message : "";
-    if (obstacle === "passing" && !told.has(refusal.code)) {
+    if (obstacle === "passing" && !shown.has(refusal.code)) {
       cli.note(printable(`not yet: ${refusal.message}. Trying for up to ${span(deadline.leftMs)}`));
-      told.add(refusal.code);
+      shown.add(refusal.code);
     }
     do {
       await sleep(Math.min(POLL_MS, deadline.leftMs));

@@ -3,17 +3,19 @@
  *
  * The key is on the disk before the invitation is bound to it, so a repeated `join` is recognized as the same machine.
  */
-import { createPublicKey } from "node:crypto";
+import { createPublicKey, X509Certificate } from "node:crypto";
+import { once } from "node:events";
 import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "node:tls";
 import { AdminClientError, connectAdmin } from "../../client/connection.js";
 import { errorOfRefusal } from "../../client/error.js";
 import { isSafeToRetry } from "../../core/model/code.js";
 import { CALL_TIMEOUT_MS } from "../../io/limits/tcp-ports.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { authorityName } from "../../io/tls/chain.js";
-import { type ClientTrust, certificatesIn, pathsIn } from "../../io/tls/credentials.js";
+import { type ClientTrust, certificatesIn, parseTrust, pathsIn } from "../../io/tls/credentials.js";
 import { newKey } from "../../io/tls/issue.js";
 import { formatDate, readIdentity } from "../../io/tls/verify.js";
 import { isRefusal } from "../../protocol/admin/requests.js";
@@ -23,8 +25,9 @@ import { CliError, EXIT } from "../exit-codes.js";
 import { Machine, type Unit } from "../setup/machine.js";
 import { joinError, notReady, occupied } from "./codes.js";
 import { type Answers, type Failure, type Offer, openAnswer, type Request, sealRequest } from "./messages.js";
-import { CONNECT_MS, pinnedTrust } from "./pinned.js";
-import { keyHash, type Token } from "./token.js";
+import { clusterHash, keyHash, type Token } from "./token.js";
+
+const CONNECT_MS = 10_000;
 
 export interface JoinOptions {
   readonly host?: string;
@@ -230,5 +233,51 @@ async function deliver(
       if (!error.retriable || performance.now() > endMs)
         throw new CliError(EXIT.unreachable, error.code, printable(error.message));
     }
+  }
+}
+
+/**
+ * Finds the CA that an invitation pins among the certificates that a server presents. Nothing is sent to it.
+ * Anybody can present the CA's certificate, so this proves nothing about the server: connections that use `trust` do.
+ * `localAddress` is this machine's end of the connection.
+ */
+async function pinnedTrust(
+  to: HostPort,
+  token: Token,
+): Promise<{ readonly trust: ClientTrust; readonly localAddress: string }> {
+  const address = formatHostPort(to);
+  const socket = connect({ ...to, ALPNProtocols: ["h2"], rejectUnauthorized: false }).on("error", () => {});
+  try {
+    await once(socket, "secureConnect", { signal: AbortSignal.timeout(CONNECT_MS) }).catch(
+      ({ code }: NodeJS.ErrnoException) => {
+        const why = code === "ABORT_ERR" ? "silence" : code;
+        const full =
+          code === "ECONNRESET"
+            ? " A witness with too many connections also hangs up; its log then says so."
+            : "";
+        const message = `no witness answers with TLS at ${address} (${why}): is this the address that \`pointsman invite\` printed, and is that port open to this machine?${full}`;
+        throw new CliError(EXIT.unreachable, "admin_unreachable", message);
+      },
+    );
+    const { issuerCertificate, subjectaltname = "" } = socket.getPeerCertificate(true);
+    const trust = trustIfPinned(issuerCertificate?.raw, token);
+    if (trust !== null) return { trust, localAddress: socket.localAddress ?? "" };
+    const cluster = readIdentity(subjectaltname)?.domain;
+    const what =
+      cluster !== undefined && clusterHash(cluster) !== token.clusterHash
+        ? `belongs to cluster ${cluster}, and the invitation is for another cluster`
+        : "has a certificate from another CA than the invitation names";
+    throw joinError("invitation_foreign", `${address} ${what}, so nothing was sent`);
+  } finally {
+    socket.destroy();
+  }
+}
+
+function trustIfPinned(raw: Buffer | undefined, { pin }: Token): ClientTrust | null {
+  try {
+    const authority = new X509Certificate(raw ?? "");
+    return keyHash(authority.publicKey).startsWith(pin) ? parseTrust(String(authority), "the CA") : null;
+  } catch {
+    return null;
   }
 }

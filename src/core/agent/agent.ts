@@ -25,8 +25,8 @@ import {
   forHandover,
   fromHandover,
   type HandoverState,
-  type NotedReply,
   type PromisesHandover,
+  type SavedReply,
 } from "./handover-state.js";
 import { Orders } from "./orders.js";
 import { type FailsafeGroup, PromiseExchange } from "./promise-exchange.js";
@@ -69,7 +69,7 @@ interface HeldGroup extends FailsafeGroup {
   /** The configuration lists this agent at a site other than its own; a warning was issued. */
   isMisplaced: boolean;
   /** The leader's last reply, kept for a successor; null: none yet. */
-  reply: NotedReply | null;
+  reply: SavedReply | null;
   /** What the leader last ordered; obeyed when the highest epoch is on disk. */
   ordered: readonly Order[];
   /** An epoch that this host served under and that has ended: `demote` runs once the gate is closed. */
@@ -220,11 +220,12 @@ export class Agent {
     this.#groups = this.#options.groups.map((id) => this.#heldGroup(id, restored, noted.get(id)?.promises));
     this.#exchange = new PromiseExchange(this.#options, this.#context, this.#groups, monoMs);
     for (const group of this.#groups) {
-      const door = lookup(openGates, group.id);
+      const opening = lookup(openGates, group.id);
       const { own } = group.memory;
       if (restored.bypassed?.includes(group.id)) group.gate.bypass();
-      else if (door === undefined || own === NONE) group.gate.close("a new incarnation of the agent begins");
-      else group.gate.adopt(door, own, monoMs);
+      else if (opening === undefined || own === NONE)
+        group.gate.close("a new incarnation of the agent begins");
+      else group.gate.adopt(opening, own, monoMs);
       const reply = noted.get(group.id)?.reply ?? null;
       if (reply !== null) this.#onGroupReply(group, this.#placed(group, fromHandover(reply)));
     }

@@ -53,8 +53,8 @@ export function withBypass(
 }
 
 /** `known` itself unless something has changed. A new leader may not have heard every address yet. */
-function peersAfter(known: GroupMemory["peers"], told: GroupMemory["peers"]): GroupMemory["peers"] {
-  const peers = told?.map(
+function peersAfter(known: GroupMemory["peers"], heard: GroupMemory["peers"]): GroupMemory["peers"] {
+  const peers = heard?.map(
     (one) => (one.address === undefined && known?.find(({ agent }) => agent === one.agent)) || one,
   );
   return peers === undefined || JSON.stringify(peers) === JSON.stringify(known) ? known : peers;

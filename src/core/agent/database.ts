@@ -29,7 +29,7 @@ import type { HookOrder } from "./contract.js";
 import type { DataJob } from "./data-job.js";
 import { checkedOutcome, DataJobs } from "./data-jobs.js";
 import { Followers } from "./followers.js";
-import type { NotedReply } from "./handover-state.js";
+import type { SavedReply } from "./handover-state.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
 import { SyncedSites } from "./synced-sites.js";
 import { TIMEOUT_MS, Upstream } from "./upstream.js";
@@ -75,7 +75,7 @@ export class Database {
   readonly #upstream: Upstream;
   readonly #confirmations = new Confirmations();
   readonly #last = new LastReading();
-  #reply: NotedReply | null = null;
+  #reply: SavedReply | null = null;
   #facts = UNREAD;
   #readings = 0;
   /** When the last reading arrived. */
@@ -236,7 +236,7 @@ export class Database {
     return step === "promote" || this.#isSource || (data.source === undefined && mayBeWritable(this.#facts));
   }
 
-  onReply(reply: NotedReply, monoMs: number): void {
+  onReply(reply: SavedReply, monoMs: number): void {
     const [before, after] = [this.#data, reply.data];
     if (before?.rejoin?.index !== after?.rejoin?.index || this.#reply?.over !== reply.over)
       this.#jobs.forget("rejoin");
@@ -270,8 +270,8 @@ export class Database {
     this.#noteRestart(role, monoMs);
     if (role === "unknown") return;
     // A site's leader gives up by itself if its promotion takes long, as while the witnesses wait for a standby.
-    const isUnjudged = this.#followers === null && this.#check.behind === undefined;
-    const hasGivenUp = member === "leader" && (this.#reply === null || this.#isSource) && isUnjudged;
+    const isUnevaluated = this.#followers === null && this.#check.behind === undefined;
+    const hasGivenUp = member === "leader" && (this.#reply === null || this.#isSource) && isUnevaluated;
     const isByOthers = before !== UNREAD && this.#jobs.running === undefined && !hasGivenUp;
     const isRunning = role === "primary" || role === "standby";
     this.#stopped = isRunning ? null : (this.#stopped ?? { atMonoMs: monoMs, isByOthers });

@@ -22,11 +22,11 @@ export interface HandoverState {
 export interface GroupHandover {
   readonly group: string;
   /** The leader's last reply; null: there was none. Its grant and orders were meant for the old process only. */
-  readonly reply: NotedReply | null;
+  readonly reply: SavedReply | null;
   readonly promises: PromisesHandover;
 }
 
-export type NotedReply = Omit<AgentGroupReply, "renewed" | "orders">;
+export type SavedReply = Omit<AgentGroupReply, "renewed" | "orders">;
 
 export interface PromisesHandover {
   readonly token: number | null;
@@ -39,14 +39,14 @@ export interface PromisesHandover {
 }
 
 /** Drops database positions, which would go out of date in the handover state, and the peers, which are on disk. */
-export function forHandover({ peers: _peers, ...reply }: NotedReply): NotedReply {
+export function forHandover({ peers: _peers, ...reply }: SavedReply): SavedReply {
   if (reply.data === undefined) return reply;
   const { reading: _, expected: _expected, ...data } = reply.data;
   return { ...reply, data };
 }
 
 /** A database that is not running then waits for a leader to say what it must contain. */
-export function fromHandover({ data, ...reply }: NotedReply): AgentGroupReply {
+export function fromHandover({ data, ...reply }: SavedReply): AgentGroupReply {
   const expected = { ...NOTHING_EXPECTED, isPending: true };
   return { ...reply, renewed: null, orders: [], ...(data && { data: { ...data, expected } }) };
 }
@@ -66,7 +66,7 @@ const note = shape<HandoverState>({
     shape<GroupHandover>({
       group: text,
       reply: orNull(
-        shape<Omit<NotedReply, "peers">>({
+        shape<Omit<SavedReply, "peers">>({
           group: text,
           held: orNull(count),
           over: count,

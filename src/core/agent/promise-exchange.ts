@@ -14,7 +14,7 @@ import { endsOthersBypass } from "./bypass.js";
 import type { GroupMemory } from "./contract.js";
 import type { Database } from "./database.js";
 import type { Gate } from "./gate.js";
-import type { NotedReply } from "./handover-state.js";
+import type { SavedReply } from "./handover-state.js";
 import { Promises } from "./promises.js";
 
 /** A group of the agent's file. */
@@ -24,7 +24,7 @@ export interface FailsafeGroup {
   readonly promises: Promises;
   readonly database: Pick<Database, "reading" | "hear"> | undefined;
   readonly memory: GroupMemory;
-  readonly reply: NotedReply | null;
+  readonly reply: SavedReply | null;
 }
 
 interface Identity {

@@ -36,7 +36,8 @@ export class Promises {
   floor: MembershipVersion;
   #isConfirmed: boolean;
   /** The failsafe membership in the leader's last reply; null: the reply had none. */
-  #panel: { readonly number: MembershipVersion; readonly members: readonly FailsafeMember[] } | null = null;
+  #membership: { readonly number: MembershipVersion; readonly members: readonly FailsafeMember[] } | null =
+    null;
   /** When a promise was last given or used: below the current membership version, and at it. A start counts as one. */
   #belowAtMonoMs: number;
   #lastAtMonoMs: number;
@@ -58,7 +59,7 @@ export class Promises {
 
   /** Takes the membership version, members and grant from the leader's reply. Returns true if the version rose. */
   onReply({ floor = NO_VERSION, panel, renewed }: AgentGroupReply, monoMs: number): boolean {
-    this.#panel = panel === undefined ? null : { number: floor, members: panel };
+    this.#membership = panel === undefined ? null : { number: floor, members: panel };
     if (renewed !== null) {
       this.#isConfirmed = true;
       if (renewed !== this.#lastGrant.ask) this.#lastGrant = { ask: renewed, atMonoMs: monoMs };
@@ -84,7 +85,7 @@ export class Promises {
 
   /** The failsafe members whose promises this holder may use; null: none. */
   get #members(): readonly FailsafeMember[] | null {
-    const panel = this.#panel;
+    const panel = this.#membership;
     if (panel === null || !this.#isConfirmed) return null;
     return compareVersions(panel.number, this.floor) < 0 ? null : panel.members;
   }
@@ -95,7 +96,7 @@ export class Promises {
     monoMs: number,
   ): readonly { readonly member: FailsafeMember; readonly ask: PromiseRequest }[] {
     const group = this.#group;
-    const panel = this.#panel;
+    const panel = this.#membership;
     const missing = (this.#members ?? []).filter(({ agent }) => !this.#hasPromised(agent, ask));
     return missing.map((member) => {
       if (!this.#contacts.has(member.agent))

@@ -1,7 +1,7 @@
 /** Which site a standby follows, and when it needs a rejoin (docs/internals/protocol.md, C7 and C8). */
 import type { Epoch, SiteId } from "../base/ids.js";
 import type { SourceReading } from "../model/data.js";
-import type { NotedReply } from "./handover-state.js";
+import type { SavedReply } from "./handover-state.js";
 
 /** Time for a restart, a reconnection or a failover to happen before the agent steps in. Unit: ms. */
 export const TIMEOUT_MS = 3000;
@@ -27,7 +27,7 @@ export class Upstream {
   }
 
   /** The site that the database should follow now; null: none. `own`: the last epoch that this host has held. */
-  wanted(reply: NotedReply | null, own: Epoch): SiteId | null {
+  wanted(reply: SavedReply | null, own: Epoch): SiteId | null {
     if (reply === null || reply.primary === this.#site || reply.primary !== reply.data?.source?.site)
       return null;
     // A deposed leader may name a source that this host has since replaced.

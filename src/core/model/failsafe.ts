@@ -36,7 +36,7 @@ export interface FailsafeMember {
 }
 
 /** A failsafe membership that was replaced or withdrawn, and that a holder may still be using. */
-export interface FormerMembers {
+export interface FormerFailsafe {
   /** This membership's version. */
   readonly number: MembershipVersion;
   /** Null: any membership of an earlier cluster, since the ticket is new or was restored. */
@@ -52,7 +52,7 @@ export interface Failsafe {
   /** The current members (`panel` is the stored name). Absent: none. Empty: `failsafe: always`, needing no promise. */
   readonly panel?: readonly FailsafeMember[];
   /** Those that have not ended, oldest first. */
-  readonly former: readonly FormerMembers[];
+  readonly former: readonly FormerFailsafe[];
 }
 
 const NO_FAILSAFE: Failsafe = { floor: NO_VERSION, former: [] };
@@ -62,7 +62,7 @@ export function failsafeOf({ failsafe }: GroupState): Failsafe {
 }
 
 /** Whether agents may still serve under an earlier cluster's failsafe membership. If so, no lease may be granted. */
-export function hasUnknownMembers(group: GroupState): boolean {
+export function hasUnknownFailsafe(group: GroupState): boolean {
   return failsafeOf(group).former.some(({ members }) => members === null);
 }
 

@@ -10,8 +10,11 @@ export const TRIES_OF_ONE = 2;
 export function whoTried({ history }: State, { group, epoch, steps, cursor }: Plan): ReadonlySet<WitnessId> {
   const step = steps[cursor]?.step;
   const begun = history.filter(
-    (told) =>
-      told.kind === "step_begun" && told.group === group && told.epoch === epoch && told.step === step,
+    (record) =>
+      record.kind === "step_begun" &&
+      record.group === group &&
+      record.epoch === epoch &&
+      record.step === step,
   );
   return new Set(begun.map(({ leader }) => leader));
 }

@@ -8,7 +8,7 @@ import type { PlanAction, PlanInput } from "./types.js";
 export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: StepRecord): PlanAction {
   const { step, outcome, attempt } = record;
   const what = `${step} ${record.status} after ${attempt} ${attempt === 1 ? "attempt" : "attempts"} [${outcome?.code ?? "?"}]: ${outcome?.message ?? "no outcome"}`;
-  const told = /[.?!]$/.test(what) ? what : `${what}.`;
+  const sentence = /[.?!]$/.test(what) ? what : `${what}.`;
   const failed = (hold: string | null): PlanAction => ({
     kind: "close",
     status: "failed",
@@ -18,14 +18,14 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
   const how = `${plan.kind} to ${plan.to} (epoch ${plan.epoch}) stopped`;
   if (outcome !== null && isForeignChange(outcome)) {
     return failed(
-      `${how}: ${told} Somebody else has changed it, and nothing was overwritten. Find out who, correct it, then resume or switch over`,
+      `${how}: ${sentence} Somebody else has changed it, and nothing was overwritten. Find out who, correct it, then resume or switch over`,
     );
   }
   if (
     outcome?.code === "stop_failed" &&
     (isForcedFailover(plan, partners) || failureOf(group, plan, step) !== "rollback")
   ) {
-    return failed(`${how}: ${told} Stop it by hand, or power that host off. Then resume or switch over`);
+    return failed(`${how}: ${sentence} Stop it by hand, or power that host off. Then resume or switch over`);
   }
   if (plan.kind === "rollback") {
     // The newest data could not be taken back, so policy continues from the site that has it.
@@ -33,44 +33,44 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
     // No other site was promoted: policy fails over, or finishes the job when the site returns.
     if (plan.from === null && outcome?.code === "target_down") return failed(null);
     return failed(
-      `${how}: ${told} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
+      `${how}: ${sentence} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
     );
   }
   // A rollback would promote the dead site. A resume alone might not pick the operator's chosen site.
   if (step === "fence" && isForcedFailover(plan, partners) && group.steps?.fence?.onFailure !== "rollback") {
     return failed(
-      `${how}: ${told} Site ${plan.from} may still serve: make sure that it does not. Then repair the fence hook, repeat the switchover for ${group.id}, and resume ${group.id}`,
+      `${how}: ${sentence} Site ${plan.from} may still serve: make sure that it does not. Then repair the fence hook, repeat the switchover for ${group.id}, and resume ${group.id}`,
     );
   }
   const follows = failureOf(group, plan, step);
   if (follows === "rollback" && step === "drain" && plan.leavesDownSite === true) {
-    const reason = `${told} Site ${plan.from} was down: to skip the drain, repeat the switchover with --primary-down`;
+    const reason = `${sentence} Site ${plan.from} was down: to skip the drain, repeat the switchover with --primary-down`;
     return { kind: "close", status: "rolled_back", reason, hold: null };
   }
   if (follows === "rollback") return { kind: "close", status: "rolled_back", reason: what, hold: null };
   if (plan.kind === "switchover" || plan.kind === "failback") {
     if (plan.leavesDownSite === true && needsTicket(step)) {
       return failed(
-        `${how}: ${told} It was not rolled back, because ${plan.from ?? "the old site"} was down. Remove the cause, then resume to finish the move to ${plan.to}`,
+        `${how}: ${sentence} It was not rolled back, because ${plan.from ?? "the old site"} was down. Remove the cause, then resume to finish the move to ${plan.to}`,
       );
     }
     if (plan.from !== null) {
       return failed(
-        `${how}: ${told} It stopped half-way, because the configuration requires an operator when ${step} fails: see which site serves, then switch over to the one that should`,
+        `${how}: ${sentence} It stopped half-way, because the configuration requires an operator when ${step} fails: see which site serves, then switch over to the one that should`,
       );
     }
     return failed(
-      `${how}: ${told} There was no primary before, so there is nothing to go back to. Remove the cause and resume, or switch over`,
+      `${how}: ${sentence} There was no primary before, so there is nothing to go back to. Remove the cause and resume, or switch over`,
     );
   }
   if (step === "fence") {
     return failed(
-      `${how}: ${told} ${plan.from ?? "The old primary"} may still serve: make sure that it does not, repair the fence hook, then resume`,
+      `${how}: ${sentence} ${plan.from ?? "The old primary"} may still serve: make sure that it does not, repair the fence hook, then resume`,
     );
   }
   return failed(
     follows === "next"
       ? null
-      : `${how}: ${told} Remove the cause and resume, or switch over to another site and resume then`,
+      : `${how}: ${sentence} Remove the cause and resume, or switch over to another site and resume then`,
   );
 }

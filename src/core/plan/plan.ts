@@ -38,7 +38,7 @@ import type { SiteId } from "../base/ids.js";
 import type { PlanPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
 import { describeLoss } from "../model/data-text.js";
-import { hasUnknownMembers } from "../model/failsafe.js";
+import { hasUnknownFailsafe } from "../model/failsafe.js";
 import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
 import { leavesFailedSite, primaryChecks } from "../model/primary-checks.js";
 import type {
@@ -150,7 +150,7 @@ export function nextAction(input: PlanInput): PlanAction {
 function ownAction(input: PlanInput, plan: Plan): PlanAction {
   const { state } = input;
   if (isGrantDue(state, plan))
-    return hasUnknownMembers(state)
+    return hasUnknownFailsafe(state)
       ? {
           kind: "wait",
           untilMs: null,

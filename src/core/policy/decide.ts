@@ -1,7 +1,7 @@
 /** The decision for a group: its running plan and rollback first, then what policy wants, then the group's mode. */
 import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
-import { hasUnknownMembers } from "../model/failsafe.js";
+import { hasUnknownFailsafe } from "../model/failsafe.js";
 import { rollbackOwed, runningPlan } from "../model/group.js";
 import { sharesOf } from "../model/together.js";
 import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
@@ -76,7 +76,7 @@ export function wantedOf(input: PolicyInput): Wanted {
     input.partners?.filter(({ group }) => wanted.others?.some((move) => move.group === group.id)) ?? [];
   for (const mover of [input, ...others]) {
     const { state, group } = mover;
-    if (state.ticket.site === null && hasUnknownMembers(state))
+    if (state.ticket.site === null && hasUnknownFailsafe(state))
       return stay(input, "initial_waits", `there is no primary yet; ${whyPromisesRun(mover, wanted.to)}`);
     // An approval also allows the hook to run.
     const why =

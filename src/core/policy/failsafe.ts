@@ -6,7 +6,7 @@ import { targetKey } from "../model/config.js";
 import {
   awaitedHolders,
   failsafeOf,
-  hasUnknownMembers,
+  hasUnknownFailsafe,
   PRIMARY_SILENT,
   unaidedHolders,
 } from "../model/failsafe.js";
@@ -67,7 +67,7 @@ function isMissing({ group, state, verdicts, isSilent, isOverdue }: PolicyInput,
 export function whyPromisesRun(input: PolicyInput, to: SiteId): string | null {
   const { state } = input;
   const remedy = `make sure that the silent hosts are powered off, then run ${primaryOffCommand(input, to)}`;
-  if (hasUnknownMembers(state))
+  if (hasUnknownFailsafe(state))
     return `agents must first confirm that they do not serve on the failsafe of an earlier cluster or a removed group. If this lasts, see \`pointsman agents\`: start those that are missing, and stop and start those left from an earlier cluster; or ${remedy}`;
   const { former } = failsafeOf(state);
   if (former.length === 0) return null;

@@ -1,6 +1,6 @@
 /** Describes a running plan, for status and for refusals. */
 import type { PolicyStatus } from "../model/admin.js";
-import { hasUnknownMembers, PRIMARY_SILENT } from "../model/failsafe.js";
+import { hasUnknownFailsafe, PRIMARY_SILENT } from "../model/failsafe.js";
 import { currentStep } from "../model/group.js";
 import type { GroupState, Plan, StepRecord } from "../model/state.js";
 import { awaitedBy } from "../model/together.js";
@@ -17,7 +17,7 @@ export function awaitedStop({ plan, ticket: { site, lease } }: GroupState): stri
 
 export function runningPlanStatus(input: PolicyInput, plan: Plan): PolicyStatus {
   const awaited = awaitedBy(input.config, { state: input.state, plan }, input.partners ?? []);
-  const isBlocked = input.state.notedCode === PRIMARY_SILENT || hasUnknownMembers(input.state);
+  const isBlocked = input.state.notedCode === PRIMARY_SILENT || hasUnknownFailsafe(input.state);
   const why = (isBlocked ? whyPromisesRun(input, plan.to) : null) ?? awaitedStop(input.state);
   return {
     action: "plan",

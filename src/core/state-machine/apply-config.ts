@@ -29,7 +29,7 @@ import {
 } from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
 import { withDataOf } from "./apply-data.js";
-import { withFirstFailsafe, withoutMembers } from "./apply-failsafe.js";
+import { withFirstFailsafe, withoutFailsafe } from "./apply-failsafe.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { configMembersRefusal, firstMembers, membersAfterConfig } from "./apply-members.js";
 import { withChangedRecords } from "./apply-records.js";
@@ -135,7 +135,7 @@ export function configure(state: State, stamp: Stamp, command: CommandOf<"config
     logVersionOf(state) >= OWN_GROUP_KEYS_VERSION ? !Object.hasOwn(groups, id) : groups[id] === undefined;
   for (const old of Object.values(state.groups))
     if (isGone(old.id) && (old.lastEpoch > 0 || failsafeOf(old).floor.index > 0))
-      retired[old.id] = { ...withoutMembers(old, stamp), routed: routedUnder(undefined, old, state.config) };
+      retired[old.id] = { ...withoutFailsafe(old, stamp), routed: routedUnder(undefined, old, state.config) };
   for (const [id, old] of Object.entries(retired))
     retired[id] = {
       ...withDataOf(undefined, old),

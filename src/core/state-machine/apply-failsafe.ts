@@ -14,9 +14,9 @@ import { findGroup } from "../model/config.js";
 import {
   compareVersions,
   type Failsafe,
-  type FormerMembers,
+  type FormerFailsafe,
   failsafeOf,
-  hasUnknownMembers,
+  hasUnknownFailsafe,
   NO_VERSION,
 } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
@@ -34,7 +34,7 @@ export function panel(state: State, stamp: Stamp, command: CommandOf<"panel">): 
   const { ticket } = group;
   if (ticket.status !== "held" || ticket.epoch !== command.epoch || ticket.lease === undefined)
     return refused(`no agents hold epoch ${command.epoch} of ${group.id}`);
-  if (hasUnknownMembers(group) || compareVersions(failsafeOf(group).floor, command.after) !== 0)
+  if (hasUnknownFailsafe(group) || compareVersions(failsafeOf(group).floor, command.after) !== 0)
     return refused(`the panel of ${group.id} has changed`);
   const { members } = command;
   const failsafe = { ...raised(group, stamp), ...(members === null ? {} : { panel: members }) };
@@ -42,14 +42,14 @@ export function panel(state: State, stamp: Stamp, command: CommandOf<"panel">): 
 }
 
 /** Forgets former failsafe memberships, even for a removed group. */
-export function endMembers(
+export function endFailsafe(
   state: State,
   stamp: Stamp,
   { group: id, numbers, isPoweredOff }: CommandOf<"panel_end">,
 ): Change {
   const group = lookup(state.groups, id) ?? lookup(state.retired ?? {}, id);
   if (group === undefined) return refused(`no group ${id} is configured`);
-  const hasEnded = ({ number }: FormerMembers): boolean =>
+  const hasEnded = ({ number }: FormerFailsafe): boolean =>
     numbers.some((one) => compareVersions(one, number) === 0);
   if (!failsafeOf(group).former.some(hasEnded)) return refused(`these panels of ${id} have ended already`);
   const after = withoutFormer(group, stamp, hasEnded);
@@ -80,8 +80,8 @@ export function hostsOff(
 export function withHostsOff(state: State, stamp: Position, agents: readonly string[]): State {
   const struck = (before: GroupState): GroupState => {
     const isHolder = before.ticket.lease?.agents.some((agent) => agents.includes(agent)) === true;
-    if (before.failsafe === undefined || !(isHolder || hasUnknownMembers(before))) return before;
-    const failsafe = failsafeOf(withoutMembers(before, stamp));
+    if (before.failsafe === undefined || !(isHolder || hasUnknownFailsafe(before))) return before;
+    const failsafe = failsafeOf(withoutFailsafe(before, stamp));
     const former = failsafe.former.map((one) => ({
       ...one,
       off: [...new Set([...(one.off ?? []), ...agents])],
@@ -94,7 +94,7 @@ export function withHostsOff(state: State, stamp: Position, agents: readonly str
 }
 
 /** Withdraws the current failsafe membership, if there is one: the ticket is revoked, or the group removed. */
-export function withoutMembers(group: GroupState, stamp: Position): GroupState {
+export function withoutFailsafe(group: GroupState, stamp: Position): GroupState {
   return failsafeOf(group).panel === undefined ? group : { ...group, failsafe: raised(group, stamp) };
 }
 
@@ -127,11 +127,11 @@ export function withFirstFailsafe(state: State): State {
 function withoutFormer(
   group: GroupState,
   stamp: Position,
-  hasEnded: (one: FormerMembers) => boolean,
+  hasEnded: (one: FormerFailsafe) => boolean,
 ): GroupState {
   const before = failsafeOf(group);
   const after = { ...group, failsafe: { ...before, former: before.former.filter((one) => !hasEnded(one)) } };
-  return hasUnknownMembers(group) && !hasUnknownMembers(after)
+  return hasUnknownFailsafe(group) && !hasUnknownFailsafe(after)
     ? { ...after, failsafe: raised(after, stamp) }
     : after;
 }

@@ -103,12 +103,12 @@ function warn(state: State, stamp: Stamp, warnings: readonly CredentialWarning[]
   const fresh = warnings.filter(({ key }) => !notifications.warned.includes(key));
   if (fresh.length === 0) return refused("each of these warnings is known");
   const warned = [...notifications.warned, ...fresh.map(({ key }) => key)].slice(-WARNED_MAX);
-  const told = withOccurrences(
+  const queued = withOccurrences(
     { ...state, notifications: { ...notifications, warned } },
     stamp,
     fresh.map(({ subject, text }) => ({ event: "credentials", subject, group: null, text, switch: null })),
   );
-  return { kind: "changed", state: told, events: [] };
+  return { kind: "changed", state: queued, events: [] };
 }
 
 function withOutbox(state: State, outbox: Outbox, ...events: readonly AuditEvent[]): Change {

@@ -48,7 +48,7 @@ import type {
 } from "../model/state.js";
 import { isSkippable, needsTicket, STEP_ORDER } from "../model/step.js";
 import { isTakeoverPlan } from "../model/takeover.js";
-import { hostsOff, withFormerEnded, withoutMembers } from "./apply-failsafe.js";
+import { hostsOff, withFormerEnded, withoutFailsafe } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
@@ -246,7 +246,8 @@ export function begin(state: State, stamp: Stamp, command: CommandOf<"begin">): 
     by: command.leader,
     outcome: null,
   };
-  const after = step === "fence" ? { ...withoutMembers(group, stamp), ticket: revoked(group.ticket) } : group;
+  const after =
+    step === "fence" ? { ...withoutFailsafe(group, stamp), ticket: revoked(group.ticket) } : group;
   return withGroup(
     state,
     { ...after, plan: withStep(plan, begun, plan.cursor) },

@@ -19,7 +19,7 @@ import { changeAccess } from "./apply-access.js";
 import { agentFaults, agentHost, retire } from "./apply-agents.js";
 import { configure } from "./apply-config.js";
 import { changeData } from "./apply-data.js";
-import { endMembers, hostsOff, panel } from "./apply-failsafe.js";
+import { endFailsafe, hostsOff, panel } from "./apply-failsafe.js";
 import { clients, note, readiness, resume, serving } from "./apply-group.js";
 import { hold, holdTimer } from "./apply-hold.js";
 import { lease } from "./apply-lease.js";
@@ -100,14 +100,14 @@ function decided(
   const before = state.history.at(-1);
   const firstSeq = before?.index === at.index ? before.seq + 1 : 0;
   const records = change.events.map(
-    (told, i): AuditRecord => ({
+    (event, i): AuditRecord => ({
       index: at.index,
       seq: firstSeq + i,
       term: at.term,
       atMs: nowMs,
       wallMs,
       leader,
-      ...told,
+      ...event,
     }),
   );
   const outcome = outcomeOf(at.index, command, records, null);
@@ -160,7 +160,7 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
     case "panel":
       return panel(state, stamp, command);
     case "panel_end":
-      return endMembers(state, stamp, command);
+      return endFailsafe(state, stamp, command);
     case "hosts_off":
       return hostsOff(state, stamp, command);
     case "agent_faults":

@@ -38,9 +38,9 @@ const CONDITIONS: Readonly<Partial<Record<NotifyEvent, ConditionCode>>> = {
 export function incidentsOf({ notices, omitted }: Digest, open: readonly Incident[]): Incident[] {
   return ALL_EVENTS.filter((event) => event === "witness_lost" || event in CONDITIONS).flatMap((event) => {
     const known = subjectsOf(open, event).filter((subject) => subject !== OTHER_SUBJECTS);
-    const told = subjectsOf(notices, event);
-    const own = [...new Set([...known, ...told])].slice(0, OWN_INCIDENTS_MAX);
-    const subjects = new Set(told.map((subject) => (own.includes(subject) ? subject : OTHER_SUBJECTS)));
+    const noticed = subjectsOf(notices, event);
+    const own = [...new Set([...known, ...noticed])].slice(0, OWN_INCIDENTS_MAX);
+    const subjects = new Set(noticed.map((subject) => (own.includes(subject) ? subject : OTHER_SUBJECTS)));
     if (omitted[event] !== undefined) subjects.add(OTHER_SUBJECTS);
     return [...subjects].map((subject) => ({ event, subject }));
   });

@@ -38,7 +38,7 @@ export function compared(state: State, { group: id, site, diverged }: ComparedCo
   if (!isUnreported(before, site, diverged)) return refused("this finding is in the history already");
 
   const own = [...toldFindings.filter((one) => one.site === site), { site, id: diverged.id }];
-  const told = [
+  const reported = [
     ...toldFindings.filter((one) => one.site !== site),
     ...own.slice(-FINDINGS_KEPT * agentsAt(config, site).length),
   ];
@@ -52,7 +52,7 @@ export function compared(state: State, { group: id, site, diverged }: ComparedCo
   const message = `${finding}. ${describeFate(id, site, diverged)}`;
   return withGroup(
     state,
-    { ...(loss === undefined ? group : withLoss(group, epoch, loss)), toldFindings: told },
+    { ...(loss === undefined ? group : withLoss(group, epoch, loss)), toldFindings: reported },
     { kind: "note", group: id, epoch, step: null, message, detail: [] },
   );
 }

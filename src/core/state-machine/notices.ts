@@ -125,12 +125,12 @@ function ofWitness(before: State, command: Command, { message: text }: AuditEven
       .filter(({ node }) => node === command.node)
       .map(({ witness }) => ({ event: "witness_back", subject: witness, group: null, text, switch: null }));
   if (command.kind !== "stale" && command.kind !== "observe") return [];
-  const told = { subject: command.witness, group: null, text, switch: null };
-  if (command.kind === "stale") return [{ event: "witness_lost", ...told }];
+  const common = { subject: command.witness, group: null, text, switch: null };
+  if (command.kind === "stale") return [{ event: "witness_lost", ...common }];
   const record = lookup(before.witnesses, command.witness);
   // A new witness is also stale, until its first view arrives.
   const wasLost = record?.stale === true && Object.keys(record.observations).length > 0;
-  return wasLost ? [{ event: "witness_back", ...told }] : [];
+  return wasLost ? [{ event: "witness_back", ...common }] : [];
 }
 
 /** The lesser faults are reported as a change of readiness. */
@@ -150,38 +150,38 @@ export function ofAgents(before: State, group: string, faults: readonly AgentFau
 function ofGroup(state: State, command: Command, { kind, group: id, message }: AuditEvent): Occurrence[] {
   const group = id === null ? undefined : lookup(state.groups, id);
   if (group === undefined) return [];
-  const told = { subject: group.id, group: group.id, text: message, switch: null };
+  const common = { subject: group.id, group: group.id, text: message, switch: null };
   if (command.kind === "propose") {
     const { plan, from, to } = command;
-    return [{ event: "proposal", ...told, switch: { kind: plan, from, to, epoch: null } }];
+    return [{ event: "proposal", ...common, switch: { kind: plan, from, to, epoch: null } }];
   }
   // Notices of one subject are merged, and each site's finding has its own text.
   if (command.kind === "compared")
-    return [{ event: "data_set_aside", ...told, subject: `${group.id}/${command.site}` }];
-  if (command.kind === "clients") return [{ event: command.isServed ? "served" : "not_served", ...told }];
+    return [{ event: "data_set_aside", ...common, subject: `${group.id}/${command.site}` }];
+  if (command.kind === "clients") return [{ event: command.isServed ? "served" : "not_served", ...common }];
   if (command.kind === "readiness") {
-    const change: Occurrence = { event: command.code === null ? "ready" : "not_ready", ...told };
+    const change: Occurrence = { event: command.code === null ? "ready" : "not_ready", ...common };
     const mayBeDown = command.code === PRIMARY_UNKNOWN && logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;
-    return mayBeDown ? [change, { event: "switch_blocked", ...told }] : [change];
+    return mayBeDown ? [change, { event: "switch_blocked", ...common }] : [change];
   }
   if (command.kind === "note" && command.withheld !== undefined) {
     const { from, to } = command.withheld;
-    return [{ event: "switch_blocked", ...told, switch: { kind: "failover", from, to, epoch: null } }];
+    return [{ event: "switch_blocked", ...common, switch: { kind: "failover", from, to, epoch: null } }];
   }
   // Before a group has its first primary, every start would count as a blocked switch.
   if (command.kind === "note")
     return BLOCKED.has(command.code) && (group.ticket.site ?? group.observed?.site) != null
-      ? [{ event: "switch_blocked", ...told }]
+      ? [{ event: "switch_blocked", ...common }]
       : [];
   const event = lookup(EVENT_OF_RECORD, kind);
   if (event === undefined) return [];
   const { plan } = group;
-  if (plan === null || !event.startsWith("switch_")) return [{ event, ...told }];
+  if (plan === null || !event.startsWith("switch_")) return [{ event, ...common }];
   // Choosing the first primary moves nothing, so only its failure is reported.
   if (plan.kind === "initial" && event !== "switch_failed") return [];
   const move = { kind: plan.kind, from: plan.from, to: plan.to, epoch: plan.epoch };
   const isMarked = isDrill(plan) && logVersionOf(state) >= PAGING_VERSION;
-  return [{ event, ...told, switch: isMarked ? { ...move, drill: true } : move }];
+  return [{ event, ...common, switch: isMarked ? { ...move, drill: true } : move }];
 }
 
 /** `isPaging`, here and below: the log has `PAGING_VERSION`. */

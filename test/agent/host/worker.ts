@@ -24,9 +24,9 @@ async function carryOut(call: Call): Promise<unknown> {
   switch (call.verb) {
     case "start": {
       const { turn, openGates } = await host.start(call.fresh === true ? [group] : []);
-      const left = [...openGates].map(([name, door]) => [
+      const left = [...openGates].map(([name, opening]) => [
         name,
-        { slot: door.slot, leftMs: door.untilMs - hostMs() },
+        { slot: opening.slot, leftMs: opening.untilMs - hostMs() },
       ]);
       await host.idle();
       return { turn, openGates: Object.fromEntries(left) };

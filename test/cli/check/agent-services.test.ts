@@ -1,7 +1,7 @@
 /** `agent check` compares the time that services need with the witnesses' `stop`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkServices } from "../../../src/cli/check/agent-services.js";
+import { checkServices } from "../../../src/cli/check/agent.js";
 import { parseAgentConfig } from "../../../src/config/agent-file.js";
 
 // Keeps this machine's systemd out of the test.

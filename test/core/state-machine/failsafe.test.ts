@@ -7,7 +7,7 @@ import {
   compareVersions,
   type FailsafeMember,
   failsafeOf,
-  hasUnknownMembers,
+  hasUnknownFailsafe,
   NO_VERSION,
   unaidedHolders,
 } from "../../../src/core/model/failsafe.js";
@@ -106,11 +106,11 @@ test("after an upgrade only a group without a ticket waits for unknown failsafe 
     log.must({ kind: "upgrade", version: 10, nodes: log.state.members.map(({ node }) => node) });
     return log;
   };
-  assert.equal(hasUnknownMembers(upgrade(withPrimary(DOCUMENT)).group), false);
+  assert.equal(hasUnknownFailsafe(upgrade(withPrimary(DOCUMENT)).group), false);
   const log = upgrade(started(DOCUMENT));
-  assert.equal(hasUnknownMembers(log.group), true);
+  assert.equal(hasUnknownFailsafe(log.group), true);
   log.must({ kind: "panel_end", group: "shop", numbers: [NO_VERSION] });
-  assert.equal(hasUnknownMembers(log.group), false);
+  assert.equal(hasUnknownFailsafe(log.group), false);
   assert.ok(compareVersions(failsafeOf(log.group).floor, NO_VERSION) > 0);
 });
 

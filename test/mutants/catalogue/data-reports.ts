@@ -21,7 +21,7 @@ export const DATA_REPORTS: readonly Mutant[] = [
     "the state forgets which findings were told",
     "S12 SetAsideToldOnce",
     "a few transactions",
-    stateMachine("loss-claims", "toldFindings: told", "toldFindings"),
+    stateMachine("loss-claims", "toldFindings: reported", "toldFindings"),
   ),
   bug(
     "Z52",

@@ -144,7 +144,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F4: a revocation does not withdraw the failsafe membership",
     ...FENCED,
     scenario: fence("until a member has heard"),
-    edits: [stateMachine("apply-plan", "...withoutMembers(group, stamp), ticket", "...group, ticket")],
+    edits: [stateMachine("apply-plan", "...withoutFailsafe(group, stamp), ticket", "...group, ticket")],
   },
   {
     id: "S15",
@@ -188,7 +188,7 @@ export const FAILSAFE: readonly Mutant[] = [
     edits: [
       witness(
         "leases/former-members",
-        "panel.members.some(isQuiet)",
+        "membership.members.some(isQuiet)",
         "config.sites.flatMap(({ agents }) => agents).some(isQuiet)",
       ),
     ],
@@ -351,7 +351,11 @@ export const FAILSAFE: readonly Mutant[] = [
     ...FENCED,
     scenario: fence("dead half"),
     edits: [
-      witness("leases/former-members", "panel.off?.includes(agent) === true", "panel.off !== undefined"),
+      witness(
+        "leases/former-members",
+        "membership.off?.includes(agent) === true",
+        "membership.off !== undefined",
+      ),
     ],
   },
   {
@@ -404,21 +408,21 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "F9: only the backup's configuration counts until the file is committed",
     ...FENCED,
     scenario: recovery("take 170 ms"),
-    edits: [witness("leases/failsafe-members", "isNewer && hasUnknownMembers(state)", "false")],
+    edits: [witness("leases/failsafe-members", "isNewer && hasUnknownFailsafe(state)", "false")],
   },
   {
     id: "S43",
     what: "F9: the release of the backup's site finishes a fence",
     ...FENCED,
     scenario: recovery("does not trust the release"),
-    edits: [witness("leases/lease-grantor", "hasUnknownMembers(state) && mayPromisesRun()", "false")],
+    edits: [witness("leases/lease-grantor", "hasUnknownFailsafe(state) && mayPromisesRun()", "false")],
   },
   {
     id: "S44",
     what: "F9: a restored ticket gives leases at once",
     ...ONE,
     scenario: recovery("no lease while"),
-    edits: [witness("leases/agent-reply", " || hasUnknownMembers(state)", "")],
+    edits: [witness("leases/agent-reply", " || hasUnknownFailsafe(state)", "")],
   },
   {
     id: "S45",
@@ -471,7 +475,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "removing a group does not withdraw its failsafe membership",
     ...ONE,
     scenario: recovery("a renamed group"),
-    edits: [stateMachine("apply-config", "...withoutMembers(old, stamp),", "...old,")],
+    edits: [stateMachine("apply-config", "...withoutFailsafe(old, stamp),", "...old,")],
   },
   {
     id: "S52",
@@ -501,7 +505,7 @@ export const FAILSAFE: readonly Mutant[] = [
     what: "every start shuts the gate",
     ...OUTAGE,
     scenario: serving("adopts the open gate"),
-    edits: [agent("agent", "door === undefined || own === NONE", "true")],
+    edits: [agent("agent", "opening === undefined || own === NONE", "true")],
   },
   {
     id: "S56",

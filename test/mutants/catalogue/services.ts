@@ -126,7 +126,7 @@ export const SERVICES: readonly Mutant[] = [
     witness(
       "leases/former-members",
       QUIET,
-      "isQuietFor(agent, leaseMs + (panel.members === null ? stoppingMs : 0))",
+      "isQuietFor(agent, leaseMs + (membership.members === null ? stoppingMs : 0))",
     ),
   ),
   bug(
@@ -137,7 +137,7 @@ export const SERVICES: readonly Mutant[] = [
     witness(
       "leases/former-members",
       QUIET,
-      "isQuietFor(agent, leaseMs + (panel.members === null ? 0 : stoppingMs))",
+      "isQuietFor(agent, leaseMs + (membership.members === null ? 0 : stoppingMs))",
     ),
   ),
   bug(

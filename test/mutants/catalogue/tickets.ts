@@ -77,7 +77,7 @@ export const TICKETS: readonly Mutant[] = [
     edits: [
       agent("gate", "mayBeOpen = true;\n    #closing", "mayBeOpen = false;\n    #closing"),
       agent("agent", 'group.gate.close("a new incarnation of the agent begins");', ";"),
-      agent("agent", "group.gate.adopt(door, own, monoMs);", ";"),
+      agent("agent", "group.gate.adopt(opening, own, monoMs);", ";"),
     ],
   },
   {

@@ -8,7 +8,7 @@ import { type Epoch, epoch } from "../../base/ids.js";
 import type { AgentGroupReply, AgentReport, Order } from "../../model/agent.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import type { DataReply } from "../../model/data.js";
-import { hasUnknownMembers, involves } from "../../model/failsafe.js";
+import { hasUnknownFailsafe, involves } from "../../model/failsafe.js";
 import { currentStep, isGranted, lookup, runningPlan } from "../../model/group.js";
 import { agentHookMs, agentsAt, holdersOf, stopField, stopMsOf } from "../../model/lease.js";
 import { BYPASS_VERSION, logVersionOf } from "../../model/log-version.js";
@@ -103,7 +103,7 @@ function dataReply(state: GroupState, config: GroupConfig, agent: string): DataR
 /** Whether the ticket is held and the agent is allowed a lease on it. */
 export function mayHold(state: GroupState, config: GroupConfig, agent: string): boolean {
   const { ticket } = state;
-  if (ticket.status !== "held" || ticket.unconfirmed === true || hasUnknownMembers(state)) return false;
+  if (ticket.status !== "held" || ticket.unconfirmed === true || hasUnknownFailsafe(state)) return false;
   return holdersOf(config, ticket).includes(agent);
 }
 

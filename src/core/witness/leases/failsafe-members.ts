@@ -11,9 +11,9 @@ import { configSourceOf } from "../../model/config-change.js";
 import {
   compareVersions,
   type FailsafeMember,
-  type FormerMembers,
+  type FormerFailsafe,
   failsafeOf,
-  hasUnknownMembers,
+  hasUnknownFailsafe,
   involves,
   NO_VERSION,
   unaidedHolders,
@@ -82,7 +82,7 @@ export class FailsafeMembers {
   };
 
   /** The former failsafe memberships of the group that may still be in use. */
-  running(state: GroupState): readonly FormerMembers[] {
+  running(state: GroupState): readonly FormerFailsafe[] {
     const { former } = failsafeOf(state);
     if (former.length === 0) return former;
     const { config } = this.#context.state;
@@ -118,7 +118,7 @@ export class FailsafeMembers {
     const { options, state: cluster } = this.#context;
     const isNewer =
       configSourceOf(cluster) === "files" && options.config.version > (cluster.config?.version ?? 0);
-    return isNewer && hasUnknownMembers(state) ? findGroup(options.config, state.id) : undefined;
+    return isNewer && hasUnknownFailsafe(state) ? findGroup(options.config, state.id) : undefined;
   }
 
   /** A new group may be a removed one under another name, whose agents still serve the same address. */
@@ -155,7 +155,7 @@ export class FailsafeMembers {
 
   #replace(group: GroupConfig, state: GroupState): void {
     const { floor, panel = null, former } = failsafeOf(state);
-    const wanted = hasUnknownMembers(state) ? UNCHANGED : this.#wanted(group, state);
+    const wanted = hasUnknownFailsafe(state) ? UNCHANGED : this.#wanted(group, state);
     if (wanted === UNCHANGED || JSON.stringify(wanted) === JSON.stringify(panel)) return;
     if (wanted !== null && former.length >= FORMER_MAX) return;
     // The coming fence would wait for a silent holder again, although an operator has declared its host off.
@@ -227,7 +227,7 @@ export class FailsafeMembers {
 
   /** The agents whose hosts an operator means by `--primary-off`: the silent ones that may be serving. */
   silentHosts({ group, state }: PolicyInput): readonly string[] {
-    const groups = hasUnknownMembers(state) ? [group, this.#comingGroup(state) ?? group] : [];
+    const groups = hasUnknownFailsafe(state) ? [group, this.#comingGroup(state) ?? group] : [];
     const all = groups.flatMap((one) => one.sites.flatMap(({ site }) => agentsAt(one, site)));
     const strays = straysOf(state).map(({ agent }) => agent);
     return [...new Set([...(state.ticket.lease?.agents ?? []), ...all, ...strays])].filter(this.isSilent);

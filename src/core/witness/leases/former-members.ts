@@ -12,7 +12,7 @@ import type { GroupConfig } from "../../model/config.js";
 import {
   compareVersions,
   type FailsafeReport,
-  type FormerMembers,
+  type FormerFailsafe,
   failsafeOf,
 } from "../../model/failsafe.js";
 import { agentsAt, stopMsOf, stopWaitMs } from "../../model/lease.js";
@@ -46,22 +46,23 @@ export function failsafeReportOf(report: AgentReport, group: string): FailsafeRe
 
 /** `config`: undefined for a removed group. */
 export function hasEnded(
-  panel: FormerMembers,
+  membership: FormerFailsafe,
   state: GroupState,
   config: GroupConfig | undefined,
   { contactOf, monoMs, leadingSinceMonoMs, waitMs, maxClockDrift }: EndEvidence,
 ): boolean {
   const { lease } = state.ticket;
-  const leaseMs = panel.members === null ? Math.max(waitMs, lease?.waitMs ?? 0) : (lease?.waitMs ?? waitMs);
-  const stopMs = Math.max(lease?.stopMs ?? 0, panel.members === null ? stopMsOf(config) : 0);
+  const leaseMs =
+    membership.members === null ? Math.max(waitMs, lease?.waitMs ?? 0) : (lease?.waitMs ?? waitMs);
+  const stopMs = Math.max(lease?.stopMs ?? 0, membership.members === null ? stopMsOf(config) : 0);
   const isQuietFor = (agent: string, forMs: number): boolean => {
     const contact = contactOf(agent);
-    const sinceMonoMs = contact === undefined ? null : quietSince(panel, state, contact);
+    const sinceMonoMs = contact === undefined ? null : quietSince(membership, state, contact);
     return sinceMonoMs !== null && monoMs >= sinceMonoMs + forMs;
   };
   const stoppingMs = stopWaitMs(stopMs, { maxClockDrift });
   // The leases that an earlier cluster's leader granted have expired, but their services may be in the grace period.
-  const isEarly = panel.members === null && stopMs > 0 && monoMs < leadingSinceMonoMs + stoppingMs;
+  const isEarly = membership.members === null && stopMs > 0 && monoMs < leadingSinceMonoMs + stoppingMs;
   const isQuiet = (agent: string): boolean => !isEarly && isQuietFor(agent, leaseMs + stoppingMs);
   /** Whether services may be left from a lease on the agent's host; undefined: it has not said. */
   const hasLeftovers = (agent: string): boolean | undefined => {
@@ -72,9 +73,9 @@ export function hasEnded(
   const saysRunning = (agent: string): boolean =>
     hasLeftovers(agent) === true && monoMs < (contactOf(agent)?.arrivedAtMonoMs ?? 0) + leaseMs + stoppingMs;
   const isQuietOrOff = (agent: string): boolean =>
-    panel.off?.includes(agent) === true || isQuiet(agent) || (stopMs > 0 && isIdle(agent));
-  if (panel.members !== null)
-    return panel.members.some(isQuiet) || lease?.agents.every(isQuietOrOff) === true;
+    membership.off?.includes(agent) === true || isQuiet(agent) || (stopMs > 0 && isIdle(agent));
+  if (membership.members !== null)
+    return membership.members.some(isQuiet) || lease?.agents.every(isQuietOrOff) === true;
   if (config === undefined) return false;
   // A stop may have failed, and a fence asks only the ticket's site.
   if (config.sites.some(({ site }) => site !== state.ticket.site && agentsAt(config, site).some(saysRunning)))
@@ -87,17 +88,17 @@ export function hasEnded(
 }
 
 /** Since when the agent has given and used no promise under the membership, for good; null: it still may. */
-function quietSince(panel: FormerMembers, state: GroupState, contact: AgentContact): number | null {
+function quietSince(membership: FormerFailsafe, state: GroupState, contact: AgentContact): number | null {
   const { report, arrivedAtMonoMs, firstAtMonoMs } = contact;
   const { id, ticket } = state;
   const own = failsafeReportOf(report, id);
-  if (panel.members === null) {
+  if (membership.members === null) {
     // A process without a token has never promised. A version above this cluster's comes from another cluster.
     if (own === undefined || own.token === null) return firstAtMonoMs;
     return compareVersions(own.floor, failsafeOf(state).floor) === 0 ? arrivedAtMonoMs - own.quietMs : null;
   }
   if (own !== undefined)
-    return compareVersions(own.floor, panel.number) > 0 ? arrivedAtMonoMs - own.quietMs : null;
+    return compareVersions(own.floor, membership.number) > 0 ? arrivedAtMonoMs - own.quietMs : null;
   // An older agent reports no version. Only its `released` shows that the report does not predate the membership.
   const released = report.groups.find(({ group }) => group === id)?.released ?? 0;
   return ticket.status === "revoked" && released >= ticket.epoch ? firstAtMonoMs : null;

@@ -26,7 +26,7 @@ import { hostStatusOf } from "../../model/agent-faults.js";
 import { AgentPace } from "../../model/agent-pace.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import { type DataReply, mayBeWritable } from "../../model/data.js";
-import { hasUnknownMembers } from "../../model/failsafe.js";
+import { hasUnknownFailsafe } from "../../model/failsafe.js";
 import { lookup } from "../../model/group.js";
 import {
   agentsAt,
@@ -449,7 +449,7 @@ export class LeaseGrantor {
       );
     const holders = lease?.agents ?? (site === null ? [] : agentsAt(group, site));
     // Unknown failsafe memberships may be in use at any site.
-    if (hasUnknownMembers(state) && mayPromisesRun()) return null;
+    if (hasUnknownFailsafe(state) && mayPromisesRun()) return null;
     if (holders.every(isReleased))
       return done(
         "released",

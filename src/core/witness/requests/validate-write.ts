@@ -21,7 +21,7 @@ import {
 import { removedHolders, straysOf } from "../../model/agent-faults.js";
 import type { Command } from "../../model/command.js";
 import type { ClusterConfig } from "../../model/config.js";
-import { hasUnknownMembers } from "../../model/failsafe.js";
+import { hasUnknownFailsafe } from "../../model/failsafe.js";
 import type { LiveStatus } from "../../model/failsafe-status.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
 import {
@@ -155,7 +155,7 @@ function refusePrimaryOff(state: State, group: string): Refusal {
 function isWaitingFor(state: GroupState, to: SiteId): boolean {
   const plan = runningPlan(state);
   if (plan !== null) return plan.to === to;
-  return state.ticket.status === "held" && state.ticket.site === to && hasUnknownMembers(state);
+  return state.ticket.status === "held" && state.ticket.site === to && hasUnknownFailsafe(state);
 }
 
 /** A removed agent or a stray: declaring it off needs no switch. */

@@ -7,7 +7,12 @@
  */
 import { shortened } from "../../base/shortened.js";
 import { targetKey } from "../../model/config.js";
-import { compareVersions, type FailsafeMember, failsafeOf, hasUnknownMembers } from "../../model/failsafe.js";
+import {
+  compareVersions,
+  type FailsafeMember,
+  failsafeOf,
+  hasUnknownFailsafe,
+} from "../../model/failsafe.js";
 import type {
   AgentFailsafe,
   FailsafeStatus,
@@ -58,7 +63,7 @@ export function failsafeStatusOf(
     message,
   });
 
-  if (hasUnknownMembers(state)) {
+  if (hasUnknownFailsafe(state)) {
     const awaited = whoIsAwaited(known);
     return awaited === null
       ? status("pending", "the agents are confirming that they serve for no earlier cluster")

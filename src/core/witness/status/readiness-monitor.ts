@@ -53,7 +53,7 @@ export class ReadinessMonitor {
     for (const [id, watch] of this.#watched) {
       if (watch.dueMs > moment.monoMs || left-- === 0) return;
       this.#watched.delete(id);
-      const next = this.#look(id, watch);
+      const next = this.#check(id, watch);
       if (next !== null) this.#watched.set(id, { ...next, dueMs });
     }
   }
@@ -68,7 +68,7 @@ export class ReadinessMonitor {
   }
 
   /** Proposes a change once it persists. Returns null if the group needs no further check. */
-  #look(id: string, { seen }: Watch): Pick<Watch, "seen"> | null {
+  #check(id: string, { seen }: Watch): Pick<Watch, "seen"> | null {
     const { state, moment } = this.#context;
     const input = policyInputOf(state, id, { nowMs: moment.nowMs });
     // A group that never had a primary has notes of its own.

@@ -57,7 +57,7 @@ const NAMED_MAX = 5;
 /** A rejoin that takes longer than this is reported as overdue. Unit: ms. */
 const REJOIN_MS = 60_000;
 /** Time for the witnesses to re-evaluate the databases after a move. Unit: ms. */
-const EVALUATED_MS = 3000;
+const REEVALUATION_MS = 3000;
 
 /** An obstacle, and whether it clears by itself. */
 interface Found extends Obstacle {
@@ -339,7 +339,7 @@ function expectedRejoin(input: PolicyInput, faults: readonly Obstacle[]): string
     const named = (name: string) => targets.find(({ target }) => target === targetKey(group.id, site, name));
     const data = named(DATA_TARGET);
     const hasAgents = agentsAt(group, site).every((agent) => named(agentTarget(agent))?.verdict === "up");
-    return hasAgents && data?.verdict !== "up" && (data?.sinceMs ?? 0) <= endedAtMs + EVALUATED_MS;
+    return hasAgents && data?.verdict !== "up" && (data?.sinceMs ?? 0) <= endedAtMs + REEVALUATION_MS;
   });
   return rejoining === undefined ? null : `the database at ${rejoining.site} has yet to rejoin and catch up`;
 }

@@ -17,7 +17,7 @@ import { straysOf } from "../../model/agent-faults.js";
 import { type Command, groupOfCommand, isMemberCommand } from "../../model/command.js";
 import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
-import { hasUnknownMembers, PRIMARY_SILENT } from "../../model/failsafe.js";
+import { hasUnknownFailsafe, PRIMARY_SILENT } from "../../model/failsafe.js";
 import { currentStep } from "../../model/group.js";
 import { allWatched } from "../../model/lease.js";
 import { logVersionOf, RETRY_NOTE_VERSION } from "../../model/log-version.js";
@@ -523,7 +523,7 @@ export class Reconciler {
     if (step !== "fence" || !isLate || state.notedCode === PRIMARY_SILENT) return;
     const isBlocked =
       state.ticket.lease?.agents.some(this.#parts.failsafeMembers.isSilent) === true ||
-      hasUnknownMembers(state);
+      hasUnknownFailsafe(state);
     const why =
       straysOf(state)[0]?.message ??
       (isBlocked && this.#parts.failsafeMembers.running(state).length > 0

@@ -12,7 +12,7 @@ import { type AdminResponse, type Refusal, refuse } from "../../model/admin.js";
 import { straysOf } from "../../model/agent-faults.js";
 import type { ClusterConfig } from "../../model/config.js";
 import { lossClause } from "../../model/data-text.js";
-import { hasUnknownMembers } from "../../model/failsafe.js";
+import { hasUnknownFailsafe } from "../../model/failsafe.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
 import { knownAgents } from "../../model/known-agents.js";
 import { agentsAt, grantorWaitMs } from "../../model/lease.js";
@@ -172,7 +172,7 @@ export class TakeoverHandler {
     const needed = this.#confirmationOf(members, request, isSilent);
     const unvouched = notVouchedFor(needed, confirmed);
     if (unvouched !== null) return { stage: "blocked", message: unvouched };
-    const waiting = members.find((one) => hasUnknownMembers(one.state));
+    const waiting = members.find((one) => hasUnknownFailsafe(one.state));
     if (waiting !== undefined) {
       const { former = [] } = waiting.state.failsafe ?? {};
       const isStray = (agent: string): boolean => straysOf(waiting.state).some((one) => one.agent === agent);

@@ -66,17 +66,17 @@ export class Patroni extends Driver implements Database {
       this.#reconnects.onRead(view?.isStandby === true && view.lock === "ours" && following === undefined);
     if (facts.role === "primary") return { ...facts, member: "leader" };
     const problem = answer instanceof Error ? answer.message : view?.isPaused && PAUSED;
-    const told = { ...(problem && { problem }), ...facts };
+    const reported = { ...(problem && { problem }), ...facts };
     if (view?.isStandby && !survey.hasWritablePeer) {
-      if (view.lock === "ours") return { ...told, member: "leader", ...(following && { following }) };
+      if (view.lock === "ours") return { ...reported, member: "leader", ...(following && { following }) };
       // As a spare it would get no rejoin.
-      if (this.#joined === undefined) return { ...told, member: "leaderless" };
-      return { ...told, member: "spare", ...(facts.role === "standby" && { following: this.#joined }) };
+      if (this.#joined === undefined) return { ...reported, member: "leaderless" };
+      return { ...reported, member: "spare", ...(facts.role === "standby" && { following: this.#joined }) };
     }
     this.#joined = undefined;
     const [loaded, hasLed] = await Promise.all([this.#member.cluster.loaded(), this.#member.hasLed()]);
     return {
-      ...told,
+      ...reported,
       member: survey.hasWritablePeer
         ? "spare"
         : hasLed || this.#member.peers.length === 0

@@ -7,7 +7,7 @@ import { epoch, siteId, witnessId } from "../../../../src/core/base/ids.js";
 import type { ClusterConfig } from "../../../../src/core/model/config.js";
 import type { GroupState, Ticket } from "../../../../src/core/model/state.js";
 import { EMPTY_STATE } from "../../../../src/core/model/state.js";
-import { preferredLeaders } from "../../../../src/core/witness/members/preference.js";
+import { preferredLeaders } from "../../../../src/core/witness/members/membership.js";
 import { twoSites } from "../../../sim/two-sites.js";
 
 function preferred(
