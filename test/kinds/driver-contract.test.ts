@@ -174,7 +174,6 @@ eachKind(
         signal,
         lookup: new CachedLookup(TARGET_NAMES).lookup,
         target: "",
-        env: {},
         kept: new KeptConnections(),
         keepOpen: undefined,
       }),

@@ -6,6 +6,8 @@
  * itself. A running agent is not disturbed.
  */
 
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { dirname, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openDatabases } from "../../agent/databases.js";
@@ -16,18 +18,24 @@ import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
 import { shortStopFault } from "../../core/model/lease.js";
+import type { StructuredLog } from "../../io/log/levels.js";
+import { CachedLookup, PEER_NAMES } from "../../io/net/cached-lookup.js";
+import type { HostPort } from "../../io/net/host-port.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
-import { expiryWarning } from "../../io/tls/warnings.js";
+import { clientOnlyWarning, expiryWarning, isLoopback } from "../../io/tls/warnings.js";
 import { type BalancerConfig, openBalancer } from "../../kinds/balancers/drivers.js";
 import { isWarning } from "../../kinds/balancers/findings.js";
+import { parseAddress } from "../../protocol/transport/address.js";
 import { openAgentTransport, type WitnessContact } from "../../protocol/transport/agent-transport.js";
+import { linkToAgent } from "../../protocol/transport/direct-path.js";
+import { directListenProblem } from "../../protocol/transport/errors.js";
+import { RateLimitedLog } from "../../protocol/transport/log.js";
 import type { GroupStop } from "../../protocol/transport/wire/agent-stream.js";
 import { messageOf } from "../../runtime/failure.js";
 import { openAgentTls } from "../../runtime/tls.js";
 import type { ConfigProblem } from "../../schema/problem.js";
 import { pathExists } from "../path-exists.js";
 import { checkHost } from "./agent-host.js";
-import { checkListen } from "./agent-listen.js";
 import { type HostFinding, warning } from "./finding.js";
 
 /** The whole result; also its JSON form. */
@@ -43,7 +51,7 @@ export interface AgentCheck {
   readonly groups: readonly { readonly group: string; readonly holds: readonly string[] }[];
 }
 
-/** Maximum wait for a witness's answer. Unit: ms. */
+/** Maximum wait for the answer of a witness, or of whatever has the agent's port. Unit: ms. */
 const ANSWER_MS = 3_000;
 
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
@@ -235,4 +243,64 @@ export function checkServices(
     const length = problem === null ? ` (${(stopMs - services.needMs) / 1000} s)` : "";
     return [...units, { what: `grace period of ${group}${length}`, problem, isNeeded: true }];
   });
+}
+
+/**
+ * `agent check` for the `listen` port: whether the agent can have it, and whether other agents would trust it.
+ * Only warnings: without the port, the failsafe still works through the witnesses.
+ */
+export async function checkListen(
+  config: AgentConfig,
+  tls: TlsEndpoint,
+  log: StructuredLog,
+): Promise<HostFinding[]> {
+  const { listen } = config;
+  if (listen === undefined) return [];
+  const what = `listen ${listen}`;
+  const untrusted = tls.files.current && clientOnlyWarning(tls.files.current);
+  if (untrusted !== null) return [warning(what, untrusted)];
+  const address = parseAddress(listen, "listen");
+  const server = createServer((socket) => socket.destroy());
+  try {
+    await once(server.listen({ ...address, exclusive: true }), "listening");
+    const bound = (server.address() as AddressInfo).address;
+    server.close();
+    return [warning(what, loopbackProblem(bound, config))];
+  } catch (thrown) {
+    const isTaken = (thrown as NodeJS.ErrnoException).code === "EADDRINUSE";
+    const isRunning = isTaken && (await answersAsAgent(config, address, tls, log));
+    return [warning(what, isRunning ? null : directListenProblem(listen, thrown))];
+  }
+}
+
+/** Debian's /etc/hosts gives a host's own name the address 127.0.1.1. */
+function loopbackProblem(bound: string, { witnesses }: AgentConfig): string | null {
+  const hosts = witnesses.flatMap(({ addresses }) =>
+    addresses.map((one) => parseAddress(one, "witnesses").host),
+  );
+  if (!isLoopback(bound) || hosts.every(isLoopback)) return null;
+  return `on this host that is ${bound}, which other hosts cannot reach: write the host's own IP address`;
+}
+
+/** Whether this very agent has the port. No message is sent, so it is not disturbed. */
+async function answersAsAgent(
+  { cluster, agent, site }: AgentConfig,
+  address: HostPort,
+  tls: TlsEndpoint,
+  log: StructuredLog,
+): Promise<boolean> {
+  const nowMs = (): number => performance.now();
+  const context = {
+    self: { cluster, agent, site, incarnation: 0 },
+    nowMs,
+    log,
+    quiet: new RateLimitedLog(log, nowMs),
+    lookup: new CachedLookup(PEER_NAMES).lookup,
+    onReconnected: () => undefined,
+  };
+  const link = linkToAgent(context, agent, address, tls, () => undefined);
+  for (const endMs = nowMs() + ANSWER_MS; nowMs() < endMs && !link.contact(nowMs()).isUp; await sleep(20))
+    link.sweep(nowMs());
+  link.close("the check is over");
+  return link.contact(nowMs()).isUp;
 }

@@ -4,11 +4,17 @@
 import type { Command } from "commander";
 import { siteId } from "../../core/base/ids.js";
 import type { Cli } from "../../text/terminal.js";
-import { followPlan, type PlanOptions, withWaiting } from "../follow/plan.js";
-import { groupArgument, parseName, reasonOption, withChangeOptions } from "../request/options.js";
+import { followPlan, withWaiting } from "../follow/plan.js";
+import {
+  groupArgument,
+  parseName,
+  reasonOption,
+  type WaitOptions,
+  withChangeOptions,
+} from "../request/options.js";
 import { askWrite } from "../request/write.js";
 
-interface ApproveOptions extends PlanOptions {
+interface ApproveOptions extends WaitOptions {
   readonly to?: string;
   readonly by: string;
   readonly reason?: string;

@@ -13,7 +13,7 @@ import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { renderMembers } from "../../text/members.js";
 import type { Cli } from "../../text/terminal.js";
 import { CliError } from "../exit-codes.js";
-import { type WaitOptions, waitForMember } from "../follow/member.js";
+import { waitForMember } from "../follow/member.js";
 import { printAccepted } from "../render/accepted.js";
 import { askMembers } from "../request/members.js";
 import {
@@ -22,6 +22,7 @@ import {
   parseAddresses,
   parseDuration,
   parseName,
+  type WaitOptions,
   withChangeOptions,
   withClientOptions,
 } from "../request/options.js";

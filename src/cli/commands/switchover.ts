@@ -9,18 +9,24 @@ import { Deadline } from "../../io/net/deadline.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
 import { calledOffError } from "../exit-codes.js";
-import { followPlan, type PlanOptions, withWaiting } from "../follow/plan.js";
+import { followPlan, withWaiting } from "../follow/plan.js";
 import { askWhenReady } from "../follow/readiness.js";
 import { printAccepted } from "../render/accepted.js";
 import { silentAgents } from "../render/agents.js";
 import { askRequest } from "../request/ask.js";
 import { confirmed } from "../request/confirm.js";
-import { groupArgument, parseName, reasonOption, withChangeOptions } from "../request/options.js";
+import {
+  groupArgument,
+  parseName,
+  reasonOption,
+  type WaitOptions,
+  withChangeOptions,
+} from "../request/options.js";
 import { askWrite } from "../request/write.js";
 
 type Switchover = Extract<WriteRequest, { readonly kind: "switchover" }>;
 
-interface SwitchoverOptions extends PlanOptions {
+interface SwitchoverOptions extends WaitOptions {
   readonly to: string;
   readonly by: string;
   readonly reason?: string;
@@ -74,7 +80,7 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
  * cover a host that is only cut off.
  * Throws `CliError` if the operator declines, the cluster refuses, or the switch fails.
  */
-async function switchWithPrimaryOff(request: Switchover, options: PlanOptions, cli: Cli): Promise<void> {
+async function switchWithPrimaryOff(request: Switchover, options: WaitOptions, cli: Cli): Promise<void> {
   const { group, to } = request;
   const look = async (): Promise<StatusReport> =>
     (await askRequest(options, cli.note, { kind: "status", linearizable: true }, "status")).status;
@@ -96,7 +102,7 @@ async function switchWithPrimaryOff(request: Switchover, options: PlanOptions, c
 }
 
 /** In a script, the flag itself is the confirmation. */
-async function vouch(status: StatusReport, group: string, { json }: PlanOptions, cli: Cli): Promise<void> {
+async function vouch(status: StatusReport, group: string, { json }: WaitOptions, cli: Cli): Promise<void> {
   const moving = status.groups.filter(
     (one) => one.group.id === group || one.together?.includes(group) === true,
   );

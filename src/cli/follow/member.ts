@@ -11,13 +11,7 @@ import { span } from "../../text/words.js";
 import { CliError, calledOffError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
 import { askMembers } from "../request/members.js";
-import type { WriteOptions } from "../request/options.js";
-
-/** Options of the commands that can wait. */
-export interface WaitOptions extends WriteOptions {
-  readonly wait: boolean;
-  readonly waitTimeout: number;
-}
+import type { WaitOptions } from "../request/options.js";
 
 /** The changes that can take a long time. */
 export type WaitedChange = "add" | "promote" | "replace";

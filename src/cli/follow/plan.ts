@@ -9,13 +9,7 @@ import { span } from "../../text/words.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
 import { withClient } from "../request/ask.js";
-import { parseDuration, type WriteOptions } from "../request/options.js";
-
-/** Options of a command that begins a plan. */
-export interface PlanOptions extends WriteOptions {
-  readonly wait: boolean;
-  readonly waitTimeout: number;
-}
+import { parseDuration, type WaitOptions } from "../request/options.js";
 
 /** Adds `--wait` and `--wait-timeout`. */
 export function withWaiting(command: Command): Command {
@@ -46,7 +40,7 @@ export interface Asked {
 export async function followPlan(
   asked: Asked,
   accepted: AcceptedResponse,
-  options: PlanOptions,
+  options: WaitOptions,
   cli: Cli,
 ): Promise<void> {
   if (!options.wait) {
@@ -61,7 +55,7 @@ export async function followPlan(
 async function waitForPlan(
   { group, what }: Asked,
   accepted: AcceptedResponse,
-  options: PlanOptions,
+  options: WaitOptions,
   cli: Cli,
 ): Promise<SwitchResult> {
   const lastReported = new Map<string, string>();
@@ -99,7 +93,7 @@ function printResult(
   { what, to }: Asked,
   { reached, message, plan }: SwitchResult,
   { index, epoch }: AcceptedResponse,
-  { json }: PlanOptions,
+  { json }: WaitOptions,
   cli: Cli,
 ): void {
   const site = to ?? plan?.to ?? "the proposed site";

@@ -13,8 +13,8 @@ import { type Cli, printable } from "../../text/terminal.js";
 import { span } from "../../text/words.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { ask, expectKind } from "../request/ask.js";
+import type { WaitOptions } from "../request/options.js";
 import { askWrite } from "../request/write.js";
-import type { PlanOptions } from "./plan.js";
 
 type Switchover = Extract<WriteRequest, { readonly kind: "switchover" }>;
 
@@ -25,7 +25,7 @@ const POLL_MS = 500;
 /** Retries until the switchover is accepted or `deadline` passes; throws `CliError` on a permanent refusal. */
 export async function askWhenReady(
   request: Switchover,
-  options: PlanOptions,
+  options: WaitOptions,
   deadline: Deadline,
   cli: Cli,
 ): Promise<AcceptedResponse> {
@@ -65,7 +65,7 @@ export async function askWhenReady(
 /** What currently blocks the switchover. */
 async function look(
   { group, to, despiteChecks }: Switchover,
-  options: PlanOptions,
+  options: WaitOptions,
   deadline: Deadline,
 ): Promise<"none" | "passing" | "lasting"> {
   const timeout = Math.max(1, Math.min(options.timeout, deadline.leftMs));

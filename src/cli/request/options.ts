@@ -133,6 +133,12 @@ export function withWriteOptions(command: Command): Command {
   );
 }
 
+/** Options of the commands that can wait for their result. */
+export interface WaitOptions extends WriteOptions {
+  readonly wait: boolean;
+  readonly waitTimeout: number;
+}
+
 /** Options of a write whose author is recorded in the history. */
 export interface ChangeOptions extends WriteOptions {
   readonly by: string;

@@ -57,20 +57,25 @@ import { SameHostTargets } from "./same-host-targets.js";
 import { PathLoss } from "./silence.js";
 import { type Path, TargetWatch } from "./target-watch.js";
 import { unheardSites } from "./unheard.js";
-import * as verdict from "./verdict.js";
+import {
+  evaluateAlone,
+  evaluateGroup,
+  evaluateSite,
+  evaluateTarget,
+  isUnheard,
+  wasLastDown,
+} from "./verdict.js";
 
-export { ClientWatch, DataWatch, ProbePace };
-
-/** The majority's verdict on one target (verdict.ts). */
-export const evaluateTarget = verdict.evaluateTarget;
-/** The verdict on one site of a group (verdict.ts). */
-export const evaluateSite = verdict.evaluateSite;
-/** The verdicts on all sites of a group, in priority order (verdict.ts). */
-export const evaluateGroup = verdict.evaluateGroup;
-/** Whether no majority hears an agent (verdict.ts). */
-export const isUnheard = verdict.isUnheard;
-/** Whether a target was last seen down (verdict.ts). */
-export const wasLastDown = verdict.wasLastDown;
+export {
+  ClientWatch,
+  DataWatch,
+  evaluateGroup,
+  evaluateSite,
+  evaluateTarget,
+  isUnheard,
+  ProbePace,
+  wasLastDown,
+};
 
 /**
  * How many consecutive silences mark a target down on a path without history, ignoring `fall`. A recently clean path
@@ -467,7 +472,7 @@ export class Detector {
 
   /** What this witness alone sees of the group's sites. */
   ownProbes({ groups }: Pick<State, "groups">, group: GroupConfig): readonly OwnProbe[] {
-    return verdict.evaluateAlone(this.#config, group, this.#observationsOf(group), groups[group.id]);
+    return evaluateAlone(this.#config, group, this.#observationsOf(group), groups[group.id]);
   }
 
   /** Whether any target of the group is up for this witness. A heartbeat may be hours old, so it does not count. */

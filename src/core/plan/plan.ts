@@ -35,23 +35,12 @@
 
 import { assert } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
-import type { PlanPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
 import { describeLoss } from "../model/data-text.js";
 import { hasUnknownFailsafe } from "../model/failsafe.js";
 import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
 import { leavesFailedSite, primaryChecks } from "../model/primary-checks.js";
-import type {
-  AuditRecord,
-  GroupState,
-  Plan,
-  PlanKind,
-  StepKey,
-  StepName,
-  StepOutcome,
-  StepRecord,
-  Ticket,
-} from "../model/state.js";
+import type { GroupState, Plan, StepKey, StepName, StepOutcome, StepRecord } from "../model/state.js";
 import { lacksMeans, mayPass } from "../model/step.js";
 import { isPlanned } from "../model/together.js";
 import { isAgentsOnly, nobodyDrains, outcomeWithAgents, overdue } from "./agent-steps.js";
@@ -67,7 +56,7 @@ import type { PlanAction, PlanInput } from "./types.js";
 import { outcomeWithService } from "./verify-service.js";
 
 export type { AgentProgress, NewSiteCheck, PlanAction, PlanInput } from "./types.js";
-export { outcomeWithAgents, outcomeWithService, unlessSiteDown };
+export { attemptsOf, outcomeWithAgents, outcomeWithService, previewSteps, stepsOf, unlessSiteDown };
 
 /** If a leadership transfer succeeds at all, it does so within this time. Unit: ms. */
 const TRANSFER_MS = 2_000;
@@ -75,21 +64,6 @@ const TRANSFER_MS = 2_000;
 /** The longest that one attempt of the group's route step may take. Unit: ms. */
 export function routeDeadlineMs(group: GroupConfig): number {
   return deadlineMs(group, "route");
-}
-
-/** The configured maximum number of attempts; infinite if the step is retried until it succeeds. */
-export function attemptLimit(group: GroupConfig, step: StepName): number {
-  return attemptsOf(group, step);
-}
-
-/** The steps of a plan for the group, in order; `from` is the site that gives the `ticket` up, or null. */
-export function planSteps(
-  group: GroupConfig,
-  kind: PlanKind,
-  from: SiteId | null,
-  ticket: Ticket,
-): readonly StepName[] {
-  return stepsOf(group, kind, from, ticket);
 }
 
 /**
@@ -122,16 +96,6 @@ function stopPlan(input: PlanInput, plan: Plan): PlanAction {
     isLeaders,
     takeoverAtMs: record === null ? input.nowMs : takeoverAtMs(input, record),
   });
-}
-
-/** What a switchover to `to` would do; `history`: the retained records, oldest first. */
-export function previewSwitchover(
-  group: GroupConfig,
-  state: GroupState,
-  to: SiteId,
-  history: readonly AuditRecord[],
-): Pick<PlanPreview, "from" | "steps"> {
-  return previewSteps(group, state, to, history);
 }
 
 /** What the leader should do next for the group's running plan. */

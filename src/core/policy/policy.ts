@@ -11,7 +11,7 @@
  * Design decisions:
  * - The first grant goes to the site that already serves (placement.ts), otherwise to the highest-priority site that is
  *   up and stable. Policy waits indefinitely for a site that is up but not yet stable, or has no majority verdict:
- *   waiting costs nothing, and an operator can switch over to another site at any time (first-grant.ts).
+ *   waiting costs nothing, and an operator can switch over to another site at any time.
  * - Recovery from a failed switch ignores the hold-down: the service is down, and it cannot loop because `failedSites`
  *   only grows until an operator resumes. Recovery starts with the ticket's holder (an operator resumed, or its ticket
  *   was never revoked). That site is serving, so only positive evidence moves the ticket on to the next candidate in
@@ -23,41 +23,17 @@
  *   (planned-moves.ts).
  * - Every finished plan except the first grant starts a hold-down, but a failover waits only for that of a failover.
  */
-
-import { whyUnfit } from "./candidates.js";
-import { POLICY_CODES } from "./codes.js";
-import { decide, isAtRest, policyStatus } from "./decide.js";
-import { siteBecause } from "./evidence-text.js";
-import { explainMissing, whenHoldEnds } from "./explain.js";
-import { whyFenceWaits, whyPromisesRun } from "./failsafe.js";
-import { asIfEnabled, newServingSite, whyServingUnclear } from "./observing.js";
-import { validateJointApproval, validateOwnSwitchover, validateSwitchover } from "./requests.js";
-import { describeTakeover, isUpForAll, validateTakeover } from "./takeover.js";
-import { hasOtherCandidate, ifPrimaryFailed } from "./what-if.js";
+// biome-ignore-all lint/performance/noBarrelFile: the entry point of this module
 
 export type { Decision, Move } from "./approval.js";
 export type { HeardView, PolicyInput } from "./candidates.js";
-
-export {
-  asIfEnabled,
-  decide,
-  describeTakeover,
-  explainMissing,
-  hasOtherCandidate,
-  ifPrimaryFailed,
-  isAtRest,
-  isUpForAll,
-  newServingSite,
-  POLICY_CODES,
-  policyStatus,
-  siteBecause,
-  validateJointApproval,
-  validateOwnSwitchover,
-  validateSwitchover,
-  validateTakeover,
-  whenHoldEnds,
-  whyFenceWaits,
-  whyPromisesRun,
-  whyServingUnclear,
-  whyUnfit,
-};
+export { whyUnfit } from "./candidates.js";
+export { POLICY_CODES } from "./codes.js";
+export { decide, isAtRest, policyStatus } from "./decide.js";
+export { siteBecause } from "./evidence-text.js";
+export { explainMissing, whenHoldEnds } from "./explain.js";
+export { whyFenceWaits, whyPromisesRun } from "./failsafe.js";
+export { asIfEnabled, newServingSite, whyServingUnclear } from "./observing.js";
+export { validateJointApproval, validateOwnSwitchover, validateSwitchover } from "./requests.js";
+export { describeTakeover, isUpForAll, validateTakeover } from "./takeover.js";
+export { hasOtherCandidate, ifPrimaryFailed } from "./what-if.js";

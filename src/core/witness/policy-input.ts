@@ -8,7 +8,7 @@ import { lookup } from "../model/group.js";
 import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State, StepName } from "../model/state.js";
 import { setOf } from "../model/together.js";
-import { planSteps, rollbackSteps } from "../plan/plan.js";
+import { rollbackSteps, stepsOf } from "../plan/plan.js";
 import type { Move, PolicyInput } from "../policy/policy.js";
 
 /** What a witness knows besides the replicated state. */
@@ -90,7 +90,7 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     steps:
       plan === "rollback"
         ? rollbackSteps(group, state, from)
-        : planSteps(group, plan, from, state.ticket).filter((step) => isRun(step, from)),
+        : stepsOf(group, plan, from, state.ticket).filter((step) => isRun(step, from)),
     reason,
     evidence,
     by,

@@ -4,7 +4,7 @@
  *   definite   someone at the target's address answered: refused, reset, spoke no TLS or HTTP, showed a bad certificate
  *   ambiguous  nobody did: timeouts, no route
  *   failed     it never left this machine: out of sockets, no local address, refused by the local firewall, or a name
- *              without a known address (names.ts).
+ *              without a known address (prober.ts).
  *              Unknown codes, too: what we do not understand is no reason to move traffic.
  */
 

@@ -6,8 +6,6 @@ import type { ProbeOptions } from "./attempt.js";
 
 export interface CheckContext extends ProbeOptions {
   readonly target: TargetKey;
-  /** Added to the environment of commands. */
-  readonly env: Readonly<Record<string, string>>;
   /** The site that holds the group's ticket; null: none does. */
   readonly primaryOf?: ((group: string) => string | null) | undefined;
   readonly kept: KeptConnections;

@@ -32,8 +32,6 @@ import { expiryOf } from "./expiry.js";
 import { checkSpecOf } from "./specs.js";
 
 export interface ProberOptions extends Pick<CheckContext, "primaryOf"> {
-  /** Added to the environment of exec probes. Default: nothing. */
-  readonly env?: Readonly<Record<string, string>>;
   /** Whether the group has a database. Default: none has. */
   readonly hasData?: (group: string) => boolean;
   /** For `client` checks, as `host:port`. Default: the system's. */
@@ -77,7 +75,7 @@ export function createProber(options: ProberOptions = {}): Prober {
     wasDown: boolean,
   ): Promise<ProbeResult> => {
     if (spec.kind === "heartbeat") return { kind: "failed", text: "a heartbeat cannot be probed" };
-    const { env = {}, primaryOf } = options;
+    const { primaryOf } = options;
     const { signal } = closing;
     let expiring: string | undefined;
     const onTls: CheckContext["onTls"] = (socket, where) => {
@@ -89,7 +87,6 @@ export function createProber(options: ProberOptions = {}): Prober {
         signal,
         lookup,
         target,
-        env,
         primaryOf,
         closesCleanly: options.hasData?.(groupOfTarget(target)) === true,
         kept,

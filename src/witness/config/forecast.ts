@@ -23,7 +23,7 @@ import { primaryChecks } from "../../core/model/primary-checks.js";
 import { externalZonesOf } from "../../core/model/records.js";
 import type { GroupState, PlanKind, RecordedObservation, State } from "../../core/model/state.js";
 import { setOf } from "../../core/model/together.js";
-import { planSteps } from "../../core/plan/plan.js";
+import { stepsOf } from "../../core/plan/plan.js";
 import { decide, type PolicyInput } from "../../core/policy/policy.js";
 import { configure } from "../../core/state-machine/apply-config.js";
 import { withFailedService } from "../../core/state-machine/failed-services.js";
@@ -138,7 +138,7 @@ export function forecast(whole: Configured, id: string, outlook: Outlook): Reado
     for (const mover of movers) {
       const { id: moved, ticket } = mover.state;
       const from = ticket.site;
-      const isFenced = planSteps(mover.group, plan, from, ticket).includes("fence");
+      const isFenced = stepsOf(mover.group, plan, from, ticket).includes("fence");
       const earlier = result.get(moved)?.moves ?? [];
       result.set(moved, {
         moves: [...earlier, { plan, from, to, reason, isFenced, waitsFor }],

@@ -14,7 +14,7 @@ import {
   outcomeWithAgents,
   type PlanAction,
   type PlanInput,
-  planSteps,
+  stepsOf,
 } from "../../../src/core/plan/plan.js";
 import {
   A,
@@ -53,7 +53,7 @@ const bare: Partial<GroupConfig> = {
 
 test("a plan has the steps that are configured and make sense for its kind", () => {
   const steps = (kind: PlanKind, from: SiteId | null, change: Partial<GroupConfig> = {}) =>
-    planSteps(group(change), kind, from, UNLEASED).join(" ");
+    stepsOf(group(change), kind, from, UNLEASED).join(" ");
   assert.equal(steps("initial", null), "precheck promote route verify announce");
   assert.equal(steps("failover", A), "precheck fence promote route verify announce");
   assert.equal(steps("switchover", A), PRECHECKED.join(" "));

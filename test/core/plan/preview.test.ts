@@ -1,7 +1,7 @@
 /** What a switchover would do, from the document and from what the log remembers of earlier ones. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { previewSwitchover } from "../../../src/core/plan/plan.js";
+import { previewSteps } from "../../../src/core/plan/plan.js";
 import { A, B, config, DONE, group, withPrimary } from "../model/fixture.js";
 import { SmallWorld } from "./small-world.js";
 
@@ -9,7 +9,7 @@ test("each step is there with its longest time and, once it ran, its usual one",
   const never = { deadlineMs: null, retry: null, onFailure: "retry" } as const;
   const shop = group({ steps: { route: never } });
   const world = new SmallWorld(withPrimary(config([shop])));
-  const ask = () => previewSwitchover(shop, world.log.group, B, world.log.state.history);
+  const ask = () => previewSteps(shop, world.log.group, B, world.log.state.history);
   const before = ask();
   assert.equal(before.from, A);
   assert.deepEqual(
@@ -27,7 +27,7 @@ test("each step is there with its longest time and, once it ran, its usual one",
   );
   world.switchover(B);
   world.end(() => DONE);
-  const after = previewSwitchover(shop, world.log.group, A, world.log.state.history);
+  const after = previewSteps(shop, world.log.group, A, world.log.state.history);
   assert.ok(after.steps.every(({ usualMs }) => usualMs === 1));
   assert.match(
     after.steps.find(({ step }) => step === "fence")?.what ?? "",

@@ -12,7 +12,7 @@ import type { GroupConfig } from "../../../src/core/model/config.js";
 import type { SiteVerdict } from "../../../src/core/model/observation.js";
 import type { StepKey, StepOutcome } from "../../../src/core/model/state.js";
 import { needsTicket, STEP_ORDER } from "../../../src/core/model/step.js";
-import { evaluateOutcome, nextAction, planSteps, rollbackSteps } from "../../../src/core/plan/plan.js";
+import { evaluateOutcome, nextAction, rollbackSteps, stepsOf } from "../../../src/core/plan/plan.js";
 import {
   decide,
   policyStatus,
@@ -162,7 +162,7 @@ export class SmallWorld {
     const steps =
       plan === "rollback"
         ? rollbackSteps(this.group, this.log.group, from)
-        : planSteps(this.group, plan, from, this.log.group.ticket);
+        : stepsOf(this.group, plan, from, this.log.group.ticket);
     this.#propose({ kind: "decide", group: "shop", epoch: at, steps, ...decision });
   }
 

@@ -1015,7 +1015,8 @@ for (const each of CASES) {
   test(`policy: ${each.name}`, () => {
     const input = inputOf(each);
     const decision = decide(input);
-    const shown = policyStatus(input);
+    const { withheld, ...shown } = policyStatus(input);
+    assert.equal(withheld !== undefined, shown.code === "would_fail_over");
     const got =
       decision.kind === "switch"
         ? `${decision.plan} ${decision.from ?? "-"} ${decision.to}`

@@ -5,7 +5,7 @@ import { epoch, nodeId, term } from "../../../src/core/base/ids.js";
 import { MOVE_TEXT_MAX, MOVES_MAX, movesOf } from "../../../src/core/model/move.js";
 import { decodeState, encodeState } from "../../../src/core/model/snapshot.js";
 import { HISTORY_MAX, type State } from "../../../src/core/model/state.js";
-import { previewSwitchover } from "../../../src/core/plan/plan.js";
+import { previewSteps } from "../../../src/core/plan/plan.js";
 import { indexAfterRestore, restoredState } from "../../../src/core/state-machine/restore.js";
 import { explain, movesReport } from "../../../src/core/witness/status/report.js";
 import {
@@ -127,7 +127,7 @@ test("the last twenty stay when another group overruns the history, and still te
     movesReport(log.state, "shop")?.moves.map((one) => one.epoch),
     Array.from({ length: MOVES_MAX }, (_, i) => i + 5),
   );
-  const route = previewSwitchover(group(), log.group, A, log.state.history).steps.find(
+  const route = previewSteps(group(), log.group, A, log.state.history).steps.find(
     ({ step }) => step === "route",
   );
   assert.deepEqual([route?.usualMs, route?.runs], [1, MOVES_MAX]);

@@ -107,7 +107,9 @@ test("every key of the configuration that could hold a program or a secret is kn
     .filter((file) => /^config\/(?!agent-)|^kinds\/.*config\.ts$/.test(file))
     .map((file) => readFileSync(join(ROOT, "src", file), "utf8"));
   const written = schemas.flatMap((text) => [
-    ...text.matchAll(/(\w+): (?:describe\(\s*)?command(?=[,.\s])(?!\.(?:slice|join|map|length))/g),
+    ...text.matchAll(
+      /(\w+): (?:(?:describe|optional)\(\s*)?command(?=[,.\s])(?!\.(?:slice|join|map|length))/g,
+    ),
   ]);
   assert.deepEqual(
     [...new Set(written.map(([, key]) => key))].sort(),

@@ -181,7 +181,7 @@ export const DATA: readonly Mutant[] = [
     "C7: a silent leader goes on speaking for its site",
     "S12 DataRecovers",
     "leader's agent",
-    health("data-speaker", "latestMs - atMonoMs <= silentMs", "true"),
+    health("data-watch", "latestMs - atMonoMs <= silentMs", "true"),
   ),
   bug(
     "Z24",

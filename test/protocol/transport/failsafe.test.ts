@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { type TestContext, test } from "node:test";
-import { checkListen } from "../../../src/cli/check/agent-listen.js";
+import { checkListen } from "../../../src/cli/check/agent.js";
 import type { AgentConfig } from "../../../src/config/agent-file.js";
 import { epoch, logIndex } from "../../../src/core/base/ids.js";
 import type { FailsafeMessage } from "../../../src/core/model/failsafe.js";

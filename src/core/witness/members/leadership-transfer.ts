@@ -3,7 +3,7 @@
  *
  * It does so when an operator asks, when it is stopped, when a membership change removes it from the voters, when it is
  * repeatedly paused or its steps repeatedly fail, when it cannot bring a witness up to date (stranded.ts), and when
- * another witness is better placed (preference.ts). All but the first two are best effort: a failed transfer costs
+ * another witness is better placed (membership.ts). All but the first two are best effort: a failed transfer costs
  * nothing, and the leader carries on.
  */
 

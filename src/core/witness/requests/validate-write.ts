@@ -32,7 +32,7 @@ import {
 } from "../../model/log-version.js";
 import type { GroupState, Plan, State } from "../../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../../model/together.js";
-import { previewSwitchover } from "../../plan/plan.js";
+import { previewSteps } from "../../plan/plan.js";
 import {
   type Move,
   type PolicyInput,
@@ -100,7 +100,7 @@ export function previewPlan(
     validated.kind === "ok"
       ? null
       : { code: validated.code, message: validated.message, remedy: validated.remedy };
-  const stepsOf = (one: PolicyInput) => previewSwitchover(one.group, one.state, to, state.history);
+  const stepsOf = (one: PolicyInput) => previewSteps(one.group, one.state, to, state.history);
   const members = [input, ...(input.partners ?? [])];
   const inOrder = setOf(input.config, asked.group).flatMap(
     ({ id }) => members.find(({ group }) => group.id === id) ?? [],

@@ -39,7 +39,7 @@ import type { State } from "../../model/state.js";
 import { isOutOfReach, lacksMeans } from "../../model/step.js";
 import { formerVoters } from "../../model/takeover.js";
 import { TRIES_OF_ONE } from "../../model/turns.js";
-import { attemptLimit } from "../../plan/plan.js";
+import { attemptsOf } from "../../plan/plan.js";
 import {
   asIfEnabled,
   ifPrimaryFailed,
@@ -324,7 +324,7 @@ function usesUpAttempts(group: GroupConfig, fault: Fault, stopping: readonly (re
   const failing = stopping.filter((faults) => faults.some(costsAttempts)).length;
   // A second witness always retries a server that the first could not reach.
   if (failing === 1 && isOutOfReach(fault)) return false;
-  return failing * TRIES_OF_ONE >= attemptLimit(group, fault.step);
+  return failing * TRIES_OF_ONE >= attemptsOf(group, fault.step);
 }
 
 /** Describes the rejoin that follows every move, unless it is overdue or the hosts' `faults` show it is stuck. */

@@ -87,11 +87,11 @@ export class ReachabilityCheck {
     if (this.#isCalling) heard.set(key, { value, atMonoMs: this.#context.monoMs });
   }
 
-  #recent<K, T>(heard: ReadonlyMap<K, Heard<T>>, withinMs = this.lengthMs): ReadonlyMap<K, T> {
+  #recent<K, T>(heard: ReadonlyMap<K, Heard<T>>): ReadonlyMap<K, T> {
     const { monoMs } = this.#context;
     return new Map(
       [...heard].flatMap(([key, { value, atMonoMs }]) =>
-        monoMs - atMonoMs < withinMs ? [[key, value]] : [],
+        monoMs - atMonoMs < this.lengthMs ? [[key, value]] : [],
       ),
     );
   }

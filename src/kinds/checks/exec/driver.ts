@@ -29,7 +29,6 @@ async function probeExec(spec: ExecProbe, options: CheckContext): Promise<ProbeR
   const result = await runCommand({
     command: spec.command,
     env: baseEnvironment({
-      ...options.env,
       POINTSMAN_TARGET: target,
       POINTSMAN_SITE: site,
       POINTSMAN_PRIMARY: options.primaryOf?.(group) ?? "",
