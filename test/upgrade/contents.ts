@@ -26,7 +26,7 @@ function plain(value: unknown): unknown {
  */
 export async function directoryContents(root: string, directory: string): Promise<unknown> {
   const { openStorage } = await moduleOf<typeof storages>(root, "drivers/storage/storage.js");
-  const { Replica } = await moduleOf<typeof replicas>(root, "core/witness/replica/replica.js");
+  const { Replica } = await moduleOf<typeof replicas>(root, "core/witness/replica.js");
   const identity = JSON.parse(readFileSync(join(directory, "identity.json"), "utf8")) as Record<
     "cluster" | "witness",
     string
