@@ -218,7 +218,11 @@ scenario("an old leader that reaches only the second survivor steps down", (seed
   scene.until("the old majority has a leader", hasOldLeader);
   lift();
   scene.until("it steps down", () => !hasOldLeader(), LEASE_MS / 2);
+  scene.world.run(LEASE_MS);
   crash(scene, ...lost);
+  // Only their disks may tell them now.
+  scene.cut(at === "w-b" ? "w-d" : "w-b", ...lost);
+  scene.world.run(3 * LEASE_MS);
   start(scene, ...lost);
   assert.equal(scene.world.runUntil(hasOldLeader, 5 * LEASE_MS), false);
   assert.match(

@@ -101,13 +101,15 @@ export const DATA: readonly Mutant[] = [
     "during the fence calls",
     plan("plan", "excess === null", "true"),
   ),
-  bug(
-    "Z13",
-    "C5: a reading counts as new when it arrives",
-    "S12 LossIsTold",
-    "a reading that waited",
-    agent("database", "(this.#readAtMonoMs ?? monoMs)", "monoMs"),
-  ),
+  {
+    id: "Z13",
+    what: "C5: a reading counts as new when it arrives",
+    from: "own",
+    breaks: "S12 LossIsTold",
+    needs: "dataLoss",
+    scenario: { file: "core/agent/database", name: "a reading that waited" },
+    edits: [agent("database", "(this.#readAtMonoMs ?? monoMs)", "monoMs")],
+  },
   bug(
     "Z14",
     "C6.1: the log accepts a plan to a site that is no longer synced",
