@@ -15,6 +15,7 @@ test("one connection serves every renewal and collects nothing, and one that bro
   const path = join(folder, "helper.sock");
   const connections: Socket[] = [];
   const server = createServer((socket) => {
+    socket.on("error", () => {});
     connections.push(socket);
     socket.on("data", () => socket.write("ok\n"));
   });

@@ -126,7 +126,7 @@ test("a truncated warning about a certificate still names its check", () => {
 });
 
 test("a timeout reads the same, however long the wait was", async (context) => {
-  const server = createServer((socket) => socket.resume()).listen(0, "127.0.0.1");
+  const server = createServer((socket) => socket.on("error", () => {}).resume()).listen(0, "127.0.0.1");
   context.after(() => server.close());
   await once(server, "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;

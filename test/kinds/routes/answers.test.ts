@@ -137,6 +137,7 @@ test("wherever HAProxy's answer is cut short, it is neither a state nor a refusa
 test("HAProxy 2.4 understands the mark of a switch", async (context) => {
   let line = "";
   const server = createServer((socket) => {
+    socket.on("error", () => {});
     socket.once("data", (data) => {
       line = data.toString();
       socket.end("# pxname,svname\n\n");
