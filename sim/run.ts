@@ -25,6 +25,7 @@ import { watchElections } from "./checks/elections.js";
 import { watchEpochs } from "./checks/epochs.js";
 import { FailsafeCheck } from "./checks/failsafe.js";
 import { watchFirstPrimary } from "./checks/first-primary.js";
+import { GapCheck } from "./checks/gaps.js";
 import { watchHeartbeats } from "./checks/heartbeats.js";
 import { checkHistory } from "./checks/history.js";
 import { watchHolds } from "./checks/holds.js";
@@ -276,6 +277,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   const checkServices = watchServices(world, hosts);
   watchData(world, hosts);
   const checkSetAside = watchSetAside(world, hosts);
+  const gaps = new GapCheck(world, hosts);
   new Orders(world);
   const audit = new Audit(world);
   const notifications = plan.cluster.notify === true ? new Notifications(world, plan.stormMs) : null;
@@ -299,6 +301,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   }
   const isOver = checkLiveness({ world, clients, hosts, play: storm }, plan.ending);
   checkServices();
+  if (isOver) gaps.finish(() => audit.all());
   if (isOver) notifications?.finish(() => audit.all());
   audit.finish();
   checkReads();

@@ -449,6 +449,7 @@ export class World {
       monoMs: clock.uptimeMs(nowMs),
       awakeMs: clock.monoMs(nowMs),
       wallMs: clock.wallMs(nowMs),
+      isShortOfCpu: clock.isShortOfCpu,
       busy: Math.min(1, process.busyMs / this.options.config.timings.tickMs),
       ...(nowMs % WINDOW.periodMs < WINDOW.openMs ? { openWindows: [WINDOW.text] } : {}),
     };

@@ -36,6 +36,13 @@ groups:
           summary: No site holds the ticket of group {{ $labels.group }}
           action: pointsman status, then pointsman history {{ $labels.group }}
 
+      - alert: PointsmanGateGaps
+        expr: max by (group) (pointsman_group_gate_gaps_total) > max by (group) (pointsman_group_gate_gaps_total offset 15m)
+        labels: { severity: warning }
+        annotations:
+          summary: Clients of group {{ $labels.group }} were shut out without a switch
+          action: pointsman history {{ $labels.group }}
+
       - alert: PointsmanNotReady
         expr: max by (group, code) (pointsman_group_not_ready_info) == 1
         for: 5m

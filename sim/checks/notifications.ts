@@ -18,6 +18,7 @@ import type { AuditRecord, State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { Fate, NotifyEffect } from "../world/receivers.js";
 import type { World } from "../world.js";
+import { isGapOutsideSwitch } from "./gaps.js";
 import { Paging, RESOLVED } from "./paging.js";
 import { isFinding } from "./set-aside.js";
 
@@ -34,6 +35,7 @@ const RECORDS: readonly (readonly [NotifyEvent, (record: AuditRecord) => boolean
   ["switch_done", ({ kind, message }) => kind === "plan_done" && !message.startsWith("initial ")],
   ["switch_failed", ({ kind }) => kind === "plan_failed" || kind === "plan_rolled_back"],
   ["data_set_aside", isFinding],
+  ["gate_gap", isGapOutsideSwitch],
   ["on_hold", ({ kind }) => kind === "hold"],
   ["resumed", ({ kind }) => kind === "resume"],
   ["proposal", ({ kind, message }) => kind === "proposal" && message.includes(" waits for approval: ")],
@@ -44,6 +46,11 @@ const RECORDS: readonly (readonly [NotifyEvent, (record: AuditRecord) => boolean
   ],
   ["ready", ({ kind, group, message }) => kind === "note" && message.startsWith(`${group} is ready `)],
 ];
+
+const IMPLIED_BY: Partial<Record<NotifyEvent, NotifyEvent>> = {
+  data_set_aside: "switch_done",
+  gate_gap: "not_ready",
+};
 
 interface Sent {
   readonly receiver: ReceiverConfig;
@@ -122,7 +129,7 @@ export class Notifications {
     const wanted = records.filter(({ group }) => group === null || groups.length === 0 || group === "shop");
     const counts = RECORDS.map(([event, fits]) => [event, wanted.filter(fits).length] as const);
     return [...counts, ["credentials", 1] as const].flatMap(([event, count]) => {
-      const happened = events.includes(event === "data_set_aside" ? "switch_done" : event) ? count : 0;
+      const happened = events.includes(IMPLIED_BY[event] ?? event) ? count : 0;
       let told = 0;
       for (const { digest } of got) {
         told += digest.omitted[event] ?? 0;

@@ -482,7 +482,13 @@ export class Host {
   #beat(incarnation: number): void {
     this.#hasSlept = false;
     this.#tickedAtMs = this.#around.agenda.nowMs;
-    this.#input(incarnation, { kind: "tick", monoMs: this.#monoMs, asleepMs: this.#sleptMs });
+    this.#input(incarnation, {
+      kind: "tick",
+      monoMs: this.#monoMs,
+      asleepMs: this.#sleptMs,
+      wallOffsetMs: this.clock.wallOffsetMs + this.#sleptMs,
+      isShortOfCpu: this.clock.isShortOfCpu,
+    });
   }
 
   #input(incarnation: number, input: AgentInput): void {

@@ -150,6 +150,7 @@ export class Hosts {
           world.input(witness, witness.incarnation, {
             kind: "agent_report",
             report: isOlder(witness) ? olderReport(report) : received,
+            ...(!witness.paused && { monoMs: witness.clock.uptimeMs(world.agenda.nowMs) }),
           }),
         ),
       );

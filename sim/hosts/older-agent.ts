@@ -7,6 +7,7 @@ export function olderReport({
   address: __,
   host: _host,
   heardIndex: _index,
+  clockMs: _clock,
   ...report
 }: AgentReport): AgentReport {
   return report;

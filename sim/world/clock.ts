@@ -15,6 +15,8 @@ export class MachineClock {
   wokeAtMs = Number.NEGATIVE_INFINITY;
   /** The offset of the wall clock from true time. */
   wallOffsetMs = 0;
+  /** What the scheduler tells the machine's processes. It delays nothing by itself. */
+  isShortOfCpu = false;
 
   /** `rate`: 1.01 runs 1 % fast. */
   constructor(nowMs: number, uptimeMs: number, rate: number) {

@@ -12,6 +12,7 @@ import { assert } from "../core/base/assert.js";
 import type { AgentReport } from "../core/model/agent.js";
 import type { FailsafeMessage } from "../core/model/failsafe.js";
 import { EXIT_SOFTWARE } from "../runtime/failure.js";
+import { watchCpu } from "../runtime/scheduler.js";
 import type { HostedDatabase } from "./databases.js";
 import type { Host } from "./host/contract.js";
 
@@ -50,6 +51,7 @@ export class AgentRuntime {
   /** Hooks and database jobs, by run. */
   readonly #runs = new Map<number, { readonly kind: RunKind; readonly controller: AbortController }>();
   readonly #writes: Extract<AgentEffect, { kind: "persist" }>[] = [];
+  readonly #isShortOfCpu = watchCpu();
   #isWriting = false;
   #clock: { readonly tickMs: number; readonly clocks: AgentClocks; tickedAtMonoMs: number } | null = null;
   #isRunning = false;
@@ -116,7 +118,11 @@ export class AgentRuntime {
     const monoMs = clock?.clocks.monoMs() ?? 0;
     if (clock === null || monoMs - clock.tickedAtMonoMs < clock.tickMs / 2) return this.#waiting.shift();
     clock.tickedAtMonoMs = monoMs;
-    return { kind: "tick", monoMs, asleepMs: clock.clocks.asleepMs() };
+    const wallOffsetMs = Date.now() - monoMs;
+    // A pause between the two readings would look like a jump of the wall clock.
+    const wall = clock.clocks.monoMs() - monoMs < clock.tickMs && { wallOffsetMs };
+    const isShortOfCpu = this.#isShortOfCpu(monoMs);
+    return { kind: "tick", monoMs, asleepMs: clock.clocks.asleepMs(), isShortOfCpu, ...wall };
   }
 
   #perform(effect: AgentEffect): void {

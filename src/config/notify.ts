@@ -30,7 +30,7 @@ const receiverSchema = z
     ...keysOfKinds(channels),
     events: optional(
       oneOrMore(word(ALL_EVENTS)),
-      "Which [events](reference/events.md#events) the receiver gets. Any critical event, and `witness_lost`, implies `no_leader` and `leader_back`; `switch_done` and `switch_failed` imply `data_set_aside`.",
+      "Which [events](reference/events.md#events) the receiver gets. Any critical event, and `witness_lost`, implies `no_leader` and `leader_back`; `switch_done` and `switch_failed` imply `data_set_aside`; `not_ready` implies `gate_gap`, except at a pager.",
       { defaultText: "all; for `pagerduty` and `opsgenie`, only critical events" },
     ),
     groups: optional(

@@ -5,6 +5,7 @@
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { type Condition, type ConditionCode, findCondition } from "../core/model/condition.js";
 import { diagnose } from "../core/model/diagnose.js";
+import type { GapSeries } from "../core/model/gap.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { formatHold } from "./hold.js";
 import { lastHeard } from "./leaderless.js";
@@ -146,5 +147,18 @@ export function groupWarnings(report: GroupReport, nowMs: number | null = null, 
       ({ facts, remedy }) =>
         `${listed(facts)} failed to take over. To let the group move there again: ${remedy}`,
     ),
+    on("recent_gaps", ({ facts, remedy }) => `${formatGaps(facts, nowMs)}. See: ${remedy}`),
   ].filter((text) => text !== null);
+}
+
+function formatGaps(
+  { count, longestMs, sinceMs, untilMs, site, cause }: GapSeries,
+  nowMs: number | null,
+): string {
+  const ago = nowMs === null ? "within the last hour" : `${span(Math.max(0, nowMs - untilMs))} ago`;
+  const what =
+    count === 1
+      ? `for ${span(longestMs)}, ${ago}`
+      : `${count} times in ${span(untilMs - sinceMs)}, for up to ${span(longestMs)}; last ${ago}`;
+  return `the gate at ${site} shut clients out ${what}, because ${cause}`;
 }

@@ -331,7 +331,7 @@ async function run(
       siteOf: (name) => siteOfAnyAgent(currentConfig(), name),
       stopsOf: (name) => stopsOfAgent(currentConfig(), name),
       members: () => (tls ? restoredState() : null),
-      onReport: (report) => runtime.postSoon({ kind: "agent_report", report }),
+      onReport: (report) => runtime.postSoon({ kind: "agent_report", report, monoMs: monoMs() }),
       onRefused: (name, why) => runtime.postSoon({ kind: "agent_refused", agent: name, why }),
     },
     tls,

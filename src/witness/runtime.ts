@@ -31,6 +31,7 @@ import type { Witness } from "../core/witness/witness.js";
 import { everyBeat } from "../io/aligned-timers.js";
 import { reads } from "../io/slices.js";
 import { EXIT_SOFTWARE, EXIT_STORAGE } from "../runtime/failure.js";
+import { watchCpu } from "../runtime/scheduler.js";
 import { withCleanText } from "./outside-text.js";
 
 /** What the effects need of the world. */
@@ -94,6 +95,7 @@ export class Runtime {
   #clock: { readonly tickMs: number; readonly monoMs: () => number; tickedAtMonoMs: number } | null = null;
   /** This thread's total idle time and recent utilization, as last measured. */
   #waited = { atMs: 0, idleMs: 0, busy: 0 };
+  readonly #isShortOfCpu = watchCpu();
   #isStepping = false;
   #isLeader = false;
   /** The queued inputs will be processed at the end of this turn of the event loop. */
@@ -274,7 +276,8 @@ export class Runtime {
     const { config } = this.#witness;
     const open = config === null ? [] : openWindows(config, wallMs);
     const windows = open.length === 0 ? {} : { openWindows: open };
-    return { kind: "tick", monoMs, awakeMs: Math.floor(atMs), wallMs, busy, ...windows };
+    const isShortOfCpu = this.#isShortOfCpu(monoMs);
+    return { kind: "tick", monoMs, awakeMs: Math.floor(atMs), wallMs, busy, isShortOfCpu, ...windows };
   }
 
   /**

@@ -52,7 +52,7 @@ async function play(t: TestContext, cluster: Cluster, disk: FrozenDisk): Promise
       await until("the group is ready", async () => (await readiness())?.state === "ready");
       disk.freeze();
       await until("readiness names the disk", async () =>
-        /repair the disk of w-c/.test((await readiness())?.obstacles[0]?.message ?? ""),
+        /: the disk of w-c /.test((await readiness())?.obstacles[0]?.message ?? ""),
       );
       disk.thaw();
       await until("the group is ready again", async () => (await readiness())?.state === "ready");

@@ -10,6 +10,7 @@ import { DATA_RESTORES } from "./catalogue/data-restores.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { FAILSAFE } from "./catalogue/failsafe.js";
+import { GAPS } from "./catalogue/gaps.js";
 import { HEARTBEATS_AND_WEIGHTS } from "./catalogue/heartbeats-and-weights.js";
 import { HOLDS } from "./catalogue/holds.js";
 import { LIVE_SERVICE } from "./catalogue/live-service.js";
@@ -53,6 +54,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DATA,
   ...DATA_RESTORES,
   ...DATA_REPORTS,
+  ...GAPS,
   ...LIVE_SERVICE,
   ...TAKEOVER,
   ...OUTSIDERS,

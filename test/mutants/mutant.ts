@@ -57,6 +57,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   T: "Tickets and agents",
   S: "The failsafe",
   X: "Services under the lease",
+  GP: "gaps",
   Z: "Databases",
   I: "Observed groups, and new agents on a live service",
   O: "Takeovers",

@@ -70,7 +70,10 @@ scenario("stalled disks are reported even if that cannot be written to the log",
   const { world, readiness } = begin(seed);
   for (const process of world.processes) if (!leads(process)) world.stallDisk(process);
   world.run(NOTICED_MS);
-  assert.match(readiness().obstacles[0]?.message ?? "", /repair the disk of/);
+  assert.match(readiness().obstacles[0]?.message ?? "", /the disk of w-. .*check the device/);
+  for (const { clock } of world.processes) clock.isShortOfCpu = true;
+  world.run(NOTICED_MS);
+  assert.match(readiness().obstacles[0]?.message ?? "", /^(?!.*device).*its host is short of CPU/);
 });
 
 scenario("a witness that was paused during the test of its disk does not blame the disk", (seed) => {

@@ -215,6 +215,11 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "stop the other one, or give this one another name (`agent` in its file)",
       ],
       [
+        "gate_gap",
+        "the primary's gate was shut for a time, without a switch",
+        "the message has the cause; if the link or the hosts are often this slow, raise `timings.lease`",
+      ],
+      [
         "gate_failed",
         "the gate could not be set up, opened or shut",
         "the message has the reason; until it is fixed, the site cannot become primary",

@@ -199,7 +199,8 @@ class Drill {
     this.#moves.push(measured);
     if (!reached)
       throw new CliError(EXIT.unfinished, "plan_failed", `the move to ${to} did not succeed: ${message}`);
-    this.#say(`${to} is primary after ${span(measured.tookMs)}`);
+    const gap = move.gapMs === undefined ? "" : `; no gate was open for ${span(move.gapMs)}`;
+    this.#say(`${to} is primary after ${span(measured.tookMs)}${gap}`);
     return measured;
   }
 
@@ -226,7 +227,7 @@ class Drill {
     const isFailing = clients?.state === "not_served" || outage?.isOver === false;
     // If the others see it pass, the answering witness has only measured its own trouble.
     move.clients = isFailing && clients?.state === "served" ? null : outage;
-    this.#say(`outage for clients: ${formatOutage(move.clients)}`);
+    this.#say(`client check failed: ${formatOutage(move.clients)}`);
     const hasRecovered = this.#moves.length === 2 && outage?.isOver === true;
     if (isFailing && clients?.state !== "served" && !hasRecovered)
       this.#unserved ??= `clients were not served at ${move.to}: ${clients?.message}`;

@@ -44,11 +44,22 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
     ["", `${from} → ${to}`, `${to} → ${from}`],
     ...steps.map((step) => [step, ...moves.map((move) => formatStep(move, step))]),
     ["whole move", ...moves.map(({ tookMs }) => span(tookMs))],
+    ...(moves.some(({ gapMs }) => gapMs !== undefined)
+      ? [
+          [
+            "no gate open",
+            ...moves.map(({ gapMs }) => ({
+              text: gapMs === undefined ? "not measured" : span(gapMs),
+              paint: paint.bold,
+            })),
+          ],
+        ]
+      : []),
     ...(there.clients === undefined
       ? []
       : [
           [
-            "outage for clients",
+            "client check failed",
             ...moves.map(({ clients = null }) => ({ text: formatOutage(clients), paint: paint.bold })),
           ],
         ]),
@@ -72,7 +83,7 @@ export function formatOutage(outage: MeasuredOutage | null): string {
   const { outageMs, resolutionMs, isOver } = outage;
   if (!isOver) return `${span(outageMs)} so far`;
   return outageMs === 0
-    ? `none seen (probed every ${span(resolutionMs)})`
+    ? `never (but probed only every ${span(resolutionMs)})`
     : `${span(outageMs)} ± ${span(resolutionMs)}`;
 }
 

@@ -1,7 +1,9 @@
 /** What the parts of one holder share: the list of effects, and the counters that match results to them. */
 import type { AgentEffect, AgentEvent } from "./contract.js";
+import { HostClock } from "./host-clock.js";
 
 export class AgentContext {
+  readonly clock = new HostClock();
   /** The next report is due at once. */
   isReportDue = true;
   /** It is due once no gate is being armed, so that renewals share it. */

@@ -20,6 +20,7 @@ import { AgentContext } from "./agent-context.js";
 import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, withBypass } from "./bypass.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
 import { Database } from "./database.js";
+import { Gaps } from "./gaps.js";
 import { Gate } from "./gate.js";
 import {
   forHandover,
@@ -57,6 +58,7 @@ export interface AgentCoreOptions {
 
 /** A group whose ticket this host may hold. */
 interface HeldGroup extends FailsafeGroup {
+  readonly gaps: Gaps;
   readonly orders: Orders;
   readonly watches: Watches;
   readonly services: Services | undefined;
@@ -143,7 +145,20 @@ export class Agent {
     const promises = new Promises(id, this.#options.incarnation, this.#monoMs, note);
     const needMs = lookup(this.#options.services ?? {}, id);
     const services = needMs === undefined ? undefined : new Services(id, needMs, untilMonoMs, this.#context);
-    return { id, gate, promises, orders, watches, services, database, memory, durable: memory, ...nothing };
+    const gaps = new Gaps(gate, this.#context);
+    return {
+      id,
+      gate,
+      gaps,
+      promises,
+      orders,
+      watches,
+      services,
+      database,
+      memory,
+      durable: memory,
+      ...nothing,
+    };
   }
 
   /** Processes one input and returns the effects to perform, in order. */
@@ -160,6 +175,7 @@ export class Agent {
       case "restored":
         return this.#onRestored(input);
       case "tick":
+        this.#context.clock.onTick(input);
         return this.#onTick(input.monoMs, input.asleepMs);
       case "reply":
         return this.#onReply(input.reply);
@@ -226,6 +242,7 @@ export class Agent {
       else if (opening === undefined || own === NONE)
         group.gate.close("a new incarnation of the agent begins");
       else group.gate.adopt(opening, own, monoMs);
+      if (opening === undefined && own !== NONE && !group.gate.isBypassed) group.gaps.startShut(own);
       const reply = noted.get(group.id)?.reply ?? null;
       if (reply !== null) this.#onGroupReply(group, this.#placed(group, fromHandover(reply)));
     }
@@ -237,6 +254,7 @@ export class Agent {
     this.#monoMs = monoMs;
     for (const { services } of this.#groups) services?.onTick(monoMs, suspendedMs > SUSPEND_MAX_MS);
     if (suspendedMs <= SUSPEND_MAX_MS) return;
+    for (const { gaps } of this.#groups) gaps.onSlept();
     this.#closeAll(`the machine slept for ${Math.round(suspendedMs)} ms`);
   }
 
@@ -287,7 +305,8 @@ export class Agent {
   }
 
   #onGroupReply(group: HeldGroup, reply: AgentGroupReply): void {
-    const { renewed: _, orders, ...kept } = reply;
+    const { renewed: _, recordedGaps: _recorded, orders, ...kept } = reply;
+    group.gaps.onReply(reply);
     group.reply = kept;
     group.database?.onReply(kept, this.#monoMs);
     if (group.promises.onReply(reply, this.#monoMs)) this.#context.isReportDue = true;
@@ -407,6 +426,7 @@ export class Agent {
   #advance(): void {
     const monoMs = this.#monoMs;
     const terms = this.#terms;
+    for (const { gaps } of this.#groups) gaps.update(monoMs, terms.leaseMs);
     if (this.#stoppingUntilMonoMs !== null) return this.#stop(this.#stoppingUntilMonoMs);
     for (const group of this.#groups) {
       this.#forget(group);
@@ -481,6 +501,7 @@ export class Agent {
       ...(address === undefined ? {} : { address }),
       ...(host === undefined ? {} : { host }),
       heardIndex: this.#heardIndex,
+      clockMs: this.#context.clock.nowMs,
     };
     this.#context.emit({ kind: "report", report });
   }
@@ -488,6 +509,7 @@ export class Agent {
   #claim({
     id,
     gate,
+    gaps,
     orders,
     watches,
     memory: { seen },
@@ -516,6 +538,7 @@ export class Agent {
       ...(isUngated && { ungated: true }),
       ...(found === undefined ? {} : { found }),
       ...(faults.length === 0 ? {} : { faults }),
+      ...gaps.claim,
       ...services?.claim,
       ...database?.claim(this.#monoMs),
       group: id,

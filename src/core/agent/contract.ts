@@ -77,7 +77,14 @@ export type AgentInput =
    * Time. `monoMs`: monotonic, excluding suspend. `asleepMs`: the total time that the machine has been suspended
    * (CLOCK_BOOTTIME minus CLOCK_MONOTONIC). A due tick is delivered before any other input.
    */
-  | { readonly kind: "tick"; readonly monoMs: number; readonly asleepMs: number }
+  | {
+      readonly kind: "tick";
+      readonly monoMs: number;
+      readonly asleepMs: number;
+      /** Wall clock minus `monoMs`. Like `isShortOfCpu`, it only explains gaps. */
+      readonly wallOffsetMs?: number;
+      readonly isShortOfCpu?: boolean;
+    }
   /** The leader's reply, passed on by a witness. */
   | { readonly kind: "reply"; readonly reply: AgentReply }
   /** From another agent, including copies that took another path. `isDirect`: no witness relayed it. */

@@ -18,6 +18,7 @@ import { assert } from "../base/assert.js";
 import { type Epoch, epoch } from "../base/ids.js";
 import type { AgentGroupReply, LeaseRequest } from "../model/agent.js";
 import { holderTimerMs, type LeaseTerms } from "../model/lease.js";
+import { cutFaultText } from "../model/readiness.js";
 import type { AgentContext } from "./agent-context.js";
 import type { OpenGate, Slot } from "./contract.js";
 
@@ -29,6 +30,8 @@ interface Lease {
   /** When `arm` was issued; the timer itself started later. */
   readonly sinceMonoMs: number;
   readonly forMs: number;
+  /** `HostClock.wallJumpMs` at that time. */
+  readonly wallJumpMs: number;
   stage: "arming" | "asked" | "granted" | "opening" | "open";
   /** The current or latest kernel operation. */
   op: number;
@@ -68,6 +71,7 @@ export class Gate {
   #mayBeOpen = true;
   /** The `close` that has not been answered. */
   #closing: number | null = null;
+  #closeReason = "";
   /** `ending`: the kernel has yet to confirm an `open` or a `close`. */
   #bypassed: "yes" | "ending" | "no" = "no";
   /** The last `bypass`. */
@@ -98,6 +102,7 @@ export class Gate {
       leaseMs: 0,
       sinceMonoMs: monoMs,
       forMs: leftMs,
+      wallJumpMs: 0,
       stage: "open",
       op: 0,
     };
@@ -162,6 +167,35 @@ export class Gate {
   /** The epoch under which traffic is let in; null: none is, as far as is known here. */
   serving(monoMs: number): Epoch | null {
     return this.#open !== null && monoMs < endOf(this.#open) ? this.#open.epoch : null;
+  }
+
+  /** How much longer traffic is let in. The kernel also ends a lease by the wall clock, which may have jumped. */
+  leftMs(monoMs: number): number {
+    const open = this.#open;
+    if (open === null) return 0;
+    return endOf(open) - monoMs - Math.max(0, this.#context.clock.wallJumpMs - open.wallJumpMs);
+  }
+
+  /** Why the gate has just shut. `pause`: describes a recent pause of this process, if there was one. */
+  whyShut(monoMs: number, pause: string | null): string {
+    const failure = this.#failure;
+    if (failure?.worked === 0 && monoMs - failure.atMonoMs < TROUBLE_MS)
+      return `the agent could not renew it (${cutFaultText(failure.text)})`;
+    if (this.#open === null)
+      return this.#held === null ? "the witnesses withheld the lease" : this.#closeReason;
+    if (pause !== null) return pause;
+    return this.#asking?.stage === "asked"
+      ? "no leader renewed the lease in time"
+      : "renewing the lease took too long";
+  }
+
+  get isWaitingForData(): boolean {
+    return this.#granted !== null && this.#isBlocked();
+  }
+
+  /** Whether that epoch has ended, and this host does not hold a later one. */
+  hasLost(epoch: Epoch): boolean {
+    return this.#held === null && epoch <= this.#over;
   }
 
   /** When this process's running lease of the held epoch ends, whether or not its slot is open; null: it has none. */
@@ -271,6 +305,7 @@ export class Gate {
   close(reason: string): void {
     // True even if the lease has just expired, because the opening was published.
     const wasOpen = this.#open !== null;
+    this.#closeReason = reason;
     if (this.isBypassed) {
       this.#bypassed = "ending";
       this.#context.publish({ kind: "bypass_ended", group: this.group, reason });
@@ -367,7 +402,18 @@ export class Gate {
     const slot: Slot = newest === null ? (asking?.slot ?? 0) : newest.slot === 0 ? 1 : 0;
     const [op, ask] = [this.#context.nextOp(), this.#context.nextRequest()];
     const { leaseMs } = terms;
-    this.#asking = { slot, ask, epoch: held, leaseMs, sinceMonoMs: monoMs, forMs, stage: "arming", op };
+    const { wallJumpMs } = this.#context.clock;
+    this.#asking = {
+      slot,
+      ask,
+      epoch: held,
+      leaseMs,
+      sinceMonoMs: monoMs,
+      forMs,
+      wallJumpMs,
+      stage: "arming",
+      op,
+    };
     this.#context.emit({ kind: "arm", op, group: this.group, slot, forMs });
   }
 }

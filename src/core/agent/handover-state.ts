@@ -26,7 +26,7 @@ export interface GroupHandover {
   readonly promises: PromisesHandover;
 }
 
-export type SavedReply = Omit<AgentGroupReply, "renewed" | "orders">;
+export type SavedReply = Omit<AgentGroupReply, "renewed" | "recordedGaps" | "orders">;
 
 export interface PromisesHandover {
   readonly token: number | null;

@@ -10,6 +10,7 @@
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { DataClaim, DataReply } from "./data.js";
 import type { FailsafeMember, FailsafeReport, MembershipVersion } from "./failsafe.js";
+import type { Gap, GateChange } from "./gap.js";
 import type { LeaseTerms } from "./lease.js";
 import type { HostFault } from "./readiness.js";
 import type { PlanKind, StepKey, StepOutcome } from "./state.js";
@@ -39,6 +40,10 @@ export interface AgentReport {
   readonly remote?: string;
   /** It drops replies from before this entry of the log. Absent: an older release. */
   readonly heardIndex?: LogIndex;
+  /** Time since the process started, including suspend. Absent: an older release. */
+  readonly clockMs?: number;
+  /** Added by a witness that relays the report while it is short of CPU, or soon after. */
+  readonly isRelayShortOfCpu?: boolean;
 }
 
 /** What an agent says of one group. */
@@ -68,6 +73,11 @@ export interface AgentGroupReport {
   readonly data?: DataClaim;
   /** True: traffic may pass here without a lease, now or after a restart. */
   readonly ungated?: boolean;
+  /** The oldest gap that the leader has not recorded yet. */
+  readonly gap?: Gap;
+  /** When the gate first opened under its last epoch, and when it last shut. Absent: not recently. */
+  readonly opened?: GateChange;
+  readonly shut?: GateChange;
 }
 
 /** A request for a lease. The same request is repeated until it is answered or abandoned. */
@@ -133,6 +143,8 @@ export interface AgentGroupReply {
   readonly peers?: readonly PeerAgent[];
   /** True: the group has a ticket that relies on every gate, so none may be bypassed. */
   readonly gated?: boolean;
+  /** The log has this process's gaps up to that number. */
+  readonly recordedGaps?: number;
 }
 
 export type PeerAgent = Omit<FailsafeMember, "token">;

@@ -14,6 +14,7 @@ import type { ClusterConfig } from "./config.js";
 import type { ConfigAdopt, ConfigChange } from "./config-change.js";
 import type { DataCommand, DataLoss } from "./data.js";
 import type { FailsafeCommand } from "./failsafe.js";
+import type { GapCommand } from "./gap.js";
 import type { MaintenanceCommand } from "./maintenance.js";
 import type { MemberCommand } from "./members.js";
 import type { NotifyCommand } from "./notify.js";
@@ -54,6 +55,7 @@ export type Command =
   | FailsafeCommand
   | DataCommand
   | ComparedCommand
+  | GapCommand
   | AgentCommand
   | ConfigAdopt
   /** The leader's configuration, or one that a person applied, replaces an older version. */
@@ -155,6 +157,8 @@ export type Command =
       readonly hold: string | null;
       /** It ends because the plan of this other group did, so its own target is not to blame. */
       readonly because?: string;
+      /** As in the plan. */
+      readonly gapMs?: number;
     }
   | {
       readonly kind: "hold";
@@ -233,6 +237,7 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "agent_faults",
   "retire",
   "compared",
+  "gap",
   "grant",
   "close",
   "hold",

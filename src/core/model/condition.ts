@@ -1,5 +1,6 @@
 /** The conditions that a group can be in, and their severities. diagnose.ts finds them. */
 import type { TargetKey } from "./config.js";
+import type { GapSeries } from "./gap.js";
 import type { Obstacle } from "./readiness.js";
 import type { Plan, Proposal, Routed } from "./state.js";
 
@@ -44,6 +45,7 @@ const CODES = {
   records_outdated: "notice",
   new_checks_fail: "notice",
   checks_fail: "notice",
+  recent_gaps: "notice",
   client_check_fails: "notice",
   // The leader's notes in the log, which keep pagers' incidents open. They lag behind the conditions above.
   noted_not_served: "info",
@@ -75,6 +77,7 @@ interface Facts
       "failsafe_waits" | "failsafe_in_use" | "about_to_move" | "policy_note",
       { readonly message: string }
     > {
+  readonly recent_gaps: GapSeries;
   readonly plan_failed: Plan;
   readonly plan_running: { readonly plan: Plan; readonly forMs: number; readonly awaitsSilentHosts: boolean };
   readonly routed_elsewhere: Routed;

@@ -202,7 +202,14 @@ const receiver = shape<ReceiverConfig>({
   id: name,
   channel: unionOfSpecs(NOTIFIER_SPECS),
   events: list(
-    oneOf(ALL_EVENTS, { no_leader: 10, leader_back: 10, not_served: 11, served: 11, data_set_aside: 13 }),
+    oneOf(ALL_EVENTS, {
+      no_leader: 10,
+      leader_back: 10,
+      not_served: 11,
+      served: 11,
+      data_set_aside: 13,
+      gate_gap: 13,
+    }),
   ),
   groups: list(text),
   timeoutMs: amount,

@@ -39,6 +39,9 @@ export function diagnose(report: GroupReport, nowMs: number | null = null): Cond
   const found = new Conditions(report.group.id);
   addRecorded(found, report.group);
   addChecks(found, report);
+  const { id, gaps } = report.group;
+  if (gaps?.recent !== undefined)
+    found.add("recent_gaps", gaps.recent, { remedy: `pointsman history ${id}` });
   for (const one of report.readiness?.obstacles ?? [])
     if (isCriticalFault(one)) found.add("agent_fault", one);
   const observed = observedSite(report);

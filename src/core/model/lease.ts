@@ -168,7 +168,7 @@ export function widerLease(a: TicketLease, b: TicketLease): TicketLease {
 }
 
 /** The site at which the group lists that agent; null: at none. */
-function siteInGroup(group: GroupConfig, agent: string): SiteId | null {
+export function siteInGroup(group: GroupConfig, agent: string): SiteId | null {
   return group.sites.find(({ site }) => agentsAt(group, site).includes(agent))?.site ?? null;
 }
 

@@ -93,6 +93,8 @@ export const AGENT_FAULTS_VERSION = 12;
 export const SET_ASIDE_VERSION = 13;
 /** The log may hold `reached` and `accept_restore`. */
 export const REACHED_VERSION = 13;
+/** The log may hold `gap`, and a plan's `gapMs`. */
+export const GAPS_VERSION = 13;
 /** A fault may have `isMisdirected`. */
 export const FAULT_FACTS_VERSION = 13;
 

@@ -40,6 +40,7 @@ export interface Move {
   readonly coldStart?: boolean;
   /** As in the plan. */
   readonly loss?: DataLoss;
+  readonly gapMs?: number;
 }
 
 /** The times are those of the last attempt. */
@@ -103,7 +104,8 @@ type MoveRow = readonly [
   tookWallMs: number,
   steps: readonly StepRow[],
   coldStart?: boolean,
-  loss?: DataLoss,
+  loss?: DataLoss | null,
+  gapMs?: number,
 ];
 
 const stepRow = tuple<StepRow>([count, count, count, orNull(integer), orNull(integer), optional(text)]);
@@ -129,7 +131,8 @@ const moveRow = tuple<MoveRow>([
   wallTime,
   list(stepRow),
   optional(flag),
-  optional(dataLoss),
+  optional(orNull(dataLoss)),
+  optional(count),
 ]);
 
 function isMoveRow(value: unknown): value is MoveRow {
@@ -166,14 +169,21 @@ export function writeMove(move: Move): string {
     startedWallMs,
     Math.round(move.endedWallMs) - startedWallMs,
     steps,
-    ...(move.loss
-      ? ([move.coldStart === true, move.loss] as const)
-      : move.coldStart
-        ? ([true] as const)
-        : ([] as const)),
+    ...optionalFields(move),
   ];
   // Joined, it is one piece of memory; `JSON.stringify` leaves several, which take half as much again.
   return ["[", row.map((field) => JSON.stringify(field)).join(), "]"].join("");
+}
+
+/** A row ends with its last field that is in use, so that it is the same as in a release without the later ones. */
+function optionalFields({
+  coldStart = false,
+  loss,
+  gapMs,
+}: Move): readonly [boolean?, (DataLoss | null)?, number?] {
+  if (gapMs !== undefined) return [coldStart, loss ?? null, gapMs];
+  if (loss !== undefined) return [coldStart, loss];
+  return coldStart ? [true] : [];
 }
 
 /** The move that `writeMove` wrote; null for a text of another form. */
@@ -196,6 +206,7 @@ export function readMove(text: string): Move | null {
     rows,
     coldStart,
     loss,
+    gapMs,
   ] = row;
   const at = (ms: number | null): number | null => (ms === null ? null : startedAtMs + ms);
   const steps: MoveStep[] = [];
@@ -220,6 +231,7 @@ export function readMove(text: string): Move | null {
     steps,
     ...(coldStart && { coldStart }),
     ...(loss && { loss }),
+    ...(gapMs !== undefined && { gapMs }),
   };
 }
 

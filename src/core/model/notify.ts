@@ -42,6 +42,7 @@ export const ALL_EVENTS = [
   "no_leader",
   ...PAGER_EVENTS,
   "data_set_aside",
+  "gate_gap",
   ...ROUTINE_EVENTS,
   "served",
   "leader_back",

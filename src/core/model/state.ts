@@ -15,6 +15,7 @@ import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { ConfigVersion } from "./config-change.js";
 import type { DataLoss, DataSource, Reached, RejoinRequest } from "./data.js";
 import type { Failsafe } from "./failsafe.js";
+import type { GapTotals, RecordedGap } from "./gap.js";
 import type { HoldTimes } from "./hold.js";
 import type { Maintenance } from "./maintenance.js";
 import type { Member } from "./members.js";
@@ -216,6 +217,9 @@ export interface GroupState {
   readonly toldFindings?: readonly ReportedFinding[];
   /** The worst first. Absent: none. */
   readonly agentFaults?: readonly AgentFault[];
+  /** Absent: its primary's gate has never shut outside a switch. */
+  readonly gaps?: GapTotals;
+  readonly recordedGaps?: readonly RecordedGap[];
 }
 
 /** A switch that policy wants and a person has to approve. It has no epoch yet: that is the plan's. */
@@ -269,6 +273,8 @@ export interface Plan {
   readonly isOfLiveService?: true;
   /** Known from the grant on. Absent: the group has no `data`, or the ticket goes to its source. */
   readonly loss?: DataLoss;
+  /** Once it is done: how long no gate was open. Absent: there are no agents, or the old site's were not heard. */
+  readonly gapMs?: number;
   /** Set when a person aborts it: no further step begins, and it ends once the running step has ended. */
   readonly aborted: { readonly by: string; readonly reason: string; readonly atMs: number } | null;
 }

@@ -48,7 +48,7 @@ export interface HeardView {
   /** Of the configuration that the view follows. */
   readonly configVersion?: number | undefined;
   /** The log may not show this: if most disks stall, nothing can be written. */
-  readonly hasDiskFault?: boolean;
+  readonly diskFault?: string;
   /** Only in a follower's reports: the real view does not reach the follower, and this is a guess. */
   readonly isMissing?: true;
 }

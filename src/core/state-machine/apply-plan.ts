@@ -356,14 +356,20 @@ export function close(state: State, stamp: Stamp, command: CommandOf<"close">): 
   if (group === undefined || plan === null) return refused(`no plan of ${command.group} runs`);
   if (command.epoch !== plan.epoch)
     return refused(`the running plan has epoch ${plan.epoch}, not ${command.epoch}`);
-  const { status } = command;
+  const { status, gapMs } = command;
   if (status === "done" && (currentStep(plan) !== null || !isGranted(group, plan))) {
     return refused(`${title(plan)} is not at its end`);
   }
   if (status === "rolled_back" && (plan.from === null || plan.kind === "rollback")) {
     return refused(`${title(plan)} has nowhere to roll back to`);
   }
-  const ended: Plan = { ...plan, status, endedAtMs: stamp.nowMs, endReason: command.reason };
+  const ended: Plan = {
+    ...plan,
+    status,
+    endedAtMs: stamp.nowMs,
+    endReason: command.reason,
+    ...(gapMs !== undefined && { gapMs }),
+  };
   const after: GroupState = {
     ...(command.hold === null ? group : heldUntilResumed(group, command.hold)),
     plan: ended,

@@ -20,6 +20,7 @@ import { agentFaults, agentHost, retire } from "./apply-agents.js";
 import { configure } from "./apply-config.js";
 import { changeData } from "./apply-data.js";
 import { endFailsafe, hostsOff, panel } from "./apply-failsafe.js";
+import { gap } from "./apply-gap.js";
 import { clients, note, readiness, resume, serving } from "./apply-group.js";
 import { hold, holdTimer } from "./apply-hold.js";
 import { lease } from "./apply-lease.js";
@@ -157,6 +158,8 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return changeData(state, stamp, command);
     case "compared":
       return compared(state, command);
+    case "gap":
+      return gap(state, stamp, command);
     case "panel":
       return panel(state, stamp, command);
     case "panel_end":

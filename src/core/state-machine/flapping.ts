@@ -16,6 +16,7 @@ const CAUSES: Readonly<Partial<Record<NotifyEvent, string>>> = {
   witness_back: "witness",
   proposal: "proposal",
   switch_blocked: "blocked",
+  gate_gap: "gap",
 };
 
 /** Counts a change of the event's cause. `heldUntilMs`: the end of the window if the cause flaps; else null. */
@@ -32,7 +33,8 @@ export function countChange(
     ({ count, untilMs }) => nowMs < untilMs + (count > CHANGES_SENT_AT_ONCE ? flapWindowMs : 0),
   );
   const known = recent.find((one) => one.cause === cause);
-  const count = (known?.count ?? 0) + 1;
+  // A gap is over when it is reported, so only the first one of a window is sent at once.
+  const count = (known?.count ?? 0) + (event === "gate_gap" ? CHANGES_SENT_AT_ONCE : 1);
   const endMs = known?.untilMs ?? nowMs;
   const untilMs = nowMs < endMs ? endMs : endMs + flapWindowMs;
   return {

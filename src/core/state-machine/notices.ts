@@ -71,7 +71,9 @@ export function withNotices(
       : events.flatMap((event) =>
           event.kind === "witness" || event.kind === "member"
             ? ofWitness(before, command, event)
-            : ofGroup(state, command, event),
+            : command.kind === "gap"
+              ? ofGap(before, state, command.group, event)
+              : ofGroup(state, command, event),
         );
   return withResolvesDue(withOccurrences(state, stamp, occurrences), stamp);
 }
@@ -147,6 +149,12 @@ export function ofAgents(before: State, group: string, faults: readonly AgentFau
     }));
 }
 
+/** A gap that ended in a switch is not counted, and the switch has its own notices. */
+function ofGap(before: State, after: State, group: string, { message: text }: AuditEvent): Occurrence[] {
+  const isCounted = lookup(after.groups, group)?.gaps !== lookup(before.groups, group)?.gaps;
+  return isCounted ? [{ event: "gate_gap", subject: group, group, text, switch: null }] : [];
+}
+
 function ofGroup(state: State, command: Command, { kind, group: id, message }: AuditEvent): Occurrence[] {
   const group = id === null ? undefined : lookup(state.groups, id);
   if (group === undefined) return [];
@@ -192,6 +200,7 @@ function wants(receiver: ReceiverConfig, occurrence: Occurrence, isPaging: boole
   // It corrects what those two have said about a loss.
   if (event === "data_set_aside" && (events.includes("switch_done") || events.includes("switch_failed")))
     return true;
+  if (event === "gate_gap" && events.includes("not_ready") && !isPager(receiver)) return true;
   if (isPaging && isPager(receiver)) {
     // Whatever its severity, an incident may wake somebody.
     if (event in RECOVERIES || (occurrence.switch?.drill && !isCritical(occurrence))) return false;
@@ -249,6 +258,7 @@ function isNews(
   receiver: ReceiverConfig,
   { event, subject }: Occurrence,
 ): boolean {
+  if (event === "gate_gap") return false;
   if (isPager(receiver))
     return !open.some((one) => one.event === event && [subject, OTHER_SUBJECTS].includes(one.subject));
   return event === "not_served" && !notices.some((one) => isSameIncident(one, { event: "served", subject }));

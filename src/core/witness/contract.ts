@@ -127,6 +127,8 @@ export type Input =
       readonly wallMs: number;
       /** The fraction of time since the last tick that the thread was busy, 0 to 1; absent: 0. */
       readonly busy?: number;
+      /** The thread has recently spent much of its time waiting for a processor. */
+      readonly isShortOfCpu?: boolean;
       /** The failback windows that are open by the wall clock, as written in the configuration; absent: none. */
       readonly openWindows?: readonly string[];
     }
@@ -166,8 +168,8 @@ export type Input =
   /** All known problems with certificates, keys and tokens. */
   | { readonly kind: "credentials"; readonly warnings: readonly CredentialWarning[] }
   | { readonly kind: "request"; readonly id: string; readonly request: AdminRequest | ExerciseRequest }
-  /** From an agent that is connected here. Its name is not authenticated. */
-  | { readonly kind: "agent_report"; readonly report: AgentReport }
+  /** From an agent that is connected here. Its name is not authenticated. `monoMs` only measures gaps. */
+  | { readonly kind: "agent_report"; readonly report: AgentReport; readonly monoMs?: number }
   /** A connection in the name of a configured agent was refused. `why` includes the remedy. */
   | { readonly kind: "agent_refused"; readonly agent: string; readonly why: string }
   /** The client disconnected and no longer needs a response. */

@@ -50,6 +50,7 @@ export class Leader {
     this.reconciler = new Reconciler(context, {
       views: observer.views,
       grantor: agents.grantor,
+      gaps: agents.gaps,
       failsafeMembers: agents.failsafeMembers,
       data: observer.data,
       newSite: new NewSiteWatch(context, observer.detector, agents.grantor),

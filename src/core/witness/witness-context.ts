@@ -65,6 +65,8 @@ export class WitnessContext {
   wallMs = 0;
   /** As of the last tick. */
   openWindows?: readonly string[] | undefined;
+  /** Now, or in the last few seconds. */
+  isShortOfCpu = false;
   /** This witness was asked to stop, and hands over first. */
   isStopping = false;
   #effects: Effect[] = [];

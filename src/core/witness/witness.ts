@@ -258,7 +258,7 @@ export class Witness {
       case "request":
         return this.#requestHandler.onRequest(input.id, input.request);
       case "agent_report":
-        return this.#onAgentReport(null, input.report);
+        return this.#onAgentReport(null, input.report, input.monoMs);
       case "agent_refused":
         return this.#observer.detector.onAgentRefused(input.agent, input.why);
       case "abandoned":
@@ -331,13 +331,21 @@ export class Witness {
     }
   }
 
-  #onTick({ monoMs, awakeMs, wallMs, busy, openWindows }: Extract<Input, { kind: "tick" }>): void {
+  #onTick({
+    monoMs,
+    awakeMs,
+    wallMs,
+    busy,
+    isShortOfCpu = false,
+    openWindows,
+  }: Extract<Input, { kind: "tick" }>): void {
     const context = this.#context;
     const gapMs = this.#tickedAtMonoMs === null ? 0 : monoMs - this.#tickedAtMonoMs;
     this.#tickedAtMonoMs = monoMs;
     context.monoMs = monoMs;
     context.awakeMs = awakeMs;
     context.wallMs = wallMs;
+    context.isShortOfCpu = isShortOfCpu;
     context.openWindows = openWindows;
     this.#leader.onChange();
     this.#leaderQuiet.onTick();
@@ -576,8 +584,8 @@ export class Witness {
   }
 
   /** An agent's report, received directly (`from` is null) or relayed by another witness. */
-  #onAgentReport(from: WitnessId | null, report: AgentReport): void {
-    if (!this.#agents.onReport(from, report)) return;
+  #onAgentReport(from: WitnessId | null, report: AgentReport, arrivedAtMonoMs?: number): void {
+    if (!this.#agents.onReport(from, report, arrivedAtMonoMs)) return;
     this.#leader.onChange();
     this.#leader.reconciler.onAgentReport();
   }

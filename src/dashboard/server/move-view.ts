@@ -201,7 +201,8 @@ function formatOutage(past: GroupPast, move: AnyMove): string {
   const until = `the traffic was moved${last === move ? "" : ` in move ${last.epoch}`}`;
   // What `pointsman drill` and readiness count for a move, and the time before it.
   const ms = switchStart(last).atMs - atMs + (outageOf({ ...last, status: "done" }) ?? 0);
-  return `Clients were without service for ${bound}${span(ms)}, from ${what} until ${until}.`;
+  const gap = last.gapMs === undefined ? "" : ` No gate was open for ${span(last.gapMs)}.`;
+  return `Clients were without service for ${bound}${span(ms)}, from ${what} until ${until}.${gap}`;
 }
 
 function outageStart(

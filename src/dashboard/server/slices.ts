@@ -3,21 +3,10 @@
  * `DASHBOARD_TURN_MS`, and the next begins when timers and sockets have had their turn.
  */
 
-import { openSync, readSync } from "node:fs";
 import type { Histogram } from "../../core/base/histogram.js";
 import { DASHBOARD_RARE_TURN_MS, DASHBOARD_TURN_MS } from "../../io/limits/dashboard.js";
 import { Slices } from "../../io/slices.js";
-
-const buffer = Buffer.alloc(64);
-const file = open();
-
-function open(): number | null {
-  try {
-    return openSync("/proc/thread-self/schedstat", "r");
-  } catch {
-    return null;
-  }
-}
+import { threadTimes } from "../../runtime/scheduler.js";
 
 /** A slice that has waited this long gets `DASHBOARD_RARE_TURN_MS`. Unit: ms. */
 const LONG_WAIT_MS = 20;
@@ -45,9 +34,7 @@ export function dashboardSlices(times: SliceTimes): Slices {
  * Null except on Linux, the only system that reports it. Unit: ms.
  */
 function threadTimeMs(): number | null {
-  if (file === null) return null;
   // Makes the kernel update the figure, which otherwise dates from the scheduler's last tick.
   process.cpuUsage();
-  const length = readSync(file, buffer, 0, buffer.length, 0);
-  return Number.parseInt(buffer.toString("latin1", 0, length), 10) / 1e6;
+  return threadTimes()?.runMs ?? null;
 }

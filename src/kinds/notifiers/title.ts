@@ -71,6 +71,7 @@ function clauseOf({ event, switch: move, cause }: What, who: string, is: string)
     switch_blocked: move === null ? `${who} CANNOT FAIL OVER` : `${who} would have failed over${way}`,
     proposal: `APPROVAL NEEDED for ${kind} of ${who}${way}`,
     data_set_aside: `${who} had transactions that the primary lacks`,
+    gate_gap: `clients of ${who} were shut out for a time`,
     on_hold: `${who} ${is} on hold`,
     not_ready: `${who} ${is} not ready to fail over`,
     witness_lost: `witness lost: ${who}`,

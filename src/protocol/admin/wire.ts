@@ -17,6 +17,7 @@ import type {
   StatusSelection,
   WithheldMove,
 } from "../../core/model/admin.js";
+import type { GapSeries, GapTotals } from "../../core/model/gap.js";
 import type { HoldTimes } from "../../core/model/hold.js";
 import type { Maintenance } from "../../core/model/maintenance.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
@@ -171,6 +172,7 @@ const plan = message<Omit<Plan, "acceptsLoss" | "isOfLiveService" | "startedWall
   steps: list(stepRecord),
   aborted: nullable(operatorDecision),
   loss: optional(dataLoss),
+  gapMs: optional(millis),
 });
 
 const move = message<Move>({
@@ -188,6 +190,7 @@ const move = message<Move>({
   endedWallMs: millis,
   coldStart: optional(flag),
   loss: optional(dataLoss),
+  gapMs: optional(millis),
   steps: list(
     message<MoveStep>({
       step: stepName,
@@ -206,6 +209,15 @@ const outdatedRecords = message<Omit<OutdatedRecords, "former">>({
   problem: optional(message<NonNullable<OutdatedRecords["problem"]>>({ code: string, message: string })),
 });
 
+const gapSeries = message<GapSeries>({
+  count,
+  longestMs: millis,
+  sinceMs: millis,
+  untilMs: millis,
+  site,
+  cause: string,
+});
+
 const groupState = message<
   Omit<
     GroupState,
@@ -215,6 +227,7 @@ const groupState = message<
     | "formerSources"
     | "toldFindings"
     | "agentFaults"
+    | "recordedGaps"
     | "automaticAtMs"
     | "newChecks"
     | "failedServices"
@@ -241,6 +254,7 @@ const groupState = message<
   lastSwitchAtMs: nullable(millis),
   failedSites: list(site),
   notedCode: nullable(string),
+  gaps: optional(message<GapTotals>({ count, totalMs: millis, recent: optional(gapSeries) })),
 });
 
 const targetVerdict = message<TargetVerdict>({

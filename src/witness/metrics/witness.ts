@@ -301,6 +301,16 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
           : oneOf(["served", "not_served", "unknown"], clients.state, "state", { group: id }),
       ),
     ),
+    counter(
+      "group_gate_gaps_total",
+      "Times that the primary's gate was shut outside a switch. Replicated, so do not add up the witnesses.",
+      each(({ group }) => group.gaps?.count ?? 0),
+    ),
+    counter(
+      "group_gate_gap_seconds_total",
+      "Total length of those gaps.",
+      each(({ group }) => (group.gaps?.totalMs ?? 0) / 1000),
+    ),
     gauge("group_plan_step", "Current step of the running plan; absent if none is running.", steps),
     gauge("agent_report_age_seconds", "Time since the agent's latest report.", heard),
   ];

@@ -126,7 +126,7 @@ const BUGS: readonly (readonly [
   [
     "a stalled disk counts only once the log says so",
     READY,
-    witness("status/readiness", "hasDiskFault === true", "false"),
+    witness("status/readiness", "?.diskFault ??", "?.nothing ??"),
     "cannot be written to the log",
   ],
   [

@@ -35,7 +35,9 @@ type Context = Pick<WitnessContext, "state" | "awakeMs" | "propose" | "isPropose
 /** For one group. Strays come first, so the limit hides only lesser faults. */
 const FAULTS_MAX = 64;
 
-const claimsOf = memoize((report: AgentReport) => new Map(report.groups.map((one) => [one.group, one])));
+export const claimsOf = memoize(
+  (report: AgentReport) => new Map(report.groups.map((one) => [one.group, one])),
+);
 
 export class AgentFaults {
   readonly #context: Context;

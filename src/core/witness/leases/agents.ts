@@ -14,6 +14,7 @@ import { AgentProcesses } from "./agent-processes.js";
 import { repliesWithoutLeader, replyToCopy } from "./agent-reply.js";
 import { DataRecords } from "./data-records.js";
 import { FailsafeMembers } from "./failsafe-members.js";
+import { GapRecords } from "./gap-records.js";
 import { LeaseGrantor } from "./lease-grantor.js";
 import { PowerOff } from "./power-off.js";
 import { Retirement } from "./retirement.js";
@@ -26,6 +27,7 @@ export class Agents {
   readonly failsafeMembers: FailsafeMembers;
   readonly processes: AgentProcesses;
   readonly powerOff: PowerOff;
+  readonly gaps: GapRecords;
   readonly #context: WitnessContext;
   readonly #faults: AgentFaults;
   readonly #retirement: Retirement;
@@ -44,6 +46,7 @@ export class Agents {
     });
     this.#retirement = new Retirement(context, this.grantor, this.failsafeMembers);
     this.#dataRecords = new DataRecords(context, data);
+    this.gaps = new GapRecords(context, this.grantor);
     this.powerOff = new PowerOff(context, this.failsafeMembers);
   }
 
@@ -57,6 +60,7 @@ export class Agents {
     this.#dataRecords.proposeSynced();
     this.#dataRecords.proposeReached();
     this.powerOff.update(evaluated);
+    this.gaps.propose();
   }
 
   /** Called on losing leadership. */
@@ -68,15 +72,18 @@ export class Agents {
   /**
    * `from` is the witness that relayed the report, if any. Returns true if this witness leads and the report is new.
    */
-  onReport(from: WitnessId | null, report: AgentReport): boolean {
-    const { role, isLeader, state } = this.#context;
+  onReport(from: WitnessId | null, report: AgentReport, arrivedAtMonoMs?: number): boolean {
+    const { role, isLeader, state, monoMs, timings, isShortOfCpu } = this.#context;
     const { processes, grantor } = this;
     if (!processes.onReport(report)) return false;
     if (processes.showsHealth(report))
       this.#onHealth(report, from === null && !processes.isStranger(report.agent));
+    if (hostStatusOf(state, report) === "counts" && !processes.isStranger(report.agent))
+      this.gaps.onReport(report, from, arrivedAtMonoMs ?? monoMs + timings.tickMs);
     if (isLeader) return this.#asLeader(from, report);
     if (from !== null) return false;
-    if (role.leader !== null) this.#context.send(role.leader, { kind: "agent_report", report });
+    const relayed = isShortOfCpu ? { ...report, isRelayShortOfCpu: true } : report;
+    if (role.leader !== null) this.#context.send(role.leader, { kind: "agent_report", report: relayed });
     const replies = role.leader === null ? repliesWithoutLeader(state, report) : [];
     if (replies.length > 0) grantor.answerAside(report, replies, null);
     return false;

@@ -374,14 +374,17 @@ export class LeaseGrantor {
 
   #groupReplies(record: AgentRecord): readonly AgentGroupReply[] {
     const { state } = this.#context;
-    const { agent, groups } = record.report;
+    const { agent, incarnation, groups } = record.report;
     const names = groupsOf(
       state,
       agent,
       groups.map(({ group }) => group),
     );
     return names.map((group) => {
-      const reply = replyTo(state, agent, group);
+      const recorded = lookup(state.groups, group)?.recordedGaps?.find(
+        (one) => one.incarnation === incarnation,
+      );
+      const reply = { ...replyTo(state, agent, group), ...(recorded && { recordedGaps: recorded.number }) };
       const renewed = reply.held === null ? null : (record.granted.get(group) ?? null);
       if (reply.ungated !== true) return { ...reply, renewed };
       const peers = peersOf(state, agent, group).map((peer) => {

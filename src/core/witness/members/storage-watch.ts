@@ -10,6 +10,7 @@ const REPEAT_MS = 10_000;
 /** As fractions of `preflightMs`: the disk is tested every 5 s, and a write that takes over 3 s is a fault. */
 const SHARES = { every: 1 / 6, late: 1 / 10 };
 const LATE = "does not finish writes in time: check the device";
+const STARVED = "seems slow, but its host is short of CPU: reduce the load there first";
 
 export class StorageWatch {
   readonly #context: WitnessContext;
@@ -35,7 +36,7 @@ export class StorageWatch {
       this.#checkTicks = 0;
       this.#context.emit({ kind: "check_disk" });
     }
-    if (this.#isLate) this.#setFault(LATE);
+    if (this.#isLate) this.#setFault(this.#context.isShortOfCpu ? STARVED : LATE);
   }
 
   onChecked(fault: string | null): void {

@@ -252,20 +252,16 @@ function withoutDisks(
   left: readonly WitnessId[],
 ): Found[] {
   const recent = heard.filter(({ ageMs }) => ageMs < config.timings.viewTimeoutMs);
-  const faulty = left.filter(
+  const faults = left.flatMap(
     (id) =>
-      lookup(lookup(state.witnesses, id)?.preflights ?? {}, group.id)?.faults.some(isDiskFault) === true ||
-      recent.some(({ witness, hasDiskFault }) => witness === id && hasDiskFault === true),
+      recent.find(({ witness }) => witness === id)?.diskFault ??
+      lookup(lookup(state.witnesses, id)?.preflights ?? {}, group.id)?.faults.find(isDiskFault)?.message ??
+      [],
   );
-  const [writers, needed] = [left.length - faulty.length, majority(config)];
+  const [writers, needed] = [left.length - faults.length, majority(config)];
   if (left.length < needed || writers >= needed) return [];
   const count = `${writers} of ${config.witnesses.length} witnesses could write the failover to disk, and ${needed} are needed`;
-  return [
-    lasting(
-      "no_majority",
-      `if all of site ${primary} failed, ${count}: repair the disk of ${faulty.join(", ")}`,
-    ),
-  ];
+  return [lasting("no_majority", `if all of site ${primary} failed, ${count}: ${faults.join("; ")}`)];
 }
 
 /** `able`: the witnesses that might lead the switch. One of them is enough, because a leader that fails hands over. */

@@ -16,6 +16,7 @@ import type {
 import { type ClusterConfig, cacheSeconds } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
 import { type DataStatus, mayHaveLost } from "../../model/data.js";
+import { withoutOldGaps } from "../../model/gap.js";
 import { lookup } from "../../model/group.js";
 import { leaseTerms } from "../../model/lease.js";
 import { keepsMoves, movesOf } from "../../model/move.js";
@@ -41,14 +42,14 @@ import { readinessOf } from "./readiness.js";
 const RECENT_MAX = 20;
 
 /** The current report for one group. */
-function groupReport(state: State, input: PolicyInput, { liveStatus }: Present): GroupReport {
+function groupReport(state: State, input: PolicyInput, { liveStatus, nowMs }: Present): GroupReport {
   const failsafe = failsafeStatusOf(state, input, liveStatus);
   const { config, group } = input;
   const { verdicts } = group.mode === "observe" ? asIfEnabled(input) : input;
-  const { moves: _, ...withoutMoves } = input.state;
+  const { moves: _, recordedGaps: _recorded, gaps, ...shown } = input.state;
   const data = lookup(liveStatus?.data ?? {}, group.id);
   return {
-    group: withoutMoves,
+    group: { ...shown, ...(gaps && { gaps: withoutOldGaps(gaps, nowMs) }) },
     sites: verdicts.map(({ plannedFault: _, ...verdict }) => verdict),
     fence: group.fence.kind,
     standing: policyStatus(input),

@@ -18,6 +18,7 @@ import { type Command, groupOfCommand, isMemberCommand } from "../../model/comma
 import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
 import { hasUnknownFailsafe, PRIMARY_SILENT } from "../../model/failsafe.js";
+import { formatGapLength } from "../../model/gap.js";
 import { currentStep } from "../../model/group.js";
 import { allWatched } from "../../model/lease.js";
 import { logVersionOf, RETRY_NOTE_VERSION } from "../../model/log-version.js";
@@ -38,6 +39,7 @@ import {
 import { decide, isAtRest, newServingSite, type PolicyInput, whyPromisesRun } from "../../policy/policy.js";
 import { newConfigRefusal } from "../../state-machine/apply-config.js";
 import type { FailsafeMembers } from "../leases/failsafe-members.js";
+import type { GapRecords } from "../leases/gap-records.js";
 import { dueLease } from "../leases/lease-adoption.js";
 import type { LeaseGrantor } from "../leases/lease-grantor.js";
 import type { Founder } from "../members/bootstrap.js";
@@ -61,6 +63,7 @@ type Context = Pick<
 interface Parts {
   readonly views: Views;
   readonly grantor: Pick<LeaseGrantor, "evaluate" | "asking" | "reportOf">;
+  readonly gaps: Pick<GapRecords, "ofSwitch">;
   readonly failsafeMembers: Pick<
     FailsafeMembers,
     "running" | "hasStray" | "isSilent" | "isOverdue" | "mayLeave"
@@ -499,16 +502,23 @@ export class Reconciler {
           site: action.site,
           ...(action.loss && { loss: action.loss }),
         });
-      case "close":
+      case "close": {
+        const gapMs =
+          action.status === "done" ? this.#parts.gaps.ofSwitch(group, input.state, plan) : undefined;
         return propose({
           kind: "close",
           group: group.id,
           epoch: plan.epoch,
           status: action.status,
-          reason: action.reason,
+          reason:
+            gapMs === undefined
+              ? action.reason
+              : `${action.reason}; no gate was open for ${formatGapLength(gapMs)}`,
           hold: action.hold,
           ...(action.because === undefined ? {} : { because: action.because }),
+          ...(gapMs !== undefined && { gapMs }),
         });
+      }
       case "wait":
         return this.#noteSilentPrimary(input, plan);
     }

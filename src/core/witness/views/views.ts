@@ -219,7 +219,8 @@ export class Views {
     return [...this.#heard.values()].map(({ header: { witness, configVersion }, groups, atMonoMs }) => {
       const { unheard = [], looks = [] } = (group === undefined ? ofAll(groups) : groups.get(group)) ?? {};
       const [anyGroup] = groups.values();
-      const disk = anyGroup?.preflights?.[0]?.faults.some(isDiskFault) ? { hasDiskFault: true } : {};
+      const fault = anyGroup?.preflights?.[0]?.faults.find(isDiskFault);
+      const disk = fault && { diskFault: fault.message };
       return { witness, ageMs: monoMs - atMonoMs, unheard, looks, configVersion, ...disk };
     });
   }

@@ -21,6 +21,7 @@ import type {
   MembershipVersion,
   PromiseRequest,
 } from "../../../core/model/failsafe.js";
+import type { Gap, GateChange } from "../../../core/model/gap.js";
 import type { LeaseTerms } from "../../../core/model/lease.js";
 import { FAULTS_MAX, type HostFault } from "../../../core/model/readiness.js";
 import type { StepKey, StepName } from "../../../core/model/state.js";
@@ -71,6 +72,17 @@ const faultCode = checked(text, (code) => (/^\w{1,64}$/.test(code) ? null : "is 
 
 const hostId = checked(text, (id) => (/^\w{1,64}$/.test(id) ? null : "is not the id of a host"));
 
+const gateChange = { epoch: epochCount, atMs: count };
+
+const gap = message<Gap>({
+  ...gateChange,
+  number: count,
+  forMs: count,
+  cause: text,
+  isFromStart: flag,
+  isEpochOver: flag,
+});
+
 const claim = message<AgentGroupReport>({
   group: name,
   seen: epochCount,
@@ -83,6 +95,9 @@ const claim = message<AgentGroupReport>({
   running: optional(flag),
   stopFailure: optional(text),
   data: optional(dataClaim),
+  gap: optional(gap),
+  opened: optional(message<GateChange>(gateChange)),
+  shut: optional(message<GateChange>(gateChange)),
   ungated: optional(flag),
   faults: missingIfEmpty(
     list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX),
@@ -125,6 +140,8 @@ export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
   host: optional(hostId),
   remote: optional(checked(name, (one) => (/^[\w.:%-]{1,80}$/.test(one) ? null : "is not an IP address"))),
   heardIndex: optional(indexCount),
+  clockMs: optional(count),
+  isRelayShortOfCpu: optional(flag),
 });
 
 const order = message<Order>({
@@ -166,6 +183,7 @@ const groupReply = message<AgentGroupReply>({
     list(message<PeerAgent>({ agent: name, address: optional(name) }), FAILSAFE_MEMBERS_MAX),
   ),
   gated: optional(flag),
+  recordedGaps: optional(count),
 });
 
 /** AgentReply. */

@@ -1,0 +1,156 @@
+/**
+ * The leader logs the gaps that agents report, and measures the gap of each switch.
+ *
+ * Agents report times on their own clocks. The report that arrived fastest relates such a clock to this witness's, so
+ * neither wall clocks nor a delayed report distort a time.
+ */
+import type { WitnessId } from "../../base/ids.js";
+import type { AgentGroupReport, AgentReport } from "../../model/agent.js";
+import { findGroup, type GroupConfig } from "../../model/config.js";
+import type { Gap, GapCommand } from "../../model/gap.js";
+import { lookup } from "../../model/group.js";
+import { agentsAt, siteInGroup } from "../../model/lease.js";
+import { GAPS_VERSION, logVersionOf } from "../../model/log-version.js";
+import { movesOf } from "../../model/move.js";
+import type { GroupState, Plan } from "../../model/state.js";
+import type { WitnessContext } from "../witness-context.js";
+import { claimsOf } from "./agent-faults.js";
+import type { LeaseGrantor } from "./lease-grantor.js";
+
+const PROPOSE_EVERY_MS = 250;
+/** One host may have a gap in a thousand groups, and their failovers need the log first. */
+const PROPOSALS_AT_ONCE = 25;
+/** Time for the other witnesses to relay a report, and with it whether they were short of CPU. Unit: ms. */
+const RELAYED_MS = 1000;
+/** A shortage of CPU that is reported later than this after a gap does not explain it. Unit: ms. */
+const SHORTAGE_AFTER_MS = 10_000;
+
+/** One run of an agent. */
+interface Process {
+  readonly report: AgentReport;
+  readonly heardAtMonoMs: number;
+  /** When its clock read 0. */
+  readonly startedAtMonoMs: number;
+}
+
+export class GapRecords {
+  readonly #context: WitnessContext;
+  readonly #grantor: LeaseGrantor;
+  /** By agent: its last two processes, oldest first. */
+  readonly #processes = new Map<string, readonly Process[]>();
+  readonly #shortOfCpuAtMonoMs = new Map<WitnessId, number>();
+  #proposedAtMonoMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: WitnessContext, grantor: LeaseGrantor) {
+    this.#context = context;
+    this.#grantor = grantor;
+  }
+
+  /** Called on every witness, since the next leader needs the last report of an agent that has restarted. */
+  onReport(report: AgentReport, relay: WitnessId | null, heardAtMonoMs: number): void {
+    const { agent, incarnation, seq, clockMs } = report;
+    if (relay !== null && report.isRelayShortOfCpu) this.#shortOfCpuAtMonoMs.set(relay, heardAtMonoMs);
+    if (clockMs === undefined) return;
+    const all = this.#processes.get(agent) ?? [];
+    const known = all.find((one) => one.report.incarnation === incarnation);
+    const heard = { report, heardAtMonoMs, startedAtMonoMs: heardAtMonoMs - clockMs };
+    if (known === undefined) this.#processes.set(agent, [...all.slice(-1), heard]);
+    else if (seq >= known.report.seq) {
+      const driftMs = 2 * this.#grantor.terms.maxClockDrift * (heardAtMonoMs - known.heardAtMonoMs);
+      const startedAtMonoMs = Math.min(heard.startedAtMonoMs, known.startedAtMonoMs + driftMs);
+      this.#processes.set(agent, all.with(all.indexOf(known), { ...heard, startedAtMonoMs }));
+    }
+  }
+
+  propose(): void {
+    const context = this.#context;
+    const { monoMs, awakeMs, state } = context;
+    if (monoMs - this.#proposedAtMonoMs < PROPOSE_EVERY_MS || logVersionOf(state) < GAPS_VERSION) return;
+    this.#proposedAtMonoMs = monoMs;
+    if (context.isShortOfCpu) this.#shortOfCpuAtMonoMs.set(context.self, monoMs);
+    if (awakeMs - (this.#grantor.leadingSinceMonoMs ?? awakeMs) < RELAYED_MS) return;
+    let left = PROPOSALS_AT_ONCE;
+    for (const process of [...this.#processes.values()].flat())
+      for (const { group, gap } of process.report.groups) {
+        if (gap === undefined || context.isProposed(`gap ${group}`)) continue;
+        const command = this.#commandFor(process, group, gap);
+        if (command !== null && context.propose(`gap ${group}`, command) && --left === 0) return;
+      }
+  }
+
+  /** How long no gate was open in a plan that has succeeded. Undefined unless both sites' agents have said so. */
+  ofSwitch(group: GroupConfig, state: GroupState, plan: Plan): number | undefined {
+    if (group.fence.kind !== "agent" || logVersionOf(this.#context.state) < GAPS_VERSION) return undefined;
+    const timeOf = (agent: string, read: (claim: AgentGroupReport) => number | null): number | null => {
+      const process = this.#processes.get(agent)?.at(-1);
+      const claim = process && claimsOf(process.report).get(group.id);
+      const atMs = claim === undefined ? null : read(claim);
+      return process === undefined || atMs === null ? null : process.startedAtMonoMs + atMs;
+    };
+    const firstEpoch = movesOf(state).findLast(({ status }) => status === "done")?.epoch ?? 0;
+    const shutAt = ({ shut, serving }: AgentGroupReport): number | null =>
+      shut && shut.epoch >= firstEpoch && shut.epoch < plan.epoch && (serving ?? plan.epoch) === plan.epoch
+        ? shut.atMs
+        : null;
+    const shuts = group.sites.flatMap(({ site }) => {
+      const times = agentsAt(group, site).map((agent) => timeOf(agent, shutAt));
+      return times.every((one) => one !== null) ? times : [];
+    });
+    const openings = agentsAt(group, plan.to).flatMap(
+      (agent) => timeOf(agent, ({ opened }) => (opened?.epoch === plan.epoch ? opened.atMs : null)) ?? [],
+    );
+    if (shuts.length === 0 || openings.length === 0) return undefined;
+    return Math.max(0, Math.round(Math.min(...openings) - Math.max(...shuts)));
+  }
+
+  /** Null: the gap is in the log already, or is not due yet. */
+  #commandFor(process: Process, group: string, gap: Gap): GapCommand | null {
+    const { state, moment } = this.#context;
+    const { agent, incarnation } = process.report;
+    const config = state.config === null ? undefined : findGroup(state.config, group);
+    const site = config === undefined ? null : siteInGroup(config, agent);
+    const untilMonoMs = process.startedAtMonoMs + gap.atMs + gap.forMs;
+    const endedAgoMs = moment.monoMs - untilMonoMs;
+    if (site === null || endedAgoMs < RELAYED_MS) return null;
+    const last = lookup(state.groups, group)?.recordedGaps?.find((one) => one.agent === agent);
+    const isSilent = moment.monoMs - process.heardAtMonoMs > RELAYED_MS;
+    // The last report of a process that has ended may repeat a gap from before those of its successor.
+    const isOvertaken = last !== undefined && isSilent && moment.nowMs - endedAgoMs < last.endedAtMs;
+    if (last?.incarnation === incarnation ? gap.number <= last.number : isOvertaken) return null;
+    const { sinceMonoMs, ...bound } = this.#startOf(process, group, gap);
+    const starved = [...this.#shortOfCpuAtMonoMs].flatMap(([witness, atMonoMs]) =>
+      atMonoMs >= sinceMonoMs && atMonoMs <= untilMonoMs + SHORTAGE_AFTER_MS ? [witness] : [],
+    );
+    const who =
+      starved.length === 1 ? `witness ${starved[0]} was` : `witnesses ${starved.sort().join(", ")} were`;
+    const { epoch, number, isEpochOver } = gap;
+    return {
+      kind: "gap",
+      group,
+      site,
+      agent,
+      incarnation,
+      epoch,
+      number,
+      isEpochOver,
+      ageMs: Math.round(moment.monoMs - sinceMonoMs),
+      forMs: Math.round(untilMonoMs - sinceMonoMs),
+      cause: starved.length === 0 ? gap.cause : `${gap.cause}; ${who} short of CPU`,
+      ...bound,
+    };
+  }
+
+  /** A gap that a new process has found began when its predecessor shut the gate, or after its last report. */
+  #startOf(process: Process, group: string, gap: Gap): { sinceMonoMs: number } & Pick<GapCommand, "bound"> {
+    const sinceMonoMs = process.startedAtMonoMs + gap.atMs;
+    if (!gap.isFromStart) return { sinceMonoMs };
+    const former = this.#processes
+      .get(process.report.agent)
+      ?.find((one) => one.startedAtMonoMs < sinceMonoMs);
+    const claim = former && claimsOf(former.report).get(group);
+    const since = (atMs = 0): number => Math.min(sinceMonoMs, (former?.startedAtMonoMs ?? 0) + atMs);
+    if (claim?.serving === gap.epoch) return { sinceMonoMs: since(former?.report.clockMs), bound: "at most" };
+    if (claim?.shut?.epoch === gap.epoch) return { sinceMonoMs: since(claim.shut.atMs) };
+    return { sinceMonoMs, bound: "at least" };
+  }
+}

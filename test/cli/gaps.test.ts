@@ -1,0 +1,208 @@
+/** What people are told about the times in which no gate was open, compared with the simulated kernels. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { GapCheck, isGap } from "../../sim/checks/gaps.js";
+import type { ClusterShape } from "../../sim/document.js";
+import { ANYWHERE } from "../../sim/world/network.js";
+import { leads } from "../../sim/world.js";
+import { RECENT_GAP_MS } from "../../src/core/model/gap.js";
+import { reportOf } from "../../src/core/witness/status/report.js";
+import { cluster } from "./simulated-cluster.js";
+
+async function begin(context: TestContext, shape: Partial<ClusterShape> = {}, isHeld = true) {
+  const scene = await cluster(context, { oneCheck: true, ...shape });
+  const { world, hosts, primary } = scene;
+  if (isHeld) await scene.command("hold shop --reason work");
+  const check = new GapCheck(world, hosts);
+  const history = () => world.process("w-b").witness?.state.history ?? assert.fail();
+  // On the clock of the primary's host, which may be off by a few percent.
+  const truth = { shutMs: 0 };
+  const sample = () => {
+    if (hosts.open("shop").length === 0) truth.shutMs += 5 * primary.clock.rate;
+    world.agenda.in(5, sample);
+  };
+  sample();
+  const records = () => {
+    world.run(6000);
+    check.finish(history);
+    return history()
+      .filter(isGap)
+      .map(({ message }) => message);
+  };
+  const freeze = (ms: number) => {
+    primary.freeze();
+    world.run(ms);
+    primary.thaw();
+  };
+  return { ...scene, truth, records, freeze };
+}
+
+type Scene = Awaited<ReturnType<typeof begin>>;
+
+function assertNear(reportedMs: number | undefined, trueMs: number, toleranceMs = 200) {
+  assert.ok(
+    trueMs > 0 && Math.abs((reportedMs ?? Infinity) - trueMs) <= toleranceMs,
+    `${reportedMs} for ${trueMs}`,
+  );
+}
+
+function cutOff({ world }: Scene, ms: number) {
+  const heal = [
+    world.network.impose("site a", ANYWHERE, { cut: true }),
+    world.network.impose(ANYWHERE, "site a", { cut: true }),
+  ];
+  world.run(ms);
+  for (const one of heal) one();
+}
+
+const CAUSES: Record<string, (scene: Scene) => void> = {
+  "the agent was paused for": ({ freeze }) => freeze(6000),
+  "no leader renewed the lease in time": (scene) => cutOff(scene, 6000),
+  "the host was suspended": ({ primary, world }) => {
+    primary.sleep();
+    world.run(700);
+    primary.wake();
+  },
+  "the host's clock was set forward": ({ primary }) => primary.setWallClock(60_000),
+  "the agent could not renew it (nft: no such file)": ({ primary, world }) => {
+    primary.tools = "fail";
+    world.run(6000);
+    primary.tools = "work";
+  },
+  "the agent was not running": ({ primary, world }) => {
+    primary.stop();
+    world.run(6000);
+    primary.start();
+  },
+};
+
+for (const [cause, play] of Object.entries(CAUSES))
+  test(`a gap is recorded once, with its length, when ${cause}`, async (context) => {
+    const scene = await begin(context);
+    play(scene);
+    const [record, ...more] = scene.records();
+    assert.match(
+      record ?? "",
+      /^the gate of shop at a \(agent a-1\) was shut for \d.* from \d\d:\d\d:\d\d UTC, /,
+    );
+    assert.ok(record?.includes(`, because ${cause}`), record);
+    assert.deepEqual(more, []);
+    assertNear(scene.report().group.gaps?.totalMs, scene.truth.shutMs);
+  });
+
+test("the gap after a killed agent is given as an upper limit", async (context) => {
+  const { primary, world, records, report, truth } = await begin(context);
+  primary.kill();
+  world.run(8000);
+  primary.start();
+  assert.match(records().join(), /was shut for at most 8\.\d s/);
+  assert.ok((report().group.gaps?.totalMs ?? 0) >= truth.shutMs);
+});
+
+test("a handover, a new leader and a switchover are no gaps", async (context) => {
+  const { primary, world, records, report, command } = await begin(context);
+  primary.handOver();
+  primary.start();
+  world.run(3000);
+  const leader = world.processes.find(leads) ?? assert.fail();
+  world.crash(leader);
+  world.start(leader);
+  world.run(8000);
+  await command("switchover shop --to b --wait");
+  assert.deepEqual([records(), report().group.gaps, report().group.ticket.site], [[], undefined, "b"]);
+});
+
+test("gaps that no witness could hear of are recorded later, with their start", async (context) => {
+  const { world, hosts, primary, freeze, records, report, truth } = await begin(context);
+  for (const process of world.processes) world.crash(process);
+  primary.freeze();
+  world.runUntil(() => hosts.open("shop").length === 0, 10_000);
+  const wallMs = world.process("w-b").clock.wallMs(world.agenda.nowMs);
+  for (const ms of [1000, 5000, 6000]) {
+    freeze(ms);
+    world.run(10_000);
+  }
+  for (const process of world.processes) world.start(process);
+  const all = records();
+  assert.equal(all.length, 3, all.join("\n"));
+  const starts = [-2000, -1000, 0, 1000, 2000].map((ms) => new Date(wallMs + ms).toISOString().slice(11, 19));
+  assert.match(all[0] ?? "", new RegExp(`from (${starts.join("|")}) UTC`));
+  assertNear(report().group.gaps?.totalMs, truth.shutMs, 400);
+});
+
+test("a gap names the hosts that were short of CPU, also a follower", async (context) => {
+  const scene = await begin(context);
+  const follower = scene.world.processes.find((one) => !leads(one)) ?? assert.fail();
+  for (const { clock } of [follower, scene.primary]) clock.isShortOfCpu = true;
+  scene.freeze(5000);
+  const cause = `; the agent's host was short of CPU; witness ${follower.id} was short of CPU`;
+  assert.ok(scene.records()[0]?.endsWith(cause));
+  for (const { clock } of [follower, scene.primary]) clock.isShortOfCpu = false;
+  scene.world.run(5000);
+  scene.freeze(5000);
+  assert.doesNotMatch(scene.records()[1] ?? assert.fail(), /CPU/);
+});
+
+test("after the first gap, many make one message, and one line in status for an hour", async (context) => {
+  const { world, primary, printed, command, page } = await begin(context, { notify: true }, false);
+  const counts: [string, number][] = [];
+  world.receivers.onAttempt = ({ receiver, message }) => {
+    for (const { event, count } of message.notices)
+      if (event === "gate_gap") counts.push([receiver.id, count]);
+  };
+  for (let gap = 0; gap < 6; gap++) {
+    primary.sleep();
+    world.run(150);
+    primary.wake();
+    world.run(2500);
+  }
+  world.run(30_000);
+  assert.deepEqual(counts, [
+    ["chat", 1],
+    ["chat", 5],
+  ]);
+  const line =
+    /the gate at a shut clients out 6 times in 1\d s, for up to \d+ ms; last 3\d s ago, because the host was suspended/i;
+  assert.match(await printed("status"), line);
+  assert.match(await printed("status --verbose"), line);
+  assert.match(JSON.stringify(page()), line);
+  assert.equal((await command("status --check")).exit, 0);
+
+  const witness = world.process("w-b").witness ?? assert.fail();
+  const present = witness.present();
+  const later = reportOf(witness.state, "shop", { ...present, nowMs: present.nowMs + RECENT_GAP_MS });
+  assert.deepEqual([later?.group.gaps?.count, later?.group.gaps?.recent], [6, undefined]);
+});
+
+test("a gap that a switch ends is in the history up to that switch, and is not counted", async (context) => {
+  const { primary, world, command, records, report, truth } = await begin(context);
+  primary.freeze();
+  world.run(15_000);
+  const beforeMs = truth.shutMs;
+  await command("resume shop");
+  world.run(20_000);
+  primary.thaw();
+  const [, seconds] = /was shut for ([\d.]+) s .* until a switch began/.exec(records().join()) ?? [];
+  assertNear(Number(seconds) * 1000, beforeMs, 1000);
+  const { gaps, plan } = report().group;
+  // The old site's agent was silent, so the switch claims no figure.
+  assert.deepEqual([gaps, plan?.to, plan?.gapMs], [undefined, "b", undefined]);
+});
+
+for (const shape of [{}, { agents: 2 }, { stopMs: 2000 }, { dataLoss: "none" }] as const)
+  test(`a switch reports how long no gate was open: ${JSON.stringify(shape)}`, async (context) => {
+    const { printed, truth, standby, world } = await begin(context, shape, false);
+    // Neither of the standby's clocks agrees with the primary's.
+    standby.handOver();
+    standby.start();
+    world.run(5000);
+    standby.setWallClock(-3_600_000);
+    assert.match(await printed("switchover shop --to b --wait"), /; no gate was open for \d/);
+    const { moves } = JSON.parse(await printed("history shop --moves --json"));
+    assertNear(moves.at(-1).gapMs, truth.shutMs, 60);
+  });
+
+test("a drill shows the gap of both moves", async (context) => {
+  const { printed } = await begin(context, {}, false);
+  assert.match(await printed("drill shop"), /no gate open +\d+ ms +\d+ ms\n/);
+});

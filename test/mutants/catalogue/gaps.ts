@@ -1,0 +1,70 @@
+/** Family GP: the record of the times in which a primary's gate was shut. Each names the scenario that catches it. */
+import { agent, type Edit, type Mutant, stateMachine, witness } from "../mutant.js";
+
+function bug(id: string, what: string, name: string, ...edits: Edit[]): Mutant {
+  return {
+    id,
+    what,
+    from: "own",
+    breaks: "S7 GapsAreRecorded",
+    scenario: { file: "cli/gaps", name },
+    edits,
+  };
+}
+
+export const GAPS: readonly Mutant[] = [
+  bug(
+    "GP1",
+    "a gap begins when the agent notices it",
+    "the agent was paused",
+    agent("gaps", "Math.min(nowMs, this.#open.untilMs)", "nowMs"),
+  ),
+  bug(
+    "GP2",
+    "any reply counts as the record of a gap",
+    "no witness could hear",
+    agent("gaps", "number > recordedGaps", "false"),
+  ),
+  bug(
+    "GP3",
+    "a suspended host counts as serving until its lease ends",
+    "was suspended",
+    agent("agent", "gaps.onSlept()", "void gaps"),
+  ),
+  bug(
+    "GP4",
+    "a jump of the wall clock goes unnoticed",
+    "set forward",
+    agent("gate", "this.#context.clock.wallJumpMs - open.wallJumpMs", "0"),
+  ),
+  bug(
+    "GP5",
+    "the state forgets which gaps it has",
+    "no leader renewed",
+    stateMachine("apply-gap", ".slice(-AGENTS_MAX)", ".slice(0, 0)"),
+  ),
+  bug(
+    "GP6",
+    "the time of a switch counts as a gap",
+    "a switch ends",
+    stateMachine("apply-gap", "command.isEpochOver ?", "false ?"),
+  ),
+  bug(
+    "GP7",
+    "a restart's gap begins with the new process",
+    "was not running",
+    witness("leases/gap-records", "!gap.isFromStart", "true"),
+  ),
+  bug(
+    "GP8",
+    "every gap is sent at once",
+    "many make one message",
+    stateMachine("flapping", 'gate_gap: "gap",', ""),
+  ),
+  bug(
+    "GP9",
+    "a switch's gap compares two agents' clocks",
+    "no gate was open",
+    witness("leases/gap-records", "null : process.startedAtMonoMs + atMs", "null : atMs"),
+  ),
+];
