@@ -17,6 +17,7 @@ import {
 } from "../core/model/config.js";
 import { holderTimerMs, KERNEL_SLACK_MS, leaseTerms } from "../core/model/lease.js";
 import { isZoneRoute } from "../core/model/route.js";
+import { cacheSeconds, failoverBound, routeTtlSeconds } from "../core/witness/status/failover-bound.js";
 import { BODY_MAX } from "../io/limits/probes.js";
 import { isSecretName } from "../io/secrets/detect.js";
 import { modeWarning } from "../io/tls/warnings.js";
@@ -33,7 +34,6 @@ import { formatDuration, plainHost } from "../schema/values.js";
 import { commandsOfGroup, commandsOfReceivers } from "./commands.js";
 import { CORES_ADVISED_MAX, MEMORY_ADVISED_MAX, witnessCost } from "./cost.js";
 import { adviseData } from "./data.js";
-import { cacheSeconds, failoverBound, routeTtlSeconds } from "./failover-bound.js";
 import { probesOfGroup, singleProbes } from "./single-probes.js";
 
 /** A measured round trip between two witnesses. */

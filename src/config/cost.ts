@@ -4,6 +4,7 @@
  */
 
 import { type ClusterConfig, isSingleProbe, type ProbeSpec } from "../core/model/config.js";
+import { MOVE_MS } from "../core/witness/status/failover-bound.js";
 import { checkSpecOf } from "../kinds/checks/specs.js";
 import { singleProbes } from "./single-probes.js";
 
@@ -17,8 +18,7 @@ export const COSTS = {
   execProbeMs: 2,
   idleBytes: 80e6,
   targetBytes: 35e3,
-  /** Maximum delay that each additional group moving at the same time adds to the last one. Unit: ms. */
-  moveMs: 30,
+  moveMs: MOVE_MS,
 } as const;
 
 /** A witness decides in one thread, and needs the rest of it when a site is lost. Unit: cores. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { commandsOfCluster } from "../../src/config/commands.js";
 import { differencesOf } from "../../src/config/difference.js";
-import { failoverBound } from "../../src/config/failover-bound.js";
+import { failoverBound } from "../../src/core/witness/status/failover-bound.js";
 import { usesIn } from "../../src/io/allow/uses.js";
 import { accept, changed, refuse } from "./fixture.js";
 

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { stringify } from "yaml";
 import { parseAgentConfig } from "../../src/config/agent-file.js";
 import { parseConfig } from "../../src/config/config.js";
-import { failoverBound } from "../../src/config/failover-bound.js";
 import { isOpen, openWindows, readWindow } from "../../src/config/window.js";
 import { setOf } from "../../src/core/model/together.js";
+import { failoverBound } from "../../src/core/witness/status/failover-bound.js";
 import { accept, GOOD, refuse } from "./fixture.js";
 
 const site = (host: string) => ({ targets: { web: { tcp: `${host}:80` } } });

@@ -6,7 +6,7 @@ import { Clients } from "../../sim/clients.js";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { Hosts } from "../../sim/hosts/hosts.js";
 import { leads, World } from "../../sim/world.js";
-import { failoverBound } from "../../src/config/failover-bound.js";
+import { failoverBound } from "../../src/core/witness/status/failover-bound.js";
 import { PROFILES } from "../../src/schema/defaults.js";
 
 const CONFIG = documentOf({ ...SMALL_CLUSTER, agents: 1 });

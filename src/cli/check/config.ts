@@ -5,13 +5,13 @@ import { adviseCommandsHere, commandsOfCluster } from "../../config/commands.js"
 import { loadConfig } from "../../config/config.js";
 import { type WitnessCost, witnessCost } from "../../config/cost.js";
 import { readDocument } from "../../config/document.js";
-import { type FailoverBound, failoverBound } from "../../config/failover-bound.js";
 import { readConfigText } from "../../config/read-file.js";
 import { checkSecretFiles, type SecretFinding } from "../../config/secret-check.js";
-import { serverQueues } from "../../config/server-queues.js";
 import { type WitnessId, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import type { DataConfig } from "../../core/model/data.js";
+import { type FailoverBound, failoverBound } from "../../core/witness/status/failover-bound.js";
+import { serverQueues } from "../../core/witness/status/server-queues.js";
 import { adviseNameServers } from "../../kinds/routes/rfc2136/advise-servers.js";
 import { type ConfigProblem, formatPath } from "../../schema/problem.js";
 import { measureConnectRtt } from "./round-trip.js";

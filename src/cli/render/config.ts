@@ -3,8 +3,9 @@
  * each group's failover bound, and the totals. What many groups have in common is printed once; the JSON has
  * everything.
  */
-import type { FailoverBound } from "../../config/failover-bound.js";
+
 import type { DataConfig } from "../../core/model/data.js";
+import type { FailoverBound } from "../../core/witness/status/failover-bound.js";
 import { alike, mergeWarnings } from "../../schema/merge-warnings.js";
 import { formatProblem, mergeProblems } from "../../schema/problem.js";
 import { formatAllowedLoss } from "../../text/data.js";

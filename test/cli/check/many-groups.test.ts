@@ -8,9 +8,9 @@ import { type ConfigCheck, checkConfig } from "../../../src/cli/check/config.js"
 import { renderConfigCheck } from "../../../src/cli/render/config.js";
 import { parseConfig } from "../../../src/config/config.js";
 import { COSTS } from "../../../src/config/cost.js";
-import { queueWaits, serverQueues } from "../../../src/config/server-queues.js";
 import type { GroupConfig } from "../../../src/core/model/config.js";
 import { serverLimitsOf } from "../../../src/core/model/route.js";
+import { queueWaits, serverQueues } from "../../../src/core/witness/status/server-queues.js";
 import type { Paint } from "../../../src/text/terminal.js";
 import { scaled } from "../../support/scale.js";
 import { file, HEAD } from "./fixture.js";

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { loadConfig } from "../../../../src/config/config.js";
-import { failoverBound } from "../../../../src/config/failover-bound.js";
+import { failoverBound } from "../../../../src/core/witness/status/failover-bound.js";
 import type { Section } from "../document.js";
 import { type Machine, siteMachine } from "../machine.js";
 import { serviceKilled } from "../tickets/acts.js";

@@ -3,8 +3,8 @@
  *
  * A step waits only while one of its servers is full, and the leader gives a free slot to the highest priority.
  */
-import type { GroupConfig } from "../core/model/config.js";
-import { serverLimitsOf } from "../core/model/route.js";
+import type { GroupConfig } from "../../model/config.js";
+import { serverLimitsOf } from "../../model/route.js";
 
 /** A server, and the groups that use it. */
 export interface ServerQueue {

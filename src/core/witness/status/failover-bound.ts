@@ -10,18 +10,17 @@
  * it has released the lease, which it sends when reachable, cuts this to a round trip.
  */
 
-import { memoize } from "../core/base/memoize.js";
-import { silencesNeeded } from "../core/health/health.js";
-import type { ClusterConfig, GroupConfig, TargetConfig } from "../core/model/config.js";
-import * as model from "../core/model/config.js";
-import { beatLimitMs } from "../core/model/heartbeat.js";
-import { grantorWaitMs, leaseTerms, stopField, stopMsOf, stopWaitMs } from "../core/model/lease.js";
-import { primaryChecks } from "../core/model/primary-checks.js";
-import { isZoneRoute, routeMs as routeTimeMs } from "../core/model/route.js";
-import { comesAfter, setOf } from "../core/model/together.js";
-import type { ExecHook } from "../kinds/routes/spec.js";
-import { routeSpecOf } from "../kinds/routes/specs.js";
-import { COSTS } from "./cost.js";
+import type { ExecHook } from "../../../kinds/routes/spec.js";
+import { routeSpecOf } from "../../../kinds/routes/specs.js";
+import { memoize } from "../../base/memoize.js";
+import { silencesNeeded } from "../../health/health.js";
+import type { ClusterConfig, GroupConfig, TargetConfig } from "../../model/config.js";
+import * as model from "../../model/config.js";
+import { beatLimitMs } from "../../model/heartbeat.js";
+import { grantorWaitMs, leaseTerms, stopField, stopMsOf, stopWaitMs } from "../../model/lease.js";
+import { primaryChecks } from "../../model/primary-checks.js";
+import { isZoneRoute, routeMs as routeTimeMs } from "../../model/route.js";
+import { comesAfter, setOf } from "../../model/together.js";
 import { queueWaits } from "./server-queues.js";
 
 /** The parts of the bound. Unit: ms. */
@@ -68,6 +67,8 @@ export interface FailoverBound {
 }
 
 const NOTIFY_DELAY_MS = 5000;
+/** Maximum delay that each additional group moving at the same time adds to the last one. Unit: ms. */
+export const MOVE_MS = 30;
 
 /** The bound of one group. It also fails over when a partner fails, and waits for the groups that it comes after. */
 export function failoverBound(config: ClusterConfig, group: GroupConfig): FailoverBound {
@@ -112,7 +113,7 @@ function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
   const openMs = openTimeMs(config, group);
   const routeMs = slowestRouteMs(group);
   const { waits, zoneUsers } = sharedOf(config);
-  const waitMs = (waits.get(group.id) ?? 0) + (config.groups.length - 1) * COSTS.moveMs;
+  const waitMs = (waits.get(group.id) ?? 0) + (config.groups.length - 1) * MOVE_MS;
   const sharesZone = zonesOf(group).some((zone) => (zoneUsers.get(zone) ?? 0) > 1);
   // The last lease runs out; then the witnesses wait for another one (core/health/agent-watch.ts), and for a report.
   const detectShutMs = terms.leaseMs + grantorWaitMs(terms) + 3 * terms.renewEveryMs;
