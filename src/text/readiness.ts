@@ -6,20 +6,30 @@ import type { Paint } from "./terminal.js";
 import { plural, span } from "./words.js";
 
 /** "ready: b in about 4 s", or the worst obstacle. */
-function formatReadiness({ state, to, needsApproval, outage, obstacles: [worst] }: Readiness): string {
+function formatReadiness(
+  { state, to, needsApproval, outage, obstacles: [worst] }: Readiness,
+  formatTime = formatExpected,
+): string {
   if (worst?.code === "observing")
-    return `${outage === null ? "" : `it would fail over to ${to} ${formatExpected(outage)}, but `}${worst.message}`;
+    return `${outage === null ? "" : `it would fail over to ${to} ${formatTime(outage)}, but `}${worst.message}`;
   if (worst !== undefined)
     return `${state === "pending" ? "not ready yet" : "NOT READY"}: ${formatObstacle(worst)}`;
   if (hasUnrecognized(state)) return `readiness: ${state}`;
   if (needsApproval || outage === null) return `ready: ${to}, after your approval`;
-  return `ready: ${to} ${formatExpected(outage)}`;
+  return `ready: ${to} ${formatTime(outage)}`;
 }
 
-/** The loss of a site is named if it takes this much longer, as it does with `stop`. Unit: ms. */
-const MUCH_LONGER_MS = 8000;
+/** The loss of a site is named if it takes this much longer. Unit: ms. */
+const MUCH_LONGER_MS = 1500;
 
-export function formatExpected({ serviceMs, siteMs }: Outage): string {
+export function formatExpected(outage: Outage): string {
+  return (
+    formatTypical(outage) + (outage.worstMs === undefined ? "" : ` (worst case ${roundedUp(outage.worstMs)})`)
+  );
+}
+
+/** For lists of groups, which have no room for the worst case. */
+export function formatTypical({ serviceMs, siteMs }: Outage): string {
   const site = siteMs - serviceMs < MUCH_LONGER_MS ? "" : `, or ${roughly(siteMs)} if the whole site is lost`;
   return `in about ${roughly(serviceMs)}${site}`;
 }
@@ -27,7 +37,7 @@ export function formatExpected({ serviceMs, siteMs }: Outage): string {
 /** A short form, which many groups can share. */
 export function readinessInBrief(readiness: Readiness): string {
   const [worst] = readiness.obstacles;
-  if (worst === undefined) return formatReadiness(readiness);
+  if (worst === undefined) return formatReadiness(readiness, formatTypical);
   return `${readiness.state === "pending" ? "not ready yet" : "NOT READY"} [${worst.code}]`;
 }
 
@@ -53,21 +63,32 @@ export function renderReadiness(readiness: Readiness, paint: Paint, shown?: stri
   ];
 }
 
-/** The breakdown of the expected time without service. */
-export function renderOutage({
-  serviceMs,
-  siteMs,
-  switchMs,
-  measuredMoves: moves,
-  cacheMs,
-}: Outage): string[] {
+/** The breakdown of the expected time without service. `stopMs`: that of the primary's lease. */
+export function renderOutage(
+  { serviceMs, siteMs, switchMs, measuredMoves: moves, cacheMs, worstMs }: Outage,
+  stopMs = 0,
+): string[] {
   return [
-    `without service for about ${roughly(serviceMs)} if a service fails, or ${roughly(siteMs)} if the whole site does`,
+    `clients are typically without service for ${roughly(serviceMs)} if a service fails, or ${roughly(siteMs)} if the whole site does`,
     moves === 0
       ? "the time of the switch itself is not included: measure it with `pointsman drill`"
       : `the switch itself takes ${span(switchMs)} of that, going by the last ${moves === 1 ? "move" : plural(moves, "move")}`,
+    ...(stopMs < MUCH_LONGER_MS
+      ? []
+      : [
+          `a lost site cannot confirm that it has stopped, so it is given ${span(stopMs)} for that (\`stop\`)`,
+        ]),
+    ...(worstMs === undefined
+      ? []
+      : [
+          `worst case: ${roundedUp(worstMs)}, if the leader is lost too and every check and step takes its whole timeout; retries and packet loss add to that`,
+        ]),
     ...(cacheMs === 0 ? [] : [`DNS caches may keep the old answer for up to ${span(cacheMs)} longer`]),
   ];
+}
+
+function roundedUp(ms: number): string {
+  return roughly(1000 * Math.ceil(ms / 1000));
 }
 
 /** Whole seconds: the estimate is no better than that. */

@@ -4,7 +4,8 @@
  * the DNS parts need `named`. Lists take commas.
  *
  *   --only PARTS   agents (a virtual address moves), dns (names at a BIND), silent (the same, and the site is cut off),
- *                  loss (nothing may move). Default: agents; with --rounds, --minutes or --loss, all
+ *                  loss (nothing may move), estimate (the time that `status` expects, beside the real one).
+ *                  Default: agents; with --rounds, --minutes or --loss, all
  *   --against DIR  a built checkout. In agents it replaces the release; in dns the two take turns, without loss
  *
  * For agents:
@@ -13,6 +14,9 @@
  *   --settings NAMES     wanConfirmed, fastConfirmed, wanConfirmed15ms (default: these three), wan, fast
  *   --agent-rounds N     of each case, at each setting (default 7)
  *
+ * For estimate, which also takes --agent-rounds:
+ *   --setups NAMES  dns, dnsWithAgents, address: as the guided setup writes them (default: all)
+ *
  * For the other parts:
  *   --rounds N     failovers measured without loss, and again under loss (default 10 each)
  *   --minutes N    of loss between all sites, during which nothing may move (default 5)
@@ -20,8 +24,9 @@
  *
  * A round of dns kills one service of the present primary and ends when the name server gives the other site's address;
  * those of agents end when a client is answered by the other host. The last line is one JSON object. Exit code 1: two
- * hosts of Pointsman served at once, or something moved that must not. POINTSMAN_E2E_KEEP names a folder for the logs
- * of agents and loss; bench.log there has the time of each fault and of the client's answers around it.
+ * hosts of Pointsman served at once, something moved that must not, an estimate missed the median by more than both
+ * 30 % and a second, or a failover exceeded its worst case. POINTSMAN_E2E_KEEP names a folder for the logs of agents
+ * and loss; bench.log there has the time of each fault and of the client's answers around it.
  */
 
 import { existsSync } from "node:fs";
@@ -31,8 +36,10 @@ import { readOptions } from "../../sim/command-line.js";
 import { SERVICES, type SiteName } from "../e2e/harness/document.js";
 import { lead, PLACE, type Scene, skipSites, withSites } from "../e2e/harness/sites.js";
 import { skipTickets } from "../e2e/harness/tickets/scene.js";
+import { SETUPS } from "../support/guided-settings.js";
 import { skipWithout } from "../support/programs.js";
 import { benchAgents, CONTESTANTS, SETTINGS } from "./agents.js";
+import { benchEstimate } from "./failover/estimate.js";
 import { median } from "./failover/report.js";
 import { CASES } from "./failover/turns.js";
 import { benchLoss } from "./lossy-lines.js";
@@ -44,6 +51,7 @@ const values = readOptions(import.meta.url, {
   against: { type: "string" },
   only: { type: "string" },
   contestants: { type: "string" },
+  setups: { type: "string" },
   cases: { type: "string" },
   settings: { type: "string", default: "wanConfirmed,fastConfirmed,wanConfirmed15ms" },
   "agent-rounds": { type: "string", default: "7" },
@@ -70,7 +78,9 @@ if (![minutes, rounds, loss].every(Number.isFinite)) refuse("--minutes, --rounds
 if (!/^[1-9]\d*$/.test(values["agent-rounds"]))
   refuse(`--agent-rounds takes a number from 1, not "${values["agent-rounds"]}"`);
 const isPlain = (values.only ?? values.rounds ?? values.minutes ?? values.loss) === undefined;
-const only: readonly string[] = isPlain ? ["agents"] : chosen("only", ["dns", "silent", "agents", "loss"]);
+const only: readonly string[] = isPlain
+  ? ["agents"]
+  : chosen("only", ["dns", "silent", "agents", "loss", "estimate"]);
 const other = values.against === undefined ? null : resolve(values.against);
 if (other !== null && !existsSync(join(other, "dist/src/cli/main.js")))
   refuse(`${other} is no built checkout: run npm ci and npm run build there`);
@@ -81,11 +91,12 @@ const contest = {
   contestants: chosen("contestants", CONTESTANTS),
   against: other,
 };
+const setups = chosen("setups", SETUPS);
 const wants = (...parts: readonly string[]): boolean => parts.some((part) => only.includes(part));
 const hasKeepalived = wants("agents") && contest.contestants.some((name) => name.startsWith("keepalived"));
 const reason =
-  (wants("dns", "silent") && skipSites("bind")) ||
-  (wants("agents", "loss") && skipTickets()) ||
+  (wants("dns", "silent", "estimate") && skipSites("bind")) ||
+  (wants("agents", "loss", "estimate") && skipTickets()) ||
   (hasKeepalived && skipWithout("keepalived", "curl"));
 if (reason !== false) refuse(`cannot measure here: ${reason}`);
 
@@ -282,4 +293,6 @@ const silent = plays("silent") ? { silentSiteMs: await measureSilence() } : {};
 const agents = wants("agents") ? await benchAgents(contest, say) : {};
 const lossy = plays("loss") ? await benchLoss(loss, minutes, say) : null;
 if (Object.values(lossy ?? {}).some(({ moves, overlapMs }) => moves + overlapMs > 0)) process.exitCode = 1;
-console.log(JSON.stringify({ ...names, ...silent, ...agents, ...(lossy && { loss: lossy }) }));
+const estimate = plays("estimate") ? await benchEstimate(setups, contest.rounds, say) : undefined;
+if (estimate?.some(({ ok }) => !ok)) process.exitCode = 1;
+console.log(JSON.stringify({ ...names, ...silent, ...agents, ...(lossy && { loss: lossy }), estimate }));

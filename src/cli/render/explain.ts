@@ -68,7 +68,8 @@ export function renderExplanation(
   ];
   const { readiness } = report;
   if (readiness !== undefined) {
-    const outage = readiness.outage === null ? [] : renderOutage(readiness.outage);
+    const outage =
+      readiness.outage === null ? [] : renderOutage(readiness.outage, report.group.ticket.lease?.stopMs);
     lines.push(
       "",
       title("If the primary failed now"),

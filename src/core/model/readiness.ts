@@ -195,7 +195,7 @@ export interface Obstacle {
   readonly site?: string;
 }
 
-/** How long clients would be without service. Unit: ms. */
+/** How long clients would typically be without service. Unit: ms. */
 export interface Outage {
   /** The time from the failure of a service until the traffic is moved. */
   readonly serviceMs: number;
@@ -207,6 +207,11 @@ export interface Outage {
   readonly measuredMoves: number;
   /** DNS caches may keep the old answer for this much longer. */
   readonly cacheMs: number;
+  /**
+   * The worst case: the leader is lost too, and everything takes its whole timeout, but no step is retried. Absent with
+   * `failsafe: always`, where a lost site waits for a person, and from an older witness.
+   */
+  readonly worstMs?: number;
 }
 
 /** The codes that only readiness has. Stable: programs branch on them. */

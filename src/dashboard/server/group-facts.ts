@@ -26,7 +26,7 @@ import {
   type Outcome,
   outcomeOf,
 } from "../../text/outcome.js";
-import { formatExpected } from "../../text/readiness.js";
+import { formatExpected, formatTypical } from "../../text/readiness.js";
 import { failedClientCheck, type Unserved } from "../../text/service.js";
 import { formatPolicyStatus } from "../../text/status.js";
 import { listed, plural, span } from "../../text/words.js";
@@ -384,9 +384,9 @@ function powerOffAdvice(group: string, to: string): string {
 }
 
 /** The end of a sentence about a failover: the approval that it needs, or else its expected outage, if known. */
-function expected({ readiness }: GroupReport): string {
+function expected({ readiness }: GroupReport, formatTime = formatExpected): string {
   if (readiness?.needsApproval === true) return " once you approve";
-  return readiness?.outage == null ? "" : ` ${formatExpected(readiness.outage)}`;
+  return readiness?.outage == null ? "" : ` ${formatTime(readiness.outage)}`;
 }
 
 function readinessOf(report: GroupReport): Row["readiness"] {
@@ -404,7 +404,7 @@ function readinessOf(report: GroupReport): Row["readiness"] {
         : brief(problems[0] ?? "");
   const text =
     state === "ready"
-      ? `yes, to ${to}${expected(report)}`
+      ? `yes, to ${to}${expected(report, formatTypical)}`
       : `${state === "pending" ? "not yet" : "no"}: ${cause}`;
   return { state, text, problems };
 }

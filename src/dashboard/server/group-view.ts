@@ -248,7 +248,7 @@ function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"
 }
 
 function readinessPoints(
-  { readiness, fence, failsafe }: GroupReport,
+  { group, readiness, fence, failsafe }: GroupReport,
   lastSteps: readonly { readonly step: string; readonly attempt: number }[],
 ): Point[] {
   if (readiness === undefined) return [];
@@ -260,7 +260,7 @@ function readinessPoints(
       text: sentence(message),
       notes: [witnesses.length === 0 ? code : `${code}, found by ${listed(witnesses)}`],
     });
-  const times = outage === null ? [] : renderOutage(outage);
+  const times = outage === null ? [] : renderOutage(outage, group.ticket.lease?.stopMs);
   return [
     ...(state === "ready"
       ? [

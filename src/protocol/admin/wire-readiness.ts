@@ -76,6 +76,7 @@ export const readiness: MessageCodec<Readiness> = message<Readiness>({
       switchMs: millis,
       measuredMoves: count,
       cacheMs: millis,
+      worstMs: optional(millis),
     }),
   ),
   obstacles,

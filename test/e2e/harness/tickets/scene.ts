@@ -50,6 +50,8 @@ export interface SceneOptions {
   readonly tls?: boolean;
   /** True: each agent lives in the witness of its host. */
   readonly agentsInside?: boolean;
+  /** True: no agent is started. */
+  readonly withoutAgents?: boolean;
   /** The agents' own hooks. */
   readonly hooks?: Section;
   /** The address that the client connects to, or `own`: those of both hosts, side by side. Default: VIP. */
@@ -59,7 +61,7 @@ export interface SceneOptions {
   /** Machines besides the hosts and the tie-breaker: sites 4, 5, … of the lab. Default: none. */
   readonly others?: number;
   /** Makes the cluster's document from the one that the scene has; called when the network is there. */
-  readonly document?: (document: Section, network: TicketsNetwork) => Section;
+  readonly document?: (document: Section, network: TicketsNetwork) => Section | Promise<Section>;
   /** The built checkout that a witness or an agent is taken from when it starts; null: this one. Default: null. */
   readonly root?: () => string | null;
   /** Called when the network is there, before any agent is. */
@@ -105,7 +107,10 @@ export class TicketsScene extends Watched {
         ...(options.environment === undefined ? {} : { environment: options.environment }),
         beforeStart: async ({ configFile }) => {
           if (options.document === undefined) return;
-          const document = options.document(parse(readFileSync(configFile, "utf8")) as Section, network);
+          const document = await options.document(
+            parse(readFileSync(configFile, "utf8")) as Section,
+            network,
+          );
           writeFileSync(configFile, stringify(document));
         },
       });
@@ -113,6 +118,7 @@ export class TicketsScene extends Watched {
       options.prepare?.(network, cluster.directory);
       for (const host of HOSTS) {
         scene.startService(host);
+        if (options.withoutAgents === true) continue;
         const holds = options.holds?.(host) ?? { addresses: { address: `${VIP}/24`, interface: "lan0" } };
         scene.#writeAgent(host, { ...holds, ...options.hooks });
         if (options.tls === true) scene.showAgentItsFolder(host);
