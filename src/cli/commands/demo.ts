@@ -34,7 +34,9 @@ export function registerDemo(program: Command, cli: Cli): void {
       const { interrupted } = cli;
       cli.out("Starting two sites with three services each, and three witnesses …");
       const { Observer } = await import("../demo/observer.js");
-      const lab = await Lab.start().catch(({ message }: Error) => Promise.reject(failure(message)));
+      const lab = await Lab.start(options.script).catch(({ message }: Error) =>
+        Promise.reject(failure(message)),
+      );
       const observer = new Observer(lab.witnesses.map(({ admin }) => admin));
       const startedAtMs = Date.now();
       const narrator = new Narrator(

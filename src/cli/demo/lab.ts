@@ -31,6 +31,7 @@ export interface Witness {
 export interface Service {
   /** `site/service`. */
   readonly id: string;
+  readonly host: string;
   readonly port: number;
 }
 
@@ -40,18 +41,18 @@ const SERVICE = fileURLToPath(new URL("./service.js", import.meta.url));
 const DRAIN = 'sleep 1; while [ -e "$0" ]; do sleep 1; done; echo drained';
 
 /** A port that is free now: the preferred one, or any. */
-async function freePort(preferred: number): Promise<number> {
+async function freePort(preferred: number, host = "127.0.0.1"): Promise<number> {
   const attempt = (port: number): Promise<number | null> =>
     new Promise((resolve) => {
       const probe = createServer();
       probe.once("error", () => resolve(null));
-      probe.listen(port, "127.0.0.1", () => {
+      probe.listen(port, host, () => {
         const bound = probe.address();
         probe.close(() => resolve(typeof bound === "object" && bound !== null ? bound.port : null));
       });
     });
   const port = (await attempt(preferred)) ?? (await attempt(0));
-  if (port === null) throw new Error("there is no free port on 127.0.0.1");
+  if (port === null) throw new Error(`there is no free port on ${host}`);
   return port;
 }
 
@@ -70,8 +71,11 @@ export class Lab {
     this.services = services;
   }
 
-  /** Chooses ports and a directory, writes the configuration, starts the services and then the witnesses. */
-  static async start(): Promise<Lab> {
+  /**
+   * Chooses ports and a directory, writes the configuration, starts the services and then the witnesses.
+   * `isScripted`: a needless failover would fail the script, so a slow service on a busy machine gets more time.
+   */
+  static async start(isScripted = false): Promise<Lab> {
     const directory = await mkdtemp(join(tmpdir(), "pointsman-demo-"));
     const witnesses: Witness[] = [];
     for (const [i, id] of WITNESSES.entries()) {
@@ -86,13 +90,15 @@ export class Lab {
     }
     const services: Service[] = [];
     for (const [s, site] of SITES.entries()) {
+      // At a shared address, one silent site would look like packet loss. Only Linux has all of 127/8 by default.
+      const host = `127.0.0.${process.platform === "linux" ? s + 1 : 1}`;
       for (const [k, service] of SERVICES.entries()) {
-        services.push({ id: `${site}/${service}`, port: await freePort(8101 + 100 * s + k) });
+        services.push({ id: `${site}/${service}`, host, port: await freePort(8101 + 100 * s + k, host) });
       }
     }
     const lab = new Lab(directory, witnesses, services);
     try {
-      await writeFile(lab.configFile, lab.#configuration());
+      await writeFile(lab.configFile, lab.#configuration(isScripted));
       await Promise.all(services.map(({ id }) => lab.startService(id)));
       await Promise.all(witnesses.map(({ id }) => lab.startWitness(id)));
     } catch (error) {
@@ -133,7 +139,7 @@ export class Lab {
   async startService(id: string): Promise<void> {
     const service = this.services.find((candidate) => candidate.id === id);
     if (service === undefined) throw new Error(`no service ${id}`);
-    const child = fork(SERVICE, [String(service.port), id], {
+    const child = fork(SERVICE, [String(service.port), id, service.host], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     });
     this.#adopt(id, child);
@@ -206,7 +212,7 @@ export class Lab {
     });
   }
 
-  #configuration(): string {
+  #configuration(isScripted: boolean): string {
     const witnesses = this.witnesses.map(
       ({ id, peer, admin, dns, dashboard }, i) =>
         `  ${id}: { ${i < SITES.length ? `site: ${SITES[i]}, ` : ""}peer: "${peer}", admin: "${admin}", dns: "${dns}", dashboard: "${dashboard}" }`,
@@ -215,8 +221,8 @@ export class Lab {
       const targets = this.services
         .filter(({ id }) => id.startsWith(`${site}/`))
         .map(
-          ({ id, port }) =>
-            `          ${id.slice(site.length + 1)}: { http: "http://127.0.0.1:${port}/health" }`,
+          ({ id, host, port }) =>
+            `          ${id.slice(site.length + 1)}: { http: "http://${host}:${port}/health" }`,
         );
       return [
         `      ${site}:`,
@@ -233,8 +239,8 @@ ${witnesses.join("\n")}
 sites: [a, b]
 # Patient elections: this machine is shared by all nine processes, and a busy one stops each of them for a second.
 timings: { profile: fast, tick: 100ms, heartbeat: 300ms, electionMin: 2s, electionMax: 3s, viewInterval: 1s, viewTimeout: 10s }
-# A killed service refuses connections at once; the long timeout keeps a slow one from counting as down.
-probes: { interval: 1s, confirm: 300ms, timeout: 5s }
+# A killed service refuses connections at once; a longer timeout tolerates a slow one, but notices a lost site later.
+probes: { interval: 1s, confirm: 300ms, timeout: ${isScripted ? "5s" : "500ms"} }
 dns:
   zones:
     shop.demo: { nameServers: [ns.shop.demo], contact: hostmaster@shop.demo, ttl: 1s, records: { ns.shop.demo: { A: 127.0.0.1 } } }
