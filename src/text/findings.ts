@@ -93,7 +93,7 @@ function describe({ code, facts }: Condition<AlarmCode>, report: GroupReport, no
     case "serving_unknown":
       return `no majority knows whether ${facts.site} is up`;
     case "routed_elsewhere":
-      return `the names point to ${facts.site}, and ${group.ticket.site} is primary`;
+      return `clients are still sent to ${facts.site}, although ${group.ticket.site} is primary`;
     case "plan_failed":
       return `the ${facts.kind} to ${facts.to} failed: ${withoutStepMessage(facts.endReason ?? "no reason was kept")}`;
     case "plan_running": {
@@ -120,7 +120,7 @@ export function describePassed({ site, why }: PassedSite): string {
   if (why === "failed") return `${site} failed to take over`;
   if (why === "data_unfit") return `the database at ${site} is not fit`;
   if (why === "promotion_checks") return `${site} fails its checks for promotion`;
-  return `${site} is ${why === "unknown" ? "neither up nor down for a majority" : why}`;
+  return `${site} is ${why === "unknown" ? "not known to be up or down" : why}`;
 }
 
 /** Whether the group has a problem, or a state that this release does not recognise. */

@@ -78,8 +78,9 @@ export function failingChecks(
       }
       const why = [...causes].map(([cause, who]) => `${cause} (${who.join(", ")})`).join("; ");
       const state =
-        { up: "up for a majority, but failing", down: "DOWN", unknown: "no verdict" }[target.verdict] ??
-        target.verdict;
+        { up: "up for a majority, but failing", down: "DOWN", unknown: "not known to be up or down" }[
+          target.verdict
+        ] ?? target.verdict;
       const since =
         seen.length === 0
           ? ""

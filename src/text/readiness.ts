@@ -22,16 +22,18 @@ function formatReadiness(
 /** The loss of a site is named if it takes this much longer. Unit: ms. */
 const MUCH_LONGER_MS = 1500;
 
-export function formatExpected(outage: Outage): string {
-  return (
-    formatTypical(outage) + (outage.worstMs === undefined ? "" : ` (worst case ${roundedUp(outage.worstMs)})`)
-  );
+/** "in about 3 s (site lost: 9 s; worst case: 20 s)". */
+export function formatExpected({ serviceMs, siteMs, worstMs }: Outage): string {
+  const longer = [
+    ...(siteMs - serviceMs < MUCH_LONGER_MS ? [] : [`site lost: ${roughly(siteMs)}`]),
+    ...(worstMs === undefined ? [] : [`worst case: ${roundedUp(worstMs)}`]),
+  ];
+  return `in about ${roughly(serviceMs)}${longer.length === 0 ? "" : ` (${longer.join("; ")})`}`;
 }
 
 /** For lists of groups, which have no room for the worst case. */
-export function formatTypical({ serviceMs, siteMs }: Outage): string {
-  const site = siteMs - serviceMs < MUCH_LONGER_MS ? "" : `, or ${roughly(siteMs)} if the whole site is lost`;
-  return `in about ${roughly(serviceMs)}${site}`;
+export function formatTypical({ worstMs: _, ...typical }: Outage): string {
+  return formatExpected(typical);
 }
 
 /** A short form, which many groups can share. */
@@ -72,7 +74,7 @@ export function renderOutage(
     `clients are typically without service for ${roughly(serviceMs)} if a service fails, or ${roughly(siteMs)} if the whole site does`,
     moves === 0
       ? "the time of the switch itself is not included: measure it with `pointsman drill`"
-      : `the switch itself takes ${span(switchMs)} of that, going by the last ${moves === 1 ? "move" : plural(moves, "move")}`,
+      : `the switch itself takes ${switchMs === 0 ? "almost none" : span(switchMs)} of that, going by the last ${moves === 1 ? "move" : plural(moves, "move")}`,
     ...(stopMs < MUCH_LONGER_MS
       ? []
       : [

@@ -34,10 +34,10 @@ import { plural, span } from "./words.js";
 
 /** Cautions are permanent, so each gets at most one line. */
 const CAUTIONS: Readonly<Record<string, string>> = {
-  failsafe_always: "a silent primary must be powered off first",
+  failsafe_always: "a lost site fails over only once it is known to be powered off",
   cold_standby: "only a drill shows that the standby would start",
   primary_unseen: "only monitors watch the primary",
-  agent_in_witness: "an agent inside a witness stops with it",
+  agent_in_witness: "stopping a witness also stops the agent that runs inside it",
 };
 
 /** `report` may have its groups in brief; `full` then has the details of the groups that `overviewOf` shows. */

@@ -154,7 +154,7 @@ export function groupFields(report: GroupReport, paint: Paint): string[] {
     group.mode === "hold" ? paint.yellow("HOLD") : group.mode.replace("observe", "OBSERVING"),
     // Nothing fences an observed group yet.
     ...(observedOf(report) === null ? [formatFence(report, paint)] : []),
-    ...(together === undefined ? [] : [`with ${together.filter((id) => id !== group.id).join(", ")}`]),
+    ...(together === undefined ? [] : [`moves with ${together.filter((id) => id !== group.id).join(", ")}`]),
   ];
 }
 

@@ -74,7 +74,7 @@ export function clusterWarnings(status: StatusReport): string[] {
       );
     } else if (record.abstaining) {
       warnings.push(
-        `${record.witness} has abstained for ${age}: it was paused, so its earlier observations do not count`,
+        `${record.witness} was paused ${age} ago, so what it sees does not count until it has repeated its checks`,
       );
     }
   }
@@ -125,12 +125,11 @@ export function groupWarnings(report: GroupReport, nowMs: number | null = null, 
       return `${isShown ? "to answer" : `a switch to ${facts.to} waits for your answer`}: ${remedy}, or pointsman reject ${group.id} --reason WHY`;
     }),
     !isShort && findCondition(conditions, "ticket_revoked")
-      ? `no site is primary: the ticket was taken from ${group.ticket.site ?? "nobody"}, and no site has it yet`
+      ? `no site is primary: ${group.ticket.site ?? "the last one"} has lost that role, and no site has taken over yet`
       : null,
     on(
       "routed_elsewhere",
-      ({ facts }) =>
-        `traffic was last sent to ${facts.site} (epoch ${facts.epoch}), not to the primary ${group.ticket.site}`,
+      ({ facts }) => `clients are still sent to ${facts.site}, although ${group.ticket.site} is primary`,
     ),
     on(
       "records_outdated",

@@ -17,7 +17,7 @@ test("with the primary's site and the tie-breaker lost, nothing old looks curren
     const text = await printed(line);
     assert.doesNotMatch(
       text,
-      /ready: |(?<!was )open|all witnesses$|is to answer|up, say|(?<!was) up +up|(?<!ago: )primary a/m,
+      /ready: |(?<!was )open|all witnesses$|should answer|up, say|(?<!was) up +up|(?<!ago: )primary a/m,
     );
     assert.match(text, /pointsman status/, line);
   }

@@ -51,8 +51,8 @@ test("the history does not draw an earlier election at the time of the failure",
     page()
       .detail.lanes.find(({ name }) => name === "leader")
       ?.changes.slice(-2) ?? [];
-  assert.match(next?.text ?? "", /elected earlier/);
-  assert.equal(unknown?.text, "an election, at an unknown time");
+  assert.match(next?.text ?? "", /^w-., term \d+$/);
+  assert.equal(unknown?.text, "a leader was elected during this period");
   assert.ok((next?.atMs ?? 0) - unknown.atMs >= 10_000);
 });
 
@@ -83,6 +83,18 @@ test("nothing speaks of an initial, of `b of b`, of 7e7, or of a silence that se
   world.run(8000);
   for (const line of ["status", "explain shop", "history shop --moves"]) texts.push(await printed(line));
   const all = [...texts, JSON.stringify(page())].join("\n");
-  assert.deepEqual(all.match(/initial |of a let traffic in|once in \de\d|no answer for \d/g), null);
+  assert.deepEqual(
+    all.match(/initial |of a let traffic in|at most once in|must be for|no answer for \d/g),
+    null,
+  );
   assert.match(all, /first switch of shop to a.*unanswered probes/s);
+});
+
+test("an unfenced group shows its typical time, its worst case, and that nothing stops the old primary", async (context) => {
+  const { printed, page } = await cluster(context, { agents: 0 });
+  assert.match(await printed("status"), /would fail over to b in about \d+ s \(.*worst case: \d+ s\)/);
+  assert.match(
+    page().detail.answer.text,
+    /^If a failed now, .*worst case.* Nothing would stop a from serving too\.$/,
+  );
 });

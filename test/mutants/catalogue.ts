@@ -9,6 +9,7 @@ import { DATA_REPORTS } from "./catalogue/data-reports.js";
 import { DATA_RESTORES } from "./catalogue/data-restores.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
+import { ESTIMATE } from "./catalogue/estimate.js";
 import { FAILSAFE } from "./catalogue/failsafe.js";
 import { GAPS } from "./catalogue/gaps.js";
 import { HEARTBEATS_AND_WEIGHTS } from "./catalogue/heartbeats-and-weights.js";
@@ -56,6 +57,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DATA_REPORTS,
   ...GAPS,
   ...LIVE_SERVICE,
+  ...ESTIMATE,
   ...TAKEOVER,
   ...OUTSIDERS,
   ...UPGRADES,

@@ -30,14 +30,14 @@ test("the wait for a silent site's services is in the estimates, and is explaine
   assert.ok(siteMs > STOP_MS && serviceMs < STOP_MS);
 
   const outage = { serviceMs: 6000, siteMs: 15_000, switchMs: 0, measuredMoves: 0, cacheMs: 0 };
-  assert.equal(formatExpected(outage), "in about 6 s, or 15 s if the whole site is lost");
+  assert.equal(formatExpected(outage), "in about 6 s (site lost: 15 s)");
 
   const fromMs = scene.world.agenda.nowMs;
   scene.host("a-1").kill();
   scene.untilFence();
   const report = reportOf(scene);
   for (const text of [report.standing.message, groupFacts(report, [], scene.state.clusterTimeMs).detail])
-    assert.match(text ?? "", /services of site a have to stop first, which is assumed 6(\.0)? s after/);
+    assert.match(text ?? "", /services of site a have to stop first; .* goes on 6(\.0)? s after/);
   const clients = { state: "served", forMs: null, check: "tcp", message: "" } as never;
   assert.equal(formatClients({ ...report, clients }), "probably not served: no site is primary");
   scene.movesTo("b");

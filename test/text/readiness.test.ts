@@ -21,7 +21,10 @@ const lines = (change: Partial<Readiness>): string[] =>
   renderReadiness({ ...READY, ...change }, pico.createColors(false));
 
 test("readiness is one line, and one more for each further fault", () => {
-  assert.deepEqual(lines({}), ["ready: b in about 4 s"]);
+  assert.deepEqual(lines({}), ["ready: b in about 4 s (site lost: 6 s)"]);
+  assert.deepEqual(lines({ outage: { ...OUTAGE, siteMs: 3900, worstMs: 22_360 } }), [
+    "ready: b in about 4 s (worst case: 23 s)",
+  ]);
   assert.deepEqual(lines({ needsApproval: true, warnings: [KEY] }), [
     "ready: b, after your approval",
     "  warning: the key is wrong (found by w-a) [dns_badsig]",
@@ -36,6 +39,10 @@ test("readiness is one line, and one more for each further fault", () => {
 });
 
 test("the expected outage says what it rests on, and what it leaves out", () => {
+  assert.match(
+    renderOutage({ ...OUTAGE, worstMs: 40_000 }, 15_000).join("\n"),
+    /given 15 s .*\nworst case: 40 s/,
+  );
   assert.match(
     renderOutage(OUTAGE).join("\n"),
     /4 s if a service fails, or 6 s .*\n.*420 ms .* last 2 moves\n.*30 s longer$/,

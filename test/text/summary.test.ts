@@ -77,7 +77,7 @@ describe("status --check", () => {
       "the names point elsewhere",
       groupWith({ routed: { site: PARIS, epoch: epoch(4) } }),
       2,
-      /^shop: the names point to paris, and lyon is primary$/,
+      /^shop: clients are still sent to paris, although lyon is primary$/,
     ],
     [
       "somebody has pointed a name at the other site",

@@ -186,12 +186,12 @@ export function reworded(text: string): string {
     .replace(/\bno answer for [\d.]+ \w+: (?=\d+ unanswered)/g, "no answer: ")
     .replace(/\bhas not reported for \d+ ms|\bis not heard of(?=;)/g, "is silent")
     .replace(/\bhas let no traffic in for [\d.]+ \w+/g, "lets no traffic in")
-    .replace(/\bat most once in (\de\d+)/g, (_, odds) => `at most once in ${largeNumber(Number(odds))}`);
-}
-
-/** Never above a billion: the estimate is no better than that. */
-function largeNumber(count: number): string {
-  return count >= 1e9 ? "a billion" : count >= 1e6 ? `${count / 1e6} million` : `${count / 1e3},000`;
+    .replace(
+      /, a healthy target on this path \([^()]*\) does that at most once in \de\d+/g,
+      ", too many to be packet loss",
+    )
+    .replace(/(?<=has been up for [\w. ]{1,20}), and must be for /g, ", and counts as stable after ")
+    .replace(/\bneither up nor down for a majority/g, "not known to be up or down");
 }
 
 // Replies from other processes

@@ -28,7 +28,7 @@ export function explainMissing(input: PolicyInput): readonly string[] {
   if (input.partners !== undefined) {
     const others = names(input.partners.map((one) => one.group.id));
     lines.push(
-      `it moves together with ${others}, so it also moves when they fail, and only where they can: ${decision.standing.message}`,
+      `it moves together with ${others}, so a failure of one moves all, and only to a site that can take all: ${decision.standing.message}`,
     );
   }
   const ends = whenHoldEnds(input);
@@ -38,11 +38,11 @@ export function explainMissing(input: PolicyInput): readonly string[] {
   const primary = state.ticket.status === "held" && !isLastPlanFailed(state) ? state.ticket.site : null;
   const verdict = primary === null ? null : verdictOn(input, primary);
   if (verdict !== null && verdict.verdict !== "down") {
-    const needed = `${majority(config)} of ${config.witnesses.length} witnesses have to see one required target of ${verdict.site} down`;
-    const counts = verdict.targets
-      .filter((target) => target.required)
-      .map((target) => `${target.target} ${target.down.length}`);
-    lines.push(`${needed}; now: ${counts.length === 0 ? "no target has a verdict" : counts.join(", ")}`);
+    const needed = `${majority(config)} of ${config.witnesses.length} witnesses have to see the same required check fail at site ${verdict.site}`;
+    const failing = verdict.targets
+      .filter(({ required, down }) => required && down.length > 0)
+      .map(({ target, down }) => `${target} fails for ${names(down)}`);
+    lines.push(`${needed}; so far, ${failing.join(", and ") || "no witness sees one fail"}`);
   }
   if (primary !== null && failoverHoldDownLeftMs(input) > 0) {
     lines.push(`the hold-down has to end, in ${duration(failoverHoldDownLeftMs(input))}`);
@@ -64,7 +64,8 @@ export function explainMissing(input: PolicyInput): readonly string[] {
   const ungated = whyUngated(input);
   if (ungated !== null) lines.push(ungated);
   const { site, passed } = firstCandidate(input, otherSites(input, primary));
-  if (site === null && first === null) lines.push(...passed.map((line) => `a candidate is needed: ${line}`));
+  if (site === null && first === null)
+    lines.push(...passed.map((line) => `another site has to be ready: ${line}`));
   const unfit = otherSites(input, primary).find(
     (other) => whyNotUp(input, other, group.stabilityMs) === null && whyUnfit(input, other) !== null,
   );

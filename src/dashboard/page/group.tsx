@@ -96,7 +96,7 @@ export function GroupPage({ data, group }: { readonly data: Data; readonly group
           <div class="col">
             {move === null ? (
               page.oldMs === null && (
-                <Panel title="Could it fail over now?" note="answered by the rules that decide a failover">
+                <Panel title="Could it fail over now?">
                   <Points points={group.readiness} />
                 </Panel>
               )
@@ -143,7 +143,7 @@ export function GroupPage({ data, group }: { readonly data: Data; readonly group
                         {
                           tone: "wait",
                           text: group.longest,
-                          notes: ["if every step needs all its attempts"],
+                          notes: [],
                         } as const,
                       ]),
                 ]}
@@ -478,7 +478,7 @@ function Lanes({
         ))}
       </div>
       {completeSinceWallMs !== null && completeSinceWallMs > view.fromMs && (
-        <div class="ticks">complete since {clock(completeSinceWallMs)}</div>
+        <div class="ticks">records before {clock(completeSinceWallMs)} are no longer kept</div>
       )}
     </div>
   );

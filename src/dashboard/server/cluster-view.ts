@@ -80,7 +80,11 @@ function witnessView(
         ? "follower"
         : "learner";
   const trouble =
-    slowMs !== null ? `, its disk has written nothing for ${span(slowMs)}` : abstains ? ", abstains" : "";
+    slowMs !== null
+      ? `, its disk has written nothing for ${span(slowMs)}`
+      : abstains
+        ? ", was paused and is repeating its checks"
+        : "";
   return {
     id,
     site,

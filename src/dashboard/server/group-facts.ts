@@ -63,9 +63,9 @@ interface Wording {
 }
 
 const PROMISES: Readonly<Record<PromiseStatus["path"], string>> = {
-  direct: "; promises directly",
-  relayed: "; promises through witnesses only",
-  none: "; its promises do not arrive",
+  direct: "; supports the failsafe",
+  relayed: "; supports the failsafe, but only through witnesses",
+  none: "; does not answer the primary, which the failsafe needs",
   unknown: "",
 };
 
@@ -289,7 +289,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
   }
   const status =
     justMoved && plan !== null
-      ? `${plan.from === null ? "restarted" : `moved from ${plan.from}`} in ${span((plan.endedAtMs ?? nowMs) - plan.startedAtMs)}`
+      ? `${plan.from === null ? "started here" : `moved from ${plan.from}`} in ${span((plan.endedAtMs ?? nowMs) - plan.startedAtMs)}`
       : "no change";
   const readiness = readinessOf(report);
   const [outcome, standby] = [outcomeOf(report, nowMs), missingStandby(report)];
@@ -330,11 +330,21 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       ...PLAIN,
       state: "fine",
       status,
-      headline: headlineWith(`, and could fail over${again} soon`),
+      headline: headlineWith(`, and will soon be ready to fail over${again}`),
       detail: problems,
     };
-  const detail = `Nothing is wrong. If ${ticket.site} failed now, ${report.readiness?.to ?? "another site"} would take over${expected(report)}.`;
-  return { ...PLAIN, state: "fine", status, headline: headlineWith(`, and could fail over${again}`), detail };
+  const outlook = `If ${ticket.site} failed now, ${report.readiness?.to ?? "another site"} would take over${expected(report)}.`;
+  const detail =
+    report.fence === "none"
+      ? `${outlook} Nothing would stop ${ticket.site} from serving too.`
+      : `Nothing is wrong. ${outlook}`;
+  return {
+    ...PLAIN,
+    state: "fine",
+    status,
+    headline: headlineWith(`, and is ready to fail over${again}`),
+    detail,
+  };
 }
 
 function failedPlan(report: GroupReport, plan: Plan): Wording {

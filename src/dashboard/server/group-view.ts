@@ -33,8 +33,11 @@ const RECORDS = 6;
 const MARKS = { down: "✕", approval: "!", moving: "→", warning: "!", hold: "!", fine: "✓" } as const;
 
 const FAILSAFE_POINTS: Readonly<Record<FailsafeStatus["state"], Omit<Point, "notes">>> = {
-  available: { tone: "fine", text: "The failsafe is available" },
-  in_use: { tone: "care", text: "The primary depends on the failsafe now" },
+  available: {
+    tone: "fine",
+    text: "The failsafe is available: the primary would keep serving without a leader",
+  },
+  in_use: { tone: "care", text: "The primary reaches no leader, and only the failsafe keeps it serving" },
   pending: { tone: "wait", text: "The failsafe is not available yet" },
   unavailable: { tone: "care", text: "The failsafe is unavailable" },
   waiting: { tone: "down", text: "The group is waiting for agents" },
@@ -140,7 +143,7 @@ function entryOf(config: GroupConfig, state: GroupState): GroupView["entry"] {
       : site === null
         ? state.observed === undefined
           ? "not pointed anywhere yet"
-          : "left as it is"
+          : "not changed by Pointsman, which only observes"
         : `points at ${at(site)}`;
   return { names: names.length === 0 ? [config.id] : names, text };
 }
@@ -237,7 +240,7 @@ function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"
       : [
           {
             tone: "wait",
-            text: "Before it would move",
+            text: "What it would take to move automatically",
             notes: missing.map((line) => withoutHoldReason(report.group, line)),
           },
         ];
@@ -282,7 +285,7 @@ function readinessPoints(
       .map(
         ({ step, attempt }): Point => ({
           tone: "care",
-          text: `${step} needed ${attempt} attempts last time`,
+          text: `In the last move, the ${step} step needed ${attempt} attempts`,
           notes: [],
         }),
       ),
@@ -290,8 +293,10 @@ function readinessPoints(
       ? [
           {
             tone: "unknown",
-            text: "It is unfenced",
-            notes: ["nothing keeps the old primary from serving clients that still reach it"],
+            text: "A failover would not stop the old primary",
+            notes: [
+              "the group is unfenced, so both sites may serve at once; if that would do harm, add agents",
+            ],
           } as const,
         ]
       : []),
@@ -308,11 +313,12 @@ function plannedSteps(config: GroupConfig, state: GroupState): ReturnType<typeof
   return other === undefined ? [] : previewSteps(config, state, other.site, []).steps;
 }
 
+/** Null if a step is retried until it succeeds. */
 function longestOf(config: GroupConfig, state: GroupState): string | null {
   const steps = plannedSteps(config, state);
   if (steps.length === 0) return null;
   const total = steps.reduce((sum, { longestMs }) => sum + (longestMs ?? Number.POSITIVE_INFINITY), 0);
-  return Number.isFinite(total) ? `A move takes at most ${span(total)}` : "A move has no time limit";
+  return Number.isFinite(total) ? `Even with retries, a planned move ends within ${span(total)}` : null;
 }
 
 function actionsOf(

@@ -133,7 +133,7 @@ function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause
   const observed = groups.filter(({ row }) => row.isObserved).length;
   const text =
     only === undefined
-      ? `${ready} could fail over now${observed === 0 ? "" : `, and ${plural(observed, "is", "are")} only observed`}.`
+      ? `${plural(ready, "group is", "groups are")} ready to fail over${observed === 0 ? "" : `, and ${plural(observed, "is", "are")} only observed`}.`
       : `Could it fail over now? ${capital(only.row.readiness?.text ?? "not known")}.`;
   const care = (title: string, headline: string): Summary => ({
     tone: "care",

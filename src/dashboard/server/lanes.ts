@@ -34,10 +34,10 @@ function leaderChanges(history: readonly AuditRecord[], currentTerm?: number): C
       changes.push({
         atMs,
         tone: "up",
-        text: `${leader}, term ${term}${at === 0 ? "" : ", elected earlier"}`,
+        text: `${leader}, term ${term}`,
       });
     if (term !== (history[at + 1]?.term ?? currentTerm ?? term))
-      changes.push({ atMs, tone: "up", text: "an election, at an unknown time" });
+      changes.push({ atMs, tone: "up", text: "a leader was elected during this period" });
     return changes;
   });
 }

@@ -23,8 +23,9 @@ export function sentence(text: string): string {
   return stopped(capital(text));
 }
 
-/** With a capital first letter. */
+/** With a capital first letter, unless it begins with the name of a check, such as shop/a/web. */
 export function capital(text: string): string {
+  if (/^[\w.-]+\//.test(text)) return text;
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 

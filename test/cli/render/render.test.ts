@@ -243,7 +243,7 @@ describe("warnings", () => {
     [
       "an abstaining witness",
       { ...STATUS, witnesses: WITNESSES.map((w) => ({ ...w, stale: false, abstaining: w.witness === W2 })) },
-      /w2 has abstained for/,
+      /w2 was paused .* ago/,
     ],
     [
       "a silent peer",
@@ -287,12 +287,12 @@ describe("warnings", () => {
     [
       "no primary",
       { ticket: { status: "revoked", site: PARIS, epoch: epoch(5), grantedAtMs: 1 } },
-      /no site is primary: the ticket was taken from paris/,
+      /no site is primary: paris has lost that role/,
     ],
     [
       "names that point elsewhere",
       { routed: { site: PARIS, epoch: epoch(4) } },
-      /last sent to paris \(epoch 4\), not to the primary lyon/,
+      /still sent to paris, although lyon is primary/,
     ],
     [
       "failed sites",

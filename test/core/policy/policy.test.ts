@@ -1108,7 +1108,7 @@ test("explain says what would have to change", () => {
   const lines = (of: Omit<Case, "name" | "expect">) => explainMissing(inputOf(of)).join("\n");
   assert.match(
     lines({ state: held, seen: ["up", "up", "up"] }),
-    /^2 of 3 witnesses have to see one required target of a down; now: shop\/a\/web 0$/,
+    /^2 of 3 witnesses have to see the same required check fail at site a; so far, no witness sees one fail$/,
   );
   const stuck = lines({
     state: { ...switched, mode: "hold", holdReason: "ann" },
@@ -1116,8 +1116,8 @@ test("explain says what would have to change", () => {
   });
   assert.match(stuck, /a person has to resume the group: on hold \(ann\)/);
   assert.match(stuck, /the hold-down has to end, in 48 s/);
-  assert.match(stuck, /a candidate is needed: site b is neither up nor down/);
-  assert.match(stuck, /a candidate is needed: site c has been up for 1 ms/);
+  assert.match(stuck, /another site has to be ready: site b is neither up nor down/);
+  assert.match(stuck, /another site has to be ready: site c has been up for 1 ms/);
   assert.match(lines({ state: held, seen: ["down", "down", "down"] }), /a majority has to see some site up/);
   assert.match(
     lines({ state: onB, group: automatic, seen: [["up", 1], "up", "up"] }),

@@ -99,7 +99,7 @@ const CASES: readonly (readonly [
     [group("a"), group("b", { ...unready, state: "hold" })],
     "fine",
     "Nothing is wrong. All 2 groups are served.",
-    /^1 could fail over now.$/,
+    /^1 group is ready to fail over.$/,
   ],
   [LED, [], "unknown", "No group is configured yet."],
 ];

@@ -159,7 +159,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     assert.match(loaded?.headers()["content-security-policy"] ?? "", /frame-ancestors 'none'/);
     await headline("Log in to see the cluster");
     await logIn(tokens.viewer, "Log in…");
-    await headline("shop is served from a, and could fail over");
+    await headline("shop is served from a, and is ready to fail over");
     assert.deepEqual(await page.locator(".answer button").allTextContents(), ["Log in as operator to act"]);
     const [cookie] = await context.cookies();
     assert.deepEqual(
@@ -361,7 +361,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
         { everyMs: 0 },
       );
     await open("/groups/shop");
-    await headline(/shop .* b.*, and could fail over( again)?$/);
+    await headline(/shop .* b.*, and is ready to fail over( again)?$/);
     await tabTo("Move to a…");
     await page.keyboard.press("Enter");
     await sees("All checks pass");
@@ -457,7 +457,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       assert.ok((await context.cookies()).some((cookie) => cookie.path === `/${path}/api`));
       const [opener, act, result] =
         path === "buffered"
-          ? ["Resume…", "Resume billing", "could fail over"]
+          ? ["Resume…", "Resume billing", "is ready to fail over"]
           : ["Hold…", "Put billing on hold", "and is on hold"];
       await button(opener).click();
       if (path !== "buffered") await page.getByLabel(/^Reason/).fill("through a proxy");

@@ -34,7 +34,7 @@ test("the front page is the group's, and leads with what clients see", { skip: s
   const sees = (text: string) => page.getByText(text).first().waitFor();
 
   await page.goto(`http://127.0.0.1:${port}/`);
-  await headline(/^shop is served from a, and could fail over$/);
+  await headline(/^shop is served from a, and is ready to fail over$/);
   await sees("clients ask for");
   await cluster.kill("a/api");
   await headline(/^shop failed over to b in .*\. No standby until a returns\.$/);

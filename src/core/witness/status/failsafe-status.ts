@@ -109,7 +109,7 @@ function promiseOf(agent: string, holders: readonly AgentFailsafe[]): PromiseSta
 function describeMembers(panel: readonly FailsafeMember[], promises: readonly PromiseStatus[]): string {
   if (panel.length === 0) return "the primary needs no promise (`failsafe: always`)";
   const parts = promises.map(({ agent, path }) => {
-    if (path === "unknown") return `${agent} is to answer (not confirmed here)`;
+    if (path === "unknown") return `${agent} should answer (this witness cannot tell)`;
     return `${agent} answers (${path === "direct" ? "direct" : "through witnesses only"})`;
   });
   const relayed = panel.filter((_, at) => promises[at]?.path === "relayed");

@@ -57,7 +57,7 @@ try {
   await open("/");
   await take("calm", "Nothing is wrong");
   await open("/groups/shop");
-  await take("rest", "and could fail over");
+  await take("rest", "and is ready to fail over");
   await page.getByRole("button", { name: "Move to b" }).click();
   await take("question", "All checks pass");
   await open("/");
