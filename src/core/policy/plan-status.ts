@@ -12,7 +12,7 @@ import { whyPromisesRun } from "./failsafe.js";
 /** Why a fence takes longer in a group with services; null at any other time. */
 export function awaitedStop({ plan, ticket: { site, lease } }: GroupState): string | null {
   if (plan === null || lease?.stopMs === undefined || currentStep(plan)?.step !== "fence") return null;
-  return `the services of site ${site} have to stop first, which is assumed ${duration(lease.stopMs)} after its lease if it stays silent`;
+  return `the services of site ${site} have to stop first; if the site does not confirm that, the switch goes on ${duration(lease.stopMs)} after its lease ends`;
 }
 
 export function runningPlanStatus(input: PolicyInput, plan: Plan): PolicyStatus {

@@ -250,8 +250,8 @@ test("the expected outage is the detection by the document and the switch by the
   const { outage } = said(report(settled(), W, []));
   // Three refusals a second apart, a heartbeat, and the fixture's log, in which each command takes a millisecond.
   assert.deepEqual(
-    { ...outage, siteMs: 0 },
-    { serviceMs: 2707, siteMs: 0, switchMs: 7, measuredMoves: 1, cacheMs: 5000 },
+    { ...outage, siteMs: 0, worstMs: 0 },
+    { serviceMs: 2707, siteMs: 0, worstMs: 0, switchMs: 7, measuredMoves: 1, cacheMs: 5000 },
   );
 });
 
