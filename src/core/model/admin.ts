@@ -279,6 +279,8 @@ export interface StatusReport {
     readonly recovering: boolean;
     /** Why the disk of the answering witness neither votes nor leads yet, with the remedy; null: it may. */
     readonly noVoice: string | null;
+    /** Why this whole report is out of date, with the remedy: the witness is superseded, removed or catching up. */
+    readonly outdated?: string;
     /** Of the answering witness. Age of its oldest pending write if over an election timeout, else null. In ms. */
     readonly disk: { readonly stalledMs: number | null };
     /** Leader only: what it knows of each peer. */

@@ -316,6 +316,7 @@ const raftReport = message<StatusReport["raft"]>({
   lastIndex: indexCount,
   recovering: flag,
   noVoice: nullable(string),
+  outdated: optional(string),
   disk: message<StatusReport["raft"]["disk"]>({ stalledMs: nullable(millis) }),
   peers: list(
     message<StatusReport["raft"]["peers"][number]>({

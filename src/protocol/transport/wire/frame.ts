@@ -155,7 +155,11 @@ const notifyCommand: MessageCodec<NotifyCommand> = union<NotifyCommand>("command
 const peerMessage = union<PeerMessage>(
   "body",
   {
-    raft: message<Of<"raft">>({ message: inline(raftMessage), quietMs: optional(count) }),
+    raft: message<Of<"raft">>({
+      message: inline(raftMessage),
+      quietMs: optional(count),
+      appliedIndex: optional(count),
+    }),
     view: only("view", view),
     view_part: only("part", viewPart),
     view_request: only("request", viewRequest),
