@@ -27,7 +27,9 @@ export interface StatusAlarm {
 export function findingsOf(status: StatusReport): StatusAlarm[] {
   if (!isLed(status)) {
     const inUse = formatInUse(status.groups.map(({ failsafe }) => failsafe));
-    const text = `there is no leader, so nothing fails over (${lastHeard(status)})${inUse === null ? "" : `; ${inUse}`}`;
+    const text =
+      status.raft.outdated ??
+      `there is no leader, so nothing fails over (${lastHeard(status)})${inUse === null ? "" : `; ${inUse}`}`;
     return [isElection(status) ? warning(text) : critical(text)];
   }
   const all = [

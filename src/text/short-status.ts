@@ -14,7 +14,7 @@ import {
 } from "../core/model/legacy-text.js";
 import type { Obstacle } from "../core/model/readiness.js";
 import { dataLines, dataPoints, shortDataLines, withoutDataReasons } from "./data.js";
-import { failsafeLines, leaderlessLine } from "./failsafe.js";
+import { failsafeLines } from "./failsafe.js";
 import { isTroubled } from "./findings.js";
 import { lastLed, renderNextSteps, renderOwnProbes } from "./leaderless.js";
 import { failingChecks } from "./matrix.js";
@@ -47,9 +47,6 @@ export function renderShortStatus(report: StatusReport, full: StatusReport, pain
   const render = (one: GroupReport): string[] => groupLines(one, details, paint, isStandbyShown);
   const lines = [
     ...headlines(status, paint),
-    ...(isLed(status) || leaderlessLine(status) !== null
-      ? []
-      : [paint.red("NO LEADER; no failover is possible")]),
     ...countLines(status),
     ...(status.groups.length > FEW_GROUPS ? primaryLines(status) : []),
     ...(isLed(status) ? [] : ["", ...renderNextSteps(status, paint), ""]),

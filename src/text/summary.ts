@@ -37,12 +37,12 @@ export function renderSummary(report: StatusReport, paint: Paint): string[] {
   return isLed(status) ? lines : [...lines, "", ...renderNextSteps(status, paint)];
 }
 
-/** What is not served, or else what has just moved. */
+/** That the state is old and what is not served, or else what has just moved. */
 export function headlines(status: StatusReport, paint: Paint): string[] {
   const outcomes = headlineOutcomes(status);
   if (outcomes.length > 0) return [paint.bold(`${formatOutcomes(outcomes)}.`)];
   const leaderless = leaderlessLine(status);
-  return [...unservedLines(status), ...(leaderless === null ? [] : [leaderless])].map(paint.red);
+  return [...(leaderless === null ? [] : [leaderless]), ...unservedLines(status)].map(paint.red);
 }
 
 /** The recent moves, unless that good news would hide bad news. */
@@ -87,6 +87,8 @@ export function checkStatus(report: StatusReport): CheckResult {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
   const [unserved] = unservedLines(status);
+  if (unserved !== undefined && !isLed(status))
+    return checkResult("critical", `${leaderlessLine(status)}; ${unserved}`);
   if (unserved !== undefined)
     return checkResult(
       "critical",

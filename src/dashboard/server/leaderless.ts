@@ -16,6 +16,7 @@ export function leaderlessFacts(report: GroupReport, status: StatusReport): Grou
   const seen =
     opinion === "up" || opinion === "down" ? `${status.witness} sees ${site} ${opinion}` : "unknown";
   const served = report.clients?.state === "served" ? `served, as ${status.witness} sees it` : seen;
+  const isOutdated = status.raft.outdated !== undefined;
   return {
     ...facts,
     row: {
@@ -23,8 +24,12 @@ export function leaderlessFacts(report: GroupReport, status: StatusReport): Grou
       site,
       state: unserved === null ? "warning" : "down",
       withoutService: unserved !== null,
-      status: unserved?.verdict ?? formatInUse([report.failsafe]) ?? served,
-      readiness: { state: "not_ready", text: "no: there is no leader", problems: [] },
+      status: isOutdated ? "unknown" : (unserved?.verdict ?? formatInUse([report.failsafe]) ?? served),
+      readiness: {
+        state: "not_ready",
+        text: isOutdated ? "unknown" : "no: there is no leader",
+        problems: [],
+      },
     },
     sites: (report.ownProbes ?? []).map(({ site, opinion }) => ({ site, verdict: opinion, sinceMs: null })),
     agents: facts.agents.map((agent) => agentNow(agent, status)),
@@ -53,13 +58,17 @@ export function leaderlessOverview(overview: Overview, cluster: ClusterView, sta
 }
 
 function leaderlessAnswer({ witnesses, needed }: ClusterView, status: StatusReport): Summary {
+  if (status.raft.outdated !== undefined) {
+    const headline = "This page is out of date: ask another witness.";
+    return { tone: "unknown", title: "? Out of date", headline, text: stopped(status.raft.outdated) };
+  }
   const unserved = unservedHeadlines(status.groups.flatMap((report) => unservedOf(report, status) ?? []));
   const inUse = formatInUse(status.groups.map(({ failsafe }) => failsafe));
   const voters = witnesses.filter(({ votes }) => votes);
   const count = voters.filter(({ responds }) => responds).length;
   const headlines = [
-    ...unserved.map(({ headline }) => headline),
     `No leader: nothing can fail over${inUse === null ? "" : `; ${inUse}`}`,
+    ...unserved.map(({ headline }) => headline),
   ];
   const facts = [
     ...unserved.map(({ evidence }) => `Evidence: ${evidence}`).slice(0, 1),
