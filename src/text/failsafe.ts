@@ -35,8 +35,10 @@ export function formatInUse(failsafes: readonly (FailsafeStatus | undefined)[]):
     : messages.join("; ");
 }
 
-/** The first line of `status` while primaries serve without a leader; null at other times. */
+/** The first line of `status` if its state is not current; else null. */
 export function leaderlessLine(status: StatusReport): string | null {
-  const inUse = isLed(status) ? null : formatInUse(status.groups.map(({ failsafe }) => failsafe));
-  return inUse === null ? null : `NO LEADER; ${inUse}; no failover is possible`;
+  if (isLed(status)) return null;
+  if (status.raft.outdated !== undefined) return `OUT OF DATE: ${status.raft.outdated}`;
+  const inUse = formatInUse(status.groups.map(({ failsafe }) => failsafe));
+  return `NO LEADER; ${inUse === null ? "" : `${inUse}; `}no failover is possible`;
 }

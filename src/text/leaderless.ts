@@ -4,9 +4,11 @@
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import type { Member } from "../core/model/members.js";
+import { leaderlessLine } from "./failsafe.js";
 import { isElection, unservedOf } from "./service.js";
 import { type Cell, columns } from "./table.js";
-import type { Paint } from "./terminal.js";
+import { type Paint, printable } from "./terminal.js";
+import { whyNotReady } from "./witness-health.js";
 import { listed, span } from "./words.js";
 
 export interface NextStep {
@@ -26,16 +28,22 @@ export function lastHeard({ witness, leaderContactAgeMs }: StatusReport): string
 }
 
 /** When the replicated state was last known to be current: "12 s ago". */
-export function lastLed({ witness, leaderContactAgeMs }: StatusReport): string {
+export function lastLed({ witness, raft, leaderContactAgeMs }: StatusReport): string {
+  if (raft.outdated !== undefined) return "some time ago";
   return leaderContactAgeMs === null ? `before ${witness} started` : `${span(leaderContactAgeMs)} ago`;
 }
 
 /** What to do, in order. */
 export function nextSteps(status: StatusReport): NextStep[] {
-  if (isElection(status))
-    return [{ text: "Wait a few seconds: this may be an ordinary election", commands: [] }];
   const voters = status.members.flatMap(({ member }) => (member.role === "voter" ? [member] : []));
   const others = voters.filter(({ witness }) => witness !== status.witness);
+  if (status.raft.outdated !== undefined) {
+    const leader = others.find(({ witness }) => witness === status.raft.leader);
+    const text = "Ask another witness (without a login, use sudo on its machine)";
+    return [{ text, commands: (leader === undefined ? others : [leader]).map(statusCommand) }];
+  }
+  if (isElection(status))
+    return [{ text: "Wait a few seconds: this may be an ordinary election", commands: [] }];
   const needed =
     voters.length === 0 ? "most of them" : `${Math.floor(voters.length / 2) + 1} of ${voters.length}`;
   const isOnFailsafe = status.groups.some(({ failsafe }) => failsafe?.state === "in_use");
@@ -43,7 +51,7 @@ export function nextSteps(status: StatusReport): NextStep[] {
   return [
     {
       text: `Ask the other witnesses, in case only ${status.witness} is cut off (without a login, use sudo on their machines)`,
-      commands: others.map((member) => `pointsman status --address ${adminAddress(member)}`),
+      commands: others.map(statusCommand),
     },
     {
       text: `Start the witnesses that are down, or repair the network: ${needed} must reach each other${caution}`,
@@ -57,8 +65,9 @@ export function nextSteps(status: StatusReport): NextStep[] {
 }
 
 /** A wildcard address is useless in a command, so the host of the peer address replaces it. */
-function adminAddress({ admin, peers: [peer = "HOST"] }: Member): string {
-  return admin.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, () => peer.replace(/:\d+$/, ""));
+function statusCommand({ admin, peers: [peer = "HOST"] }: Member): string {
+  const address = admin.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, () => peer.replace(/:\d+$/, ""));
+  return `pointsman status --address ${address}`;
 }
 
 /** Null unless a group is not served, and a site other than this witness's is down and serves no group. */
@@ -100,6 +109,18 @@ export function renderNextSteps(status: StatusReport, paint: Paint): string[] {
     ...commands.map((command) => `       ${paint.bold(command)}`),
   ]);
   return ["What to do", ...lines];
+}
+
+/** All that a witness with `raft.outdated` shows. It names no primary, because others know better. */
+export function renderOutdated(report: StatusReport, paint: Paint): string {
+  const status = printable(report);
+  const faults = whyNotReady(status).filter(([code]) => code === "recovering" || code === "disk_stalled");
+  return [
+    paint.red(leaderlessLine(status) ?? ""),
+    ...faults.map(([, message]) => paint.yellow(`! ${message}`)),
+    "",
+    ...renderNextSteps(status, paint),
+  ].join("\n");
 }
 
 /** Each site's last verdict, beside what this witness's own probes say now. */

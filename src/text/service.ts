@@ -17,7 +17,7 @@ export interface Unserved {
 
 /** Whether the replicated state is current. A witness that cannot stand for election remembers a silent leader. */
 export function isLed({ raft, leaderContactAgeMs }: StatusReport): boolean {
-  return raft.leader !== null && (leaderContactAgeMs ?? 0) < ELECTION_MS;
+  return raft.outdated === undefined && raft.leader !== null && (leaderContactAgeMs ?? 0) < ELECTION_MS;
 }
 
 /** Whether a missing leader was heard so recently that this may be an ordinary election. */
@@ -35,6 +35,7 @@ export function failedClientCheck({ group, clients }: GroupReport): Unserved | n
 /** Current evidence that the group is not served, or null. With a leader, site verdicts report any other evidence. */
 export function unservedOf(report: GroupReport, status: StatusReport): Unserved | null {
   const { group, clients, ownProbes, failsafe } = report;
+  if (status.raft.outdated !== undefined) return null;
   const failed = failedClientCheck(report);
   if (failed !== null || clients?.state === "served" || isLed(status) || isElection(status)) return failed;
   const unserved = (verdict: Unserved["verdict"], evidence: string): Unserved => ({

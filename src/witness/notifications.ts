@@ -35,9 +35,10 @@ export class Notifications {
     cluster,
     receiver,
     message: owed,
+    notices,
     dashboard,
   }: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult> {
-    const message = { ...messageOf(cluster, receiver.id, owed), dashboard };
+    const message = { ...messageOf(cluster, receiver.id, { ...owed, notices }), dashboard };
     return { ...key, ...(await this.#attempt(receiver, message, key.attempt)) };
   }
 

@@ -7,6 +7,7 @@ import { probeDatabases } from "../../sim/world/database-checks.js";
 import { World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, GroupReport } from "../../src/core/model/admin.js";
+import type { ClusterConfig } from "../../src/core/model/config.js";
 import { NO_GROUPS } from "../../src/core/model/status-filter.js";
 import { Renderer } from "../../src/dashboard/server/renderer.js";
 import type { Frame, GroupView } from "../../src/dashboard/server/view.js";
@@ -16,17 +17,23 @@ import { SampleBackend } from "../witness/admin/samples.js";
 import { run } from "./command.js";
 
 /** A cluster in which site a serves. Commands go to w-b, and virtual time passes with each request. */
-export async function cluster(context: TestContext, shape: Partial<ClusterShape> = {}, isObserved = false) {
+export async function cluster(
+  context: TestContext,
+  shape: Partial<ClusterShape> = {},
+  isObserved = false,
+  more: Partial<ClusterConfig> = {},
+) {
   const plain = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
   const groups = plain.groups.map((group) => ({ ...group, mode: isObserved ? "observe" : group.mode }));
-  const config = { ...plain, groups };
+  const config = { ...plain, groups, ...more };
   const world = new World({ seed: 3, config, loss: 0, delayMs: [1, 5] });
   const hosts = new Hosts(world);
   if (shape.dataLoss !== undefined) probeDatabases(world, hosts);
   hosts.hasDirectPath = shape.relayedOnly !== true;
+  let asked = "w-b";
   const answer = (request: AdminRequest): AdminResponse => {
     const answers: AdminResponse[] = [];
-    world.request(world.process("w-b"), request, (one) => answers.push(one));
+    world.request(world.process(asked), request, (one) => answers.push(one));
     world.runUntil(() => answers.length > 0, 10_000);
     world.run(500);
     return answers[0] ?? assert.fail("no answer");
@@ -41,7 +48,7 @@ export async function cluster(context: TestContext, shape: Partial<ClusterShape>
   context.after(() => server.close(0));
   const command = (line: string) => run([...line.split(" "), "-a", `127.0.0.1:${server.port}`]);
   const report = (): GroupReport => {
-    const response = world.process("w-b").witness?.status();
+    const response = world.process(asked).witness?.status();
     return (response?.kind === "status" ? response.status.groups[0] : undefined) ?? assert.fail("no status");
   };
   if (shape.approve === true) {
@@ -58,7 +65,7 @@ export async function cluster(context: TestContext, shape: Partial<ClusterShape>
   };
   const printed = async (line: string): Promise<string> => (await command(line)).stdout;
   const renderer = new Renderer(() => {
-    const witness = world.process("w-b").witness ?? assert.fail("w-b does not run");
+    const witness = world.process(asked).witness ?? assert.fail(`${asked} does not run`);
     const response = witness.status(NO_GROUPS);
     const status = response.kind === "status" ? response.status : assert.fail("no status");
     const peers = world.processes.map(({ id, witness }) => ({ peer: id, lastHeardAgeMs: witness && 0 }));
@@ -85,5 +92,9 @@ export async function cluster(context: TestContext, shape: Partial<ClusterShape>
     report,
     happens,
     page,
+    /** Sends the following commands to that witness, and shows its dashboard. */
+    turnTo(witness: string): void {
+      asked = witness;
+    },
   };
 }

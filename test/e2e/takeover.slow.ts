@@ -24,6 +24,7 @@ import {
   takeOver,
   threeVoters,
 } from "./harness/takeover-acts.js";
+import { readChat, readReturningSite, subjectOf } from "./harness/takeover-reader.js";
 import {
   DASHBOARD_PORT,
   type Deployment,
@@ -41,22 +42,35 @@ const CONFIG = "/etc/pointsman/pointsman.yaml";
 
 type Pages = readonly ReceivedWebhook[];
 
-function withPager(t: TestContext, body: (on: Deployment, pages: Pages) => Promise<void>): Promise<void> {
+function withPager(
+  t: TestContext,
+  body: (on: Deployment, pages: Pages, chat: Pages) => Promise<void>,
+): Promise<void> {
   const folder = scratchDirectory(t, "pager");
   const secretFile = join(folder, "key");
   writeFileSync(secretFile, "routing-key", { mode: 0o600 });
-  for (const path of [folder, secretFile]) chownSync(path, NOBODY, NOBODY);
+  const urlFile = join(folder, "url");
+  writeFileSync(urlFile, "", { mode: 0o600 });
+  for (const path of [folder, secretFile, urlFile]) chownSync(path, NOBODY, NOBODY);
   let pages: Pages = [];
+  let chat: Pages = [];
   const edit: DeploymentOptions["edit"] = async (document, { lab }) => {
     const pager = await startWebhookReceiver(lab.managementHost);
     t.after(() => pager.close());
     pages = pager.received;
-    document.notify = { pager: { pagerduty: { url: pager.url, secretFile }, events: NOTIFY_EVENTS } };
+    const slack = await startWebhookReceiver(lab.managementHost);
+    t.after(() => slack.close());
+    chat = slack.received;
+    writeFileSync(urlFile, slack.url);
+    document.notify = {
+      chat: { slack: { secretFile: urlFile }, gather: "1s" },
+      pager: { pagerduty: { url: pager.url, secretFile }, events: NOTIFY_EVENTS },
+    };
     document.groups[GROUP] = { ...document.groups[GROUP], stability: "1s", holdDown: "1s" };
   };
   return withDeployment({ root: THIS, unprivileged: true, edit }, async (on) => {
     assert.equal((await on.ready()).group.ticket.site, "a");
-    await body(on, pages);
+    await body(on, pages, chat);
   });
 }
 
@@ -131,7 +145,7 @@ test("one command brings the service back, and the lost witnesses rejoin", OPTIO
           t.diagnostic(`${name}: ${seconds(clockMs() - fromMs)} after the loss`);
         }),
       );
-      assert.match(await sudo(on, "pointsman status --check", 2), /CRITICAL: shop is NOT SERVED/);
+      assert.match(await sudo(on, "pointsman status --check", 2), /CRITICAL: NO LEADER.*shop is NOT SERVED/);
     });
     await act(t, "w-b takes over", async () => {
       await takeOver(t, on);
@@ -171,15 +185,28 @@ test("the same after config adopt, when only the tie-breaker meets the survivor 
 );
 
 test("with the network restored first, as the manual says, the old site never serves", OPTIONS, (t) =>
-  withPager(t, async (on, pages) => {
-    await loseMajority(on);
-    await takeOver(t, on);
+  withPager(t, async (on, pages, chat) => {
+    const told = (words: RegExp): string[] => chat.map(subjectOf).filter((one) => words.test(one));
+    const lose = async (): Promise<void> => {
+      await loseMajority(on);
+      await until("the chat hears that there is no leader", () => told(/NO LEADER/).length > 0);
+      await takeOver(t, on);
+      await until("the chat hears of the takeover", () => told(/TAKEOVER: shop FAILED OVER/).length > 0);
+    };
+    await readChat(on, chat, lose());
     const stoppedMs = on.kernels.a.at(-1)?.atMs ?? 0;
-    on.network.lab.heal();
-    on.network.bridge("a", true);
-    await Promise.all([on.agent("a"), on.witness("a"), on.witness("c")].map((unit) => unit.start()));
-    await threeVoters(t, on);
-    await on.service("a").start();
+    const comeBack = async (): Promise<void> => {
+      on.network.lab.heal();
+      on.network.bridge("a", true);
+      await Promise.all([on.agent("a"), on.witness("a"), on.witness("c")].map((unit) => unit.start()));
+      await threeVoters(t, on);
+      await on.service("a").start();
+      await until("the chat hears that all is well", () => /ready again/.test(told(/ready/).at(-1) ?? ""));
+    };
+    const returning = comeBack();
+    const [said] = await Promise.all([readReturningSite(on, returning), readChat(on, chat, returning)]);
+    for (const line of [...said, ...chat.map(subjectOf)]) t.diagnostic(line);
+    assert.equal(told(/TAKEOVER|FAILED OVER|leader heard|resumed/).length, 1);
     await backToNormal(t, on, pages, stoppedMs);
   }),
 );

@@ -22,6 +22,7 @@ import { MOVES } from "./catalogue/moves.js";
 import { NEW_SITE } from "./catalogue/new-site.js";
 import { NOTIFICATIONS } from "./catalogue/notifications.js";
 import { OUTSIDERS } from "./catalogue/outsiders.js";
+import { PRESENT } from "./catalogue/present.js";
 import { READINESS } from "./catalogue/readiness.js";
 import { READS } from "./catalogue/reads.js";
 import { REPLICATION } from "./catalogue/replication.js";
@@ -65,6 +66,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ACCESS,
   ...CONFIG,
   ...NOTIFICATIONS,
+  ...PRESENT,
   ...TOGETHER,
   ...CONFIRMATION,
   ...HEARTBEATS_AND_WEIGHTS,

@@ -225,10 +225,7 @@ scenario("an old leader that reaches only the second survivor steps down", (seed
   scene.world.run(3 * LEASE_MS);
   start(scene, ...lost);
   assert.equal(scene.world.runUntil(hasOldLeader, 5 * LEASE_MS), false);
-  assert.match(
-    JSON.stringify(scene.world.process("w-a").witness?.status()),
-    /has left its cluster in a takeover/,
-  );
+  assert.match(JSON.stringify(scene.world.process("w-a").witness?.status()), /is superseded by a takeover/);
 });
 
 scenario("a learner takes over in turn, and all three vote in the end", (seed) => {

@@ -47,13 +47,18 @@ function probed(lyon: Opinion, paris: Opinion, more: Partial<GroupReport> = {}):
   return { ...GROUP, ownProbes, ...more };
 }
 
-test("NOT SERVED comes first, even after a failover that worked, with and without a leader", () => {
+test("NOT SERVED comes first, even after a failover that worked, and yields only to NO LEADER", () => {
   for (const status of [{ ...STATUS, groups: [UNSERVED] }, leaderless(UNSERVED)]) {
     const { exit, message } = checkStatus(status);
     assert.equal(exit, 2);
     const explained = renderExplanation({ ...EXPLANATION, report: UNSERVED }, status, PLAIN);
     for (const text of [message, renderStatus(status, PLAIN), explained]) {
-      assert.match(text, /^shop is NOT SERVED: refused/);
+      assert.match(
+        text,
+        status.raft.leader === null
+          ? /^NO LEADER.*\sshop is NOT SERVED: refused/
+          : /^shop is NOT SERVED: refused/,
+      );
       assert.doesNotMatch(text, /failed over/);
     }
   }

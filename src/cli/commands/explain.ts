@@ -4,6 +4,7 @@
 import type { Command } from "commander";
 import type { AdminConnection } from "../../client/connection.js";
 import type { Explanation, StatusReport } from "../../core/model/admin.js";
+import { renderOutdated } from "../../text/leaderless.js";
 import type { Cli } from "../../text/terminal.js";
 import { renderExplanation } from "../render/explain.js";
 import { ask, expectKind } from "../request/ask.js";
@@ -30,6 +31,7 @@ export function registerExplain(program: Command, cli: Cli): void {
     });
     const { explanation, status } = answer;
     if (options.json) return cli.json(explanation);
+    if (status?.raft.outdated !== undefined) return cli.out(renderOutdated(status, cli.paint));
     cli.out(renderExplanation(explanation, status, cli.paint));
   });
 }

@@ -15,6 +15,7 @@ import {
 import { ensureFiltered, matchesGlob } from "../../core/model/status-filter.js";
 import type { Deadline } from "../../io/net/deadline.js";
 import { isGlob, isRefusal } from "../../protocol/admin/requests.js";
+import { renderOutdated } from "../../text/leaderless.js";
 import { FEW_GROUPS, overviewOf } from "../../text/overview.js";
 import { isLed } from "../../text/service.js";
 import { renderShortStatus } from "../../text/short-status.js";
@@ -85,6 +86,7 @@ export function registerStatus(program: Command, cli: Cli): void {
     });
     const { status, details } = answer;
     if (options.json) cli.json(status);
+    else if (status.raft.outdated !== undefined) cli.out(renderOutdated(status, cli.paint));
     else if (!options.verbose) cli.out(renderShortStatus(status, details, cli.paint));
     else if (status.selection?.brief) cli.out(renderOverview(status, details, cli.paint));
     else cli.out(renderStatus(status, cli.paint));
@@ -113,9 +115,11 @@ function asker(connection: AdminConnection, deadline: Deadline, { linearizable }
 /** A misspelt name must not pass for "nothing is there", or "nothing is wrong". */
 async function checkFilter(
   { groups, site }: StatusFilter,
-  { selection }: StatusReport,
+  { selection, raft }: StatusReport,
   statusOf: Asker,
 ): Promise<Refusal | null> {
+  // The name may be newer than this state.
+  if (raft.outdated !== undefined) return null;
   if (selection?.unknownSite) return refuse("unknown_site", `no group has a site ${site}`);
   const [name] = groups ?? [];
   if (name === undefined || selection?.matching !== 0) return null;

@@ -7,7 +7,7 @@ import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/adm
 import { reworded } from "../../core/model/legacy-text.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
 import { AGENT_OLD_MS, failsafeLines } from "../../text/failsafe.js";
-import { lastLed } from "../../text/leaderless.js";
+import { lastLed, renderOutdated } from "../../text/leaderless.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
 import { observedOf } from "../../text/observing.js";
 import { formatObstacle } from "../../text/readiness.js";
@@ -20,6 +20,7 @@ import { listed, span } from "../../text/words.js";
 
 /** Every group that agents hold, with a line for each of them. */
 export function renderAgents(report: StatusReport, paint: Paint): string {
+  if (report.raft.outdated !== undefined) return renderOutdated(report, paint);
   const status = printable(report);
   const groups = status.groups.filter(({ fence }) => fence === "agent");
   const others = status.agents.filter((one) => one.groups.length === 0);

@@ -70,6 +70,10 @@ export function isPager({ channel }: ReceiverConfig): boolean {
   return notifierSpecOf(channel).isPager?.(channel) === true;
 }
 
+export function isForPeople({ channel }: ReceiverConfig): boolean {
+  return notifierSpecOf(channel).isForPeople?.(channel) === true;
+}
+
 /** Each has an outbox in the replicated state. */
 export const RECEIVERS_MAX = 32;
 
@@ -105,10 +109,22 @@ export interface Notice {
   } | null;
   /** Absent: the event is not about an agent's fault. */
   readonly cause?: AgentFault["code"];
+  /** It happened while a takeover was giving the group a primary. */
+  readonly takeover?: true;
+  /** With `switch_blocked`: the group only observes. */
+  readonly observing?: true;
+  /** What it reports is no longer so. Added by the sender, and never stored. */
+  readonly outdated?: true;
   readonly count: number;
   /** Of the first and of the latest event. Unit: ms since 1970. */
   readonly firstWallMs: number;
   readonly wallMs: number;
+}
+
+/** Good news that no longer holds, and the traces of a finished takeover's own hold, which nobody asked for. */
+export function isMisleading({ event, takeover, outdated }: Notice): boolean {
+  if (takeover && (event === "resumed" || (event === "not_ready" && outdated))) return true;
+  return outdated === true && event in RECOVERIES;
 }
 
 /** The content of one message. */
@@ -235,6 +251,8 @@ export interface Alarm extends Pick<OwedMessage, "opens" | "resolves"> {
    */
   readonly index: LogIndex;
   readonly text: string;
+  /** With `leader_back`: this witness has made itself the leader by a takeover. */
+  readonly takeover?: true;
   /** When the event happened. Unit: ms since 1970. */
   readonly wallMs: number;
 }

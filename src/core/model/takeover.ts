@@ -20,6 +20,8 @@ export interface Takeover {
   readonly voters: readonly { readonly node: NodeId; readonly witness: WitnessConfig }[];
   /** The configuration that listed them. */
   readonly configVersion: number;
+  /** By target: the cluster time at which it began to fail at the survivor. Kept until a witness sees it up. */
+  readonly downSinceMs?: Readonly<Record<string, number>>;
 }
 
 /** Marks a group that a takeover has put on hold and not yet given a primary. */
@@ -35,6 +37,11 @@ export interface GroupTakeover {
 /** Policy decides nothing for a group on hold, so only a takeover gives it a plan of these kinds. */
 export function isTakeoverPlan(group: GroupState, kind: PlanKind): boolean {
   return group.takeover !== undefined && (kind === "failover" || kind === "initial");
+}
+
+/** A takeover moves groups only while the survivor is the only voter. */
+export function isBeingTakenOver({ config }: State, group: GroupState): boolean {
+  return group.takeover !== undefined && config?.witnesses.length === 1;
 }
 
 /** The learners that voted before the last takeover, and get their votes back when they return. */

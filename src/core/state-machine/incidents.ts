@@ -67,17 +67,22 @@ function lasts(
   incident: Incident,
 ): boolean {
   const { event, subject } = incident;
-  const isTrueOf = (id: string): boolean => {
-    if (event === "witness_lost")
-      return lookup(state.witnesses, id)?.stale ?? formerVoters(state).some(({ witness }) => witness === id);
-    const group = lookup(state.groups, id);
-    const conditions = group === undefined ? [] : diagnoseRecorded(group);
-    return conditions.some(({ code }) => code === CONDITIONS[event]) && wantsGroup(receiver, id);
-  };
+  const isTrueOf = (id: string): boolean =>
+    conditionHolds(state, event, id) === true && (event === "witness_lost" || wantsGroup(receiver, id));
   if (subject !== OTHER_SUBJECTS) return isTrueOf(subject);
   const own = subjectsOf(open, event);
   const all = event === "witness_lost" ? state.config?.witnesses : state.config?.groups;
   return all?.some(({ id }) => isTrueOf(id) && !own.includes(id)) === true;
+}
+
+/** Whether the state shows what the event reports of that group or witness; null: it reports no lasting condition. */
+export function conditionHolds(state: State, event: NotifyEvent, id: string): boolean | null {
+  if (event === "witness_lost")
+    return lookup(state.witnesses, id)?.stale ?? formerVoters(state).some(({ witness }) => witness === id);
+  if (!(event in CONDITIONS)) return null;
+  const group = lookup(state.groups, id);
+  const conditions = group === undefined ? [] : diagnoseRecorded(group);
+  return conditions.some(({ code }) => code === CONDITIONS[event]);
 }
 
 function subjectsOf(items: readonly Incident[], event: NotifyEvent): string[] {

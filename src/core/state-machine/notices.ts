@@ -7,10 +7,16 @@
 
 import { type AgentFault, isCriticalFault } from "../model/agent-faults.js";
 import type { Command } from "../model/command.js";
+import { findGroup } from "../model/config.js";
 import { BLOCKED } from "../model/diagnose.js";
 import { lookup } from "../model/group.js";
 import { isDrill } from "../model/legacy-text.js";
-import { logVersionOf, PAGING_VERSION, PRIMARY_UNKNOWN_VERSION } from "../model/log-version.js";
+import {
+  CIRCUMSTANCES_VERSION,
+  logVersionOf,
+  PAGING_VERSION,
+  PRIMARY_UNKNOWN_VERSION,
+} from "../model/log-version.js";
 import {
   ALL_EVENTS,
   CRITICAL_PACE,
@@ -32,7 +38,7 @@ import {
 } from "../model/notify.js";
 import { PRIMARY_UNKNOWN } from "../model/readiness.js";
 import type { State } from "../model/state.js";
-import { formerVoters } from "../model/takeover.js";
+import { formerVoters, isBeingTakenOver } from "../model/takeover.js";
 import { faultText, newFaults } from "./apply-agents.js";
 import type { AuditEvent, Stamp } from "./change.js";
 import { countChange } from "./flapping.js";
@@ -53,7 +59,7 @@ const EVENT_OF_RECORD: Readonly<Record<string, NotifyEvent>> = {
   resume: "resumed",
 };
 
-export type Occurrence = Pick<Notice, "event" | "subject" | "group" | "text" | "switch" | "cause">;
+export type Occurrence = Omit<Notice, "count" | "firstWallMs" | "wallMs" | "outdated">;
 
 /** `after`, plus the notices for the command that produced it from `before` and wrote these audit `events`. */
 export function withNotices(
@@ -67,15 +73,24 @@ export function withNotices(
   if (state.config?.notify === undefined) return state;
   const occurrences =
     command.kind === "agent_faults"
-      ? ofAgents(before, command.group, command.faults)
+      ? ofAgents(before, command.group, command.faults).map((one) => withCircumstances(before, command, one))
       : events.flatMap((event) =>
           event.kind === "witness" || event.kind === "member"
             ? ofWitness(before, command, event)
             : command.kind === "gap"
               ? ofGap(before, state, command.group, event)
-              : ofGroup(state, command, event),
+              : ofGroup(state, command, event).map((one) => withCircumstances(before, command, one)),
         );
   return withResolvesDue(withOccurrences(state, stamp, occurrences), stamp);
+}
+
+function withCircumstances(before: State, command: Command, occurrence: Occurrence): Occurrence {
+  const group = lookup(before.groups, occurrence.subject);
+  if (group === undefined || logVersionOf(before) < CIRCUMSTANCES_VERSION) return occurrence;
+  if (isBeingTakenOver(before, group) && command.kind !== "resume") return { ...occurrence, takeover: true };
+  const mode = before.config && findGroup(before.config, group.id)?.mode;
+  const isObserving = mode === "observe" && occurrence.event === "switch_blocked";
+  return isObserving ? { ...occurrence, observing: true } : occurrence;
 }
 
 /** Makes a message due for each pager that has an incident to resolve. */

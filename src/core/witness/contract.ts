@@ -62,8 +62,14 @@ export interface PeerAddress {
 
 /** One-way messages between witnesses. The transport never waits for a response. */
 export type PeerMessage =
-  /** `quietMs`, in a vote: the time since the sender last heard a leader, led, or started. Absent: zero. */
-  | { readonly kind: "raft"; readonly message: Message; readonly quietMs?: number }
+  | {
+      readonly kind: "raft";
+      readonly message: Message;
+      /** In a vote: the time since the sender last heard a leader, led, or started. Absent: zero. */
+      readonly quietMs?: number;
+      /** In a heartbeat: the last entry that the leader has applied, if the follower may lack it. */
+      readonly appliedIndex?: number;
+    }
   | { readonly kind: "view"; readonly view: View }
   | { readonly kind: "view_part"; readonly part: ViewPart }
   | { readonly kind: "view_request"; readonly request: ViewRequest }
@@ -261,6 +267,8 @@ export type Effect =
       readonly cluster: string;
       readonly receiver: ReceiverConfig;
       readonly message: OwedMessage;
+      /** What to send in place of the message's own notices (alerts/present.ts). */
+      readonly notices: OwedMessage["notices"];
       /** The URL to link to. */
       readonly dashboard?: string | undefined;
     }

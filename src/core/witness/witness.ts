@@ -20,9 +20,9 @@ import { FAILSAFE_VERSION } from "../model/log-version.js";
 import type { State } from "../model/state.js";
 import { NO_GROUPS } from "../model/status-filter.js";
 import type { PolicyInput } from "../policy/policy.js";
-import type { Message, ReadState } from "../raft/types.js";
+import type { ReadState } from "../raft/types.js";
 import { Alerts } from "./alerts/alerts.js";
-import type { Effect, Input } from "./contract.js";
+import type { Effect, Input, PeerMessage } from "./contract.js";
 import { Leader } from "./leader.js";
 import { Agents } from "./leases/agents.js";
 import { isVote, LeaderQuiet } from "./leases/leader-quiet.js";
@@ -34,6 +34,7 @@ import type { Present } from "./policy-input.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica/replica.js";
 import { PendingRequests } from "./requests/pending-requests.js";
 import { RequestHandler } from "./requests/request-handler.js";
+import { Freshness } from "./status/freshness.js";
 import { ROLES, statusReport } from "./status/report.js";
 import { Generations } from "./takeover/generations.js";
 import { ReachabilityCheck } from "./takeover/reachability-check.js";
@@ -60,6 +61,7 @@ export class Witness {
   readonly #storageWatch: StorageWatch;
   readonly #reachability: ReachabilityCheck;
   readonly #generations: Generations;
+  readonly #freshness: Freshness;
   readonly #requests: PendingRequests;
   readonly #requestHandler: RequestHandler;
   #tickedAtMonoMs: number | null = null;
@@ -106,6 +108,7 @@ export class Witness {
     this.#storageWatch = new StorageWatch(context, (fault) => preflights.onDiskFault(fault));
     this.#reachability = new ReachabilityCheck(context);
     this.#generations = new Generations(context, this.#bootstrap, () => this.#settle(context.raft));
+    this.#freshness = new Freshness(context);
     const takeover = new TakeoverHandler(context, {
       reachability: this.#reachability,
       generations: this.#generations,
@@ -357,6 +360,7 @@ export class Witness {
     this.#generations.onTick();
     if (stalled) this.#onStalled(gapMs);
     if (this.#leader.isConfirmed) this.#leaderHeardAtMonoMs = monoMs;
+    if (context.isLeader) this.#freshness.onLeader(context.state.appliedIndex);
     this.#bootstrap.onTick();
     this.#requests.onTick();
     this.#leadershipTransfer.onTick();
@@ -391,9 +395,11 @@ export class Witness {
     if (message.kind === "roll_call") return this.#reachability.onCalled(from);
     if (message.kind === "roll_call_answer") return this.#reachability.onAnswer(from, message);
     if (message.kind === "superseded") return this.#generations.onSuperseded(from, message.node);
-    if (message.kind === "raft")
-      return this.#onRaft({ from, disk, logVersion }, message.message, message.quietMs);
-    if (message.kind === "refused" && message.code === "no_member") this.#alerts.leaderAlarm.onRemoved();
+    if (message.kind === "raft") return this.#onRaft({ from, disk, logVersion }, message);
+    if (message.kind === "refused" && message.code === "no_member") {
+      this.#alerts.leaderAlarm.onRemoved();
+      this.#freshness.onRemoved(from, message.message);
+    }
     if (message.kind === "refused") return this.#membership.onRefused(from, message.code, message.message);
     if (message.kind === "muster") return this.#bootstrap.onMessage(from, disk, message);
     if (!context.raft.roster.isKnown(context.state, from, disk)) return;
@@ -428,7 +434,8 @@ export class Witness {
     }
   }
 
-  #onRaft(sender: Sender, message: Message, quietMs = 0): void {
+  #onRaft(sender: Sender, sent: Extract<PeerMessage, { kind: "raft" }>): void {
+    const { message, quietMs = 0, appliedIndex = message.snapshot?.index ?? message.commit } = sent;
     const { raft, monoMs } = this.#context;
     if (!this.#membership.admits(sender, message)) return;
     if (raft.renames(message)) this.#settle(raft);
@@ -438,7 +445,9 @@ export class Witness {
     if (!isFromLeader(message)) return;
     this.#leaderQuiet.onLeader();
     this.#membership.onLeaderHeard();
-    if (raft.witnessOf(raft.node.basicStatus.lead) === sender.from) this.#leaderHeardAtMonoMs = monoMs;
+    if (raft.witnessOf(raft.node.basicStatus.lead) !== sender.from) return;
+    this.#leaderHeardAtMonoMs = monoMs;
+    this.#freshness.onLeader(appliedIndex);
   }
 
   /** Has no side effects, so it may be called between steps. */
@@ -456,6 +465,7 @@ export class Witness {
       own: { config, hash, refusal: this.#leader.reconciler.configRefusal() },
       replica: context.raft,
       whyNotVoting: this.#bootstrap.whyNotVoting ?? this.#generations.whyNotVoting,
+      whyOutdated: this.#generations.whyNotVoting ?? this.#freshness.whyOutdated,
       leaderContactAgeMs: this.leaderContactAgeMs(context.monoMs),
       paceOf: (node) => this.#membership.paceOf(node),
       view: context.isLeader ? this.#membership.view() : null,
@@ -494,7 +504,7 @@ export class Witness {
       if (context.isLeader) this.#leaderQuiet.onLeader();
       const { effects, applied, reads } = replica.drain();
       this.#bootstrap.beforeWrites(effects);
-      context.emit(...effects.map((effect) => this.#leaderQuiet.stamp(effect)));
+      context.emit(...effects.map((effect) => this.#freshness.stamp(this.#leaderQuiet.stamp(effect))));
       // Before the role changes: a leader that an entry removed still knows the outcome of that entry.
       for (const entry of applied) this.#requests.onApplied(entry);
       this.#onRole(replica);

@@ -91,7 +91,7 @@ export function linkOf({ dashboard, notices }: Message): string | undefined {
 
 /** The alarm of one witness, or its end. */
 export function alarmMessage(cluster: string, receiver: string, witness: string, alarm: Alarm): Message {
-  const { event, index, wallMs, groups, opens = [], resolves = [] } = alarm;
+  const { event, index, wallMs, groups, takeover, opens = [], resolves = [] } = alarm;
   const notices = (groups ?? [{ group: null, text: alarm.text }]).map(
     ({ group, text }): Notice => ({
       event,
@@ -99,6 +99,7 @@ export function alarmMessage(cluster: string, receiver: string, witness: string,
       group,
       text,
       switch: null,
+      ...(takeover && { takeover }),
       count: 1,
       firstWallMs: wallMs,
       wallMs,
@@ -165,16 +166,18 @@ export function linesOf(
 }
 
 function lineOf(notice: Notice, maxChars: number): string {
-  const { event, group, text, count, firstWallMs, wallMs } = notice;
+  const { text, count, firstWallMs, wallMs } = notice;
   const repeats = count === 1 ? "" : ` (${count} times since ${clock(firstWallMs)})`;
-  const next =
-    event === "proposal"
-      ? ` To approve: pointsman approve ${group} --to ${notice.switch?.to}`
-      : isCritical(notice)
-        ? ` See: pointsman ${group === null ? "status" : `explain ${group}`}`
-        : "";
+  const next = adviceOn(notice);
   const sentence = oneLine(`${clock(wallMs)}${repeats}: ${text}`, maxChars);
   return next === "" ? sentence : `${sentence.replace(/\.$/, "")}.${next}`;
+}
+
+function adviceOn(notice: Notice): string {
+  const { event, group, outdated } = notice;
+  if (outdated) return " This is no longer so.";
+  if (event === "proposal") return ` To approve: pointsman approve ${group} --to ${notice.switch?.to}`;
+  return isCritical(notice) ? ` See: pointsman ${group === null ? "status" : `explain ${group}`}` : "";
 }
 
 /** Names are stable; new ones may be added. `attempt` counts from 1. */

@@ -7,6 +7,8 @@ export interface NotifierSpec<C> extends Spec<C> {
   signingKey?(channel: C): NeededSecret | null;
   /** Whether its service keeps incidents, which we open and resolve. */
   isPager?(channel: C): boolean;
+  /** Whether only people read its messages, so that it need not get every event. */
+  isForPeople?(channel: C): boolean;
   /** The least time between attempts that keeps within its service's rate limit. Unit: ms. */
   gapMs?(channel: C): number | undefined;
   /** Where its secret is sent. Needed only by a channel without a `url`. */

@@ -4,6 +4,7 @@ import {
   ALL_EVENTS,
   type Digest,
   isCritical,
+  isMisleading,
   type Notice,
   type NotifyEvent,
   RECOVERIES,
@@ -23,10 +24,12 @@ const DONE: Readonly<Record<PlanKind, string>> = {
   rollback: "rolled back",
 };
 
-type What = Pick<Notice, "event" | "switch" | "cause">;
+type What = Pick<Notice, "event" | "switch" | "cause" | "observing" | "outdated">;
 
 export function titleOf(cluster: string, { notices, omitted }: Digest): string {
-  const current = notices.filter((one, at) => !notices.slice(at + 1).some((later) => supersedes(later, one)));
+  // Only programs get misleading notices, and their message needs a title even if it has no others.
+  const shown = notices.every(isMisleading) ? notices : notices.filter((one) => !isMisleading(one));
+  const current = shown.filter((one, at) => !shown.slice(at + 1).some((later) => supersedes(later, one)));
   const unlisted = ALL_EVENTS.flatMap((event) =>
     omitted[event] ? [{ event, switch: null, subject: null }] : [],
   );
@@ -47,7 +50,11 @@ export function titleOf(cluster: string, { notices, omitted }: Digest): string {
       "are",
     );
   });
-  return oneLine(`${cluster}: ${clauses.join("; ")}${byClause.size > TITLE.clauses ? "; …" : ""}`, 300);
+  const isTakeover = current.some(({ event, takeover }) => takeover && event !== "served");
+  return oneLine(
+    `${cluster}: ${isTakeover ? "TAKEOVER: " : ""}${clauses.join("; ")}${byClause.size > TITLE.clauses ? "; …" : ""}`,
+    300,
+  );
 }
 
 /** Whether the later notice makes the earlier one old news. A critical one never is. */
@@ -57,8 +64,15 @@ function supersedes(later: Notice, earlier: Notice): boolean {
   return RECOVERIES[later.event] === earlier.event || RECOVERIES[earlier.event] === later.event;
 }
 
-function clauseOf({ event, switch: move, cause }: What, who: string, is: string): string {
+function clauseOf(what: What, who: string, is: string): string {
+  // A withheld failover is in the past tense anyway.
+  if (!what.outdated || what.observing) return presentClauseOf(what, who, is);
+  return `earlier, ${presentClauseOf(what, who, is === "are" ? "were" : "was")}`;
+}
+
+function presentClauseOf({ event, switch: move, cause, observing }: What, who: string, is: string): string {
   if (cause === "agent_twice") return `an agent of ${who} RUNS TWICE`;
+  if (observing && move === null) return `${who} ${is} only observed, and could not have failed over`;
   const way =
     move === null
       ? ""

@@ -85,7 +85,14 @@ export async function sceneOf<Body>(
       const message = log.state.notifications?.outboxes[0]?.message;
       if (message == null) continue;
       const key = { receiver: "ops", index: message.index, attempt: message.attempts };
-      const result = await sender.send({ kind: "notify", key, cluster: "prod", receiver, message });
+      const result = await sender.send({
+        kind: "notify",
+        key,
+        cluster: "prod",
+        receiver,
+        message,
+        notices: message.notices,
+      });
       log.must({ kind: "notify_result", ...result }, 0);
     }
     log.nowMs = untilMs;

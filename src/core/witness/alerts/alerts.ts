@@ -15,10 +15,10 @@ export class Alerts {
   readonly #clientAlarm: ClientAlarm;
 
   constructor(context: WitnessContext, { clientProbes, views, detector }: Observer) {
-    this.notifier = new Notifier(context);
     this.leaderAlarm = new LeaderAlarm(context);
     this.clientStatuses = new ClientStatuses(context, clientProbes, views, detector);
     this.#clientAlarm = new ClientAlarm(context, this.clientStatuses);
+    this.notifier = new Notifier(context, (receiver, notice) => this.#clientAlarm.hasTold(receiver, notice));
   }
 
   onTick(gapMs: number, leaderContactAgeMs: number | null): void {

@@ -9,6 +9,7 @@ import {
   type Incident,
   isPager,
   isSameIncident,
+  type Notice,
   OTHER_SUBJECTS,
   OWN_INCIDENTS_MAX,
   type ReceiverConfig,
@@ -29,6 +30,8 @@ const GROUPS_MAX = 200;
 interface DeliveryState {
   /** The groups whose alarm may have arrived, and whose end has not. True: the alarm is known to stand there. */
   readonly open: Map<string, boolean>;
+  /** By group: when its last alarm ended, if the receiver has heard that. Unit: ms since 1970. */
+  readonly endedAtWallMs: Map<string, number>;
   readonly incidents: AlarmIncidents;
   /** When a whole burst of messages is allowed again. */
   refilledAtMonoMs: number;
@@ -66,13 +69,24 @@ export class ClientAlarm {
     for (const { group } of alarm.groups ?? []) {
       if (alarm.event === "served") deliveries.open.delete(group);
       else deliveries.open.set(group, true);
+      if (alarm.event === "served") deliveries.endedAtWallMs.set(group, alarm.wallMs);
     }
+  }
+
+  /** Whether the log's notice only repeats an alarm. Outside a takeover, `not_served` adds that a majority agrees. */
+  hasTold(receiver: string, { event, subject, takeover, wallMs }: Notice): boolean {
+    if (event !== "served" && !(event === "not_served" && takeover)) return false;
+    const deliveries = this.#deliveries.get(receiver);
+    const hasEnded = wallMs <= (deliveries?.endedAtWallMs.get(subject) ?? Number.NEGATIVE_INFINITY);
+    // An alarm that stands there will be ended by this witness too.
+    return hasEnded || deliveries?.open.get(subject) === true;
   }
 
   #serve(cluster: string, receiver: ReceiverConfig, unserved: readonly string[]): void {
     const context = this.#context;
     const deliveries: DeliveryState = this.#deliveries.get(receiver.id) ?? {
       open: new Map(),
+      endedAtWallMs: new Map(),
       incidents: new AlarmIncidents(),
       refilledAtMonoMs: 0,
       last: null,

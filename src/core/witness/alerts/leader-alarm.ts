@@ -15,10 +15,13 @@ import { agentsAt, leaseTerms } from "../../model/lease.js";
 import {
   type Alarm,
   type AlarmResult,
+  isForPeople,
   type ReceiverConfig,
   retryPauseMs,
   wantsAlarm,
+  wantsGroup,
 } from "../../model/notify.js";
+import { isBeingTakenOver } from "../../model/takeover.js";
 import type { WitnessContext } from "../witness-context.js";
 import { dashboardUrl } from "./notifier.js";
 
@@ -31,6 +34,8 @@ const GROUPS_MAX = 5;
 
 interface Outage {
   readonly raised: Alarm;
+  /** Of the last takeover before it. */
+  readonly generation: number | undefined;
   /** Null while it lasts. */
   ended: Alarm | null;
 }
@@ -115,7 +120,8 @@ export class LeaderAlarm {
       `${self} has heard no leader for ${NO_LEADER_MS / 1000} s. ` +
       "Either it is cut off, or the witnesses have no leader and no failover is possible." +
       (groups.length === 0 ? "" : ` Serving on the failsafe: ${shortened(groups.sort(), GROUPS_MAX)}.`);
-    this.#outage = { raised: { event: "no_leader", index: state.appliedIndex, text, wallMs }, ended: null };
+    const raised: Alarm = { event: "no_leader", index: state.appliedIndex, text, wallMs };
+    this.#outage = { raised, generation: state.takeover?.generation, ended: null };
   }
 
   #onLeader(contactAgeMs: number): void {
@@ -124,9 +130,16 @@ export class LeaderAlarm {
     this.silentMs = contactAgeMs;
     if (this.#onFailsafe.size > 0) this.#onFailsafe.clear();
     if (outage === null) return;
-    const { self, wallMs } = this.#context;
+    const { self, state, isLeader, wallMs } = this.#context;
+    const takeover = isLeader && state.takeover?.generation !== outage.generation;
     const text = `${self} has a leader again, after ${Math.round(silentMs / 1000)} s without one.`;
-    outage.ended = { event: "leader_back", index: outage.raised.index, text, wallMs };
+    outage.ended = {
+      event: "leader_back",
+      index: outage.raised.index,
+      text,
+      wallMs,
+      ...(takeover && { takeover }),
+    };
     this.#outage = null;
   }
 
@@ -150,6 +163,19 @@ export class LeaderAlarm {
       state: "sending",
       retryAtMonoMs: 0,
     });
+    if (alarm.takeover && this.#hearsOfTakeover(receiver))
+      return this.onResult({ receiver: receiver.id, isAccepted: true });
     context.emit({ kind: "alarm", cluster, receiver, alarm, attempt, dashboard: dashboardUrl(context) });
+  }
+
+  /** Whether people there will get the takeover's result, which implies that there is a leader. */
+  #hearsOfTakeover(receiver: ReceiverConfig): boolean {
+    const { state } = this.#context;
+    const groups = Object.values(state.groups).filter((group) => isBeingTakenOver(state, group));
+    return (
+      isForPeople(receiver) &&
+      receiver.events.includes("switch_done") &&
+      groups.some(({ id }) => wantsGroup(receiver, id))
+    );
   }
 }

@@ -13,8 +13,11 @@ import {
   CREDENTIAL_WARNINGS_MAX,
   type CredentialWarning,
   claimableAtMs,
+  countEvents,
   type DeliveryKey,
   type DeliveryResult,
+  isForPeople,
+  type Notice,
   type NotifyCommand,
   type Outbox,
   type OwedMessage,
@@ -24,13 +27,20 @@ import {
   START_WITHIN_MS,
   urgentAtMs,
 } from "../../model/notify.js";
+import { isBeingTakenOver } from "../../model/takeover.js";
 import { changeNotifications } from "../../state-machine/apply-notify.js";
 import type { WitnessContext } from "../witness-context.js";
+import { presentNotices } from "./present.js";
 
 /** Interval at which a witness repeats its requests to the leader. Unit: ms. */
 const REPEAT_MS = 500;
 /** The leader claims a message itself if the witness whose turn it is has not done so by then. Unit: ms. */
 const TURN_MS = 3000;
+/** The longest that messages to people wait for a takeover to end. Unit: ms. */
+const TAKEOVER_MS = 60_000;
+
+/** Whether this witness's own alarm has told the receiver what the notice says. */
+type HasTold = (receiver: string, notice: Notice) => boolean;
 
 /** `result`: null while the attempt runs. */
 interface Attempt extends DeliveryKey {
@@ -39,6 +49,7 @@ interface Attempt extends DeliveryKey {
 
 export class Notifier {
   readonly #context: WitnessContext;
+  readonly #hasTold: HasTold;
   /** By receiver: the last attempt of this process at each message that may still be owed. */
   readonly #attempts = new Map<string, readonly Attempt[]>();
   /** By topic: when the leader was last asked, by the monotonic clock. */
@@ -48,8 +59,9 @@ export class Notifier {
   #warnings: readonly CredentialWarning[] = [];
   #leadingSinceMonoMs = 0;
 
-  constructor(context: WitnessContext) {
+  constructor(context: WitnessContext, hasTold: HasTold) {
     this.#context = context;
+    this.#hasTold = hasTold;
   }
 
   /** Called on becoming leader, or on being confirmed as leader after a pause. */
@@ -133,8 +145,16 @@ export class Notifier {
     );
     const isUrgent = moment.nowMs >= urgentAtMs(outbox, receiver);
     if (isUrgent ? !isLeader : isBusy || !this.#isTurn(config, receiver, outbox)) return;
+    if (isForPeople(receiver) && this.#isTakingOver) return;
     const claim = { by: self, incarnation: options.incarnation, askedAtMonoMs: monoMs };
     this.#ask({ kind: "notify_claim", receiver: receiver.id, claims: outbox.claims, ...claim });
+  }
+
+  /** A person is at work then, so the others can wait for one message with the result. */
+  get #isTakingOver(): boolean {
+    const { state, monoMs } = this.#context;
+    if (monoMs - this.#leadingSinceMonoMs >= TAKEOVER_MS) return false;
+    return Object.values(state.groups).some((group) => isBeingTakenOver(state, group));
   }
 
   /** Starts, awaits or reports this process's attempt at the message. False: it has none. */
@@ -166,8 +186,21 @@ export class Notifier {
         ...key,
         result: { ...key, error: "the witness learned too late that it was its turn to send" },
       };
+    const notices = presentNotices(this.#context, receiver, message.notices, (one) =>
+      this.#hasTold(receiver.id, one),
+    );
+    if (isForPeople(receiver) && countEvents({ ...message, notices }) === 0)
+      return { ...key, result: { ...key, error: null } };
     const dashboard = dashboardUrl(this.#context);
-    this.#context.emit({ kind: "notify", key, cluster: config.cluster, receiver, message, dashboard });
+    this.#context.emit({
+      kind: "notify",
+      key,
+      cluster: config.cluster,
+      receiver,
+      message,
+      notices,
+      dashboard,
+    });
     return { ...key, result: null };
   }
 

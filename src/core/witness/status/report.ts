@@ -21,6 +21,7 @@ import { lookup } from "../../model/group.js";
 import { leaseTerms } from "../../model/lease.js";
 import { keepsMoves, movesOf } from "../../model/move.js";
 import { countEvents, type ReceiverReport } from "../../model/notify.js";
+import type { SiteVerdict } from "../../model/observation.js";
 import type { State } from "../../model/state.js";
 import { type Candidate, filteredStatus, NO_GROUPS } from "../../model/status-filter.js";
 import { setOf } from "../../model/together.js";
@@ -50,7 +51,7 @@ function groupReport(state: State, input: PolicyInput, { liveStatus, nowMs }: Pr
   const data = lookup(liveStatus?.data ?? {}, group.id);
   return {
     group: { ...shown, ...(gaps && { gaps: withoutOldGaps(gaps, nowMs) }) },
-    sites: verdicts.map(({ plannedFault: _, ...verdict }) => verdict),
+    sites: verdicts.map(({ plannedFault: _, ...verdict }) => datedFromFailure(state, verdict)),
     fence: group.fence.kind,
     standing: policyStatus(input),
     cacheMs: 1000 * cacheSeconds(config, group),
@@ -59,6 +60,17 @@ function groupReport(state: State, input: PolicyInput, { liveStatus, nowMs }: Pr
     ...(data && { data: dataReport(input, data) }),
     ...(failsafe === undefined ? {} : { failsafe }),
     ...(input.partners === undefined ? {} : { together: setOf(config, group.id).map(({ id }) => id) }),
+  };
+}
+
+/** A verdict is only as old as the majority behind it, which a takeover and the return of the voters both replace. */
+function datedFromFailure({ takeover }: State, site: SiteVerdict): SiteVerdict {
+  const downSinceMs = takeover?.downSinceMs;
+  if (downSinceMs === undefined || site.verdict !== "down" || site.sinceMs === null) return site;
+  const failed = site.targets.filter(({ required, verdict }) => required && verdict === "down");
+  return {
+    ...site,
+    sinceMs: Math.min(site.sinceMs, ...failed.flatMap(({ target }) => downSinceMs[target] ?? [])),
   };
 }
 
@@ -134,6 +146,7 @@ export function* statusReport(input: {
   readonly replica: Replica;
   /** Why this disk may not vote yet; null: it may. */
   readonly whyNotVoting: string | null;
+  readonly whyOutdated: string | null;
   readonly leaderContactAgeMs: number | null;
   /** Leader only: what is unusual about a peer. */
   readonly paceOf: (node: NodeId) => PeerPace;
@@ -164,6 +177,7 @@ export function* statusReport(input: {
       lastIndex: raft.lastIndex,
       recovering: raft.recovering !== null && input.whyNotVoting === null,
       noVoice: input.whyNotVoting,
+      ...(input.whyOutdated !== null && { outdated: input.whyOutdated }),
       disk: { stalledMs: stalledTicks === null ? null : stalledTicks * own.config.timings.tickMs },
       peers: raft.progress.flatMap((peer) => {
         const witness = replica.witnessOf(peer.id);

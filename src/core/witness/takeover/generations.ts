@@ -31,7 +31,7 @@ export class Generations {
   get whyNotVoting(): string | null {
     const { raft, state, self } = this.#context;
     if (state.config === null || raft.adopted.node < state.nextNode + SKIPPED_NODE_IDS) return null;
-    return `${self} has left its cluster in a takeover, and waits for the witness that took over: repair the link to it. If none has completed a takeover, repeat it, or replace ${self} with an empty data directory`;
+    return `${self} is superseded by a takeover, and waits for the witness that took over. If this lasts, repair the link to it. If no witness has completed the takeover, repeat it, or replace ${self} with an empty data directory`;
   }
 
   /** Makes this witness the only voter of that state. Call `settle` before computing it. */

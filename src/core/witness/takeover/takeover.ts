@@ -33,11 +33,17 @@ import type { PreflightSchedule } from "../views/preflights.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { Generations } from "./generations.js";
 import type { ReachabilityCheck } from "./reachability-check.js";
-import { ownRecord, servingSites, signsOfLaterSwitches, unknownServers } from "./takeover-evidence.js";
+import {
+  failureTimes,
+  ownRecord,
+  servingSites,
+  signsOfLaterSwitches,
+  unknownServers,
+} from "./takeover-evidence.js";
 
 interface Parts {
   readonly reachability: ReachabilityCheck;
-  readonly detector: Pick<Detector, "viewOf">;
+  readonly detector: Pick<Detector, "viewOf" | "failingSinceMs" | "agentsHeard">;
   readonly grantor: Pick<LeaseGrantor, "leadingSinceMonoMs" | "terms">;
   readonly failsafeMembers: Pick<FailsafeMembers, "isSilent">;
   readonly preflights: Pick<PreflightSchedule, "reportsOf">;
@@ -89,21 +95,25 @@ export class TakeoverHandler {
 
   /** Reports what a takeover would do and, once that is confirmed, makes this witness the only voter. */
   #begin(request: TakeoverRequest, known: State, config: ClusterConfig): AdminResponse {
-    const { raft, self, wallMs } = this.#context;
+    const { raft, self, wallMs, moment } = this.#context;
     const { reachability, detector, preflights } = this.#parts;
     const { reports } = reachability;
     const { epochsAhead, outdated } = signsOfLaterSwitches(known, reports, preflights);
     const strays = unknownServers(known, reports);
+    const record = ownRecord(this.#context, detector);
+    // As after an election, the time without a leader counts.
+    const aged = { ...known, clusterTimeMs: Math.max(known.clusterTimeMs, moment.nowMs) };
     const own = {
       self,
       highestNode: reachability.highestNode,
       disk: raft.disk,
       term: raft.status().term,
       strays,
+      downSinceMs: failureTimes(this.#context, detector, record),
     };
     const firstState = (staysAt: ReadonlyMap<string, SiteId>, hostsOff: readonly string[]): State =>
-      takenOver(known, config, { ...own, epochsAhead, outdated, staysAt, hostsOff, by: request.by, wallMs });
-    const witnesses = { [self]: ownRecord(this.#context, detector) };
+      takenOver(aged, config, { ...own, epochsAhead, outdated, staysAt, hostsOff, by: request.by, wallMs });
+    const witnesses = { [self]: record };
     const staysAt = servingSites(this.#inputsOf({ ...firstState(new Map(), []), witnesses }), reports);
     const inputs = this.#inputsOf({ ...firstState(staysAt, []), witnesses });
     const groups = inputs.map((input) => ({

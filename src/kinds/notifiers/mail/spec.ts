@@ -32,5 +32,6 @@ export const mail: NotifierSpec<MailChannel> = {
     helo: since(11, optional(text)),
   },
   secret: ({ login }) => login && { ref: login.secret, form: "password", path: ["mail"] },
+  isForPeople: () => true,
   destinations: (channel) => [addressText(channel)],
 };

@@ -65,6 +65,7 @@ export const webhook: NotifierSpec<WebhookChannel> = {
     },
   signingKey: ({ sign, format }) => (sign ? { ref: sign, form: "text", path: [format, "sign"] } : null),
   isPager: ({ format }) => isPagerFormat(format),
+  isForPeople: ({ format }) => format !== "json" && !isPagerFormat(format),
   gapMs: ({ format }) => GAPS_MS[format],
   // Without a `url`, the secret is itself the URL.
   destinations: () => [],

@@ -1,0 +1,230 @@
+/** What people read around a takeover describes the present. test/e2e/takeover.slow.ts has real processes. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import type { ClusterShape } from "../../sim/document.js";
+import { ANYWHERE } from "../../sim/world/network.js";
+import type { StatusReport } from "../../src/core/model/admin.js";
+import { NOTIFY_EVENTS, type ReceiverConfig } from "../../src/core/model/notify.js";
+import { alarmMessage, type Message, messageOf, pagesOf } from "../../src/kinds/notifiers/message.js";
+import { isLed } from "../../src/text/service.js";
+import { falseClaims } from "../support/claims.js";
+import { cluster } from "./simulated-cluster.js";
+
+const RECEIVERS = (["slack", "json", "pagerduty"] as const).map(
+  (format): ReceiverConfig => ({
+    id: format,
+    channel: { kind: "webhook", format, url: "https://in.invalid/", secret: null, chat: null, caFile: null },
+    events: NOTIFY_EVENTS,
+    groups: [],
+    timeoutMs: 100,
+    gatherMs: 2000,
+    flapWindowMs: 10_000,
+  }),
+);
+
+type Scene = Awaited<ReturnType<typeof cluster>>;
+
+function statusAt({ world }: Scene, witness: string): StatusReport | null {
+  const response = world.process(witness).witness?.status();
+  return response?.kind === "status" ? response.status : null;
+}
+
+/** Collects all messages, and what those to people get wrong when they are sent. */
+async function notifying(context: TestContext, shape: Partial<ClusterShape> = {}, isObserved = false) {
+  const scene = await cluster(context, { client: true, ...shape }, isObserved, { notify: RECEIVERS });
+  const messages: Message[] = [];
+  const wrong: string[] = [];
+  scene.world.watch({
+    onEffect: (process, effect) => {
+      if (effect.kind !== "notify" && effect.kind !== "alarm") return;
+      const { id } = effect.receiver;
+      const message =
+        effect.kind === "notify"
+          ? messageOf("test", id, { ...effect.message, notices: effect.notices })
+          : alarmMessage("test", id, process.id, effect.alarm);
+      messages.push(message);
+      if (id === "slack")
+        wrong.push(...falseClaims(message.title, [statusAt(scene, "w-b") ?? assert.fail()]));
+    },
+  });
+  const sentTo = (id: string): Message[] => messages.filter(({ receiver }) => receiver === id);
+  const subjects = (): string[] => sentTo("slack").map(({ title }) => title);
+  return { scene, sentTo, subjects, wrong };
+}
+
+/** Returns what repairs the network of site a. */
+function loseMajority({ world, primary }: Scene, forMs: number): () => void {
+  for (const id of ["w-a", "w-c"]) world.crash(world.process(id));
+  primary.powerOff();
+  const repair = world.network.impose("site a", ANYWHERE, { cut: true });
+  world.run(forMs);
+  return repair;
+}
+
+/** Leaves the news that shop is ready again waiting in the outboxes. */
+function becomeReadyAgain({ world, happens, report }: Scene): void {
+  world.outside.set("shop/b/web", "refused");
+  world.run(10_000);
+  assert.notEqual(report().group.notReady, undefined);
+  world.outside.set("shop/b/web", "up");
+  assert.ok(happens(() => report().group.notReady === undefined, 30_000));
+}
+
+async function assertOutOfDate({ command, printed, page }: Scene, why: RegExp): Promise<void> {
+  const forms = [
+    "status",
+    "status -v",
+    "status shop",
+    "status newer",
+    "status --problems",
+    "explain shop",
+    "agents",
+  ];
+  for (const line of forms) {
+    const text = await printed(line);
+    assert.match(text, new RegExp(`^OUT OF DATE: .*${why.source}`), line);
+    assert.doesNotMatch(text, /primary|served|ready/, line);
+  }
+  const { exit, stdout } = await command("status --check");
+  assert.match(stdout, why);
+  assert.ok(exit === 1 || exit === 2);
+  assert.match(JSON.parse(await printed("status --json")).raft.outdated, why);
+  for (const { answer } of [page().overview, page().detail]) assert.match(answer.text, why);
+}
+
+test("a takeover is one message, and neither messages nor the returning site contradict the present", async (context) => {
+  const { scene, sentTo, subjects, wrong } = await notifying(context, { groups: 2 });
+  const { world } = scene;
+  becomeReadyAgain(scene);
+  const repair = loseMajority(scene, 40_000);
+  const before = subjects().length;
+  await scene.command("takeover --to b --primary-off");
+  world.run(90_000);
+  const [first = "", ...later] = subjects().slice(before);
+  assert.match(first, /^test: TAKEOVER: (shop, mail|mail, shop) FAILED OVER from a to b/);
+  assert.doesNotMatch(later.join(), /TAKEOVER|FAILED OVER|leader/);
+  assert.equal(later.filter((one) => /shop[^;]* served again/.test(one)).length, 1);
+  const eventsTo = (id: string): string[] =>
+    sentTo(id).flatMap(({ notices }) => notices.map(({ event }) => event));
+  for (const event of ["ready", "resumed", "leader_back"])
+    assert.deepEqual(
+      [eventsTo("slack").includes(event), eventsTo("json").includes(event)],
+      [false, true],
+      event,
+    );
+  assert.doesNotMatch(subjects().slice(before).join(), /NOT SERVED/);
+
+  const named = new Set<string | null | undefined>();
+  world.watch({
+    onStep: ({ id }) => {
+      const status = id === "w-a" && !named.has("b") ? statusAt(scene, id) : null;
+      if (status !== null) named.add(isLed(status) ? status.groups[0]?.group.ticket.site : null);
+    },
+  });
+  repair();
+  for (const id of ["w-a", "w-c"]) world.start(world.process(id));
+  scene.primary.start();
+  world.run(90_000);
+  assert.deepEqual([...named], [null, "b"]);
+  assert.deepEqual(wrong, []);
+  assert.match(subjects().at(-1) ?? "", /ready again/);
+  const incidents = sentTo("pagerduty")
+    .flatMap(pagesOf)
+    .flatMap(({ incident }) => incident ?? []);
+  const lastWords = new Map(incidents.map(({ key, isOver }) => [key, isOver]));
+  assert.deepEqual(new Set(lastWords.values()), new Set([true]));
+});
+
+test("a takeover that gets stuck is still reported", async (context) => {
+  const { scene, subjects } = await notifying(context);
+  loseMajority(scene, 35_000);
+  scene.world.outside.makeNamesHostile("shop", "refuses");
+  await scene.command("takeover --to b --primary-off");
+  scene.world.run(70_000);
+  assert.match(subjects().join("\n"), /TAKEOVER: .*(failover FAILED|CANNOT FAIL OVER)/);
+});
+
+test("a lost site is down since it failed, not since the takeover or the voters' return", async (context) => {
+  const scene = await cluster(context);
+  const { world, printed, page, happens, report } = scene;
+  const repair = loseMajority(scene, 120_000);
+  await printed("takeover --to b --primary-off");
+  assert.match(await printed("status"), /web.* at a: DOWN for 2 m.*agent a-1 at a: DOWN for 2 m/s);
+  for (const id of ["w-a", "w-c"]) world.start(world.process(id));
+  world.run(20_000);
+  assert.match(await printed("status"), /web.* at a: DOWN for 2 m.*3 witnesses/s);
+  assert.match(JSON.stringify(page().overview), /down for 2 m/);
+  repair();
+  scene.primary.start();
+  assert.ok(happens(() => report().sites[0]?.verdict === "up", 30_000));
+  world.outside.set("shop/a/web", "refused");
+  world.run(5000);
+  assert.match(JSON.stringify(page().overview), /down for [\d.]+ s/);
+});
+
+test("a superseded witness that hears the new leader shows nothing of its old state", async (context) => {
+  const scene = await cluster(context);
+  const { world } = scene;
+  loseMajority(scene, 15_000);
+  await scene.command("takeover --to b --primary-off");
+  world.start(world.process("w-a"));
+  assert.ok(world.runUntil(() => statusAt(scene, "w-a")?.raft.leader === "w-b", 10_000));
+  world.stallDisk(world.process("w-a"));
+  scene.turnTo("w-a");
+  await assertOutOfDate(scene, /w-a is superseded by a takeover/);
+});
+
+test("a witness that missed a move does not take a heartbeat for being up to date", async (context) => {
+  const scene = await cluster(context);
+  const { world, printed } = scene;
+  world.crash(world.process("w-a"));
+  world.run(5000);
+  await printed("switchover shop --to b --wait --despite-checks");
+  assert.deepEqual(scene.hosts.open("shop"), ["b"]);
+  world.run(5000);
+  world.start(world.process("w-a"));
+  const current = (): string | null => {
+    const status = statusAt(scene, "w-a");
+    return status !== null && isLed(status) ? (status.groups[0]?.group.ticket.site ?? "none") : null;
+  };
+  assert.ok(world.runUntil(() => statusAt(scene, "w-a")?.raft.leader != null, 10_000));
+  assert.match(statusAt(scene, "w-a")?.raft.outdated ?? "", /w-a is still catching up/);
+  assert.ok(world.runUntil(() => current() !== null, 10_000));
+  assert.equal(current(), "b");
+});
+
+for (const isAway of [false, true])
+  test(`a witness that was removed ${isAway ? "in its absence" : "while it ran"} says so`, async (context) => {
+    const scene = await cluster(context, { witnesses: 5 });
+    const { world } = scene;
+    if (isAway) world.crash(world.process("w-a"));
+    world.run(5000);
+    const { exit, stderr } = await scene.command("members remove w-a");
+    assert.equal(exit, 0, stderr);
+    world.run(5000);
+    if (isAway) world.start(world.process("w-a"));
+    world.run(5000);
+    scene.turnTo("w-a");
+    await assertOutOfDate(scene, /is no longer a member/);
+  });
+
+test("a group that only observes does not cry that it cannot fail over", async (context) => {
+  const { scene, subjects, sentTo } = await notifying(context, { client: false }, true);
+  for (const site of ["b", "a"]) {
+    scene.world.outside.set(`shop/${site}/web`, "refused");
+    scene.world.run(10_000);
+  }
+  assert.deepEqual(subjects(), ["test: shop is only observed, and could not have failed over"]);
+  assert.equal(sentTo("json")[0]?.notices[0]?.event, "switch_blocked");
+});
+
+test("a hold that has ended before its message leaves is not reported as lasting", async (context) => {
+  const { scene, sentTo } = await notifying(context);
+  for (const line of ["hold shop --reason test", "resume shop"]) await scene.command(line);
+  scene.world.run(5000);
+  const told = sentTo("slack")[0]?.notices.filter(({ event }) => event === "on_hold" || event === "resumed");
+  assert.deepEqual(
+    told?.map(({ outdated }) => outdated),
+    [true, undefined],
+  );
+});
