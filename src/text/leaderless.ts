@@ -3,6 +3,7 @@
  * it are current. It cannot tell a lost majority from its own isolation, so asking the others comes first. Pure.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { withoutOdds } from "../core/model/legacy-text.js";
 import type { Member } from "../core/model/members.js";
 import { leaderlessLine } from "./failsafe.js";
 import { isElection, unservedOf } from "./service.js";
@@ -134,7 +135,7 @@ export function renderOwnProbes(
     const { opinion = "unknown", text = "not reported" } = ownProbes?.find((one) => one.site === site) ?? {};
     if (opinion === "up") return { text: "up", paint: paint.green };
     return opinion === "down"
-      ? { text: `DOWN: ${text}`, paint: paint.red }
+      ? { text: `DOWN: ${withoutOdds(text)}`, paint: paint.red }
       : { text: `${opinion}: ${text}`, paint: paint.yellow };
   };
   return columns([

@@ -23,15 +23,19 @@ test("with the primary's site and the tie-breaker lost, nothing old looks curren
   }
   for (const line of ["status", "status --problems", "explain shop", "agents"]) {
     const text = await printed(line);
-    assert.match(text, /^shop is probably not served: w-b sees its last primary, a, down/);
+    assert.match(text, /^NO LEADER.*\nshop is probably not served: w-b sees its last primary, a, down/);
     assert.match(text, /last heard from a leader [12]\d s ago/);
     assert.ok(text.includes(TAKEOVER), text);
   }
   assert.match(await printed("status"), /w-b sees now\n +a +was up +DOWN: .*\n +b +was up +up\n/);
-  assert.match(await printed("status --check"), /^POINTSMAN CRITICAL: shop is probably not served/);
+  assert.match(
+    await printed("status --check"),
+    /^POINTSMAN CRITICAL: NO LEADER.*; shop is probably not served/,
+  );
 
   const { overview, detail, "row/shop": row } = page();
-  for (const { answer } of [overview, detail]) assert.match(answer.headline, /^shop is probably not served/);
+  for (const { answer } of [overview, detail])
+    assert.match(answer.headline, /^No leader.* shop is probably not served/);
   assert.deepEqual([row?.state, row?.readiness?.text], ["down", "no: there is no leader"]);
   assert.deepEqual(
     detail.sites.map(({ verdict }) => verdict),

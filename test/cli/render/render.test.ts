@@ -190,7 +190,7 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
       assert.match(text, /nothing moves: there is no leader.* \[no_leader\]/);
       assert.match(text, /lyon.* was up/);
     }
-    assert.match(renderStatus(leaderless, PLAIN), /^primary .*\ncritical {2}there is no leader/);
+    assert.match(renderStatus(leaderless, PLAIN), /^NO LEADER.*\nprimary .*\ncritical {2}there is no leader/);
   });
 
   it("does not trust a leader that a witness without a vote only remembers", () => {

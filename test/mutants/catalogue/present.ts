@@ -56,5 +56,5 @@ export const PRESENT: readonly Mutant[] = BUGS.map(([what, name, edit], at) => (
   from: "own",
   breaks: "S7 PeopleAreTold",
   edits: [edit],
-  scenario: { file: "cli/present", name },
+  scenario: { file: "sim/present", name },
 }));

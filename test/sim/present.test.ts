@@ -7,8 +7,8 @@ import type { StatusReport } from "../../src/core/model/admin.js";
 import { NOTIFY_EVENTS, type ReceiverConfig } from "../../src/core/model/notify.js";
 import { alarmMessage, type Message, messageOf, pagesOf } from "../../src/kinds/notifiers/message.js";
 import { isLed } from "../../src/text/service.js";
+import { cluster } from "../cli/simulated-cluster.js";
 import { falseClaims } from "../support/claims.js";
-import { cluster } from "./simulated-cluster.js";
 
 const RECEIVERS = (["slack", "json", "pagerduty"] as const).map(
   (format): ReceiverConfig => ({
@@ -98,6 +98,12 @@ test("a takeover is one message, and neither messages nor the returning site con
   becomeReadyAgain(scene);
   const repair = loseMajority(scene, 40_000);
   const before = subjects().length;
+  // One group follows only when the command is repeated.
+  world.outside.set("mail/b/web", "refused");
+  world.run(2000);
+  await scene.command("takeover --to b --primary-off");
+  world.outside.set("mail/b/web", "up");
+  world.run(5000);
   await scene.command("takeover --to b --primary-off");
   world.run(90_000);
   const [first = "", ...later] = subjects().slice(before);
@@ -181,14 +187,18 @@ test("a witness that missed a move does not take a heartbeat for being up to dat
   world.run(5000);
   await printed("switchover shop --to b --wait --despite-checks");
   assert.deepEqual(scene.hosts.open("shop"), ["b"]);
-  world.run(5000);
-  world.start(world.process("w-a"));
   const current = (): string | null => {
     const status = statusAt(scene, "w-a");
     return status !== null && isLed(status) ? (status.groups[0]?.group.ticket.site ?? "none") : null;
   };
-  assert.ok(world.runUntil(() => statusAt(scene, "w-a")?.raft.leader != null, 10_000));
-  assert.match(statusAt(scene, "w-a")?.raft.outdated ?? "", /w-a is still catching up/);
+  // The leader's first word may be a heartbeat or an entry, so the witness starts several times.
+  for (let start = 0; start < 5; start++) {
+    if (start > 0) world.crash(world.process("w-a"));
+    world.run(1010);
+    world.start(world.process("w-a"));
+    assert.ok(world.runUntil(() => statusAt(scene, "w-a")?.raft.leader != null, 10_000));
+    assert.match(statusAt(scene, "w-a")?.raft.outdated ?? "", /w-a is still catching up/);
+  }
   assert.ok(world.runUntil(() => current() !== null, 10_000));
   assert.equal(current(), "b");
 });
