@@ -8,7 +8,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Deadline } from "../io/net/deadline.js";
 import type { AdminClientError, AdminConnection } from "./connection.js";
-import type { LoginSettings } from "./settings.js";
+import { isGuess, type LoginSettings } from "./settings.js";
 
 /** Delay before the next address is dialled too. Unit: ms. */
 const HEAD_START_MS = 500;
@@ -20,16 +20,19 @@ export interface Reached {
 }
 
 export class Reach {
+  readonly #addresses: readonly string[];
   readonly #untried: string[];
   readonly #deadline: Deadline;
   readonly #login: LoginSettings;
   readonly #pending = new Map<object, Promise<Reached & { readonly attempt: object }>>();
   readonly #unclaimed = new Set<AdminConnection>();
   readonly #closed = new AbortController();
+  #hasConnected = false;
 
   /** Every connection has to be ready before `deadline`. */
   constructor(addresses: readonly string[], deadline: Deadline, login: LoginSettings = {}) {
     this.#login = login;
+    this.#addresses = addresses;
     this.#untried = [...addresses];
     this.#deadline = deadline;
   }
@@ -51,7 +54,13 @@ export class Reach {
       timer.abort();
       if (first !== null) {
         this.#pending.delete(first.attempt);
-        if (!(first.connection instanceof Error)) this.#unclaimed.delete(first.connection);
+        const { address, connection } = first;
+        // A wrong guess is no news. A right one leads to the same witness as the socket, but needs a login.
+        if (isGuess(address, this.#addresses) && (connection instanceof Error || this.#hasConnected))
+          continue;
+        if (connection instanceof Error) return first;
+        this.#hasConnected = true;
+        this.#unclaimed.delete(connection);
         return first;
       }
       if (isLimited && deadline.leftMs === 0) return null;

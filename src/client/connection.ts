@@ -422,9 +422,21 @@ function streamRefusal(error: unknown, address: string): Refusal {
   return refusal;
 }
 
+const CAUSES: Readonly<Partial<Record<status, string>>> = {
+  [status.DEADLINE_EXCEEDED]: "the time ran out",
+  [status.UNAVAILABLE]: "the connection broke",
+  [status.CANCELLED]: "the call was cut short",
+  [status.RESOURCE_EXHAUSTED]: "it is overloaded, or a message is too large",
+};
+
+/** Replaces the error's `details`, in which grpc-js describes its own machinery. */
+function causeOf({ code }: ServiceError): string {
+  return CAUSES[code] ?? `error ${status[code] ?? code}; see the witness's log`;
+}
+
 function lostWrite(error: ServiceError, address: string, timeoutMs: number): Refusal {
   const why =
-    error.code === status.DEADLINE_EXCEEDED ? `no answer within ${Math.ceil(timeoutMs)} ms` : error.details;
+    error.code === status.DEADLINE_EXCEEDED ? `no answer within ${Math.ceil(timeoutMs)} ms` : causeOf(error);
   return refuse(
     "unknown_outcome",
     `${address} did not confirm the request: ${why}. It may have happened: check the status before trying again`,
@@ -436,15 +448,15 @@ function noResponseError(error: ServiceError, address: string): AdminClientError
     case status.UNAVAILABLE:
     case status.DEADLINE_EXCEEDED:
     case status.CANCELLED:
-      return new AdminClientError("admin_no_answer", `${address} gave no answer: ${error.details}`, error);
+      return new AdminClientError("admin_no_answer", `${address} gave no answer: ${causeOf(error)}`, error);
     case status.UNIMPLEMENTED:
       return new AdminClientError(
         "admin_failed",
-        `${address} does not know this request (${error.details}): is it a witness's \`admin\` address (usually port 7401, not its \`peer\` address), and does that witness run this release?`,
+        `${address} does not know this request: is it a witness's \`admin\` address (usually port 7401, not its \`peer\` address), and does that witness run this release?`,
         error,
       );
     default:
-      return new AdminClientError("admin_failed", `${address} failed: ${error.details}`, error);
+      return new AdminClientError("admin_failed", `${address} failed: ${causeOf(error)}`, error);
   }
 }
 

@@ -9,6 +9,7 @@
 import { listed } from "../text/words.js";
 import type { AdminClientError } from "./connection.js";
 import { AdminError } from "./error.js";
+import { isGuess } from "./settings.js";
 
 export class Failures {
   readonly #addresses: readonly string[];
@@ -18,7 +19,7 @@ export class Failures {
 
   /** `addresses`: all addresses being tried. */
   constructor(addresses: readonly string[]) {
-    this.#addresses = addresses;
+    this.#addresses = addresses.filter((one) => !isGuess(one, addresses));
   }
 
   /** Records the failure of that address, and returns it. */

@@ -135,6 +135,11 @@ export function localAddresses(): string[] {
   }
 }
 
+/** Whether `address` is the guess that `localAddresses` puts after the socket. The witness may listen elsewhere. */
+export function isGuess(address: string, addresses: readonly string[]): boolean {
+  return address === DEFAULT_ADDRESS && addresses[0] === `unix:${LOCAL_SOCKET}`;
+}
+
 /** One string may hold several addresses, separated by commas or spaces, as there is only one environment variable. */
 export function splitAddresses(text: string): string[] {
   return text

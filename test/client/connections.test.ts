@@ -206,3 +206,28 @@ test("a witness without certificates is not mistaken for one with too many conne
     for (let i = 0; i < 20; i++) await assert.rejects(client.status(), { code: "admin_no_tls" });
   }
 });
+
+test("a call that times out, or whose connection breaks, is reported without gRPC's internals", async (t) => {
+  const breakAtRequest = (socket: Socket): void => {
+    greet(socket);
+    socket.on("data", (bytes) => bytes.includes("shop") && socket.resetAndDestroy());
+  };
+  for (const [serve, timeoutMs, why] of [
+    [greet, 20, "(the time ran out|no answer within 20 ms)"],
+    [breakAtRequest, LONG_MS, "the connection broke"],
+  ] as const) {
+    const address = await server(t, serve);
+    for (const request of [
+      { kind: "explain", group: "shop" },
+      { kind: "resume", group: "shop", by: "ann" },
+    ] as const) {
+      const connection = await connectAdmin(address, LONG_MS);
+      const result = await connection.request(request, timeoutMs).catch((error: Error) => error);
+      connection.close();
+      assert.match(
+        "message" in result ? result.message : "",
+        new RegExp(`: ${why}($|\\. It may have happened)`),
+      );
+    }
+  }
+});

@@ -37,7 +37,8 @@ export async function withClient<T>(
     );
   } catch (error) {
     if (!(error instanceof AdminError)) throw error;
-    const hint = " (This is the default address: give another one with --address or POINTSMAN_ADDRESS.)";
+    const hint =
+      " (This is only the default address. On a witness's machine, use sudo; elsewhere, give --address or POINTSMAN_ADDRESS. If there is no cluster yet, begin with `pointsman init`.)";
     if (isDefault(address) && error.code.startsWith("admin_")) error.message += hint;
     throw cliErrorOf(error);
   }
