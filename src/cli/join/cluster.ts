@@ -80,8 +80,7 @@ export async function viewOf(client: AdminClient): Promise<View> {
     } catch (error) {
       if (!(error instanceof AdminError) || error.kind !== "unreachable") throw error;
       if (performance.now() < endMs) continue;
-      error.message +=
-        ". An invitation needs a majority of the witnesses; if that is lost, see `pointsman takeover`";
+      error.message += ". An invitation needs a majority of the witnesses";
       throw error;
     }
   }

@@ -118,8 +118,7 @@ export class RequestHandler {
     switch (request.kind) {
       case "status":
         if (!request.linearizable) return this.#context.reply(id, this.#knowledge.status(request.filter));
-        if (role.leader === null)
-          return this.#context.reply(id, refuse("no_leader", "no leader is known; try again"));
+        if (role.leader === null) return this.#context.reply(id, noLeader(state, "try again"));
         return this.#requests.read(id, () => this.#knowledge.status(request.filter));
       case "moves": {
         const report = movesReport(state, request.group);
@@ -171,11 +170,7 @@ export class RequestHandler {
           return this.#context.reply(id, refuse("older_release", message));
         }
         if (isLeader) return this.#onWrite(id, { kind: "client" }, request);
-        if (role.leader === null)
-          return this.#context.reply(
-            id,
-            refuse("no_leader", `no leader is known${formatQuorumHint(state)}; nothing was done`),
-          );
+        if (role.leader === null) return this.#context.reply(id, noLeader(state, "nothing was done"));
         // No group has `data` yet, so this is a refusal, which an older leader could not give.
         if (request.kind === "rejoin" && logVersionOf(state) < DATA_VERSION) {
           const validated = validateGroupWrite(state, {}, moment.nowMs, request);
@@ -352,11 +347,11 @@ function hasNewCondition(write: WriteRequest): boolean {
   );
 }
 
-/** Explains how many witnesses must be running to elect a leader, for a client that finds none. */
-function formatQuorumHint(state: State): string {
+/** Explains how many witnesses must be running to elect a leader, and what to do if they cannot be. */
+function noLeader(state: State, outcome: string): Refusal {
   const voters = votersOf(state).map(({ witness }) => witness);
-  const needed = Math.floor(voters.length / 2) + 1;
-  return voters.length === 0
-    ? ""
-    : `: ${needed} of the voters ${voters.join(", ")} have to run and reach each other`;
+  if (voters.length === 0) return refuse("no_leader", `no leader is known; ${outcome}`);
+  const quorum = `${Math.floor(voters.length / 2) + 1} of the voters ${voters.join(", ")} have to run and reach each other`;
+  const remedy = "If too many are lost, `pointsman status` says whether to use `pointsman takeover`";
+  return refuse("no_leader", `no leader is known: ${quorum}; ${outcome}. ${remedy}`);
 }
