@@ -33,11 +33,12 @@ export function describeObserved({ group, sites, standing, readiness }: GroupRep
     : `${known === null ? "presumably " : ""}served by ${site}`;
   const { to = null, outage = null } = readiness ?? {};
   const withheld = withheldMove(standing);
+  const missing = readiness?.obstacles.find(({ code }) => code === "agents_missing");
   const outlook =
     withheld !== undefined
       ? `would have failed over to ${withheld.to}${withheld.needsFitData ? " if its data is fit" : ""}`
       : to === null || outage === null
-        ? "could not fail over now"
+        ? (missing?.message ?? "could not fail over now")
         : `would fail over to ${to} ${formatExpected(outage)}`;
   return { site, isDown, serving, outlook };
 }

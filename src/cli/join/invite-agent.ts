@@ -308,7 +308,7 @@ function nextSteps(
     ports && `--ports ${ports.join()}`,
   ];
   return [
-    `Failover of ${id} waits for the agent of site ${bare.site}.`,
+    `${id} cannot fail over until every agent of site ${bare.site} runs.`,
     `Next: pointsman invite agent ${words.filter(Boolean).join(" ")}`,
   ];
 }

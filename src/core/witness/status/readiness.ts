@@ -8,6 +8,7 @@
 
 import type { SiteId, WitnessId } from "../../base/ids.js";
 import { shortened } from "../../base/shortened.js";
+import { isUnheard } from "../../health/health.js";
 import { removedHolders } from "../../model/agent-faults.js";
 import { type GroupConfig, majority, targetKey } from "../../model/config.js";
 import { DATA_TARGET, REJOIN_WAITS, STANDBY_IMPOSTOR } from "../../model/data.js";
@@ -140,18 +141,33 @@ function whileObserving(state: State, input: PolicyInput): Readiness {
   const site = enabled.state.ticket.site ?? "";
   const own = `the group only observes: \`pointsman enable ${input.group.id}\``;
   const unclear = whyServingUnclear(input);
+  const [missing] = to === null ? [] : [input, ...(input.partners ?? [])].flatMap(missingAgents);
   return {
     state: "pending",
     to,
     needsApproval: false,
-    outage,
+    outage: missing === undefined ? outage : null,
     obstacles: [
       { code: "observing", message: own, witnesses: [] },
+      ...(missing === undefined ? [] : [missing]),
       ...(unclear === null ? [] : [{ code: "initial_unclear", message: unclear, witnesses: [], site }]),
       ...obstacles.filter(({ code }) => code !== "unchecked" && code !== "plan_running"),
     ],
     warnings: [],
   };
+}
+
+/** The verdicts of an observed group overlook agents that do not run, but `pointsman enable` insists on them. */
+function missingAgents({ verdicts }: PolicyInput): Obstacle[] {
+  return verdicts.flatMap(({ site, targets }) =>
+    targets.some((one) => one.target.includes(`/${agentTarget("")}`) && isUnheard(one))
+      ? {
+          code: "agents_missing",
+          message: `cannot fail over until every agent of site ${site} runs`,
+          witnesses: [],
+        }
+      : [],
+  );
 }
 
 /** The readiness of a group whose primary is missing or down: it reports the group's current activity instead. */
