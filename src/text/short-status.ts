@@ -147,7 +147,7 @@ function observedLines(
   const { standing, readiness } = report;
   const { members, witnesses, clusterTimeMs } = status;
   // `nextSetupStep` asks for the missing witnesses and agents.
-  const shown = ["observing", ...(members.length < WITNESSES_MIN ? ["no_majority"] : [])];
+  const shown = ["observing", "agents_missing", ...(members.length < WITNESSES_MIN ? ["no_majority"] : [])];
   const obstacles = readiness?.obstacles.filter(({ code }) => !shown.includes(code)) ?? [];
   const isShown =
     standing.code === "would_fail_over" || obstacles.some(({ code }) => code === "primary_down");

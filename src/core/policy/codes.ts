@@ -15,7 +15,7 @@ export const POLICY_CODES = {
   failback_waits: "the primary is up; the site to fail back to is not ready yet",
   primary_unknown: "no majority agrees on whether the primary is up or down",
   agents_missing:
-    "an agent that the configuration lists at the primary site has never run: nothing moves until all have",
+    "an agent of the primary site has never run, or one of an observed group does not run: nothing moves until all do",
   primary_silent:
     "the primary is down, but its agents are silent, and it may still be serving on the failsafe",
   all_down:
