@@ -97,7 +97,7 @@ function describe({ code, facts }: Condition<AlarmCode>, report: GroupReport, no
     case "routed_elsewhere":
       return `clients are still sent to ${facts.site}, although ${group.ticket.site} is primary`;
     case "plan_failed":
-      return `the ${facts.kind} to ${facts.to} failed: ${withoutStepMessage(facts.endReason ?? "no reason was kept")}`;
+      return `the ${facts.kind === "initial" ? "first switch" : facts.kind} to ${facts.to} failed: ${withoutStepMessage(facts.endReason ?? "no reason was kept")}`;
     case "plan_running": {
       const { plan, forMs, awaitsSilentHosts } = facts;
       const waits = `, and waits for silent hosts that may still be serving [${PRIMARY_SILENT}]`;

@@ -173,19 +173,34 @@ export function isCalledOff({ kind, message }: AuditRecord, witness: string, rep
   );
 }
 
+/** What follows "initial to SITE" in our own sentences. */
+const AFTER_PLAN = [
+  /( \(|, )epoch \d/,
+  /: there was no primary yet/,
+  / waits (for approval|until the first switch)/,
+  / is (about to be proposed|stuck|waiting|withdrawn|no longer wanted): /,
+  / (is rejected|was rejected|was stopped) by /,
+  / (is proposed, because|was proposed \d|is stopped, and|was under way|goes on all the same)/,
+  / \(pointsman approve\)| after all, or resume|, or reject it\./,
+].map(({ source }) => source);
+const INITIAL_PLAN = new RegExp(
+  `\\b([Ii])nitial(?= \\(none\\) → |( of \\S+)? to [\\w-]+(${AFTER_PLAN.join("|")}))`,
+  "g",
+);
+
 /**
  * Texts from the log in plain words; they are state, so they cannot be changed there. Evidence is written once, when an
  * opinion changes, so a duration in it would pass for the length of the outage. Safe to apply to JSON.
+ *
+ * The text may quote an operator's reason, so each pattern demands the surrounding words of our own sentence.
  */
 export function reworded(text: string): string {
   return text
-    .replace(
-      /\b([Ii])nitial(?= of \S+ to | to \S| \(none\))/g,
-      (_, first) => `${first === "I" ? "F" : "f"}irst switch`,
-    )
-    .replace(/\bno answer for [\d.]+ \w+: (?=\d+ unanswered)/g, "no answer: ")
-    .replace(/\bhas not reported for \d+ ms|\bis not heard of(?=;)/g, "is silent")
-    .replace(/\bhas let no traffic in for [\d.]+ \w+/g, "lets no traffic in")
+    .replace(INITIAL_PLAN, (_, first) => `${first === "I" ? "F" : "f"}irst switch`)
+    .replace(/\bno answer for [\d.]+ \w+: (?=\d+ unanswered probes)/g, "no answer: ")
+    .replace(/\b(agent \S+) has not reported for \d+ ms/g, "$1 is silent")
+    .replace(/\bis not heard of(?=; what it saw)/g, "is silent")
+    .replace(/\b(is reporting, but) has let no traffic in for [\d.]+ \w+/g, "$1 lets no traffic in")
     .replace(
       /, a healthy target on this path \([^()]*\) does that at most once in \de\d+/g,
       ", too many to be packet loss",
