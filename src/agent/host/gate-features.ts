@@ -3,7 +3,7 @@ import type { GroupResources } from "../../config/host-config.js";
 import { type GateFeatures, GateRules, removeTables } from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
 import { isTimeout, retryLost } from "./kept-process.js";
-import { type NftShell, oneLine } from "./nft-shell.js";
+import { NftShell, oneLine } from "./nft-shell.js";
 
 const TRIAL = "pointsman-trial";
 
@@ -14,6 +14,7 @@ const TIME = trial(
   "type filter hook prerouting priority -300",
   'meta time < "2000-01-01 00:00:00" return',
 );
+const RESET = trial("inet", "type filter hook prerouting priority -300", "tcp dport 0 reject with tcp reset");
 
 function trial(family: string, hook: string, rule: string): string {
   return [
@@ -42,6 +43,14 @@ export async function gateFeatures(shell: NftShell): Promise<GateFeatures> {
   const plain = await askNft(shell, `add table inet ${TRIAL}; delete table inet ${TRIAL}`);
   if (plain.trim() !== "") throw refusedHost(plain);
   return { egress: await works(EGRESS), time: await works(TIME) };
+}
+
+/** Whether `refuse: reset` works here; false also if nftables cannot be used at all. */
+export async function canReset(): Promise<boolean> {
+  const shell = new NftShell();
+  const answer = await askNft(shell, RESET).catch(() => null);
+  shell.close();
+  return answer?.trim() === "";
 }
 
 /**

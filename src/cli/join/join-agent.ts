@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Document, isMap, parseDocument } from "yaml";
 import { foreignFaults } from "../../agent/host/checks.js";
+import { canReset } from "../../agent/host/gate-features.js";
 import { type AgentConfig, parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
 import { WITNESSES } from "../../config/agent-witnesses.js";
@@ -117,7 +118,7 @@ async function agentFile(
   for (const one of offer.groups) {
     if (yaml.hasIn(["groups", one.group]))
       cli.note(`${one.group} keeps the addresses and ports that ${file} gives it.`);
-    else yaml.setIn(["groups", one.group], await resourcesOf(one, { site, sources, file }, options));
+    else yaml.setIn(["groups", one.group], await resourcesOf(one, { site, sources, file }, options, cli));
   }
   const text = yaml.toString({ lineWidth: 0 });
   const read = parseAgentConfig(text, file);
@@ -148,6 +149,7 @@ async function resourcesOf(
     file,
   }: { readonly site: string; readonly sources: readonly string[]; readonly file: string },
   options: JoinOptions,
+  cli: Cli,
 ): Promise<object> {
   if (address === null && tcp.length === 0)
     throw notReady(
@@ -161,9 +163,18 @@ async function resourcesOf(
   return {
     ...(address !== null && { addresses: placeOf(address, options.interface) }),
     ...(tcp.length > 0 && {
-      ports: { tcp, ...(udp.length > 0 && { udp }), allow: [...sources] },
+      ports: { tcp, ...(udp.length > 0 && { udp }), allow: [...sources], refuse: await refusalHere(cli) },
     }),
   };
+}
+
+/** A client that is refused tries again at once, whereas one whose packets are dropped waits for its timeout. */
+async function refusalHere(cli: Cli): Promise<"reset" | "drop"> {
+  if (await canReset()) return "reset";
+  cli.note(
+    "warning: this host cannot reject connections, which needs nftables and Linux 5.9, so clients will hang while it is a standby",
+  );
+  return "drop";
 }
 
 /** The interface whose network has the address, which also supplies a missing prefix. */

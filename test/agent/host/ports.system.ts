@@ -146,3 +146,13 @@ test("a fence outlives its agent, shut: a site whose agent was stopped has no ti
   assert.deepEqual(knock(2, [{ port: 8080 }]), ["ECONNREFUSED"]);
   assert.deepEqual(knock(3, [{ port: 8080 }]), ["ok"]);
 });
+
+test("with `reset` a standby still replicates from the same port of another host", { skip }, async (t) => {
+  await begin(t, "reset");
+  const primary = segment.spawn(2, process.execPath, ["-e", SERVER], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  t.after(() => primary.kill());
+  await new Promise((resolve) => primary.stdout?.once("data", resolve));
+  assert.deepEqual(knock(1, [{ port: 8080, host: segment.address(2) }]), ["ok"]);
+});

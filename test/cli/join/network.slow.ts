@@ -59,6 +59,8 @@ groups: { shop: ${group}, wiki: ${group} }
   await until("it leads", async () => (await client.members()).logVersion >= 11);
   await client.adoptConfig();
   return {
+    net,
+    folder,
     sh,
     client,
     fileOf: (path: string) => parse(readFileSync(join(folder, path), "utf8")),
@@ -127,7 +129,9 @@ test("an agent joins on its own host only, and learns of a further group and a w
   const first = line(2);
   const agent = await obey(2, first);
   assert.match(succeeded(await first.done), /invite agent shop --site a/);
-  assert.deepEqual(fileOf("2/agent.yaml").groups, { shop: { ports: { tcp: [8080], allow: ["witnesses"] } } });
+  assert.deepEqual(fileOf("2/agent.yaml").groups, {
+    shop: { ports: { tcp: [8080], allow: ["witnesses"], refuse: "reset" } },
+  });
 
   // The first machine sees the third as 10.0.3.99.
   sh(
@@ -181,4 +185,48 @@ test("an agent that returns during an invitation for its name is not revoked by 
   line.command.interrupt();
   refused(await line.command.done, /an agent b is running.*access revoke agent\/b --older-than/s);
   assert.deepEqual((await client.listAccess()).revocations, []);
+});
+
+test("a standby refuses clients at once, while witnesses see it up and the primary keeps its connections", {
+  skip,
+}, async (t) => {
+  const { net, folder, invite, obey, client } = await machines(t, "10.0.1.1");
+  const node = (machine: number, script: string) =>
+    net.spawn(machine, process.execPath, ["-e", script], { stdio: "ignore" });
+  const echo = 'net.createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(80)';
+  node(1, echo);
+  node(2, "http.createServer((_, response) => response.end()).listen(8080)");
+  const shop = async () => (await client.status()).groups[0] ?? assert.fail();
+  const areUp = async (): Promise<boolean> => (await shop()).sites.every(({ verdict }) => verdict === "up");
+  await until("both services run", areUp);
+  const busy = node(
+    3,
+    'const socket = net.connect(80, "10.0.1.1").resume(); setInterval(() => socket.write("x"), 1)',
+  );
+  for (const [at, site] of ["a", "b"].entries()) {
+    const joining = (await invite(`agent shop --site ${site}`))(at + 1);
+    await obey(at + 1, joining);
+    succeeded(await joining.done);
+  }
+  succeeded(await run(["enable", "shop", "--yes", "-a", `${folder}/1/data/admin.sock`]));
+  const knock =
+    'net.connect(8080, "10.0.2.1", process.exit).setTimeout(2000, process.exit).on("error", ({ code }) => console.log(code))';
+  await until("b refuses", () => net.run(3, process.execPath, ["-e", knock]).includes("ECONNREFUSED"));
+  await until("b could take over", async () => (await shop()).readiness?.to === "b" && (await areUp()));
+  assert.equal(busy.exitCode, null);
+});
+
+test("a host whose kernel cannot reject still joins, and drops instead", { skip }, async (t) => {
+  const { folder, invite, obey, sh, fileOf } = await machines(t, "10.0.1.1");
+  const nft = sh(2, "command -v nft").trim();
+  writeFileSync(`${folder}/nft`, `#!/bin/sh\nsed -u 's/reject/unsupported/g' | ${nft} "$@"\n`, {
+    mode: 0o755,
+  });
+  const { PATH } = process.env;
+  process.env["PATH"] = `${folder}:${PATH}`;
+  t.after(() => Object.assign(process.env, { PATH }));
+  const joining = (await invite("agent shop --site b"))(2);
+  await obey(2, joining);
+  assert.match(succeeded(await joining.done), /cannot reject/);
+  assert.equal(fileOf("2/agent.yaml").groups.shop.ports.refuse, "drop");
 });
