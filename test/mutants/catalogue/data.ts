@@ -27,13 +27,16 @@ export const DATA: readonly Mutant[] = [
     "keeps many lost writes",
     agent("database", "data.rejoin?.discard ?? null", "facts.diverged?.id ?? null"),
   ),
-  bug(
-    "Z3",
-    "C2: a site is rebuilt from whichever holds the ticket",
-    LOST,
-    "merely holds",
-    agent("upstream", " || reply.primary !== reply.data?.source?.site", ""),
-  ),
+  {
+    ...bug(
+      "Z3",
+      "C2: a site is rebuilt from whichever holds the ticket",
+      LOST,
+      "merely holds",
+      agent("upstream", " || reply.primary !== reply.data?.source?.site", ""),
+    ),
+    scenario: { file: "core/agent/upstream", name: "merely holds" },
+  },
   bug(
     "Z4",
     "C2: a promotion sets a deadline during a rebuild",

@@ -683,6 +683,7 @@ export const PLANS: readonly Mutant[] = [
     what: "what a dead witness once read in DNS chooses the first primary",
     from: OWN,
     breaks: "S5 DecidedOnRecord",
+    scenario: { file: "sim/going-live", name: "dead witness once read" },
     edits: [policy("placement", "recentViews(input).flatMap", "(input.heard ?? []).flatMap")],
   },
   {
@@ -690,6 +691,7 @@ export const PLANS: readonly Mutant[] = [
     what: "a change from mode approve to hold makes the group automatic",
     from: OWN,
     breaks: "S5 DecidedOnRecord",
+    scenario: { file: "core/witness/requests/validate-write", name: "come back with mode hold" },
     edits: [stateMachine("apply-config", 'mode === "hold" && (modeOf(', "false && (modeOf(")],
   },
   {

@@ -29,6 +29,8 @@ const BUGS: readonly (readonly [
       "withoutSite(state, input, primary, unseen, left)",
       "withoutSite(state, input, primary, undefined, left)",
     ),
+    "its majority needs the witness",
+    "core/witness/status/readiness",
   ],
   ["a hold is no obstacle", READY, witness("status/readiness", 'current.mode === "hold"', "false")],
   [

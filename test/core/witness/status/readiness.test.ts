@@ -335,3 +335,25 @@ test("while a preferred standby is about to become stable, no site is promised",
   assert.equal(upFor(stabilityMs - 100), "pending c standby_changes");
   assert.equal(upFor(0), "ready c");
 });
+
+test("a standby does not count if its majority needs the witness at the primary's site", () => {
+  const log = report(settled(), W, []);
+  const evidence = {
+    kind: "definite",
+    text: "",
+    count: 1,
+    falseAlarm: null,
+    rttMs: null,
+    loss: null,
+  } as const;
+  const observations = allWatched(config([group()])).map(({ key }) => ({
+    target: key,
+    opinion: key.startsWith("shop/a/") ? ("up" as const) : ("down" as const),
+    evidence,
+  }));
+  log.must({ kind: "observe", witness: W[2], abstaining: false, observations });
+  const input = inputOf(log);
+  const witnesses = input.config.witnesses.map((one) => (one.id === W[0] ? { ...one, site: A } : one));
+  const { state, obstacles } = readinessOf(log.state, { ...input, config: { ...input.config, witnesses } });
+  assert.deepEqual([state, ...obstacles.map(({ code }) => code)], ["not_ready", "standby_unseen"]);
+});
