@@ -102,7 +102,8 @@ export type AdminRequest =
     } & OnGroup)
   | ({ readonly kind: "transfer"; readonly to: WitnessId } & WithSession)
   | (MaintenanceCommand & WithSession)
-  | { readonly kind: "members" }
+  /** `fromLeader`: a follower passes on the leader's report, if it can get one. */
+  | { readonly kind: "members"; readonly fromLeader?: boolean }
   /** What a switchover to that site would do now, and why it would be refused. */
   | { readonly kind: "plan"; readonly group: string; readonly to: SiteId }
   | { readonly kind: "access" }

@@ -12,6 +12,7 @@ import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { GroupConfig, ProbeSpec, TargetKey } from "../model/config.js";
 import type { ConfigMessage } from "../model/config-change.js";
 import type { BeatAge } from "../model/heartbeat.js";
+import type { MembersMessage } from "../model/members.js";
 import type {
   Alarm,
   AlarmResult,
@@ -98,6 +99,7 @@ export type PeerMessage =
   /** Asks the leader to write the command; repeated until the state shows it. */
   | { readonly kind: "notify"; readonly command: NotifyCommand }
   | ConfigMessage
+  | MembersMessage
   | TakeoverMessage
   /** An agent's report, relayed to the leader. */
   | { readonly kind: "agent_report"; readonly report: AgentReport }

@@ -428,6 +428,8 @@ export class Witness {
       case "config_version":
       case "trial":
       case "trial_answer":
+      case "members_request":
+      case "members_answer":
         return;
       default:
         assertNever(message, "peer message");
