@@ -19,7 +19,7 @@ export function renderMembers(report: MembersReport, paint: Paint): string {
   if (clean.changeRunning) warnings.push("a membership change is running; the next one has to wait");
   if (clean.leader !== clean.witness && clean.members.length > 0)
     warnings.push(
-      `only the leader knows how much of the log each witness has${clean.leader === null ? "" : `: ask ${clean.leader}`}`,
+      `only the leader knows how much of the log each witness has${clean.leader === null ? "" : `, and its answer could not be fetched: run this on the machine of ${clean.leader}`}`,
     );
   if (clean.leader === null) warnings.push(`these are the last known members, running or not. ${SEE_STATUS}`);
   for (const warning of warnings) lines.push(paint.yellow(`! ${warning}`));

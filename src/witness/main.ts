@@ -40,7 +40,7 @@ import { type Closer, closeAll, onStopSignal } from "../runtime/stop.js";
 import { reportTls, watchFiles } from "../runtime/tls.js";
 import { mergeWarnings } from "../schema/merge-warnings.js";
 import { type ConfigProblem, formatPath, formatProblem } from "../schema/problem.js";
-import { refuseForwarded } from "./admin/pipeline.js";
+import { leaderMembersOf, refuseForwarded } from "./admin/pipeline.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./config/local.js";
 import { listeningOf } from "./config/own-settings.js";
 import { storedConfig } from "./config/stored.js";
@@ -317,6 +317,8 @@ async function run(
     onMessage: (from, message, disk, logVersion) => {
       if (message.kind === "trial" || message.kind === "trial_answer" || message.kind === "config_version")
         return isRestored ? onConfigMessage(from, message) : undefined;
+      if (message.kind === "members_request" || message.kind === "members_answer")
+        return isRestored ? void leaderMembers.onMessage(from, message) : undefined;
       const post = (): void => runtime.postSoon({ kind: "message", from, disk, logVersion, message });
       if (message.kind !== "forward" || message.write.kind !== "switchover") return post();
       // If the check itself fails, the steps will report any problem.
@@ -349,13 +351,14 @@ async function run(
   closers.push(reconcileRoutes(runtime, actuator));
   announceFailures(runtime, actuator);
   const preflight = switchoverPreflightOf(self.id, runtime, actuator);
+  const leaderMembers = leaderMembersOf(runtime, transport);
   const rules = new LocalRules(loaded.localFile, loaded.local, own?.config ?? null, restoredState, log);
   const { onMessage: onConfigMessage, ...configApi } = acceptConfigChanges(
     { self: self.id, own, started: { config, self }, rules, runtime, drivers },
     closers,
   );
   const logins = new Logins(tls ?? null, log, await People.open(join(dataDir, "people.json")));
-  const parts = { witness, runtime, drivers, preflight, logins, monoMs };
+  const parts = { witness, runtime, drivers, preflight, leaderMembers, logins, monoMs };
   await startServers({ ...settings, ...parts, ...configApi, dataDir, localActions }, closers);
 
   runtime.post(restoredInput(restored));

@@ -695,7 +695,7 @@ describe("members", () => {
     follower.answer = () => ({ kind: "members", report: at(nobody) });
     assert.match(
       (await run(["members", "-a", other])).stdout,
-      /answered by w1 [\s\S]*only the leader knows how much of the log each witness has: ask w2/,
+      /answered by w1 [\s\S]*only the leader knows how much of the log each witness has, and its answer could not be fetched: .* w2/,
     );
     t.mock.timers.reset();
   });

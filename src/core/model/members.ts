@@ -117,3 +117,8 @@ export function diskHolder(state: Membership, member: Member, disk: string): Mem
 export function samePeers(one: readonly string[], other: readonly string[]): boolean {
   return one.length === other.length && one.every((address, at) => address === other[at]);
 }
+
+/** A follower asks the leader for its report of the members; the core takes no part. `report`: as in admin.proto. */
+export type MembersMessage =
+  | { readonly kind: "members_request"; readonly id: string }
+  | { readonly kind: "members_answer"; readonly id: string; readonly report: Uint8Array };

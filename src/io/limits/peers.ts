@@ -35,6 +35,9 @@ export const GROUP_FAULTS_MAX = 1024;
 /** Addresses of one witness, typically one per network carrier. */
 export const PEER_ADDRESSES_MAX = 16;
 
+/** Size of the leader's report of the members. Unit: bytes. */
+export const MEMBERS_REPORT_BYTES_MAX = 64 * 1024;
+
 /** Size of a snapshot. Unit: bytes. */
 export const SNAPSHOT_BYTES_MAX = 1024 * 1024 * 1024;
 

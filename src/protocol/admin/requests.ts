@@ -193,7 +193,7 @@ const sessionless: { readonly [K in Exclude<RequestKind, SessionKind>]: MessageC
   status: message<Fields<"status">>({ linearizable: flag, filter: optional(statusFilter) }),
   moves: message<Fields<"moves">>({ group: name }),
   explain: message<Fields<"explain">>({ group: name }),
-  members: message<Fields<"members">>({}),
+  members: message<Fields<"members">>({ fromLeader: optional(flag) }),
   access: message<Fields<"access">>({}),
   plan: message<Fields<"plan">>({ group: name, to: branded(siteId, name) }),
   takeover: message<Fields<"takeover">>({

@@ -5,6 +5,7 @@
  *   2. The revocation guard may refuse a revocation (revocation.ts).
  *   3. The core answers. At a follower, it forwards a write to the leader.
  *   4. The response gains the facts that the core lacks: a plan's fresh findings, snapshot progress and TLS state.
+ *      On request, the leader's report of the members replaces a follower's.
  *   5. The metrics count the response.
  *
  * A forwarded write enters the leader through `refuseForwarded`. It needs only the first stage, because the follower
@@ -20,6 +21,7 @@ import { checkPlan, checkSwitchover, type SwitchoverPreflight } from "../preflig
 import type { Runtime } from "../runtime.js";
 import type { Drivers } from "../world.js";
 import type { AdminBackend } from "./calls.js";
+import { LeaderMembers } from "./leader-members.js";
 import { guardRevocations, type RevocationFacts } from "./revocation.js";
 
 export interface PipelineParts {
@@ -29,6 +31,7 @@ export interface PipelineParts {
   readonly runtime: Runtime;
   readonly drivers: Drivers;
   readonly preflight: SwitchoverPreflight;
+  readonly leaderMembers: LeaderMembers;
 }
 
 /** Maximum number of forwarded requests that are remembered. */
@@ -44,6 +47,8 @@ export function requestPipeline(parts: PipelineParts): AdminBackend["request"] {
     const ask: SwitchoverPreflight["ask"] = (asked) => askCore(asked, signal);
     let response = await answerAfterPreflight(request, { ...preflight, ask });
     response = withSnapshots(response, drivers.transport.snapshots());
+    if (request.kind === "members" && request.fromLeader === true && response.kind === "members")
+      response = { kind: "members", report: await parts.leaderMembers.fetch(response.report) };
     response = withTls(response, parts);
     drivers.tallies.onAnswer(request, response);
     return response;
@@ -73,6 +78,17 @@ export async function refuseForwarded(
   const [oldest] = forwarded.keys();
   if (forwarded.size > FORWARDED_MAX && oldest !== undefined) forwarded.delete(oldest);
   return refusal;
+}
+
+export function leaderMembersOf(runtime: Runtime, transport: Transport): LeaderMembers {
+  return new LeaderMembers(
+    (to, message) => transport.send(to, message, { urgent: false }),
+    async () =>
+      withSnapshots(
+        await runtime.request({ kind: "members" }, new AbortController().signal),
+        transport.snapshots(),
+      ),
+  );
 }
 
 function revocationFacts({ runtime, logins, drivers: { transport } }: PipelineParts): RevocationFacts {

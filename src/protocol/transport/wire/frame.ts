@@ -16,7 +16,9 @@ import {
 } from "../../../core/model/notify.js";
 import { PROBE_AGAIN_MAX } from "../../../core/model/observation.js";
 import type { PeerMessage } from "../../../core/witness/contract.js";
+import { MEMBERS_REPORT_BYTES_MAX } from "../../../io/limits/peers.js";
 import {
+  bytes,
   type Codec,
   checked,
   count,
@@ -176,6 +178,8 @@ const peerMessage = union<PeerMessage>(
     superseded: message<Of<"superseded">>({ node: counted(nodeId) }),
     forward,
     forwarded,
+    members_request: message<Of<"members_request">>({ id: name }),
+    members_answer: message<Of<"members_answer">>({ id: name, report: bytes(MEMBERS_REPORT_BYTES_MAX) }),
     config_version: message<Of<"config_version">>({ version: count, isQuestion: flag }),
     trial: trialRequest,
     trial_answer: trialAnswer,

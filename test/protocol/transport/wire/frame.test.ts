@@ -504,6 +504,8 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
       return assert.ok(isCount(body.message.version));
     case "trial":
     case "trial_answer":
+    case "members_request":
+    case "members_answer":
       return assert.ok(body.message.id.length > 0);
     case "muster":
       return assert.ok(
