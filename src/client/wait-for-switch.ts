@@ -87,7 +87,8 @@ function resultOf(plan: Plan, isHeld: boolean): SwitchResult {
   const reached = plan.status === "done";
   const took = plan.endedAtMs === null ? "" : ` in ${span(plan.endedAtMs - plan.startedAtMs)}`;
   const message = reached ? `all steps are done${took}` : (plan.endReason ?? `the plan ${plan.status}`);
-  return { reached, message: message + lossClause(plan), plan, isHeld };
+  const gap = plan.gapMs === undefined ? "" : `; no gate was open for ${span(plan.gapMs)}`;
+  return { reached, message: message + gap + lossClause(plan), plan, isHeld };
 }
 
 async function pollPlan(group: string, epoch: Epoch, decidedAt: number, options: Settings): Promise<Poll> {

@@ -150,7 +150,7 @@ export function groupWarnings(report: GroupReport, nowMs: number | null = null, 
   ].filter((text) => text !== null);
 }
 
-function formatGaps(
+export function formatGaps(
   { count, longestMs, sinceMs, untilMs, site, cause }: GapSeries,
   nowMs: number | null,
 ): string {

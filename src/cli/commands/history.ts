@@ -103,6 +103,7 @@ export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
       ...(at === 0 ? [] : [""]),
       `${paint.dim(instant(move.startedWallMs))}  ${what}: ${formatResult(move, paint)}`,
       `  because ${reason}`,
+      ...(move.gapMs === undefined ? [] : [`  no gate was open for ${span(move.gapMs)}`]),
       ...(move.loss === undefined ? [] : [`  ${describeLoss(move.loss)}`]),
       ...(endReason === null ? [] : [paint.red(`  ${endReason}`)]),
       ...indent(columns(steps.map((step) => stepCells(step, move.startedAtMs))), 2),

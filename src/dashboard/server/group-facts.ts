@@ -32,6 +32,7 @@ import { formatPolicyStatus } from "../../text/status.js";
 import { listed, plural, span } from "../../text/words.js";
 import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
 import { brief, lastLines, remedyOf, sentence, stopped } from "./words.js";
+import { formatGaps } from "../../text/warnings.js";
 
 /** From the first of these steps on, the old site no longer serves. */
 export const INTERRUPTING: ReadonlySet<StepName> = new Set<StepName>(["drain", "fence", "promote"]);
@@ -324,6 +325,15 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       status: worst.text,
       headline: headlineWith(", with a warning"),
       detail: stopped(worst.text),
+    };
+  const gaps = find("recent_gaps")?.facts;
+  if (gaps !== undefined)
+    return {
+      ...PLAIN,
+      state: "warning",
+      status: "clients were recently shut out",
+      headline: headlineWith(", but clients were recently shut out"),
+      detail: sentence(formatGaps(gaps, nowMs)),
     };
   if (readiness?.state === "pending")
     return {
