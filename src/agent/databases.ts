@@ -11,8 +11,10 @@ import { replaceFile } from "../io/files.js";
 import type { Log } from "../io/log/log.js";
 import { failed } from "../io/outcome.js";
 import type { Database, JobOutcome } from "../kinds/databases/contract.js";
+import { diskWarnings } from "../kinds/databases/disks.js";
 import { messageOf } from "../runtime/failure.js";
 import { DatabaseGuard, guardedGroups } from "./database-guard.js";
+import { WriteWatch } from "./database-writes.js";
 import { hasTimeLeft } from "./host/service-deadline.js";
 
 const READ_EVERY_MS = 200;
@@ -62,6 +64,7 @@ export class HostedDatabase {
   readonly #group: string;
   readonly #log: Pick<Log, "info" | "warn">;
   readonly #guard: DatabaseGuard;
+  readonly #writes: WriteWatch;
   readonly #markFile: string;
   #marking: Promise<void> | null = null;
   #untilMonoMs = 0;
@@ -78,6 +81,7 @@ export class HostedDatabase {
     this.#group = group;
     this.#log = log;
     this.#guard = new DatabaseGuard(config, group);
+    this.#writes = new WriteWatch(database);
     this.#markFile = join(config.dataDir, MARK + group);
   }
 
@@ -141,7 +145,11 @@ export class HostedDatabase {
 
   async faults(isSynchronous: boolean | null): Promise<readonly HostFault[]> {
     const unguarded = await this.#unguarded;
-    return [...(unguarded === null ? [] : [unguarded]), ...(await this.database.check(isSynchronous))];
+    return [
+      ...(unguarded === null ? [] : [unguarded]),
+      ...(await diskWarnings(await this.database.directories())),
+      ...(await this.database.check(isSynchronous)),
+    ];
   }
 
   /** Waits for the running job. The server and its deadline stay as they are. */
@@ -152,7 +160,8 @@ export class HostedDatabase {
 
   async #read(): Promise<DataFacts> {
     const { whyAsynchronous } = this.database;
-    return { ...(await this.database.read()), ...(whyAsynchronous !== null && { whyAsynchronous }) };
+    const facts = this.#writes.addTo(await this.database.read());
+    return { ...facts, ...(whyAsynchronous !== null && { whyAsynchronous }) };
   }
 
   async #carryOut(job: DataJob, signal: AbortSignal): Promise<JobOutcome> {

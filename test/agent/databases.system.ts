@@ -45,6 +45,8 @@ function stage(t: TestContext, overrides: Partial<Database> = {}) {
     read: async () => FACTS,
     run: async () => done("fine"),
     check: async () => [],
+    whyNoWrites: async () => null,
+    directories: async () => [],
     close: async () => {},
     stopCommand: ["rm", "-f", file],
     writablePaths: [],

@@ -28,6 +28,7 @@ import { Confirmations } from "./confirmations.js";
 import type { HookOrder } from "./contract.js";
 import type { DataJob } from "./data-job.js";
 import { checkedOutcome, DataJobs } from "./data-jobs.js";
+import { DataWrites } from "./data-writes.js";
 import { Followers } from "./followers.js";
 import type { SavedReply } from "./handover-state.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
@@ -75,6 +76,7 @@ export class Database {
   readonly #upstream: Upstream;
   readonly #confirmations = new Confirmations();
   readonly #last = new LastReading();
+  readonly #writes = new DataWrites();
   #reply: SavedReply | null = null;
   #facts = UNREAD;
   #readings = 0;
@@ -156,12 +158,13 @@ export class Database {
 
   /** It should be writable, and cannot be made so. */
   get trouble(): string | null {
-    if (this.#reply?.held == null || !this.#reply.serve || !this.blocksClients) return null;
+    if (this.#reply?.held == null || !this.#reply.serve) return null;
+    if (!this.blocksClients) return this.#writes.trouble;
     const jobs = this.#jobs;
     if (this.#check.behind !== undefined)
       return describeBehind(this.#check.behind, this.#self.group, this.#self.site);
     const failure = jobs.failureOf("inspect") ?? jobs.failureOf("promote") ?? jobs.failureOf("sync");
-    return failure === undefined ? null : `the database cannot be made writable: ${failure}`;
+    return failure === undefined ? this.#writes.trouble : `the database cannot be made writable: ${failure}`;
   }
 
   get faults(): readonly HostFault[] {
@@ -191,7 +194,8 @@ export class Database {
   }
 
   claim(monoMs: number): Pick<AgentGroupReport, "data" | "stopFailure"> {
-    const facts = this.#facts;
+    const { writeFailure: _, isRecovering: _recovering, ...facts } = this.#facts;
+    const { unwritable } = this.#writes;
     const verified = this.#verified;
     const [reading, request] = [this.reading(monoMs), this.#synced.request];
     const [rejoinFailure, stopFailure] = [this.#jobs.failureOf("rejoin"), this.#jobs.failureOf("stop")];
@@ -199,6 +203,7 @@ export class Database {
     return {
       data: {
         facts,
+        ...(unwritable && { unwritable }),
         ...(reading && { reading }),
         ...(request && { request }),
         ...(rejoinFailure && { rejoinFailure }),
@@ -267,7 +272,10 @@ export class Database {
       this.#context.isReportDue = true;
     const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.#self.site);
     this.#confirmations.onRead(facts, confirmed?.position ?? 0);
+    const shouldWrite = this.#isSource && this.#reply?.held != null && member !== "spare";
+    this.#writes.onRead(shouldWrite ? facts.writeFailure : undefined, monoMs);
     this.#noteRestart(role, monoMs);
+    if (facts.isRecovering) this.#last.onReadOnly(monoMs - ageMs);
     if (role === "unknown") return;
     // A site's leader gives up by itself if its promotion takes long, as while the witnesses wait for a standby.
     const isUnevaluated = this.#followers === null && this.#check.behind === undefined;
@@ -409,7 +417,8 @@ export class Database {
     // The host must not stop a database in the middle of its rebuild.
     const mayPromote = (isOrdered || this.#mayResume) && this.#jobs.running?.kind !== "rejoin";
     if (this.#needsStop || mayPromote) this.#setDeadline(leaseEndMonoMs);
-    if (this.#isSource && !this.#isSpare && this.#mayBeWriting) this.#last.onUnread(monoMs);
+    if (this.#isSource && !this.#isSpare && this.#mayBeWriting && !facts.isRecovering)
+      this.#last.onUnread(monoMs);
     if (data === undefined || followers === null || !this.#isPromoted || facts.role !== "primary") return;
     if (this.#synced.update(held, data, facts, followers)) this.#context.isReportDue = true;
   }

@@ -31,6 +31,8 @@ interface Watched {
   readonly agent: string;
   readonly group: string;
   readonly target: TargetKey;
+  /** All agents of its site. */
+  readonly neighbours: readonly string[];
   /** Since when the agent has been configured with these terms; before that it had no reason to report. */
   readonly sinceMonoMs: number;
   /** A required check of its site uses quick silence. */
@@ -242,10 +244,17 @@ export class AgentWatch {
       const since = new Map(isSame ? this.#watched?.agents.map((one) => [one.target, one.sinceMonoMs]) : []);
       const agents = config.groups.flatMap((group) =>
         group.sites.flatMap(({ site, targets }) =>
-          agentsAt(group, site).map((agent) => {
+          agentsAt(group, site).map((agent, _, neighbours) => {
             const target = targetKey(group.id, site, agentTarget(agent));
             const isQuick = targets.some((one) => isRequiredOfPrimary(one) && quickSilenceOf(one) !== null);
-            return { agent, group: group.id, target, sinceMonoMs: since.get(target) ?? monoMs, isQuick };
+            return {
+              agent,
+              group: group.id,
+              target,
+              neighbours,
+              sinceMonoMs: since.get(target) ?? monoMs,
+              isQuick,
+            };
           }),
         ),
       );
@@ -256,7 +265,7 @@ export class AgentWatch {
   }
 
   #opinionOf(
-    { agent, group, target, sinceMonoMs, isQuick }: Watched,
+    { agent, group, target, neighbours, sinceMonoMs, isQuick }: Watched,
     monoMs: number,
     timeoutMs: number,
     terms: LeaseTerms,
@@ -277,6 +286,9 @@ export class AgentWatch {
       return { opinion: "down", evidence: evidence("definite", text) };
     }
     if (claim.trouble !== null) return { opinion: "down", evidence: evidence("definite", claim.trouble) };
+    const shared =
+      claim.data?.facts.member === "spare" && this.#leadersTrouble(neighbours, group, monoMs - timeoutMs);
+    if (shared) return { opinion: "down", evidence: evidence("definite", shared) };
     // Measured up to its last report: what it has done since is unknown here.
     const shutMs = heard.atMonoMs - (this.#shut.get(placeOf(agent, group)) ?? monoMs);
     if (shutMs > timeoutMs + terms.renewEveryMs) {
@@ -285,6 +297,17 @@ export class AgentWatch {
     }
     this.#healthyMs.set(target, heard.atMonoMs);
     return REPORTS;
+  }
+
+  /** A site elects no other server while its leader runs, so a spare does not make up for the leader's full disk. */
+  #leadersTrouble(agents: readonly string[], group: string, sinceMonoMs: number): string | null {
+    for (const agent of agents) {
+      const { data, trouble } = this.claimOf(agent, group) ?? {};
+      const isCurrent = (this.#heard.get(agent)?.atMonoMs ?? 0) >= sinceMonoMs;
+      if (isCurrent && trouble && data?.facts.role === "primary" && data.unwritable?.isStorage)
+        return `agent ${agent} has the site's leader, and ${trouble}`;
+    }
+    return null;
   }
 }
 

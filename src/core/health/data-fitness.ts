@@ -35,7 +35,10 @@ export function fitnessOf(evidence: DataEvidence, site: SiteId): Fitness {
   }
   if (role === "primary" && site === evidence.state.ticket.site)
     return { opinion: "up", text: "it has been promoted" };
-  const why = whyNoStandby(evidence, site, heard.claim) ?? whyIncomplete(evidence, site);
+  const why =
+    whyNoRoom(evidence, heard.claim) ??
+    whyNoStandby(evidence, site, heard.claim) ??
+    whyIncomplete(evidence, site);
   if (why !== null) return down(why);
   if (hasAllWrites(evidence.state, site)) return { opinion: "up", text: "it has every acknowledged write" };
   return evidence.reading === undefined
@@ -55,6 +58,19 @@ function asFirstPrimary({ sites }: DataEvidence, site: SiteId): Fitness {
   const text = all.map((one) => one.text).join("; ");
   if (all.some(({ opinion }) => opinion === "unknown")) return { opinion: "unknown", text };
   return { opinion: all.every(({ isAsNeeded }) => isAsNeeded) ? "up" : "down", text };
+}
+
+/** What the source's agent says now. Its last word must not keep a standby from replacing a lost site. */
+function failureOfSource(evidence: DataEvidence): DataClaim["unwritable"] {
+  const { source } = evidence.state;
+  const heard = source && heardAt(evidence, source.site);
+  return heard !== undefined && heard.ageMs <= evidence.leaseMs ? heard.claim.unwritable : undefined;
+}
+
+/** A nearly full disk is better than a dead primary, but would soon end like a full one. */
+function whyNoRoom(evidence: DataEvidence, { facts: { disk } }: DataClaim): string | null {
+  if (disk === undefined) return null;
+  return disk.hasFailed || failureOfSource(evidence)?.isStorage === true ? disk.why : null;
 }
 
 function whyNoStandby({ group, limits }: DataEvidence, site: SiteId, { facts }: DataClaim): string | null {
@@ -84,7 +100,10 @@ function whyIncomplete(evidence: DataEvidence, site: SiteId): string | null {
   const timeline = heardAt(evidence, site)?.claim.facts.timeline;
   if (timeline !== reading.timeline)
     return `it is on timeline ${timeline}, and the primary on ${reading.timeline}`;
-  if (unreadMs > slackMs) return "the primary went on while its agent could not read its position";
+  if (unreadMs > slackMs)
+    return failureOfSource(evidence) === undefined
+      ? "the primary went on while its agent could not read its position"
+      : "the primary does not answer, so the lag is unknown";
   return whyBeyondLoss(evidence, site);
 }
 

@@ -165,6 +165,13 @@ export class DataWatch {
     return "claim" in heard ? heard.claim : undefined;
   }
 
+  /** As `claimAt`, unless that agent has fallen silent. It also has a database that does not answer. */
+  currentClaimAt(group: GroupConfig, site: SiteId): DataClaim | undefined {
+    const { leaseMs } = this.#terms;
+    const speaker = speakerOf(this.#managers(group, site), leaseMs);
+    return speaker && this.#around.monoMs - speaker.atMonoMs <= leaseMs ? speaker.claim : undefined;
+  }
+
   #heardOf(group: GroupConfig, site: SiteId): HeardData | Fitness {
     const { monoMs } = this.#around;
     const managers = this.#managers(group, site);

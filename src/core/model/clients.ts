@@ -1,5 +1,8 @@
-/** What clients see of a group, by its `client` check. It is reported to people, and no decision depends on it. */
-import type { WitnessId } from "../base/ids.js";
+/**
+ * What clients see of a group, by its `client` check and its database's writes. It is reported to people, and no
+ * decision depends on it.
+ */
+import type { SiteId, WitnessId } from "../base/ids.js";
 import type { CombinedProbe, SingleProbe, TargetKey } from "./config.js";
 
 /** A check of the name or address that clients use. */
@@ -18,7 +21,7 @@ export function isClientKey(key: TargetKey): boolean {
   return /^[^/]+\/client$/.test(key);
 }
 
-/** A majority has come to see the check fail, or pass again. */
+/** A majority has come to see the check fail, or the primary's database takes no writes; or that is over. */
 export interface ClientsCommand extends Omit<NotServed, "sinceMs"> {
   readonly kind: "clients";
   readonly group: string;
@@ -33,6 +36,16 @@ export interface NotServed {
   readonly witnesses: readonly WitnessId[];
   /** The answer that one of them got. */
   readonly text: string;
+  /** The site whose database takes no writes. Then `text` is its agent's reason, and there are no `witnesses`. */
+  readonly database?: SiteId;
+}
+
+/** `ClientStatus.check` while the primary's database is the cause. */
+export const WRITES_CHECK = "database writes";
+
+/** Also stored in the history, so its wording is state. */
+export function unwritableText(site: SiteId, why: string): string {
+  return `the primary database at ${site} takes no writes (${why})`;
 }
 
 /** Also stored in the history, so its wording is state. */

@@ -53,6 +53,8 @@ export interface DataFacts {
   readonly activity?: string;
   /** Why it does not answer; or why a standby could not be promoted, such as a paused replay. */
   readonly problem?: string;
+  /** Role `unknown`: it recovers from a crash, so it takes no writes now, but may at any moment. */
+  readonly isRecovering?: true;
   /** Absent: it is the only server at its site. */
   readonly member?: (typeof MEMBER_STATES)[number];
   /** Why its kind cannot keep `loss: none`; absent: it can. */
@@ -77,6 +79,23 @@ export interface DataFacts {
   readonly progress?: string;
   /** What the last rejoin found only here. It outlasts that rejoin and restarts, until the next promotion. */
   readonly diverged?: Diverged;
+  /** Why clients could not write, if this were their primary. Absent: no reason is known. */
+  readonly writeFailure?: WriteFailure;
+  /** Absent: the disks of its data and log have room, or nothing is known about them. */
+  readonly disk?: DiskProblem;
+}
+
+export interface WriteFailure {
+  /** In the server's words, where it has any. */
+  readonly why: string;
+  /** The server or the file system has confirmed a storage error, so another site may do better. */
+  readonly isStorage: boolean;
+}
+
+export interface DiskProblem {
+  readonly why: string;
+  /** It is full, read-only or broken. False: it is nearly full. */
+  readonly hasFailed: boolean;
 }
 
 export interface Follower {
@@ -209,7 +228,9 @@ export type DataCommand =
 
 /** What an agent reports about its database. */
 export interface DataClaim {
-  readonly facts: DataFacts;
+  readonly facts: Omit<DataFacts, "writeFailure" | "isRecovering">;
+  /** It is the source and has the ticket, but has taken no writes for that long. */
+  readonly unwritable?: WriteFailure & { readonly forMs: number };
   readonly reading?: SourceReading;
   readonly request?: SyncRequest;
   /** Why the last rejoin failed, while the database does not follow the source. */

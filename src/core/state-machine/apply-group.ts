@@ -1,7 +1,7 @@
 /** An operator's all-clear for a group, and what the leader notes without acting. */
 
 import { epoch } from "../base/ids.js";
-import { failureText } from "../model/clients.js";
+import { failureText, unwritableText } from "../model/clients.js";
 import type { CommandOf } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { REJOIN_WAITS } from "../model/data.js";
@@ -122,19 +122,27 @@ export function readiness(state: State, { group: id, code, message }: CommandOf<
 
 /** Records, once, that clients are not served, or are served again. */
 export function clients(state: State, { nowMs }: Stamp, command: CommandOf<"clients">): Change {
-  const { group: id, isServed, witnesses, text, forMs } = command;
+  const { group: id, isServed, witnesses, text, forMs, database } = command;
   const group = lookup(state.groups, id);
   if (group === undefined || state.config === null) return refused(`no group ${id} is configured`);
   const { notServed, ...rest } = group;
   if (isServed === (notServed === undefined)) return refused("that is noted already");
   const sinceMs = Math.max(0, nowMs - forMs);
   if (notServed === undefined) {
-    const message = `${id} is NOT SERVED: ${failureText(witnesses, text)}`;
+    const why = database === undefined ? failureText(witnesses, text) : unwritableText(database, text);
+    const message = `${id} is NOT SERVED: ${why}`;
     return withGroup(
       state,
-      { ...rest, notServed: { sinceMs, witnesses, text } },
+      { ...rest, notServed: { sinceMs, witnesses, text, ...(database && { database }) } },
       auditEvent("note", group.id, message),
     );
+  }
+  if (notServed.database !== undefined) {
+    const message =
+      findGroup(state.config, id)?.data === undefined
+        ? `${id} no longer has a managed database`
+        : `${id} is served again: the primary database at ${group.source?.site} takes writes`;
+    return withGroup(state, rest, auditEvent("note", group.id, message));
   }
   const message =
     findGroup(state.config, id)?.client === undefined

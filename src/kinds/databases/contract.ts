@@ -36,10 +36,17 @@ export interface DatabasePlace {
   readonly hasLease: string;
 }
 
-/** Opening one changes nothing, and neither do `read` and `check`. No method rejects. */
+/** Opening one changes nothing, and neither do `read` and `check`. Only `whyNoWrites` rejects. */
 export interface Database {
   /** Called several times a second, also during a job. Answers within a second. */
   read(): Promise<DataFacts>;
+  /**
+   * Why a primary takes no writes; null: it does, or only load or a lock is in their way. It adds nothing to the log,
+   * where a rejoin would count it as lost data. It hangs if the server does, and rejects if it cannot tell.
+   */
+  whyNoWrites(hasDiskFailed: boolean): Promise<string | null>;
+  /** Where its data and its log are. */
+  directories(): Promise<readonly string[]>;
   /** Ends soon after `signal`, unless that would damage the data. */
   run(job: DataJob, signal: AbortSignal): Promise<JobOutcome>;
   /** What is missing, each with the line to add. `isSynchronous`: the group has `loss: none`; null if unknown. */

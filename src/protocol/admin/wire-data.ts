@@ -37,6 +37,9 @@ type Internal =
   | "activity"
   | "startsWritable"
   | "member"
+  | "writeFailure"
+  | "isRecovering"
+  | "disk"
   | "whyAsynchronous";
 
 const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({

@@ -1,5 +1,6 @@
 /**
- * Says whether clients are served, from the witnesses' opinions of a group's `client` check.
+ * Says whether clients are served, from the witnesses' opinions of a group's `client` check. A primary database
+ * that takes no writes overrules them, because a check may only connect.
  *
  * With a leader, it takes a majority of all witnesses to begin or end "not served", and the leader writes both to the
  * log. Without one, a witness cannot tell a lost site from a broken link. It then speaks only for itself, and only if
@@ -7,8 +8,15 @@
  */
 import type { WitnessId } from "../../base/ids.js";
 import { memoize } from "../../base/memoize.js";
-import type { ClientWatch, Detector } from "../../health/health.js";
-import { type ClientStatus, clientKey, type ExpectedFailure, failureText } from "../../model/clients.js";
+import type { ClientWatch, DataWatch, Detector } from "../../health/health.js";
+import {
+  type ClientStatus,
+  clientKey,
+  type ExpectedFailure,
+  failureText,
+  unwritableText,
+  WRITES_CHECK,
+} from "../../model/clients.js";
 import { majority, probeText } from "../../model/config.js";
 import type { LiveStatus } from "../../model/failsafe-status.js";
 import { lookup } from "../../model/group.js";
@@ -16,6 +24,7 @@ import type { State } from "../../model/state.js";
 import type { ClientProbes } from "../views/client-probes.js";
 import type { Views } from "../views/views.js";
 import type { WitnessContext } from "../witness-context.js";
+import { WriteOutages } from "./write-outages.js";
 
 /** Longer than an election takes. Unit: ms. */
 const ALONE_MS = 10_000;
@@ -45,6 +54,7 @@ export class ClientStatuses {
   readonly #probes: ClientProbes;
   readonly #views: Pick<Views, "observationOf">;
   readonly #detector: Pick<Detector, "ownProbes" | "reaches">;
+  readonly #writeOutages: WriteOutages;
   /** The checks that failed here while the cluster saw them pass, and have not passed since. */
   readonly #outvoted = new WeakSet<ClientWatch>();
   #silentMs = 0;
@@ -56,11 +66,13 @@ export class ClientStatuses {
     probes: ClientProbes,
     views: Pick<Views, "observationOf">,
     detector: Pick<Detector, "ownProbes" | "reaches">,
+    data: DataWatch,
   ) {
     this.#context = context;
     this.#probes = probes;
     this.#views = views;
     this.#detector = detector;
+    this.#writeOutages = new WriteOutages(context, data);
   }
 
   /** `silentMs`: how long this witness has listened without hearing a leader. */
@@ -69,6 +81,7 @@ export class ClientStatuses {
     this.#silentMs = silentMs;
     if (monoMs - this.#countedAtMonoMs < COUNT_EVERY_MS) return;
     this.#countedAtMonoMs = monoMs;
+    this.#writeOutages.update(this.#hasLeader);
     for (const [id, { watch }] of this.#probes.all) {
       if (watch.opinion === "up" || lookup(state.groups, id)?.notServed !== undefined)
         this.#outvoted.delete(watch);
@@ -83,8 +96,10 @@ export class ClientStatuses {
     const { state, monoMs } = context;
     if (state.config === null || monoMs - this.#notedAtMonoMs < COUNT_EVERY_MS) return;
     this.#notedAtMonoMs = monoMs;
+    this.#proposeWriteOutages();
     let left = NOTES_AT_ONCE;
     for (const group of new Set([...this.#probes.all.keys(), ...unservedAmong(state.groups)])) {
+      if (this.#writeOutages.all.has(group) && lookup(state.groups, group)?.notServed !== undefined) continue;
       const watch = this.#probes.all.get(group)?.watch;
       const change = lookup(state.groups, group)?.notServed === undefined ? "down" : "up";
       const { [change]: witnesses, texts } = this.#votesOn(group);
@@ -104,13 +119,28 @@ export class ClientStatuses {
     }
   }
 
+  #proposeWriteOutages(): void {
+    const context = this.#context;
+    this.#writeOutages.update(true);
+    for (const [group, { database, text, sinceMonoMs }] of this.#writeOutages.all) {
+      const key = `clients ${group}`;
+      if (lookup(context.state.groups, group)?.notServed !== undefined || context.isProposed(key)) continue;
+      const forMs = Math.round(context.monoMs - sinceMonoMs);
+      context.propose(key, { kind: "clients", group, isServed: false, witnesses: [], text, forMs, database });
+    }
+  }
+
+  /** The groups that have a status. */
+  get #watched(): ReadonlySet<string> {
+    return new Set([...this.#probes.all.keys(), ...this.#writeOutages.all.keys()]);
+  }
+
   /** What the groups' reports gain. */
   live(): NonNullable<LiveStatus["live"]> {
     const { state, role } = this.#context;
     const isOld = role.leader === null || !this.#hasLeader;
-    const groups = isOld
-      ? (state.config?.groups ?? [])
-      : [...this.#probes.all.values()].map(({ group }) => group);
+    const watched = this.#watched;
+    const groups = state.config?.groups.filter(({ id }) => isOld || watched.has(id)) ?? [];
     return Object.fromEntries(
       groups.map((group) => {
         const clients = this.of(group.id);
@@ -128,11 +158,28 @@ export class ClientStatuses {
   /** The groups that this witness has to report itself, because there is no log to do it. */
   unservedHere(): readonly string[] {
     if (this.#silentMs < ALONE_MS) return [];
-    return [...this.#probes.all.keys()].filter((id) => this.of(id)?.state === "not_served");
+    return [...this.#watched].filter((id) => this.of(id)?.state === "not_served");
   }
 
-  /** Undefined: the group has no client check. */
+  /** Undefined: the group has no client check, and no database that is known to take no writes. */
   of(id: string): ClientStatus | undefined {
+    const checked = this.#byCheck(id);
+    const outage = this.#writeOutages.all.get(id);
+    if (outage === undefined) return checked;
+    const { passing = [], failing = [], measured } = checked ?? {};
+    return {
+      state: "not_served",
+      forMs: Math.round(this.#context.monoMs - outage.sinceMonoMs),
+      check: WRITES_CHECK,
+      message: unwritableText(outage.database, outage.text),
+      passing,
+      failing,
+      isLocal: this.#silentMs >= ALONE_MS,
+      ...(measured && { measured }),
+    };
+  }
+
+  #byCheck(id: string): ClientStatus | undefined {
     const probed = this.#probes.all.get(id);
     if (probed === undefined) return undefined;
     const { watch } = probed;
@@ -143,7 +190,11 @@ export class ClientStatuses {
     const facts = { check: probeText(watch.check), passing, failing, isLocal, ...(measured && { measured }) };
     const ownMs = Math.round(moment.monoMs - watch.sinceMs);
     const noted = lookup(state.groups, id)?.notServed;
-    if (noted !== undefined && !isLocal) {
+    if (
+      noted !== undefined &&
+      !isLocal &&
+      (noted.database === undefined || failing.length > passing.length)
+    ) {
       const still = [...new Set([...noted.witnesses, ...failing])].filter((one) => !passing.includes(one));
       const message = failureText(still.length === 0 ? noted.witnesses : still, texts.down || noted.text);
       return {

@@ -1,20 +1,29 @@
 /** MySQL and MariaDB with GTID replication. */
+import { dirname, resolve } from "node:path";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { Branch, DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
+import { withDeadline } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace } from "../contract.js";
+import { diskProblem } from "../disks.js";
 import { Driver, type Report } from "../driver.js";
+import { DatabaseError } from "../error.js";
 import { killScript, ownersCommand } from "../programs.js";
 import { check } from "./check.js";
 import { MARIADB } from "./mariadb.js";
 import { MYSQL } from "./mysql.js";
 import { drain, inspect, open, promote, release, verify } from "./primary.js";
+import { DIRECTORIES } from "./proof.js";
 import { Reader } from "./reading.js";
 import { Rejoining } from "./rejoin.js";
 import { MARK, type MysqlConfig, Server } from "./server.js";
+import type { Row } from "./session.js";
+import { readFromLog } from "./writes.js";
 
 /** A check that takes longer is repeated less often, so that it does not keep a large schema busy. */
 const SLOW_CHECK_MS = 8000;
+/** On a failed disk, a reading that takes longer is assumed to wait for the binary log. */
+const STUCK_MS = 200;
 
 export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements Database {
   readonly whyAsynchronous: string;
@@ -23,6 +32,8 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
   readonly #server: Server;
   readonly #reader: Reader;
   #passedUntilMs = 0;
+  /** The last reading that showed its role. */
+  #known: DataFacts | null = null;
 
   constructor(config: MysqlConfig<Kind>, place: DatabasePlace) {
     const dialect = config.kind === "mysql" ? MYSQL : MARIADB;
@@ -37,8 +48,38 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     this.#reader = new Reader(this.#server);
   }
 
-  protected readServer(): Promise<DataFacts> {
-    return this.#reader.read();
+  override async read(): Promise<DataFacts> {
+    const reading = super.read();
+    const prompt = await withDeadline(reading, STUCK_MS, null);
+    if (prompt !== null && prompt.role !== "unknown") return prompt;
+    const fromLog = this.#readFromLog().catch(() => null);
+    return (await withDeadline(fromLog, STUCK_MS, null)) ?? reading;
+  }
+
+  async #readFromLog(): Promise<DataFacts | null> {
+    const { logFile } = this.#reader;
+    const known = this.#known;
+    if (!this.#server.isOpened || known?.role !== "primary") return null;
+    return (await diskProblem(await this.directories()))?.hasFailed ? readFromLog(known, logFile) : null;
+  }
+
+  protected async readServer(): Promise<DataFacts> {
+    const facts = await this.#reader.read();
+    if (facts.role !== "unknown") this.#known = facts;
+    return facts;
+  }
+
+  async whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
+    if (hasDiskFailed) throw new DatabaseError("only a transaction could show that it still takes writes");
+    return this.#reader.writes.whyNone();
+  }
+
+  async directories(): Promise<readonly string[]> {
+    const data = this.#server.path();
+    const options = await this.#server.options(Number.POSITIVE_INFINITY).catch((): Row => ({}));
+    const logs = [options["log_bin"], options["relay_log"]].map((file = "") => dirname(file));
+    const all = ["", ...logs, ...DIRECTORIES.map((name) => options[name] ?? "")];
+    return [...new Set(all.map((directory) => resolve(data, directory)))];
   }
 
   protected inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory> {

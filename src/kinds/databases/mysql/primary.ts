@@ -82,6 +82,7 @@ export async function promote(
 
 async function markPrimary(server: Server, logFile: string): Promise<void> {
   const { source, position: _, isRewritten: _accepted, ...lasting } = await server.mark();
+  server.isOpened = true;
   const openedIn = await fileId(logFile);
   await server.setMark({ ...lasting, role: "primary", openedIn, ...(source && { predecessor: source }) });
 }

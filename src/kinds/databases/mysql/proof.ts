@@ -7,7 +7,7 @@ import type { Server } from "./server.js";
 import type { Session } from "./session.js";
 
 const CATALOG_MS = 60_000;
-const DIRECTORIES = [
+export const DIRECTORIES = [
   "innodb_data_home_dir",
   "innodb_log_group_home_dir",
   "innodb_undo_directory",

@@ -13,6 +13,7 @@ import { followedSite } from "./replica.js";
 import { type Mark, OLD, type Server } from "./server.js";
 import { codeOf, type Session } from "./session.js";
 import { FILE_BYTES, isStreaming, positionOf, readState, type State } from "./state.js";
+import { Writes } from "./writes.js";
 
 /** A later answer of a replica is used by the next reading. */
 const ASK_MS = 100;
@@ -28,6 +29,11 @@ interface Peer {
 }
 
 export class Reader {
+  readonly writes: Writes;
+  /** The binary log that it wrote when it last answered. */
+  logFile = "";
+  /** The connection on which it was last seen writable. */
+  #writableOn: number | null = null;
   readonly #server: Server;
   readonly #session: Session;
   readonly #peers: readonly Peer[];
@@ -39,6 +45,7 @@ export class Reader {
   constructor(server: Server) {
     this.#server = server;
     this.#session = server.session();
+    this.writes = new Writes(server, this.#session);
     this.#peers = server.others.map((site) => {
       const session = server.session(addressOf(server.config, site));
       return { site, session, isAsked: false, state: null };
@@ -68,7 +75,12 @@ export class Reader {
     const { isWritable, upstream, position } = state;
     const applyMs = this.#applyMs(state);
     const history = historyOf(state, mark);
-    if (isWritable || (mark.role === "held" && upstream === null)) {
+    this.logFile = state.logFile;
+    if (isWritable) this.#writableOn = this.#session.connections;
+    // Neither the agent nor a restart has made it read-only. As a standby it would be promoted, against somebody's will.
+    const isClosedByHand =
+      server.isOpened && mark.role === "primary" && this.#writableOn === this.#session.connections;
+    if (isWritable || ((mark.role === "held" || isClosedByHand) && upstream === null)) {
       const followers = (await Promise.all(this.#peers.map((peer) => this.#follower(peer, state)))).flat();
       // A test write may have begun since the mark was read.
       const activity = activityOf(state, await server.mark());
@@ -82,7 +94,7 @@ export class Reader {
         ),
         activity,
         followers,
-        holdsCommits: !isWritable,
+        holdsCommits: !isWritable && !isClosedByHand,
       };
     }
     const hasGap = await this.#hasGap(state, mark);

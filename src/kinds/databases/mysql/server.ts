@@ -73,6 +73,8 @@ export class Server extends Service {
   readonly others: readonly SiteId[];
   /** For jobs. */
   readonly sql: Session;
+  /** This process has let it take writes, and has not stopped it since. On a full disk, the mark may be outdated. */
+  isOpened = false;
   #options: { readonly atMs: number; readonly values: Row } | null = null;
 
   constructor(dialect: Dialect, config: MysqlConfig, place: DatabasePlace) {
@@ -238,6 +240,7 @@ export class Server extends Service {
 
   /** Makes it read-only, or kills it if that takes too long, as it can behind a running statement. */
   async stop(graceMs: number, signal: AbortSignal): Promise<string> {
+    this.isOpened = false;
     if (!(await exists(this.path()))) return "there is no database";
     const { role } = await this.mark().catch((): Mark => ({}));
     let isReplica = role === "replica" || role === "rebuilding";

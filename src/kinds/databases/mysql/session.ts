@@ -33,6 +33,8 @@ export function isRefusal(error: unknown): boolean {
 
 export class Session {
   isEncrypted = false;
+  /** Counts its connections. While it stays the same, all answers come from one process. */
+  connections = 0;
   readonly #name: string;
   readonly #login: () => Promise<Login>;
   #link: { readonly socket: Socket; readonly connection: Connection } | null = null;
@@ -89,6 +91,7 @@ export class Session {
       typeCast: (field) => field.string("utf8") ?? "",
     });
     connection.on("error", () => socket.destroy());
+    this.connections += 1;
     this.#link = { socket, connection };
     await this.#ask(PREAMBLE, signal, CONNECT_MS).catch((error: Error) =>
       codeOf(error) === "HANDSHAKE_NO_SSL_SUPPORT" ? this.#open(signal, false) : Promise.reject(error),

@@ -14,6 +14,7 @@ import { verify, WRITE } from "../postgresql/primary.js";
 import { stopCommand } from "../postgresql/processes.js";
 import { Reader } from "../postgresql/reading.js";
 import { Streams } from "../postgresql/streams.js";
+import { directories } from "../postgresql/writes.js";
 import { check, whyUnusable } from "./check.js";
 import { PAUSED, promotesAlone } from "./cluster.js";
 import { findScript } from "./daemon.js";
@@ -84,6 +85,14 @@ export class Patroni extends Driver implements Database {
           : "leaderless",
       startsWritable: facts.role !== "empty" && promotesAlone(loaded),
     };
+  }
+
+  whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
+    return this.#reader.writes.whyNone(hasDiskFailed);
+  }
+
+  directories(): Promise<readonly string[]> {
+    return directories(this.#member);
   }
 
   protected inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory> {

@@ -15,6 +15,7 @@ import { Reader } from "./reading.js";
 import { rejoin } from "./rejoin.js";
 import { Server } from "./server.js";
 import { Streams } from "./streams.js";
+import { directories } from "./writes.js";
 
 export class Postgresql extends Driver implements Database {
   readonly whyAsynchronous = null;
@@ -37,6 +38,14 @@ export class Postgresql extends Driver implements Database {
 
   protected readServer(isJobRunning: boolean): Promise<DataFacts> {
     return this.#reader.read(isJobRunning);
+  }
+
+  whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
+    return this.#reader.writes.whyNone(hasDiskFailed);
+  }
+
+  directories(): Promise<readonly string[]> {
+    return directories(this.#server);
   }
 
   protected inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory> {

@@ -18,6 +18,7 @@ interface Control {
   readonly isInRecovery: boolean;
   /** It ended as a primary, with a checkpoint. */
   readonly isShutDown: boolean;
+  readonly isInCrashRecovery: boolean;
   readonly checkpoint: number;
 }
 
@@ -75,6 +76,7 @@ export class Installation extends DataDirectory {
       system: `${bytes.readBigInt64LE(0)}`,
       // A base backup has its source's state until it is first started.
       isInRecovery: state === 2 || state === 5 || (await this.text("backup_label")) !== null,
+      isInCrashRecovery: state === 4,
       isShutDown: state === 1,
       checkpoint: Number(bytes.readBigUInt64LE(32)),
     };

@@ -9,6 +9,7 @@ import type { Session } from "./session.js";
 import { HOLD, IS_DURABLE, slotOf, standbyNames } from "./settings.js";
 import { RECEIVED, STREAMS, type Stream, type Streams } from "./streams.js";
 import { Log } from "./wal.js";
+import { Writes } from "./writes.js";
 
 export { RECEIVED, TIMELINE };
 
@@ -77,11 +78,13 @@ const PAUSED =
   "replay is paused: if its log asks for a higher setting, such as max_connections, raise that and restart; otherwise run SELECT pg_wal_replay_resume()";
 const OVERWRITTEN =
   "a restored server has overwritten the end of its log, so a restart or a promotion would lose its last writes: dump what you need while it runs";
+const RECOVERING = /the database system is (in recovery mode|not yet accepting connections)/;
 /** The speed of replay until it has been measured. Unit: bytes per ms. */
 const ASSUMED_SPEED = 32_000;
 
 export class Reader {
   readonly session: Session;
+  readonly writes: Writes;
   readonly #server: Server;
   readonly #streams: Streams;
   /** The reading since which replay has been behind. */
@@ -92,7 +95,8 @@ export class Reader {
   constructor(server: Server, streams: Streams) {
     this.#streams = streams;
     this.#server = server;
-    this.session = server.local();
+    this.session = server.local({ onlyReads: true });
+    this.writes = new Writes(this.session);
   }
 
   async read(isJobRunning: boolean): Promise<DataFacts> {
@@ -193,6 +197,9 @@ export class Reader {
     const { pid } = await readPidFile(server);
     // A negative pid is that of single-user mode, which precedes a rewind.
     const isReadOnly = pid < 0 || (await server.isStartingReadOnly());
-    return silent(isReadOnly ? "stopped" : "unknown", problem);
+    if (isReadOnly) return silent("stopped", problem);
+    // A full log disk ends in a crash. The server says so before pg_control does, but perhaps in another language.
+    const isRecovering = RECOVERING.test(problem) || (await server.control()).isInCrashRecovery;
+    return { ...silent("unknown", problem), ...(isRecovering && { isRecovering }) };
   }
 }

@@ -67,7 +67,7 @@ export class Server extends Installation {
     this.others = otherSites(config, place);
   }
 
-  local(): Session {
+  local({ onlyReads = false } = {}): Session {
     return new Session("PostgreSQL", this, async () => {
       const file = await readPidFile(this);
       const { pid, host, port, status } = file;
@@ -79,6 +79,7 @@ export class Server extends Installation {
       if (((file.memory[0] ?? 0) | 0) === ((await stat(this.config.data)).ino | 0)) this.#lastSeen = file;
       this.hasOldData = await exists(this.path(OLD));
       return {
+        onlyReads,
         conninfo: `host=${quoted(host)} port=${port} dbname=postgres connect_timeout=3`,
         // A stale pid file may lead to another server. \gset fails unless there is one row.
         first: `SET log_statement = none; SET log_min_duration_statement = -1; SELECT 1 AS ours WHERE split_part(pg_read_file('postmaster.pid'), chr(10), 1) = '${pid}' \\gset\n`,

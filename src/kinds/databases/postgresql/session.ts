@@ -8,12 +8,14 @@ import type { Installation } from "./installation.js";
 const END = "end of answer";
 /** The defaults of a database or role must not cut the session off, or make it run their functions. */
 const OPTIONS =
-  "-c search_path=pg_catalog -c statement_timeout=0 -c idle_session_timeout=0 -c default_transaction_read_only=off -c default_transaction_isolation=read\\ committed -c client_min_messages=error -c jit=off";
+  "-c search_path=pg_catalog -c statement_timeout=0 -c idle_session_timeout=0 -c default_transaction_isolation=read\\ committed -c client_min_messages=error -c jit=off";
 
 interface Login {
   readonly conninfo: string;
   /** Statements that begin each connection, and print nothing. */
   readonly first?: string;
+  /** It keeps the server's default_transaction_read_only, to see what clients get. */
+  readonly onlyReads?: boolean;
 }
 
 export class Session {
@@ -70,7 +72,7 @@ export class Session {
   }
 
   async #open(): Promise<ChildProcessWithoutNullStreams> {
-    const { conninfo, first = "" } = await this.#login();
+    const { conninfo, first = "", onlyReads } = await this.#login();
     const [program = "", ...args] = [
       ...(await this.#files.owner()).prefix,
       await this.#files.program("psql"),
@@ -78,7 +80,7 @@ export class Session {
     if (this.#hasEnded) throw new DatabaseError(`${this.#name}: the connection is closed`);
     const env = baseEnvironment({
       LC_ALL: "C",
-      PGOPTIONS: OPTIONS,
+      PGOPTIONS: onlyReads ? OPTIONS : `${OPTIONS} -c default_transaction_read_only=off`,
       PGCLIENTENCODING: "UTF8",
       PGAPPNAME: "pointsman",
     });

@@ -112,6 +112,14 @@ export class Redis extends Driver implements Database {
     };
   }
 
+  async whyNoWrites(): Promise<string | null> {
+    return this.#heartbeat.whyNoWrites();
+  }
+
+  async directories(): Promise<readonly string[]> {
+    return [this.#server.path(), this.#server.path("appendonlydir")];
+  }
+
   /** Lengths come from the agent's markers, so writes behind its back add nothing, and it needs no fingerprints. */
   protected inspect(cancelled: AbortSignal): Promise<DataHistory> {
     return scoped(cancelled, (signal) => inspect(this.#server, this.#heartbeat, signal));

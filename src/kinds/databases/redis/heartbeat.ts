@@ -2,9 +2,11 @@
 import { DatabaseError } from "../error.js";
 import { type Marker, markCommand } from "./marker.js";
 import type { Server } from "./server.js";
-import { type Command, INFO, type Info, isFull, parseInfo, type Session } from "./session.js";
+import { type Command, INFO, type Info, isFull, parseInfo, type Session, WritesRefused } from "./session.js";
 
 const EVERY_MS = 1000;
+/** A server that is merely under load answers sooner. */
+const ANSWER_MS = 4000;
 const PING_BYTES = "*1\r\n$4\r\nping\r\n".length;
 
 interface Progress {
@@ -30,6 +32,8 @@ function bytesBetween(before: Info, after: Info): number {
 export class Heartbeat {
   readonly #server: Server;
   #progress: Progress | null = null;
+  #failure: string | null | undefined;
+  #isBeating = false;
   #timer: NodeJS.Timeout | undefined;
   #writing: Promise<unknown> = Promise.resolve();
 
@@ -40,18 +44,36 @@ export class Heartbeat {
   begin(stored: Marker, length: number, measured: Info): void {
     this.end();
     this.#progress = { stored, beat: stored.beat, length, measured };
-    // The next marker makes up for a missed one.
-    const beat = (): Promise<void> =>
-      this.#server
-        .connect(AbortSignal.timeout(EVERY_MS))
-        .then((session) => this.write(session).finally(() => session.end()))
-        .catch(() => {});
-    this.#timer = setInterval(beat, EVERY_MS).unref();
+    this.#timer = setInterval(() => this.#beat(), EVERY_MS).unref();
+  }
+
+  /** The next marker makes up for a missed one. */
+  async #beat(): Promise<void> {
+    if (this.#isBeating) return;
+    this.#isBeating = true;
+    const signal = AbortSignal.timeout(ANSWER_MS);
+    try {
+      const session = await this.#server.connect(signal);
+      await this.write(session).finally(() => session.end());
+      this.#failure = null;
+    } catch (error) {
+      if (error instanceof WritesRefused) this.#failure = error.reply;
+      else this.#failure = signal.aborted ? "a test write gets no answer" : undefined;
+    }
+    this.#isBeating = false;
+  }
+
+  /** `Database.whyNoWrites`, by the last marker. */
+  whyNoWrites(): string | null {
+    if (this.#progress === null || this.#failure === undefined)
+      throw new DatabaseError("no marker has shown whether it takes writes");
+    return this.#failure;
   }
 
   end(): void {
     clearInterval(this.#timer);
     this.#progress = null;
+    this.#failure = undefined;
   }
 
   /** Whether another process has taken the promoted one's place. */

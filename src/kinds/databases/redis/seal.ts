@@ -19,7 +19,7 @@ const quote = (...words: string[]): string =>
 /** The include must come after every `replicaof`, also one in another included file. */
 function writeCommand(config: string, text: string): string[] {
   const script = `set -e; umask 022; c=${quote(config)}; f=$c.pointsman; line="include \\"$f\\""; ls "$c"
-    echo ${quote(text)} > "$f.$$"; sync "$f.$$"; mv "$f.$$" "$f"; sync .
+    echo ${quote(text)} > "$f.$$" || { rm -f "$f.$$"; exit 1; }; sync "$f.$$"; mv "$f.$$" "$f"; sync .
     [ "$(grep -iE '^\\s*(include|replicaof|slaveof)\\s' "$c" | tail -n 1)" = "$line" ] || { printf '\\n%s\\n' "$line" >> "$c"; sync "$c"; }`;
   return ownersCommand(dirname(config), script);
 }

@@ -179,7 +179,9 @@ export class Server extends Service {
     } catch {
       if (mayWrite) await this.kill(signal);
     }
-    if (!isStandby) await writeSeal(config, STANDBY);
+    // A full disk must not fail the fence of a server that starts read-only anyway.
+    if (isPromoted) await writeSeal(config, STANDBY).catch(() => {});
+    else if (!isStandby) await writeSeal(config, STANDBY);
     return `${this.product.name} takes no writes`;
   }
 }

@@ -42,6 +42,16 @@ export function parseInfo(answer: unknown): Info {
   };
 }
 
+/** The server refuses every client's writes. At `maxmemory` it still takes those that free memory. */
+export class WritesRefused extends DatabaseError {
+  readonly reply: string;
+
+  constructor(message: string, reply: string) {
+    super(message);
+    this.reply = reply;
+  }
+}
+
 export class Session {
   readonly #client: Redis;
   readonly #where: string;
@@ -126,6 +136,7 @@ export class Session {
     const text = `${what} at ${this.#where} failed: ${message.replace(/, with args.*/s, "") || code}`;
     if (/^ERR (unknown command|Command .* not found)/.test(message))
       throw new DatabaseError(`${text}: remove its \`rename-command\``, "database_setup");
+    if (/^(MISCONF|NOREPLICAS) /.test(message)) throw new WritesRefused(text, message);
     if (!/^(NOAUTH|WRONGPASS|NOPERM|DENIED)/.test(message)) throw new DatabaseError(text);
     throw new DatabaseError(`${text.slice(0, 150)}: check \`user\` and \`secretFile\``, "database_setup");
   }

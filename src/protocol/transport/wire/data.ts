@@ -2,9 +2,9 @@
 import {
   DATA_ROLES,
   type DataClaim,
-  type DataFacts,
   type DataReply,
   type DataSource,
+  type DiskProblem,
   type Diverged,
   type Expected,
   type Follower,
@@ -51,7 +51,7 @@ const branches = list(
 const history = message<Omit<DataHistory, "isRewritten">>({ branches, isCounted: optional(flag) });
 
 /** Impostors reach the witnesses as faults of the host. */
-const facts = message<Omit<DataFacts, "impostors">>({
+const facts = message<Omit<DataClaim["facts"], "impostors">>({
   role: oneOf(DATA_ROLES),
   timeline: text,
   position: count,
@@ -68,6 +68,7 @@ const facts = message<Omit<DataFacts, "impostors">>({
   following: optional(site),
   applyMs: optional(elapsed),
   progress: optional(text),
+  disk: optional(message<DiskProblem>({ why: text, hasFailed: flag })),
   diverged: optional(
     message<Diverged>({ id: text, transactions: nullable(count), keptIn: text, isWaiting: flag }),
   ),
@@ -87,6 +88,9 @@ export const sourceReading: MessageCodec<SourceReading> = message<SourceReading>
 
 export const dataClaim: MessageCodec<DataClaim> = message<DataClaim>({
   facts,
+  unwritable: optional(
+    message<NonNullable<DataClaim["unwritable"]>>({ why: text, isStorage: flag, forMs: count }),
+  ),
   reading: optional(sourceReading),
   request: optional(message<SyncRequest>({ epoch: epochCount, after: count, token: count, synced: sites })),
   rejoinFailure: optional(text),

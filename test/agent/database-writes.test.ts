@@ -1,0 +1,28 @@
+/** What the agent makes of a server's answers about its writes. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { WriteWatch } from "../../src/agent/database-writes.js";
+import type { DataFacts } from "../../src/core/model/data.js";
+
+const PRIMARY: DataFacts = { role: "primary", timeline: "1", position: 1 };
+
+test("only the system's words make a storage error, and a refused agent makes no failure", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const isStorageAfter = async (whyNoWrites: () => Promise<string | null>): Promise<boolean | undefined> => {
+    const watch = new WriteWatch({ whyNoWrites, directories: async () => ["/no/such/directory"] });
+    watch.addTo(PRIMARY);
+    await turn();
+    nowMs += 2000;
+    return watch.addTo(PRIMARY).writeFailure?.isStorage;
+  };
+  assert.equal(
+    await isStorageAfter(async () => "MISCONF Errors writing to the AOF file: Disk quota exceeded"),
+    true,
+  );
+  assert.equal(await isStorageAfter(async () => "MISCONF Redis is configured to save RDB snapshots"), false);
+  assert.equal(await isStorageAfter(() => new Promise(() => {})), false);
+  assert.equal(await isStorageAfter(() => Promise.reject(new Error("too many clients"))), undefined);
+  assert.equal(await isStorageAfter(async () => null), undefined);
+});

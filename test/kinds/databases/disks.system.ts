@@ -1,0 +1,33 @@
+/** Real file systems, each in a mount namespace of its own. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { test } from "node:test";
+import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
+import { skipWithoutNetns } from "../../support/netns.js";
+
+const DISKS = new URL("../../../src/kinds/databases/disks.js", import.meta.url).href;
+const PRINT = `import("${DISKS}").then((it) => it.diskProblem(["data", "data/log"])).then((it) => console.log(it?.why))`;
+const MOUNT = `mkdir -p data "log disk"; mount -t tmpfs -o size=40m data data
+  mount -t tmpfs -o size=40m log "log disk"; ln -s "../log disk" data/log`;
+
+test("a linked log disk counts, and a sandbox's read-only mount does not", {
+  skip: skipWithoutNetns(),
+}, (t) => {
+  const cwd = temporaryDirectory("disks");
+  t.after(() => removeDirectory(cwd));
+  const after = (damage: string): string => {
+    const words = ["--mount", "sh", "-ec", `${MOUNT}; ${damage}; "$0" -e "$1"`, process.execPath, PRINT];
+    return execFileSync("unshare", words, { cwd, encoding: "utf8" }).trim();
+  };
+  assert.equal(after("mount -o remount,bind,ro ./data"), "undefined");
+  assert.equal(after('mount -o remount,ro "./log disk"'), "the disk of data/log is read-only");
+  assert.equal(after("fallocate -l 39500K data/x"), "the disk of data is over 95 % full");
+  assert.equal(
+    after("fallocate -l 39500K data/x; fallocate -l 40M data/log/x"),
+    "the disk of data/log is full",
+  );
+  assert.equal(
+    after("mount -o remount,nr_inodes=2 ./data"),
+    "the disk of data has used over 95 % of its inodes",
+  );
+});
