@@ -3,6 +3,7 @@
  */
 
 import type { GroupReport } from "../../core/model/admin.js";
+import { WRITES_CHECK } from "../../core/model/clients.js";
 import { type ConditionCode, findCondition } from "../../core/model/condition.js";
 import { describeChoices } from "../../core/model/data-text.js";
 import { diagnose, primaryOf } from "../../core/model/diagnose.js";
@@ -87,7 +88,7 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
       : running === null
         ? atRest(report, withoutService, justMoved, nowMs)
         : moving(report, history, running, nowMs);
-  const wording = unserved === null ? inside : notServed(unserved, inside);
+  const wording = unserved === null ? inside : notServed(unserved, inside, report);
   const { state, status } = wording;
   const onHold = report.group.mode === "hold";
   const site = running?.to ?? observed?.site ?? ticket.site;
@@ -116,7 +117,11 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
 }
 
 /** Puts the failed `client` check first. `inside`: the wording for the sites' own checks and any action under way. */
-function notServed({ group, verdict, evidence }: Unserved, inside: Wording): Wording {
+function notServed(
+  { group, verdict, evidence }: Unserved,
+  inside: Wording,
+  { clients }: GroupReport,
+): Wording {
   const [headline, detail] = [`${group} is ${verdict}`, stopped(`Evidence: ${evidence}`)];
   if (["down", "approval", "moving"].includes(inside.state))
     return {
@@ -126,7 +131,9 @@ function notServed({ group, verdict, evidence }: Unserved, inside: Wording): Wor
       detail: `${inside.headline}. ${inside.detail} ${detail}`,
     };
   const advice =
-    "Check what lies between the clients and the primary: DNS, balancers, firewalls and certificates. The client check never causes a failover.";
+    clients?.check === WRITES_CHECK
+      ? "Repair the primary's database, or switch over. Only a storage error causes a failover."
+      : "Check what lies between the clients and the primary: DNS, balancers, firewalls and certificates. The client check never causes a failover.";
   return { ...PLAIN, state: "down", status: verdict, headline, detail, advice };
 }
 
