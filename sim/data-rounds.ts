@@ -56,8 +56,9 @@ function settle(scene: Scene): void {
 
 function isWhole(scene: Scene): boolean {
   const { config, groups } = stateOf(scene) ?? {};
-  const { source, plan } = groups?.[GROUP] ?? {};
+  const { source, plan, notServed } = groups?.[GROUP] ?? {};
   if (config == null || source === undefined || plan?.status !== "done") return false;
+  if (notServed?.database !== undefined) return false;
   const isSynchronous = findGroup(config, GROUP)?.data?.lossBytes === null;
   return scene.hosts
     .databases(GROUP)

@@ -11,6 +11,7 @@ import type { Ending, Plan, ReadinessRound } from "./fault-plan.js";
 import { DATA_KINDS, FAILSAFE_KINDS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
 import { drawFault, faultTargetsOf, LASTING_KINDS } from "./faults/draw.js";
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
+import { WRITE_AILMENTS } from "./hosts/database.js";
 import { drawYearPlan } from "./year/plan.js";
 
 export function drawPlan(seed: number): Plan {
@@ -78,11 +79,29 @@ function withData(plan: Plan): Plan {
   );
   // Most runs should get as far as a primary with standbys.
   const quietMs = dice.pick([0, 5000, 5000, 5000]);
-  const faults = [...kept, ...changes, ...moves, ...draw(dice.spread(3, 30), "data_move", ...chosen)]
+  const faults = [
+    ...kept,
+    ...changes,
+    ...moves,
+    ...writeFailures(plan.seed, targets.sites, stormMs),
+    ...draw(dice.spread(3, 30), "data_move", ...chosen),
+  ]
     .map((fault) => ({ ...fault, atMs: fault.atMs + quietMs }))
     .sort((a, b) => a.atMs - b.atMs);
   const ending: Ending = { kind: kind === "restore" || kind === "takeover" ? "restore" : "data" };
   return { ...plan, cluster, stormMs: stormMs + quietMs, faults, ending, ...(isCalm && { loss: 0 }) };
+}
+
+/** Many last long enough to be reported, which the other ailments seldom do. */
+function writeFailures(seed: number, sites: readonly string[], stormMs: number): Fault[] {
+  const dice = new Dice(seed, "write failures");
+  return Array.from({ length: dice.pick([0, 0, 3, 6]) }, () => ({
+    kind: "data_ailment",
+    site: dice.pick(sites),
+    ailment: dice.pick(WRITE_AILMENTS),
+    atMs: dice.between(0, stormMs / 2),
+    forMs: dice.between(1000, 20_000),
+  }));
 }
 
 /** In some small clusters a service runs only at the primary. A cause that hits it everywhere cannot be seen then. */

@@ -112,7 +112,8 @@ export class ClientChecks {
       const key = clientKey(id);
       const isRecorded = Object.values(state.witnesses).some(({ observations }) => key in observations);
       check(!isRecorded, INERT, () => `${key} is among the observations in the log`);
-      if (notServed === undefined) continue;
+      // data-writes.ts checks what is said about databases.
+      if (notServed === undefined || notServed.database !== undefined) continue;
       const truthful = notServed.witnesses.filter((one) => this.#lasted.has(`${one} ${key}`));
       check(
         truthful.length >= Math.max(needed, notServed.witnesses.length),
@@ -128,7 +129,7 @@ export class ClientChecks {
       if (group === GROUP && receiver.id === "chat") this.#said.set(id, alarm.event);
       if (alarm.event === "served") continue;
       check(
-        this.#lasted.has(`${id} ${clientKey(group)}`),
+        this.#lasted.has(`${id} ${clientKey(group)}`) || witness?.state.groups[group]?.source !== undefined,
         TRUE,
         () => `${id} calls ${group} not served too soon`,
       );

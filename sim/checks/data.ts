@@ -15,12 +15,14 @@ import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 import { type Excuses, NO_EXCUSES } from "./conditions.js";
 import { isRecorded, SetbackWindow } from "./data-setbacks.js";
+import { watchWrites } from "./data-writes.js";
 
 /** A primary may write unseen for a lease and this long: its stop, and the slack of a reading. Unit: ms. */
 const UNSEEN_MS = 2000;
 
 export function watchData(world: World, hosts: Hosts, excuses: Excuses = NO_EXCUSES): void {
   for (const group of new Set(hosts.all.flatMap(({ databases }) => [...databases.keys()]))) {
+    watchWrites(world, hosts, group);
     const check = new DataCheck(group, hosts, excuses);
     world.watch({
       onState: ({ witness }) => void (witness && check.onState(witness.state, world.agenda.nowMs)),

@@ -32,7 +32,12 @@ export interface Write {
  * applies nothing. `idle`: nobody writes. The rest describe its stream; only a `broken` one is closed.
  */
 export const AILMENTS = ["hung", "unreadable", "paused", "idle", "slow", "stalled", "broken"] as const;
-export type Ailment = (typeof AILMENTS)[number];
+/**
+ * `full`: its disk takes no client's write. `cramped`: it is nearly full. `refusing`: somebody has made it read-only.
+ * `recovering`: it neither writes nor answers, and the agent can tell.
+ */
+export const WRITE_AILMENTS = ["full", "cramped", "refusing", "recovering"] as const;
+export type Ailment = (typeof AILMENTS | typeof WRITE_AILMENTS)[number];
 
 export interface DatabaseMachine {
   readonly agenda: Agenda;
@@ -107,7 +112,11 @@ export class Database {
   }
 
   get isAnswering(): boolean {
-    return this.isWorking && !this.ailments.has("unreadable");
+    return this.isWorking && !this.ailments.has("unreadable") && !this.ailments.has("recovering");
+  }
+
+  get refusesWrites(): boolean {
+    return this.ailments.has("full") || this.ailments.has("refusing") || this.ailments.has("recovering");
   }
 
   get mayAcknowledge(): boolean {
@@ -152,9 +161,10 @@ export class Database {
 
   read(): DataFacts {
     const { state, log, diverged, following } = this;
-    const silent = { timeline: "", position: 0, ...(diverged && { diverged }) };
+    const silent = { timeline: "", position: 0, ...(diverged && { diverged }), ...this.#writeFacts };
     if (log.length === 0) return { ...silent, role: "empty" };
     if (state === "stopped") return { ...silent, role: state, startsWritable: this.startsWritable };
+    if (this.ailments.has("recovering")) return { ...silent, role: "unknown", isRecovering: true };
     if (!this.isAnswering) return { ...silent, role: "unknown", problem: "no answer" };
     const end = { timeline: log.at(-1)?.timeline ?? "", position: log.length * WRITE_BYTES };
     const facts = { ...silent, ...end, role: state, history: { branches: this.branches() } };
@@ -179,6 +189,19 @@ export class Database {
       activity: `${this.#clientWrites}`,
       waitsFor: this.waitsFor,
       holdsCommits: this.holdsCommits,
+    };
+  }
+
+  get #writeFacts(): Pick<DataFacts, "writeFailure" | "disk"> {
+    const { ailments } = this;
+    if (ailments.has("full")) {
+      const why = "its disk is full";
+      return { writeFailure: { why, isStorage: true }, disk: { why, hasFailed: true } };
+    }
+    const cause = (["hung", "refusing"] as const).find((one) => ailments.has(one));
+    return {
+      ...(cause && this.state === "primary" && { writeFailure: { why: `it is ${cause}`, isStorage: false } }),
+      ...(ailments.has("cramped") && { disk: { why: "its disk is nearly full", hasFailed: false } }),
     };
   }
 
@@ -264,7 +287,7 @@ export class Database {
     if (!this.isWorking) return;
     if (this.promotesAtMs !== null && this.promotesAtMs <= agenda.nowMs) this.#promote();
     if (this.state === "standby") return this.#stream();
-    if (this.#waiting.length < this.#writers && !this.ailments.has("idle")) {
+    if (this.#waiting.length < this.#writers && !this.ailments.has("idle") && !this.refusesWrites) {
       this.#waiting.push(this.#append(this.log.at(-1)?.timeline ?? ""));
       this.#clientWrites++;
     }

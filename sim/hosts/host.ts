@@ -219,7 +219,8 @@ export class Host {
   get isSound(): boolean {
     for (const { hasFailedStart } of this.services.values()) if (hasFailedStart) return false;
     for (const { database, faults } of this.databases.values())
-      if (!database.isAnswering || database.isRestored || faults.size > 0) return false;
+      if (!database.isAnswering || database.isRestored || database.ailments.has("full") || faults.size > 0)
+        return false;
     return (
       this.isRunning && !this.#isStopped && !this.#isAsleep && this.canOpen && this.processEndedAtMs === null
     );

@@ -14,6 +14,7 @@ import * as restores from "./restore-acts.js";
 import { dataAt, type Servers, type Setup } from "./scene.js";
 import * as standbys from "./standby-acts.js";
 import { witnessesRestored } from "./witness-acts.js";
+import { logOutgrowsDisk, WRITE_ACTS } from "./write-acts.js";
 
 export interface Case {
   readonly name: string;
@@ -185,6 +186,10 @@ export function casesOf(kind: Kind): Case[] {
     ...(kind.cases ?? []),
     ...on("idle", setup, { "until-blackout": restores.idleUntilBlackout }),
     ...on("restore", setup, RESTORES),
+    ...on("writes", { ...setup, hasSmallDisks: true }, WRITE_ACTS),
+    ...(setup === SYNC
+      ? on("writes", { ...ASYNC, hasSmallDisks: true }, { "log-outgrows-disk-async": logOutgrowsDisk })
+      : []),
   ];
   // Each setup is deployed once.
   const placeOf = (one: Case): number => all.findIndex((first) => first.setup === one.setup);

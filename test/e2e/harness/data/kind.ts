@@ -6,6 +6,8 @@ import type { Case } from "./cases.js";
 export interface Kind {
   readonly name: string;
   readonly port: number;
+  /** As `Server.home`. */
+  readonly home: string;
   /** The directories with the programs of each version; the first is the default. */
   readonly versions: Readonly<Record<string, string>>;
   /** The least that one row adds to the log. */
@@ -44,6 +46,7 @@ export interface ServerPlace {
   readonly managementAddress: string;
 }
 
+export type Repair = () => Promise<unknown>;
 export type Activity = "shutdown" | "promotion" | "rewind" | "copy";
 export type Defect = "paused" | "slow" | "unpromotable";
 
@@ -76,6 +79,8 @@ export interface Server {
   erase(): void;
   /** Deletes the log of a stopped server. */
   eraseLog(): void;
+  /** For a kind that does not start if a failing disk has torn the end of its log. */
+  repairLog?(): Promise<void>;
   /** Makes a primary drop the log that its disconnected standby needs. */
   outrunStandby(): Promise<void>;
   /** Makes a primary close its standby's connection. */
@@ -84,6 +89,10 @@ export interface Server {
   impair(defect: Defect): Promise<() => Promise<void>>;
   /** Makes a standby refuse new logins from the other site, and returns the repair. */
   refuseLogins(): Promise<() => Promise<void>>;
+  /** Makes a primary refuse writes by a setting, and returns the repair. */
+  refuseWrites(): Promise<Repair>;
+  /** By name: what holds up a primary's clients, although it is healthy. */
+  readonly burdens: Readonly<Record<string, () => Promise<Repair>>>;
   /** Commits one transaction of at least this size, apart from the writers' rows. */
   fill(bytes: number): Promise<void>;
   /** Resolves when it is next in the middle of that. */

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { until } from "../../../support/until.js";
 import type { HostName } from "../tickets/network.js";
-import type { Activity, Contents, Defect, Kind, Server, ServerPlace } from "./kind.js";
+import type { Activity, Contents, Defect, Kind, Repair, Server, ServerPlace } from "./kind.js";
 import { MARIADB_HAZARDS } from "./mariadb-hazards.js";
 import { PORT } from "./mysql-client.js";
 import { Instance, PASSWORD, PRODUCTS, type ProductName } from "./mysql-instance.js";
@@ -80,6 +80,28 @@ class Mysql extends Instance implements Server {
     return () => this.secretly("ALTER USER pointsman@'%' ACCOUNT UNLOCK");
   }
 
+  async refuseWrites(): Promise<Repair> {
+    await this.sql("SET GLOBAL read_only = ON");
+    return () => this.sql("SET GLOBAL read_only = OFF");
+  }
+
+  readonly burdens = {
+    "a full pool": async () => {
+      const pool: { destroy(): void }[] = [];
+      await assert.rejects(async () => {
+        for (;;) pool.push(await this.connect());
+      }, /Too many connections/);
+      return async () => {
+        for (const connection of pool) connection.destroy();
+      };
+    },
+    "a backup's lock": async () => {
+      const connection = await this.connect();
+      await connection.query("FLUSH TABLES WITH READ LOCK");
+      return () => connection.end();
+    },
+  };
+
   async during(activity: Activity): Promise<void> {
     const from = readFileSync(this.log).length;
     const logs = (text: string): boolean => readFileSync(this.log).includes(text, from);
@@ -130,6 +152,7 @@ function kindOf(name: ProductName, rowBytes: number): Kind {
   return {
     name,
     port: PORT,
+    home: HOME,
     versions: PRODUCTS[name].versions,
     rowBytes,
     client: new URL("./mysql-client.js", import.meta.url).href,

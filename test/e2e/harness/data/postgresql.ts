@@ -13,7 +13,7 @@ import {
 import { join } from "node:path";
 import { until } from "../../../support/until.js";
 import type { HostName } from "../tickets/network.js";
-import type { Activity, Contents, Defect, Kind, Server, ServerPlace } from "./kind.js";
+import type { Activity, Contents, Defect, Kind, Repair, Server, ServerPlace } from "./kind.js";
 import { type Connection, open, PORT } from "./postgresql-client.js";
 import { POSTGRESQL_HAZARDS } from "./postgresql-hazards.js";
 
@@ -182,6 +182,20 @@ export class Postgresql implements Server {
     };
   }
 
+  async refuseWrites(): Promise<Repair> {
+    await this.alter("SET default_transaction_read_only = on");
+    return () => this.alter("RESET default_transaction_read_only");
+  }
+
+  readonly burdens = {
+    "a full pool": () => this.refuseLogins(),
+    "a lock": async () => {
+      const { query, close } = await open(this.place.managementAddress, "postgres");
+      assert.equal((await query("BEGIN; LOCK numbers")).error, undefined);
+      return async () => close();
+    },
+  };
+
   async fill(bytes: number): Promise<void> {
     const rows = `SELECT repeat(md5(random()::text), 32) FROM generate_series(0, ${bytes >> 10})`;
     await this.sql(`SET synchronous_commit = local; INSERT INTO filling ${rows}`);
@@ -250,6 +264,7 @@ export class Postgresql implements Server {
 export const POSTGRESQL: Kind = {
   name: "postgresql",
   port: PORT,
+  home: HOME,
   versions: { debian: "/usr/lib/postgresql/15/bin", newest: "/opt/pointsman-postgresql/bin" },
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../support/until.js";
 import { HOSTS, type HostName } from "../tickets/network.js";
 import { ASYNC, on } from "./cases.js";
-import type { Activity, Contents, Defect, Kind, Server, ServerPlace } from "./kind.js";
+import type { Activity, Contents, Defect, Kind, Repair, Server, ServerPlace } from "./kind.js";
 import type { Act } from "./play.js";
 import { open, PASSWORD, PORT } from "./redis-client.js";
 
@@ -115,6 +115,11 @@ class Redis implements Server {
       if (name.endsWith(".incr.aof")) rmSync(this.#file(`appendonlydir/${name}`));
   }
 
+  repairLog(): Promise<void> {
+    const { host, bin } = this.#place;
+    return host.run(["sh", "-c", `echo y | ${bin}/redis-check-aof --fix ${DATA}/appendonlydir/*.incr.aof`]);
+  }
+
   async outrunStandby(): Promise<void> {
     await this.call("PUBLISH", "nobody", "x".repeat(2 * BACKLOG_BYTES));
   }
@@ -137,6 +142,23 @@ class Redis implements Server {
       await client.call("CONFIG", "SET", "maxclients", before).finally(() => client.disconnect());
     };
   }
+
+  async refuseWrites(): Promise<Repair> {
+    await this.call("CLIENT", "PAUSE", "100000", "WRITE");
+    return () => this.call("CLIENT", "UNPAUSE");
+  }
+
+  readonly burdens = {
+    "a full pool": () => this.refuseLogins(),
+    maxmemory: async () => {
+      await this.call("CONFIG", "SET", "maxmemory", "1");
+      return () => this.call("CONFIG", "SET", "maxmemory", "0");
+    },
+    "a busy script": async () => {
+      const ended = assert.rejects(this.call("EVAL", "while true do end", "0"), /killed/);
+      return () => Promise.all([this.call("SCRIPT", "KILL"), ended]);
+    },
+  };
 
   async fill(bytes: number): Promise<void> {
     await this.call(
@@ -215,6 +237,7 @@ function kindOf(name: string, versions: Kind["versions"]): Kind {
   return {
     name,
     port: PORT,
+    home: HOME,
     versions,
     rowBytes: "*3 $5 rpush $7 numbers $1 1 ".replaceAll(" ", "\r\n").length,
     client: new URL("./redis-client.js", import.meta.url).href,

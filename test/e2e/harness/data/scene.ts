@@ -14,6 +14,7 @@ import { Deployment, PLACE, PLACES, type Place } from "../tickets/deployment.js"
 import { HOSTS, type HostName, type TicketsNetwork } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import { clockMs } from "../tickets/watched.js";
+import { Disk } from "./disk.js";
 import type { Kind, Server } from "./kind.js";
 import { Writers } from "./writers.js";
 
@@ -24,6 +25,8 @@ export interface Setup {
   readonly lossBytes: number | null;
   /** Further keys of the group. */
   readonly group?: object;
+  /** Each database shares a small disk with its agent. */
+  readonly hasSmallDisks?: boolean;
   /** What exists before Pointsman starts. Default: a primary at a, and nothing at b. */
   readonly databases?: (servers: Servers, on: Deployment) => Promise<void>;
   /** For sites with several hosts: how many further machines there are, and the group's `sites`. */
@@ -64,6 +67,7 @@ export class DataScene {
       const addresses = { a: lab.address(PLACE.a), b: lab.address(PLACE.b) };
       for (const site of HOSTS) {
         const [host, managementAddress] = [on.host(site), lab.managementAddress(PLACE[site])];
+        if (setup.hasSmallDisks) await new Disk(host, kind.home).create();
         servers[site] = kind.server({ site, host, bin, addresses, managementAddress });
         on.otherLogs.set(`database-${site}`, servers[site].log);
         if (servers[site].otherLog) on.otherLogs.set(`manager-${site}`, servers[site].otherLog);

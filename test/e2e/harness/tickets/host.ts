@@ -27,6 +27,8 @@ export class Host {
   root = "";
   /** Stands for the user and the group `pointsman`. */
   witnessUid = 0;
+  /** Further mount points, which only this host has. */
+  readonly mounts: string[] = [];
   readonly #state: string;
   readonly #keeper: ChildProcess;
 
@@ -68,6 +70,8 @@ export class Host {
 
   /** Where this process finds what the host sees below /etc/pointsman, /run or /var/lib. */
   outside(path: string): string {
+    if (this.mounts.some((top) => `${path}/`.startsWith(`${top}/`)))
+      return `/proc/${this.#keeper.pid}/root${path}`;
     return path.startsWith("/var/lib/")
       ? join(this.#state, path.slice("/var/lib/".length))
       : join(this.directory, path);

@@ -1,0 +1,45 @@
+/** Only a database whose writes have kept failing is called not served, and only a full disk makes it give way (S7). */
+import type { Database } from "../hosts/database.js";
+import type { Hosts } from "../hosts/hosts.js";
+import { Violation } from "../violation.js";
+import type { World } from "../world.js";
+
+/** The least that a failure must last, allowing for fast clocks. Unit: ms. */
+const LASTING_MS = 1500;
+
+export function watchWrites(world: World, hosts: Hosts, group: string): void {
+  const failingSinceMs = new Map<Database, number>();
+  /** The sites at which a failure has lasted, and those whose disk has been full. */
+  const [lasted, full] = [new Set<string>(), new Set<string>()];
+  const { onStep } = hosts;
+  hosts.onStep = (host, input, effects) => {
+    onStep(host, input, effects);
+    const database = host.databases.get(group)?.database;
+    if (database === undefined) return;
+    if (input.kind === "data_read" || input.kind === "data_done") {
+      const { writeFailure } = input.facts;
+      const sinceMs = failingSinceMs.get(database) ?? world.agenda.nowMs;
+      if (world.agenda.nowMs - sinceMs >= LASTING_MS) lasted.add(host.site);
+      if (writeFailure?.isStorage) full.add(host.site);
+      if (writeFailure === undefined) failingSinceMs.delete(database);
+      else failingSinceMs.set(database, sinceMs);
+    }
+    const givesWay = effects.some(
+      (one) =>
+        one.kind === "report" &&
+        one.report.groups.some(({ trouble }) => trouble?.includes("takes no writes")),
+    );
+    if (givesWay && !(full.has(host.site) && lasted.has(host.site)))
+      throw new Violation(
+        "S7 OnlyStorageErrorsMove",
+        `${host.site} gives way without a lasting storage error`,
+      );
+  };
+  world.watch({
+    onState: ({ witness }) => {
+      const site = witness?.state.groups[group]?.notServed?.database;
+      if (site !== undefined && !lasted.has(site))
+        throw new Violation("S7 NotServedIsTrue", `the database at ${site} is blamed, but has taken writes`);
+    },
+  });
+}
