@@ -164,7 +164,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C5: the time for which the source was stopped counts as unread",
     RECOVERS,
     "an unanswered reading",
-    agent("database", "this.#last.onReadOnly(monoMs - ageMs);", ""),
+    agent("database", 'if (role !== "primary") {', 'if (role !== "primary") { return this.#endPrimary();'),
   ),
   bug(
     "Z46",

@@ -77,7 +77,7 @@ export class Reader {
     const history = historyOf(state, mark);
     this.logFile = state.logFile;
     if (isWritable) this.#writableOn = this.#session.connections;
-    // Neither the agent nor a restart has made it read-only. As a standby it would be promoted, against somebody's will.
+    // Neither the agent nor a restart has made it read-only. As a standby, it would be promoted again.
     const isClosedByHand =
       server.isOpened && mark.role === "primary" && this.#writableOn === this.#session.connections;
     if (isWritable || ((mark.role === "held" || isClosedByHand) && upstream === null)) {
