@@ -198,8 +198,8 @@ for (const shape of [{}, { agents: 2 }, { stopMs: 2000 }, { dataLoss: "none" }] 
     world.run(5000);
     standby.setWallClock(-3_600_000);
     assert.match(await printed("switchover shop --to b --wait"), /; no gate was open for \d/);
-    const { moves } = JSON.parse(await printed("history shop --moves --json"));
-    assertNear(moves.at(-1).gapMs, truth.shutMs, 60);
+    const move = JSON.parse(await printed("history shop --moves --limit 1 --json"));
+    assertNear(move.gapMs, truth.shutMs, 60);
   });
 
 test("a drill shows the gap of both moves", async (context) => {

@@ -4,10 +4,10 @@ import { ACCESS } from "./catalogue/access.js";
 import { COLD_STANDBY } from "./catalogue/cold-standby.js";
 import { CONFIG } from "./catalogue/config.js";
 import { CONFIRMATION } from "./catalogue/confirmation.js";
+import { DATA } from "./catalogue/data.js";
 import { DATA_REPORTS } from "./catalogue/data-reports.js";
 import { DATA_RESTORES } from "./catalogue/data-restores.js";
 import { DATA_WRITES } from "./catalogue/data-writes.js";
-import { DATA } from "./catalogue/data.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { ESTIMATE } from "./catalogue/estimate.js";
@@ -34,7 +34,7 @@ import { TAKEOVER } from "./catalogue/takeover.js";
 import { TICKETS } from "./catalogue/tickets.js";
 import { TOGETHER } from "./catalogue/together.js";
 import { UPGRADES } from "./catalogue/upgrades.js";
-import { type Mutant } from "./mutant.js";
+import type { Mutant } from "./mutant.js";
 
 export const MUTANTS: readonly Mutant[] = [
   ...ELECTIONS,

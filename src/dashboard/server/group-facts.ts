@@ -30,10 +30,10 @@ import {
 import { formatExpected, formatTypical } from "../../text/readiness.js";
 import { failedClientCheck, type Unserved } from "../../text/service.js";
 import { formatPolicyStatus } from "../../text/status.js";
+import { formatGaps } from "../../text/warnings.js";
 import { listed, plural, span } from "../../text/words.js";
 import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
 import { brief, lastLines, remedyOf, sentence, stopped } from "./words.js";
-import { formatGaps } from "../../text/warnings.js";
 
 /** From the first of these steps on, the old site no longer serves. */
 export const INTERRUPTING: ReadonlySet<StepName> = new Set<StepName>(["drain", "fence", "promote"]);

@@ -122,7 +122,7 @@ const BUGS: readonly (readonly [
   [
     "a witness that cannot write counts towards the majority",
     READY,
-    witness("status/readiness", "left.length - faulty.length", "left.length"),
+    witness("status/readiness", "left.length - faults.length", "left.length"),
     "disk is full",
   ],
   [

@@ -1,8 +1,8 @@
 /** Everything that a witness sends to people: the log's notifications, and its own alarms while it has no leader. */
-import { type Alarm, type AlarmResult } from "../../model/notify.js";
+import type { Alarm, AlarmResult } from "../../model/notify.js";
 import { ClientStatuses } from "../status/client-status.js";
-import { type Observer } from "../views/observer.js";
-import { type WitnessContext } from "../witness-context.js";
+import type { Observer } from "../views/observer.js";
+import type { WitnessContext } from "../witness-context.js";
 import { ClientAlarm } from "./client-alarm.js";
 import { LeaderAlarm } from "./leader-alarm.js";
 import { Notifier } from "./notifier.js";
