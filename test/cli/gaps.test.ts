@@ -5,7 +5,10 @@ import { GapCheck, isGap } from "../../sim/checks/gaps.js";
 import type { ClusterShape } from "../../sim/document.js";
 import { ANYWHERE } from "../../sim/world/network.js";
 import { leads } from "../../sim/world.js";
+import { outageSince } from "../../src/cli/follow/client-outage.js";
+import { siteId } from "../../src/core/base/ids.js";
 import { RECENT_GAP_MS } from "../../src/core/model/gap.js";
+import { DRILL_REASON } from "../../src/core/model/legacy-text.js";
 import { reportOf } from "../../src/core/witness/status/report.js";
 import { cluster } from "./simulated-cluster.js";
 
@@ -205,4 +208,40 @@ for (const shape of [{}, { agents: 2 }, { stopMs: 2000 }, { dataLoss: "none" }] 
 test("a drill shows the gap of both moves", async (context) => {
   const { printed } = await begin(context, {}, false);
   assert.match(await printed("drill shop"), /no gate open +\d+ ms +\d+ ms\n/);
+});
+
+test("a drill's client check measures an outage beyond the gates, and then slows down again", async (context) => {
+  const { world, report } = await begin(context, { client: true }, false);
+  // The path takes a while to follow the move, as with a slow balancer.
+  let [fromMs, probes] = [Infinity, 0];
+  world.clientPath.probe = () => {
+    probes++;
+    const sinceMs = world.agenda.nowMs - fromMs;
+    return { kind: sinceMs >= 0 && sinceMs < 2500 ? "definite" : "ok", rttMs: 1, text: "" };
+  };
+  world.watch({
+    onState: ({ witness }) => {
+      if (witness?.state.groups["shop"]?.ticket.status === "revoked")
+        fromMs = Math.min(fromMs, world.agenda.nowMs);
+    },
+  });
+  const request = {
+    kind: "switchover",
+    group: "shop",
+    to: siteId("b"),
+    by: "ann",
+    reason: `${DRILL_REASON}1 of 2`,
+    force: false,
+  } as const;
+  world.request(world.process("w-b"), request, () => undefined);
+  world.run(5000);
+  const { clients, group } = report();
+  assertNear(
+    outageSince(clients?.measured, group.plan?.startedAtMs ?? 0)?.outageMs,
+    2500 * world.process("w-b").clock.rate,
+  );
+  assert.ok(probes > 60, `${probes} probes`);
+  probes = 0;
+  world.run(10 * (clients?.measured?.intervalMs ?? 0));
+  assert.ok(probes <= 33, `${probes} probes`);
 });

@@ -72,7 +72,12 @@ test("an agent that is frozen under a hold leaves a record, a count and one noti
 const DRILLS: Record<string, SceneOptions> = {
   "a virtual address": PLAIN,
   "hooks and a slow link": { ...TEST_OPTIONS, ...PLAIN, fakeClocks: false, delayMs: 40 },
-  "gated ports": { ...PLAIN, address: "own", holds: () => ({ ports: [PORT] }), http: true },
+  "gated ports": {
+    ...PLAIN,
+    address: "own",
+    holds: () => ({ ports: { tcp: PORT, refuse: "reset" } }),
+    http: true,
+  },
 };
 
 for (const [name, options] of Object.entries(DRILLS))

@@ -1,3 +1,4 @@
+/** Whether a process is short of CPU, from the time that it waits for a processor. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { threadTimes, watchCpu } from "../../src/runtime/scheduler.js";

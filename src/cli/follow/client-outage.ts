@@ -22,5 +22,5 @@ export function outageSince(measured: ClientMeasurement | undefined, sinceMs: nu
     resolutionMs += outage.resolutionMs;
   }
   const isOver = measured.outages.at(-1)?.untilMs !== null;
-  return { outageMs, resolutionMs: Math.max(resolutionMs, measured.intervalMs), isOver };
+  return { outageMs, resolutionMs: resolutionMs || measured.intervalMs, isOver };
 }

@@ -83,7 +83,7 @@ export function formatOutage(outage: MeasuredOutage | null): string {
   const { outageMs, resolutionMs, isOver } = outage;
   if (!isOver) return `${span(outageMs)} so far`;
   return outageMs === 0
-    ? `never (but probed only every ${span(resolutionMs)})`
+    ? `no (may miss up to ${span(resolutionMs)})`
     : `${span(outageMs)} ± ${span(resolutionMs)}`;
 }
 

@@ -47,6 +47,16 @@ export class ClientWatch {
     return true;
   }
 
+  /** Brings the next probe forward, to at most `everyMs` after the last one. */
+  hurry(everyMs: number): void {
+    if (this.#running === null && this.#covered !== null)
+      this.#dueMs = Math.min(this.#dueMs, this.#covered.untilMs + everyMs);
+  }
+
+  get isFailing(): boolean {
+    return this.#run.kind === "failure";
+  }
+
   /** This witness has not watched for a while, so it starts over. */
   forget(why: string, nowMs: number): void {
     this.#running = null;

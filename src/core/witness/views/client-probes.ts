@@ -14,6 +14,7 @@ import {
   type TargetKey,
 } from "../../model/config.js";
 import { lookup } from "../../model/group.js";
+import { isDrill } from "../../model/legacy-text.js";
 import type { Observation, ProbeResult } from "../../model/observation.js";
 import { isZoneRoute } from "../../model/route.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -24,6 +25,8 @@ const PLANNED_MS = 30_000;
 const SETTLE_MS = 5000;
 /** The first probes are spread over this time. Unit: ms. */
 const SPREAD_MS = 1000;
+/** The interval while a drill's outage is measured: just under the usual tick. Unit: ms. */
+const DRILL_INTERVAL_MS = 80;
 
 interface Probed {
   readonly group: GroupConfig;
@@ -67,6 +70,7 @@ export class ClientProbes {
     for (let left = all.size, allowed = this.#pace.onTick(busy); left > 0 && allowed > 0; left--) {
       this.#turn = (this.#turn + 1) % all.size;
       const one = this.#turns[this.#turn];
+      if (one !== undefined && this.#isMeasuringDrill(one)) one.watch.hurry(DRILL_INTERVAL_MS);
       if (one === undefined || this.awaitsNames(one) || !one.watch.start(this.#probes, context.monoMs))
         continue;
       // The allow lists know a secret by its object in the current configuration.
@@ -113,6 +117,17 @@ export class ClientProbes {
     const isStarting =
       current?.plan == null || (current.plan.kind === "initial" && current.plan.status === "running");
     return isStarting && current?.mode === "automatic" && group.route.some(isZoneRoute);
+  }
+
+  /** During a drill's move, and then until the check passes, but no longer than a failure is expected. */
+  #isMeasuringDrill({ group, watch }: Probed): boolean {
+    const { state } = this.#context;
+    const plan = lookup(state.groups, group.id)?.plan;
+    if (plan == null || state.config === null || !isDrill(plan)) return false;
+    if (plan.status !== "running" && !watch.isFailing) return false;
+    return (
+      this.#context.moment.nowMs - plan.startedAtMs < PLANNED_MS + 1000 * cacheSeconds(state.config, group)
+    );
   }
 
   #explain(
