@@ -20,6 +20,7 @@ import { covers, type Info, type Session } from "./session.js";
 
 export const NO_TLS =
   "`tls-replication` is on, but the agent does not support TLS: replicate through a tunnel";
+const AOF_FAILS = "the server cannot write its append-only file: see its log";
 const NOTHING: Tail = { transactions: 0, ranges: [] };
 const CONNECT_MS = 5000;
 
@@ -51,6 +52,8 @@ export class Rejoining {
     if ((await session.settings("tls-replication"))["tls-replication"] === "yes")
       throw new DatabaseError(NO_TLS, "database_setup", false);
     const ours = await session.info();
+    // A replica in that state crashes at the first write that it receives.
+    if (ours.fields["aof_last_write_status"] === "err") throw new DatabaseError(AOF_FAILS);
     const isAttached =
       server.upstream(ours) === from &&
       (ours.isLinked || ours.isCopying) &&
@@ -118,8 +121,7 @@ export class Rejoining {
       throw new DatabaseError(`the agent at site ${this.#job.from} has not taken charge of its server yet`);
     const isFlushed = async (): Promise<boolean> =>
       !Number((await session.info()).fields["aof_buffer_length"]);
-    if (!(await poll(isFlushed, signal, CONNECT_MS)))
-      throw new DatabaseError("the server cannot write its append-only file: see its log");
+    if (!(await poll(isFlushed, signal, CONNECT_MS))) throw new DatabaseError(AOF_FAILS);
     const tail = marker && (await this.#ownTail(session, marker, theirs));
     if (tail === null) return this.#keepAll(session);
     const { transactions } = tail;

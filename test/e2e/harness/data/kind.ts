@@ -79,8 +79,8 @@ export interface Server {
   erase(): void;
   /** Deletes the log of a stopped server. */
   eraseLog(): void;
-  /** For a kind that does not start if a failing disk has torn the end of its log. */
-  repairLog?(): Promise<void>;
+  /** For a kind whose log a full disk can damage, so that it would not start again. */
+  rewriteLog?(): Promise<void>;
   /** Makes a primary drop the log that its disconnected standby needs. */
   outrunStandby(): Promise<void>;
   /** Makes a primary close its standby's connection. */

@@ -115,9 +115,11 @@ class Redis implements Server {
       if (name.endsWith(".incr.aof")) rmSync(this.#file(`appendonlydir/${name}`));
   }
 
-  repairLog(): Promise<void> {
-    const { host, bin } = this.#place;
-    return host.run(["sh", "-c", `echo y | ${bin}/redis-check-aof --fix ${DATA}/appendonlydir/*.incr.aof`]);
+  async rewriteLog(): Promise<void> {
+    await until("a rewrite begins", () => this.call("BGREWRITEAOF"));
+    await until("it ends", async () =>
+      /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(await this.call("INFO")),
+    );
   }
 
   async outrunStandby(): Promise<void> {

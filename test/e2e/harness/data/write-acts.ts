@@ -89,6 +89,8 @@ const standbyWithoutRoom: Act = async (scene, { primary, standby }) => {
 };
 
 const diskReadOnly: Act = async (scene, { primary, standby }) => {
+  // As the manual advises after a full disk, which an earlier case may have had.
+  await scene.servers[primary].rewriteLog?.();
   // At a client's write, most servers would crash, and an ordinary failover would follow.
   scene.writers.run([]);
   await sleep(1000);
@@ -98,7 +100,6 @@ const diskReadOnly: Act = async (scene, { primary, standby }) => {
   await served(scene, standby);
   await powerOff(scene, primary);
   await diskAt(scene, primary).repair();
-  await scene.servers[primary].repairLog?.();
   await boot(scene, primary);
 };
 
