@@ -37,7 +37,7 @@ export function isGap({ kind, message }: AuditRecord): boolean {
 }
 
 export function isGapOutsideSwitch(record: AuditRecord): boolean {
-  return isGap(record) && !record.message.includes(" until a switch began");
+  return isGap(record) && !/ until a switch began| while another host served/.test(record.message);
 }
 
 export class GapCheck {

@@ -22,6 +22,8 @@ export class WriteWatch {
   #askedAtMs: number | null = null;
   /** The last result of `whyNoWrites`; undefined: it could not tell. */
   #answer: string | null | undefined;
+  /** The last reason that the server gave. It stands until the server is seen to take writes. */
+  #refusal: string | null = null;
 
   constructor(database: Watched) {
     this.#database = database;
@@ -29,8 +31,10 @@ export class WriteWatch {
 
   /** Adds what is known to a reading, and looks again if that is due. */
   addTo(facts: DataFacts): DataFacts {
-    if (!mayBeWritable(facts)) this.#answer = undefined;
-    else if (this.#isSilent) this.#answer = SILENT;
+    if (!mayBeWritable(facts)) {
+      this.#answer = undefined;
+      this.#refusal = null;
+    } else if (this.#isSilent) this.#answer = SILENT;
     if (performance.now() - this.#lookedAtMs >= EVERY_MS) {
       this.#lookedAtMs = performance.now();
       if (!this.#isMeasuring) void this.#measure();
@@ -46,7 +50,9 @@ export class WriteWatch {
     if (answer === null) return undefined;
     if (this.#disk?.hasFailed)
       return { why: answer === undefined ? this.#disk.why : `${this.#disk.why}: ${answer}`, isStorage: true };
-    return answer === undefined ? undefined : { why: answer, isStorage: STORAGE_ERROR.test(answer) };
+    if (answer !== undefined) return { why: answer, isStorage: STORAGE_ERROR.test(answer) };
+    // An old answer confirms no storage error.
+    return this.#refusal === null ? undefined : { why: this.#refusal, isStorage: false };
   }
 
   get #isSilent(): boolean {
@@ -64,6 +70,7 @@ export class WriteWatch {
     try {
       const why = await this.#database.whyNoWrites(this.#disk?.hasFailed === true);
       this.#answer = why === null ? null : oneLine(why, 200);
+      this.#refusal = this.#answer;
     } catch {
       // A server that refuses the agent, as with a full pool, may well serve its clients.
       this.#answer = this.#isSilent ? SILENT : undefined;

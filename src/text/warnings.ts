@@ -151,13 +151,13 @@ export function groupWarnings(report: GroupReport, nowMs: number | null = null, 
 }
 
 export function formatGaps(
-  { count, longestMs, sinceMs, untilMs, site, cause }: GapSeries,
+  { count, longestMs, sinceMs, untilMs, site, cause, bound }: GapSeries,
   nowMs: number | null,
 ): string {
   const ago = nowMs === null ? "within the last hour" : `${span(Math.max(0, nowMs - untilMs))} ago`;
   const what =
     count === 1
-      ? `for ${span(longestMs)}, ${ago}`
+      ? `for ${bound === undefined ? "" : `${bound} `}${span(longestMs)}, ${ago}`
       : `${count} times in ${span(untilMs - sinceMs)}, for up to ${span(longestMs)}; last ${ago}`;
   return `the gate at ${site} shut clients out ${what}, because ${cause}`;
 }

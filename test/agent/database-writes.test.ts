@@ -26,3 +26,20 @@ test("only the system's words make a storage error, and a refused agent makes no
   assert.equal(await isStorageAfter(() => Promise.reject(new Error("too many clients"))), undefined);
   assert.equal(await isStorageAfter(async () => null), undefined);
 });
+
+test("a failure does not end merely because the server then refuses the agent", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const why = "No space left on device";
+  const answers = [async () => why, () => Promise.reject(new Error("too many clients")), async () => null];
+  const watch = new WriteWatch({
+    whyNoWrites: () => (answers.shift() ?? assert.fail())(),
+    directories: async () => [],
+  });
+  for (const expected of [{ why, isStorage: true }, { why, isStorage: false }, undefined]) {
+    watch.addTo(PRIMARY);
+    await turn();
+    assert.deepEqual(watch.addTo(PRIMARY).writeFailure, expected);
+    nowMs += 1000;
+  }
+});

@@ -37,7 +37,12 @@ async function begin(context: TestContext, shape: Partial<ClusterShape> = {}, is
     world.run(ms);
     primary.thaw();
   };
-  return { ...scene, truth, records, freeze };
+  const reload = () => {
+    primary.handOver();
+    primary.start();
+    world.run(1000);
+  };
+  return { ...scene, truth, records, freeze, reload };
 }
 
 type Scene = Awaited<ReturnType<typeof begin>>;
@@ -67,14 +72,19 @@ const CAUSES: Record<string, (scene: Scene) => void> = {
     primary.wake();
   },
   "the host's clock was set forward": ({ primary }) => primary.setWallClock(60_000),
-  "the agent could not renew it (nft: no such file)": ({ primary, world }) => {
+  "the agent could not renew it (nft: no such file)": ({ primary, world, reload }) => {
     primary.tools = "fail";
-    world.run(6000);
+    world.run(5000);
+    reload();
     primary.tools = "work";
   },
   "the agent was not running": ({ primary, world }) => {
     primary.stop();
     world.run(6000);
+    // Its first start fails.
+    primary.start();
+    primary.kill();
+    world.run(1000);
     primary.start();
   },
 };
@@ -102,6 +112,39 @@ test("the gap after a killed agent is given as an upper limit", async (context) 
   assert.ok((report().group.gaps?.totalMs ?? 0) >= truth.shutMs);
 });
 
+test("a gap just before a reload is recorded once, although two processes report it", async (context) => {
+  const { world, freeze, reload, records } = await begin(context);
+  freeze(3000);
+  world.run(300);
+  reload();
+  freeze(2000);
+  assert.equal(records().length, 2);
+});
+
+test("where one host is enough, a gap counts only if no other host served", async (context) => {
+  const { hosts, freeze, records, report } = await begin(context, { agents: 2, anyAgent: true });
+  freeze(3000);
+  assert.match(records().join(), / while another host served, /);
+  assert.equal(report().group.gaps, undefined);
+  hosts.host("a-2").freeze();
+  freeze(3000);
+  hosts.host("a-2").thaw();
+  assert.deepEqual([records().length, report().group.gaps?.count], [3, 2]);
+});
+
+test("a stopped agent's gap is recorded even if it starts only after a failover", async (context) => {
+  const { primary, world, command, records } = await begin(context);
+  primary.stop();
+  world.run(5000);
+  await command("resume shop");
+  world.run(5000);
+  primary.start();
+  assert.match(
+    records().join(),
+    /for [45]\.\d s .* until a switch began, because the agent was not running$/,
+  );
+});
+
 test("a handover, a new leader and a switchover are no gaps", async (context) => {
   const { primary, world, records, report, command } = await begin(context);
   primary.handOver();
@@ -116,7 +159,7 @@ test("a handover, a new leader and a switchover are no gaps", async (context) =>
 });
 
 test("gaps that no witness could hear of are recorded later, with their start", async (context) => {
-  const { world, hosts, primary, freeze, records, report, truth } = await begin(context);
+  const { world, hosts, primary, freeze, reload, records, report, truth } = await begin(context);
   for (const process of world.processes) world.crash(process);
   primary.freeze();
   world.runUntil(() => hosts.open("shop").length === 0, 10_000);
@@ -125,6 +168,7 @@ test("gaps that no witness could hear of are recorded later, with their start", 
     freeze(ms);
     world.run(10_000);
   }
+  reload();
   for (const process of world.processes) world.start(process);
   const all = records();
   assert.equal(all.length, 3, all.join("\n"));

@@ -92,6 +92,15 @@ async function assertOutOfDate({ command, printed, page }: Scene, why: RegExp): 
   for (const { answer } of [page().overview, page().detail]) assert.match(answer.text, why);
 }
 
+test("a takeover that fails is reported without waiting for its result", async (context) => {
+  const { scene, subjects } = await notifying(context, { oneCheck: true });
+  loseMajority(scene, 35_000);
+  scene.world.outside.makeNamesHostile("shop", "refuses");
+  await scene.command("takeover --to b --primary-off");
+  scene.world.run(15_000);
+  assert.match(subjects().join(), /FAILED for shop/);
+});
+
 test("a takeover is one message, and neither messages nor the returning site contradict the present", async (context) => {
   const { scene, sentTo, subjects, wrong } = await notifying(context, { groups: 2 });
   const { world } = scene;

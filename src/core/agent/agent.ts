@@ -145,7 +145,7 @@ export class Agent {
     const promises = new Promises(id, this.#options.incarnation, this.#monoMs, note);
     const needMs = lookup(this.#options.services ?? {}, id);
     const services = needMs === undefined ? undefined : new Services(id, needMs, untilMonoMs, this.#context);
-    const gaps = new Gaps(gate, this.#context);
+    const gaps = new Gaps(gate, incarnation, this.#context);
     return {
       id,
       gate,
@@ -232,6 +232,7 @@ export class Agent {
     this.#startedAtMonoMs = monoMs;
     this.#heardIndex = note?.heardIndex ?? this.#heardIndex;
     this.#terms = note?.terms ?? this.#terms;
+    this.#context.clock.nowMs = note?.clockMs ?? 0;
     const noted = new Map(note?.groups.map((one) => [one.group, one]));
     this.#groups = this.#options.groups.map((id) => this.#heldGroup(id, restored, noted.get(id)?.promises));
     this.#exchange = new PromiseExchange(this.#options, this.#context, this.#groups, monoMs);
@@ -243,7 +244,8 @@ export class Agent {
         group.gate.close("a new incarnation of the agent begins");
       else group.gate.adopt(opening, own, monoMs);
       if (opening === undefined && own !== NONE && !group.gate.isBypassed) group.gaps.startShut(own);
-      const reply = noted.get(group.id)?.reply ?? null;
+      const { reply = null, gaps } = noted.get(group.id) ?? {};
+      if (gaps !== undefined) group.gaps.inherit(gaps);
       if (reply !== null) this.#onGroupReply(group, this.#placed(group, fromHandover(reply)));
     }
   }
@@ -565,12 +567,14 @@ export class Agent {
     // The witnesses count the successor's silence from here.
     this.#report();
     this.#isHalted = true;
-    const groups = this.#groups.map(({ id, reply, promises }) => ({
+    const groups = this.#groups.map(({ id, reply, promises, gaps }) => ({
       group: id,
       reply: reply === null ? null : forHandover(reply),
       promises: promises.note(monoMs),
+      ...gaps.note(this.#groups.length),
     }));
-    const note: HandoverState = { heardIndex, terms, groups };
+    const clock = groups.some(({ gaps }) => gaps !== undefined) && { clockMs: this.#context.clock.nowMs };
+    const note: HandoverState = { heardIndex, terms, groups, ...clock };
     this.#context.emit({
       kind: "halt",
       reason: "handed over; open gates stay open until their leases expire",

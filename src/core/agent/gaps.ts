@@ -6,19 +6,24 @@ import type { Epoch } from "../base/ids.js";
 import type { AgentGroupReply, AgentGroupReport } from "../model/agent.js";
 import { formatGapLength, type Gap, type GateChange } from "../model/gap.js";
 import type { AgentContext } from "./agent-context.js";
+import { isBeforeTicket } from "./bypass.js";
 import type { Gate } from "./gate.js";
+import type { GapsHandover } from "./handover-state.js";
 
 /** Maximum number of gaps that wait for a leader. Beyond it, the shortest remain only in the agent's log. */
 const WAITING_MAX = 200;
+/** The same for all groups in a handover, whose state is ignored if it is too large. */
+const HANDED_OVER_MAX = 1000;
 /** How long reports include a change of the gate, so that the leader can measure a switch. Unit: ms. */
 const CHANGE_REPORTED_MS = 900_000;
 
 export class Gaps {
   readonly #gate: Gate;
+  readonly #incarnation: number;
   readonly #context: AgentContext;
   /** The open gate, as of the last input; null: it was shut. */
   #open: { readonly epoch: Epoch; readonly seenAtMs: number; readonly untilMs: number } | null = null;
-  #current: Pick<Gap, "epoch" | "atMs" | "cause" | "isFromStart"> | null = null;
+  #current: GapsHandover["current"] = null;
   #waiting: readonly Gap[] = [];
   #count = 0;
   #opened: GateChange | undefined;
@@ -26,22 +31,41 @@ export class Gaps {
   /** In the current gap, the gate had a lease but waited for the database. */
   #hasWaitedForData = false;
 
-  constructor(gate: Gate, context: AgentContext) {
+  constructor(gate: Gate, incarnation: number, context: AgentContext) {
+    this.#incarnation = incarnation;
     this.#gate = gate;
     this.#context = context;
   }
 
   /** The process starts with a shut gate, although this host may have the ticket under that epoch. */
   startShut(epoch: Epoch): void {
-    this.#current = { epoch, atMs: 0, cause: "the agent was not running", isFromStart: true };
+    this.#current = {
+      epoch,
+      atMs: this.#context.clock.nowMs,
+      cause: "the agent was not running",
+      isFromStart: true,
+    };
   }
 
-  onReply({ recordedGaps = 0, over, serve, coming }: AgentGroupReply): void {
+  /** What a successor has to report. `groups`: how many share the handover state. */
+  note(groups: number): { readonly gaps?: GapsHandover } {
+    const [current, waiting] = [this.#current, this.#waiting.slice(-Math.ceil(HANDED_OVER_MAX / groups))];
+    return current === null && waiting.length === 0 ? {} : { gaps: { current, waiting } };
+  }
+
+  inherit({ current, waiting }: GapsHandover): void {
+    this.#current = current ?? this.#current;
+    this.#waiting = waiting;
+    this.#count = waiting.at(-1)?.number ?? 0;
+  }
+
+  onReply(reply: AgentGroupReply): void {
+    const { recordedGaps = 0, held, serve, coming } = reply;
     if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter(({ number }) => number > recordedGaps);
     const current = this.#current;
-    // A new process cannot tell whether a switch had shut the gate, or had yet to open it.
-    if (current?.isFromStart && (over >= current.epoch || !serve || coming === current.epoch))
-      this.#current = null;
+    const awaitsSwitch = current?.isFromStart && ((held !== null && !serve) || coming === current.epoch);
+    // A group that was removed has no primary.
+    if (awaitsSwitch || isBeforeTicket(reply)) this.#current = null;
   }
 
   /** Called after every input, before the gate forgets an expired lease. */
@@ -78,7 +102,7 @@ export class Gaps {
   #cause(monoMs: number, leaseMs: number): string {
     const { clock } = this.#context;
     if (this.#gate.serving(monoMs) !== null) return "the host's clock was set forward";
-    return this.#gate.whyShut(monoMs, clock.pauseSince(clock.nowMs - leaseMs));
+    return this.#gate.whyShut(monoMs, clock.pauseWithin(leaseMs));
   }
 
   #begin(atMs: number, cause: string): void {
@@ -102,7 +126,10 @@ export class Gaps {
       ...(this.#hasWaitedForData ? ["the database then had to become writable again"] : []),
       ...(clock.wasShortOfCpuSince(current.atMs - leaseMs) ? ["the agent's host was short of CPU"] : []),
     ].join("; ");
-    const all = [...this.#waiting, { ...current, number: ++this.#count, forMs, cause, isEpochOver }];
+    const all = [
+      ...this.#waiting,
+      { ...current, incarnation: this.#incarnation, number: ++this.#count, forMs, cause, isEpochOver },
+    ];
     const shortest = all.reduce((found, one) => (one.forMs < found.forMs ? one : found));
     this.#waiting = all.length > WAITING_MAX ? all.filter((one) => one !== shortest) : all;
     if (isEpochOver) return;

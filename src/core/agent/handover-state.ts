@@ -9,6 +9,7 @@ import type { AgentGroupReply } from "../model/agent.js";
 import { failsafeMembers, floor } from "../model/command-shape.js";
 import { type DataReply, type DataSource, NOTHING_EXPECTED, type RejoinRequest } from "../model/data.js";
 import type { MembershipVersion } from "../model/failsafe.js";
+import type { Gap } from "../model/gap.js";
 import type { LeaseTerms } from "../model/lease.js";
 import { amount, count, flag, list, optional, orNull, shape, text } from "../model/shape.js";
 
@@ -17,6 +18,8 @@ export interface HandoverState {
   readonly heardIndex: LogIndex;
   readonly terms: LeaseTerms;
   readonly groups: readonly GroupHandover[];
+  /** The clock of the groups' `gaps`; absent if there are none. */
+  readonly clockMs?: number;
 }
 
 export interface GroupHandover {
@@ -24,6 +27,15 @@ export interface GroupHandover {
   /** The leader's last reply; null: there was none. Its grant and orders were meant for the old process only. */
   readonly reply: SavedReply | null;
   readonly promises: PromisesHandover;
+  readonly gaps?: GapsHandover;
+}
+
+type BegunGap = Pick<Gap, "epoch" | "atMs" | "cause" | "isFromStart">;
+
+export interface GapsHandover {
+  readonly current: BegunGap | null;
+  /** They have ended, but are not known to be in the log. */
+  readonly waiting: readonly Gap[];
 }
 
 export type SavedReply = Omit<AgentGroupReply, "renewed" | "recordedGaps" | "orders">;
@@ -59,7 +71,16 @@ const data = shape<Omit<DataReply, "reading" | "expected">>({
   rejoin: optional(shape<RejoinRequest>({ site: text, index: count, discard: optional(text) })),
 });
 
+const begunGap = { epoch: count, atMs: count, cause: text, isFromStart: flag };
+const gaps = shape<GapsHandover>({
+  current: orNull(shape<BegunGap>(begunGap)),
+  waiting: list(
+    shape<Gap>({ ...begunGap, incarnation: count, number: count, forMs: count, isEpochOver: flag }),
+  ),
+});
+
 const note = shape<HandoverState>({
+  clockMs: optional(count),
   heardIndex: count,
   terms: shape<LeaseTerms>({ leaseMs: amount, renewEveryMs: amount, maxClockDrift: amount }),
   groups: list(
@@ -81,6 +102,7 @@ const note = shape<HandoverState>({
           gated: optional(flag),
         }),
       ),
+      gaps: optional(gaps),
       promises: shape<PromisesHandover>({
         token: orNull(count),
         floor,

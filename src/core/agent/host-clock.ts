@@ -6,7 +6,7 @@ import type { AgentInput } from "./contract.js";
 const PAUSE_MS = 400;
 
 export class HostClock {
-  /** Time since the process started. */
+  /** Starts at 0, unless a predecessor has handed over gaps, whose times are on its clock. */
   nowMs = 0;
   /** How far the wall clock has jumped forward since the process started. */
   wallJumpMs = 0;
@@ -16,7 +16,7 @@ export class HostClock {
   #shortOfCpuAtMs = Number.NEGATIVE_INFINITY;
 
   onTick({ monoMs, asleepMs, wallOffsetMs, isShortOfCpu }: Extract<AgentInput, { kind: "tick" }>): void {
-    this.#startMs ??= monoMs + asleepMs;
+    this.#startMs ??= monoMs + asleepMs - this.nowMs;
     const nowMs = Math.round(monoMs + asleepMs - this.#startMs);
     if (nowMs - this.nowMs > PAUSE_MS) this.#pause = { forMs: nowMs - this.nowMs, endedAtMs: nowMs };
     if (isShortOfCpu) this.#shortOfCpuAtMs = nowMs;
@@ -26,10 +26,12 @@ export class HostClock {
     this.wallJumpMs = wallOffsetMs - this.#firstWallOffsetMs;
   }
 
-  /** Describes the last pause, if it ended after `sinceMs`. */
-  pauseSince(sinceMs: number): string | null {
+  /** Describes the last pause, if it was recent and long enough to cost a lease. */
+  pauseWithin(leaseMs: number): string | null {
     const { forMs, endedAtMs } = this.#pause;
-    return endedAtMs > sinceMs ? `the agent was paused for ${formatGapLength(forMs)}` : null;
+    return endedAtMs > this.nowMs - leaseMs && forMs > leaseMs / 2
+      ? `the agent was paused for ${formatGapLength(forMs)}`
+      : null;
   }
 
   wasShortOfCpuSince(sinceMs: number): boolean {

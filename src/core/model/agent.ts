@@ -40,7 +40,7 @@ export interface AgentReport {
   readonly remote?: string;
   /** It drops replies from before this entry of the log. Absent: an older release. */
   readonly heardIndex?: LogIndex;
-  /** Time since the process started, including suspend. Absent: an older release. */
+  /** Its clock, which includes suspend and may start anew with each process. Absent: an older release. */
   readonly clockMs?: number;
   /** Added by a witness that relays the report while it is short of CPU, or soon after. */
   readonly isRelayShortOfCpu?: boolean;
@@ -143,7 +143,7 @@ export interface AgentGroupReply {
   readonly peers?: readonly PeerAgent[];
   /** True: the group has a ticket that relies on every gate, so none may be bypassed. */
   readonly gated?: boolean;
-  /** The log has this process's gaps up to that number. */
+  /** The log has the reported gaps up to that number. */
   readonly recordedGaps?: number;
 }
 

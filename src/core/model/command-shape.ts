@@ -211,6 +211,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
     forMs: count,
     cause: text,
     bound: optional(oneOf(["at least", "at most"])),
+    isCovered: optional(flag),
   },
   close: {
     group: text,

@@ -15,7 +15,9 @@ export interface GateChange {
 
 /** A gap that has ended, as its agent reports it. */
 export interface Gap extends GateChange {
-  /** Counts the group's gaps in one agent process, from 1. */
+  /** The process that saw it end. A successor may report it. */
+  readonly incarnation: number;
+  /** Grows with each gap of the group in that process. */
   readonly number: number;
   readonly forMs: number;
   /** A clause that can follow "because". */
@@ -31,11 +33,12 @@ export interface GapCommand extends Omit<Gap, "atMs" | "isFromStart"> {
   readonly group: string;
   readonly site: SiteId;
   readonly agent: string;
-  readonly incarnation: number;
   /** How long ago the gap began. Unit: ms. */
   readonly ageMs: number;
   /** Absent: `forMs` was measured. */
   readonly bound?: "at least" | "at most";
+  /** Another host of the site served the clients meanwhile. */
+  readonly isCovered?: boolean;
 }
 
 /** An agent's last gap in the log, so that none is recorded twice. */
@@ -52,7 +55,7 @@ export interface GapTotals {
   readonly recent?: GapSeries;
 }
 
-/** Times are cluster time. `site` and `cause` are those of the last gap. */
+/** Times are cluster time. `site`, `cause` and `bound` are those of the last gap. */
 export interface GapSeries {
   readonly count: number;
   readonly longestMs: number;
@@ -60,6 +63,8 @@ export interface GapSeries {
   readonly untilMs: number;
   readonly site: SiteId;
   readonly cause: string;
+  /** As in the command. */
+  readonly bound?: string;
 }
 
 export function withoutOldGaps({ recent, ...totals }: GapTotals, nowMs: number): GapTotals {

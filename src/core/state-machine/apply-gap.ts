@@ -1,4 +1,4 @@
-/** Records a gap in the history and, unless a switch ended it, in the group's totals. */
+/** Records a gap in the history and, unless a switch ended it or another host served, in the group's totals. */
 import { formatGapLength, type GapCommand, type GapTotals, withoutOldGaps } from "../model/gap.js";
 import { lookup } from "../model/group.js";
 import { movesOf } from "../model/move.js";
@@ -23,6 +23,10 @@ export function gap(state: State, stamp: Stamp, command: GapCommand): Change {
     ...before,
     recordedGaps: [...recordedGaps.filter((one) => one !== last), recorded].slice(-AGENTS_MAX),
   };
+  // An agent that starts after its epoch has ended knows nothing about the time before.
+  if (command.isEpochOver && command.bound === "at least") return withGroup(state, group);
+  if (command.isCovered)
+    return withGroup(state, group, eventOf(stamp, command, forMs, " while another host served"));
   const fencedAtMs = command.isEpochOver ? fenceAfter(group, command) : undefined;
   if (fencedAtMs === undefined) {
     const gaps = totalsWith(group.gaps, sinceMs, command);
@@ -42,7 +46,7 @@ function fenceAfter(group: GroupState, { epoch }: GapCommand): number | undefine
 function totalsWith(
   totals: GapTotals | undefined,
   sinceMs: number,
-  { forMs, site, cause }: GapCommand,
+  { forMs, site, cause, bound }: GapCommand,
 ): GapTotals {
   const { count, totalMs, recent } = withoutOldGaps(totals ?? { count: 0, totalMs: 0 }, sinceMs);
   return {
@@ -56,6 +60,7 @@ function totalsWith(
       untilMs: Math.max(recent?.untilMs ?? 0, sinceMs + forMs),
       site,
       cause,
+      ...(bound && { bound }),
     },
   };
 }

@@ -216,6 +216,7 @@ const gapSeries = message<GapSeries>({
   untilMs: millis,
   site,
   cause: string,
+  bound: optional(string),
 });
 
 const groupState = message<

@@ -145,6 +145,7 @@ const claim: fc.Arbitrary<AgentGroupReport> = name.chain((group) =>
       gap: fc.record({
         epoch: at,
         atMs: count,
+        incarnation: count,
         number: count,
         forMs: count,
         cause: text,

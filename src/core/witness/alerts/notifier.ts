@@ -16,6 +16,7 @@ import {
   countEvents,
   type DeliveryKey,
   type DeliveryResult,
+  isCritical,
   isForPeople,
   type Notice,
   type NotifyCommand,
@@ -145,7 +146,7 @@ export class Notifier {
     );
     const isUrgent = moment.nowMs >= urgentAtMs(outbox, receiver);
     if (isUrgent ? !isLeader : isBusy || !this.#isTurn(config, receiver, outbox)) return;
-    if (isForPeople(receiver) && this.#isTakingOver) return;
+    if (isForPeople(receiver) && this.#isTakingOver && !outbox.notices.some(cannotWait)) return;
     const claim = { by: self, incarnation: options.incarnation, askedAtMonoMs: monoMs };
     this.#ask({ kind: "notify_claim", receiver: receiver.id, claims: outbox.claims, ...claim });
   }
@@ -249,4 +250,9 @@ export function dashboardUrl({ state, self }: Pick<WitnessContext, "state" | "se
 /** The receiver; no receiver has an empty name. */
 function topicOf(command: NotifyCommand): string {
   return command.kind === "notify_warn" ? "" : command.receiver;
+}
+
+/** A takeover that fails has no result to wait for, and other groups' emergencies are no part of it. */
+function cannotWait(notice: Notice): boolean {
+  return notice.event === "switch_failed" || (isCritical(notice) && notice.takeover !== true);
 }

@@ -9,7 +9,7 @@ import type { AgentGroupReport, AgentReport } from "../../model/agent.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
 import type { Gap, GapCommand } from "../../model/gap.js";
 import { lookup } from "../../model/group.js";
-import { agentsAt, siteInGroup } from "../../model/lease.js";
+import { agentsAt, needsOneAgent, siteInGroup } from "../../model/lease.js";
 import { GAPS_VERSION, logVersionOf } from "../../model/log-version.js";
 import { movesOf } from "../../model/move.js";
 import type { GroupState, Plan } from "../../model/state.js";
@@ -36,7 +36,7 @@ interface Process {
 export class GapRecords {
   readonly #context: WitnessContext;
   readonly #grantor: LeaseGrantor;
-  /** By agent: its last two processes, oldest first. */
+  /** By agent: its current process, after the last one before it that has served. */
   readonly #processes = new Map<string, readonly Process[]>();
   readonly #shortOfCpuAtMonoMs = new Map<WitnessId, number>();
   #proposedAtMonoMs = Number.NEGATIVE_INFINITY;
@@ -54,7 +54,7 @@ export class GapRecords {
     const all = this.#processes.get(agent) ?? [];
     const known = all.find((one) => one.report.incarnation === incarnation);
     const heard = { report, heardAtMonoMs, startedAtMonoMs: heardAtMonoMs - clockMs };
-    if (known === undefined) this.#processes.set(agent, [...all.slice(-1), heard]);
+    if (known === undefined) this.#processes.set(agent, [...all.filter(hasServed).slice(-1), heard]);
     else if (seq >= known.report.seq) {
       const driftMs = 2 * this.#grantor.terms.maxClockDrift * (heardAtMonoMs - known.heardAtMonoMs);
       const startedAtMonoMs = Math.min(heard.startedAtMonoMs, known.startedAtMonoMs + driftMs);
@@ -106,12 +106,13 @@ export class GapRecords {
   /** Null: the gap is in the log already, or is not due yet. */
   #commandFor(process: Process, group: string, gap: Gap): GapCommand | null {
     const { state, moment } = this.#context;
-    const { agent, incarnation } = process.report;
+    const { agent } = process.report;
+    const { incarnation } = gap;
     const config = state.config === null ? undefined : findGroup(state.config, group);
     const site = config === undefined ? null : siteInGroup(config, agent);
     const untilMonoMs = process.startedAtMonoMs + gap.atMs + gap.forMs;
     const endedAgoMs = moment.monoMs - untilMonoMs;
-    if (site === null || endedAgoMs < RELAYED_MS) return null;
+    if (config === undefined || site === null || endedAgoMs < RELAYED_MS) return null;
     const last = lookup(state.groups, group)?.recordedGaps?.find((one) => one.agent === agent);
     const isSilent = moment.monoMs - process.heardAtMonoMs > RELAYED_MS;
     // The last report of a process that has ended may repeat a gap from before those of its successor.
@@ -124,6 +125,10 @@ export class GapRecords {
     const who =
       starved.length === 1 ? `witness ${starved[0]} was` : `witnesses ${starved.sort().join(", ")} were`;
     const { epoch, number, isEpochOver } = gap;
+    const others = needsOneAgent(config, site) && !isEpochOver ? agentsAt(config, site) : [];
+    const isCovered = others.some(
+      (one) => one !== agent && this.#hasServedThroughout(one, group, sinceMonoMs, untilMonoMs),
+    );
     return {
       kind: "gap",
       group,
@@ -137,7 +142,17 @@ export class GapRecords {
       forMs: Math.round(untilMonoMs - sinceMonoMs),
       cause: starved.length === 0 ? gap.cause : `${gap.cause}; ${who} short of CPU`,
       ...bound,
+      ...(isCovered && { isCovered }),
     };
+  }
+
+  /** Whether the agent's gate was open all that time. A database's spare serves nobody. */
+  #hasServedThroughout(agent: string, group: string, sinceMonoMs: number, untilMonoMs: number): boolean {
+    const process = this.#processes.get(agent)?.at(-1);
+    if (process === undefined || process.heardAtMonoMs < untilMonoMs) return false;
+    const { serving, opened, shut, data } = claimsOf(process.report).get(group) ?? {};
+    const changedAtMonoMs = process.startedAtMonoMs + Math.max(opened?.atMs ?? 0, shut?.atMs ?? 0);
+    return serving != null && data?.facts.member !== "spare" && changedAtMonoMs < sinceMonoMs - RELAYED_MS;
   }
 
   /** A gap that a new process has found began when its predecessor shut the gate, or after its last report. */
@@ -146,11 +161,15 @@ export class GapRecords {
     if (!gap.isFromStart) return { sinceMonoMs };
     const former = this.#processes
       .get(process.report.agent)
-      ?.find((one) => one.startedAtMonoMs < sinceMonoMs);
+      ?.find((one) => one !== process && one.startedAtMonoMs < sinceMonoMs);
     const claim = former && claimsOf(former.report).get(group);
     const since = (atMs = 0): number => Math.min(sinceMonoMs, (former?.startedAtMonoMs ?? 0) + atMs);
     if (claim?.serving === gap.epoch) return { sinceMonoMs: since(former?.report.clockMs), bound: "at most" };
     if (claim?.shut?.epoch === gap.epoch) return { sinceMonoMs: since(claim.shut.atMs) };
     return { sinceMonoMs, bound: "at least" };
   }
+}
+
+function hasServed({ report }: Process): boolean {
+  return report.groups.some(({ serving, shut, gap }) => (serving ?? shut ?? gap) !== undefined);
 }

@@ -374,7 +374,8 @@ export class LeaseGrantor {
 
   #groupReplies(record: AgentRecord): readonly AgentGroupReply[] {
     const { state } = this.#context;
-    const { agent, incarnation, groups } = record.report;
+    const { agent, groups } = record.report;
+    const gaps = new Map(groups.flatMap(({ group, gap }) => (gap === undefined ? [] : [[group, gap]])));
     const names = groupsOf(
       state,
       agent,
@@ -382,7 +383,7 @@ export class LeaseGrantor {
     );
     return names.map((group) => {
       const recorded = lookup(state.groups, group)?.recordedGaps?.find(
-        (one) => one.incarnation === incarnation,
+        (one) => one.incarnation === gaps.get(group)?.incarnation,
       );
       const reply = { ...replyTo(state, agent, group), ...(recorded && { recordedGaps: recorded.number }) };
       const renewed = reply.held === null ? null : (record.granted.get(group) ?? null);

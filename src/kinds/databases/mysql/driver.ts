@@ -32,6 +32,7 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
   readonly #server: Server;
   readonly #reader: Reader;
   #passedUntilMs = 0;
+  #isReadingLog = false;
   /** The last reading that showed its role. */
   #known: DataFacts | null = null;
 
@@ -52,7 +53,14 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     const reading = super.read();
     const prompt = await withDeadline(reading, STUCK_MS, null);
     if (prompt !== null && prompt.role !== "unknown") return prompt;
-    const fromLog = this.#readFromLog().catch(() => null);
+    // On a disk that hangs, each further attempt would block another of the process's few I/O threads.
+    if (this.#isReadingLog) return reading;
+    this.#isReadingLog = true;
+    const fromLog = this.#readFromLog()
+      .catch(() => null)
+      .finally(() => {
+        this.#isReadingLog = false;
+      });
     return (await withDeadline(fromLog, STUCK_MS, null)) ?? reading;
   }
 

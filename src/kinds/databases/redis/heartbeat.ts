@@ -58,6 +58,7 @@ export class Heartbeat {
       this.#failure = null;
     } catch (error) {
       if (error instanceof WritesRefused) this.#failure = error.reply;
+      else if (isFull(error)) this.#failure = null;
       else this.#failure = signal.aborted ? "a test write gets no answer" : undefined;
     }
     this.#isBeating = false;

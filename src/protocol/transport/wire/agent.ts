@@ -76,6 +76,7 @@ const gateChange = { epoch: epochCount, atMs: count };
 
 const gap = message<Gap>({
   ...gateChange,
+  incarnation,
   number: count,
   forMs: count,
   cause: text,
