@@ -83,9 +83,9 @@ export class ClientStatuses {
     this.#countedAtMonoMs = monoMs;
     this.#writeOutages.update(this.#hasLeader);
     for (const [id, { watch }] of this.#probes.all) {
-      if (watch.opinion === "up" || lookup(state.groups, id)?.notServed !== undefined)
-        this.#outvoted.delete(watch);
-      else if (watch.opinion === "down" && this.#hasLeader && this.#votesOn(id).up.length > 0)
+      if (watch.opinion === "up") this.#outvoted.delete(watch);
+      if (lookup(state.groups, id)?.notServed !== undefined) continue;
+      if (watch.opinion === "down" && this.#hasLeader && this.#votesOn(id).up.length > 0)
         this.#outvoted.add(watch);
     }
   }
@@ -197,11 +197,13 @@ export class ClientStatuses {
     ) {
       const still = [...new Set([...noted.witnesses, ...failing])].filter((one) => !passing.includes(one));
       const message = failureText(still.length === 0 ? noted.witnesses : still, texts.down || noted.text);
+      // A leader that started during the outage did not see it begin.
+      const seenMs = watch.opinion === "down" && !this.#outvoted.has(watch) ? ownMs : 0;
       return {
         ...facts,
         state: "not_served",
         failing: still,
-        forMs: Math.max(0, moment.nowMs - noted.sinceMs),
+        forMs: Math.max(seenMs, moment.nowMs - noted.sinceMs),
         message,
       };
     }
@@ -221,7 +223,7 @@ export class ClientStatuses {
     const failure = failureText(failing, texts.down);
     if (!isLocal || passing.length > 0 || watch.opinion !== "down")
       return { ...unknown, message: `${failure}, but no majority has confirmed that` };
-    if (this.#outvoted.has(watch))
+    if (noted === undefined && this.#outvoted.has(watch))
       return { ...unknown, message: `${failure}, as it did while other witnesses saw it pass` };
     if (!this.#detector.reaches(probed.group))
       return {
