@@ -6,7 +6,12 @@
  */
 import type { GroupReport } from "../core/model/admin.js";
 import { causeOfFailure } from "../core/model/legacy-text.js";
-import type { Evidence, SiteVerdict, TargetVerdict } from "../core/model/observation.js";
+import {
+  type Evidence,
+  type SiteVerdict,
+  shownSinceMs,
+  type TargetVerdict,
+} from "../core/model/observation.js";
 import { IDLE_TEXT } from "../core/model/primary-checks.js";
 import type { WitnessRecord } from "../core/model/state.js";
 import { type Cell, columns, indent } from "./table.js";
@@ -81,10 +86,9 @@ export function failingChecks(
         { up: "up for a majority, but failing", down: "DOWN", unknown: "not known to be up or down" }[
           target.verdict
         ] ?? target.verdict;
+      const loggedMs = nowMs - Math.max(...seen.map(({ sinceMs }) => sinceMs));
       const since =
-        seen.length === 0
-          ? ""
-          : ` for ${span(nowMs - Math.max(...seen.map(({ sinceMs }) => sinceMs)))}: ${why}`;
+        seen.length === 0 ? "" : ` for ${span(Math.max(loggedMs, target.failingForMs ?? 0))}: ${why}`;
       const key = `${site} ${state} ${why}`;
       const { names = [], text = `at ${site}: ${state}${since}` } = lines.get(key) ?? {};
       lines.set(key, { names: [...names, shortTarget(target.target) + roleOf(target)], text });
@@ -93,7 +97,7 @@ export function failingChecks(
 }
 
 function siteCell(site: SiteVerdict, isPrimary: boolean, nowMs: number, paint: Paint): Cell {
-  const since = site.sinceMs === null ? "" : ` for ${span(nowMs - site.sinceMs)}`;
+  const since = site.sinceMs === null ? "" : ` for ${span(nowMs - shownSinceMs(site, nowMs))}`;
   const failed = site.targets.filter((target) => target.forPromotion === true && target.verdict !== "up");
   const unfit = failed.map(({ target }) => shortTarget(target)).join(", ");
   const role = isPrimary ? ", primary" : unfit === "" ? "" : `, not fit to take over (${unfit})`;

@@ -34,9 +34,11 @@ export function describeObserved({ group, sites, standing, readiness }: GroupRep
   const { to = null, outage = null } = readiness ?? {};
   const withheld = withheldMove(standing);
   const missing = readiness?.obstacles.find(({ code }) => code === "agents_missing");
+  const lacksAgent = sites.some((one) => one.site === withheld?.to && one.targets.some(isAwaitedAgent));
+  const proviso = `${withheld?.needsFitData ? " if its data is fit" : ""}${lacksAgent ? ", had its agents been running" : ""}`;
   const outlook =
     withheld !== undefined
-      ? `would have failed over to ${withheld.to}${withheld.needsFitData ? " if its data is fit" : ""}`
+      ? `would have failed over to ${withheld.to}${proviso}`
       : to === null || outage === null
         ? (missing?.message ?? "could not fail over now")
         : `would fail over to ${to} ${formatExpected(outage)}`;

@@ -9,7 +9,8 @@ test("a failover that worked does not read as a failure", async (context) => {
   const { world, primary, printed, page } = await cluster(context);
   primary.powerOff();
   world.run(10_000);
-  const outcome = /^shop failed over to b in [\d.]+ m?s\. No standby until a returns\.(\n|$)/;
+  const outcome =
+    /^shop failed over to b within [\d.]+ s of the first failure\. No standby until a returns\.(\n|$)/;
   for (const text of [
     await printed("status"),
     page().overview.answer.headline,

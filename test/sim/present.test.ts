@@ -177,6 +177,53 @@ test("a lost site is down since it failed, not since the takeover or the voters'
   assert.match(JSON.stringify(page().overview), /down for [\d.]+ s/);
 });
 
+test("durations include the time without a leader, even if a restarted witness leads next", async (context) => {
+  const scene = await cluster(context, { client: true });
+  const { world, printed, page } = scene;
+  for (const id of ["w-a", "w-c"]) world.crash(world.process(id));
+  scene.primary.powerOff();
+  for (const site of ["a", "b"]) world.outside.set(`shop/${site}/web`, "refused");
+  world.run(125_000);
+  const repairs = ["w-a", "w-c"].map((id) => world.network.impose("w-b", id, { cut: true }));
+  for (const id of ["w-a", "w-c"]) world.start(world.process(id));
+  world.run(5000);
+  assert.match(statusAt(scene, "w-a")?.raft.leader ?? "", /w-[ac]/);
+  for (const repair of repairs) repair();
+  world.run(15_000);
+  assert.match(await printed("status"), /NOT SERVED for at least 2 m.*web.* at a: DOWN for 2 m/s);
+  for (const line of ["status -v", "explain shop"]) assert.match(await printed(line), /down for 2 m/i);
+  for (const view of [page().overview, page().detail]) assert.match(JSON.stringify(view), /down for 2 m/);
+  world.outside.set("shop/b/web", "up");
+  world.run(25_000);
+  assert.match(await printed("status"), /^shop failed over to b within 2 m \d+ s of the first failure/);
+  world.outside.set("shop/a/web", "up");
+  scene.primary.start();
+  world.run(15_000);
+  assert.match(await printed("status"), /^shop failed over to b within [\d.]+ m?s of the decision/);
+});
+
+test("one witness's bad path does not make a later failure look old", async (context) => {
+  const { world, printed, report } = await cluster(context);
+  world.network.impose("w-b", "site a", { cut: true });
+  world.run(70_000);
+  assert.deepEqual(report().sites[0]?.targets[0]?.down, ["w-b"]);
+  world.outside.set("shop/a/web", "refused");
+  world.run(8000);
+  assert.match(await printed("status"), /web.* at a: DOWN for [\d.]+ s/);
+});
+
+test("an observed group would not have failed over to a site without its agent", async (context) => {
+  const { world, standby, printed } = await cluster(context, {}, true);
+  standby.powerOff();
+  world.outside.set("shop/b/web", "up");
+  world.run(8000);
+  assert.match(await printed("status"), /cannot fail over until every agent of site b runs/);
+  world.outside.set("shop/a/web", "refused");
+  world.run(8000);
+  assert.match(await printed("status"), /would have failed over to b, had its agents been running/);
+  assert.doesNotMatch(await printed("status -v"), /cannot fail over until/);
+});
+
 test("a superseded witness that hears the new leader shows nothing of its old state", async (context) => {
   const scene = await cluster(context);
   const { world } = scene;

@@ -182,6 +182,6 @@ function demoRecord(record: AuditRecord, earlier: readonly AuditRecord[]): Audit
   const [what, standby] = [`failed over to ${to}`, `No standby until ${from} returns`];
   return {
     ...record,
-    message: `${formatOutcomes([{ group, what, standby, tookMs: record.atMs - decision.atMs }])}.`,
+    message: `${formatOutcomes([{ group, what, standby, tookMs: record.atMs - decision.atMs, after: "the decision" }])}.`,
   };
 }

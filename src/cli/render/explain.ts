@@ -7,7 +7,7 @@
  */
 import type { Explanation, StatusReport } from "../../core/model/admin.js";
 import { reworded, withoutHoldReason } from "../../core/model/legacy-text.js";
-import type { SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
+import { type SiteVerdict, shownSinceMs, type TargetVerdict } from "../../core/model/observation.js";
 import { IDLE_TEXT } from "../../core/model/primary-checks.js";
 import type { WitnessRecord } from "../../core/model/state.js";
 import { SEE_STATUS } from "../../text/leaderless.js";
@@ -122,7 +122,8 @@ const HEADING = {
 } as const;
 
 function formatSite(site: SiteVerdict, isPrimary: boolean, nowMs: number | null): string {
-  const since = site.sinceMs === null || nowMs === null ? "" : ` for ${span(nowMs - site.sinceMs)}`;
+  const since =
+    site.sinceMs === null || nowMs === null ? "" : ` for ${span(nowMs - shownSinceMs(site, nowMs))}`;
   return `${site.site}${isPrimary ? " (primary)" : ""} is ${site.verdict}${since}`;
 }
 

@@ -56,7 +56,7 @@ import { quickSilenceOf } from "./quick-silence.js";
 import { SameHostTargets } from "./same-host-targets.js";
 import { PathLoss } from "./silence.js";
 import { type Path, TargetWatch } from "./target-watch.js";
-import { unheardSites } from "./unheard.js";
+import { type HeardTimes, unheardSites } from "./unheard.js";
 import {
   evaluateAlone,
   evaluateGroup,
@@ -405,6 +405,13 @@ export class Detector {
     return this.#schedules.get(target)?.watch.times.failingSinceMs ?? null;
   }
 
+  /** For a probed target, a heartbeat or an agent. */
+  timesOf(key: TargetKey): HeardTimes | undefined {
+    return (
+      this.#schedules.get(key)?.watch.times ?? this.#heartbeats.timesOf(key) ?? this.#agents.timesOf(key)
+    );
+  }
+
   /** See `TargetWatch.whyNoVerdict`. */
   whyNoVerdict(target: TargetKey): string | null {
     return this.#schedules.get(target)?.watch.whyNoVerdict ?? null;
@@ -499,8 +506,7 @@ export class Detector {
   }
 
   #unheardSince(group: GroupConfig, since: "any failure" | "down"): readonly UnheardSite[] {
-    const timesOf = (key: TargetKey) =>
-      this.#schedules.get(key)?.watch.times ?? this.#heartbeats.timesOf(key) ?? this.#agents.timesOf(key);
+    const timesOf = (key: TargetKey) => this.timesOf(key);
     const isFailing = watchedOf(group).some(({ key }) => timesOf(key)?.failingSinceMs != null);
     return isFailing ? unheardSites({ groups: [group] }, timesOf, since) : [];
   }

@@ -42,6 +42,8 @@ export interface LiveStatus {
   readonly olderWitnesses: readonly string[];
   /** By group, for those that have `data`. */
   readonly data?: Readonly<Record<string, DataStatus | undefined>>;
+  /** By target: see `TargetVerdict.failingForMs`. */
+  readonly failingForMs?: Readonly<Record<string, number>>;
   /** By group: the results of probes that are not in the log. */
   readonly live?: Readonly<
     Record<string, { readonly clients?: ClientStatus; readonly ownProbes?: readonly OwnProbe[] }>

@@ -89,7 +89,7 @@ export const INVITATIONS_VERSION = 11;
 export const NOTIFY_TESTS_VERSION = 11;
 /** The state keeps the facts about agents that agent-faults.ts defines. */
 export const AGENT_FAULTS_VERSION = 12;
-/** Notices say if a takeover or an observed group is behind them, and a takeover keeps when targets failed. */
+/** Notices say if a takeover or an observed group is behind them. */
 export const CIRCUMSTANCES_VERSION = 13;
 /** A switch's loss has a basis, and rejoins correct it. */
 export const SET_ASIDE_VERSION = 13;

@@ -154,6 +154,8 @@ export interface TargetVerdict {
   readonly unknown: readonly WitnessId[];
   /** Cluster time at which the majority reached this verdict; null when unknown. */
   readonly sinceMs: number | null;
+  /** In reports, if it is down: the time since its first failure, if the answering witness saw that. Unit: ms. */
+  readonly failingForMs?: number;
   /** What the witnesses that say down give as evidence. */
   readonly reasons: readonly { readonly witness: WitnessId; readonly text: string }[];
   /** What the target answered, if it is down and at least half of those witnesses had a definite answer. */
@@ -178,6 +180,18 @@ export interface SiteVerdict {
   readonly fault?: string;
   /** The same for a planned move, whoever leads it. It also counts faults that concern every site. */
   readonly plannedFault?: string;
+}
+
+/** The cluster time of a down site's first failure at the answering witness; null if that is not known. */
+export function failedAtMs({ verdict, targets }: SiteVerdict, nowMs: number): number | null {
+  if (verdict !== "down") return null;
+  const ages = targets.flatMap(({ required, failingForMs }) => (required ? (failingForMs ?? []) : []));
+  return ages.length === 0 ? null : nowMs - Math.max(...ages);
+}
+
+/** The time from which "up for" and "down for" count. */
+export function shownSinceMs(site: SiteVerdict, nowMs: number): number {
+  return Math.min(failedAtMs(site, nowMs) ?? nowMs, site.sinceMs ?? nowMs);
 }
 
 /** What one witness's own probes say of a site right now. */

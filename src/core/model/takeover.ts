@@ -20,8 +20,6 @@ export interface Takeover {
   readonly voters: readonly { readonly node: NodeId; readonly witness: WitnessConfig }[];
   /** The configuration that listed them. */
   readonly configVersion: number;
-  /** By target: the cluster time at which it began to fail at the survivor. Kept until a witness sees it up. */
-  readonly downSinceMs?: Readonly<Record<string, number>>;
 }
 
 /** Marks a group that a takeover has put on hold and not yet given a primary. */

@@ -30,7 +30,7 @@ export function observe(state: State, stamp: Stamp, command: CommandOf<"observe"
   for (const { key, group, site, name } of allWatched(state.config)) {
     const old = lookup(before.observations, key);
     const now = seen.get(key);
-    const record = now === undefined ? old : recorded(old, now, stamp, state.takeover?.downSinceMs?.[key]);
+    const record = now === undefined ? old : recorded(old, now, stamp);
     if (record === undefined) continue;
     const wasDown =
       record.opinion === "unknown" && old?.opinion === "down" && logVersionOf(state) >= WAS_DOWN_VERSION;
@@ -52,10 +52,7 @@ export function observe(state: State, stamp: Stamp, command: CommandOf<"observe"
     observations,
     ...preflightsAfter(before, state.config, command.preflights),
   };
-  const seenState = withWitness(withoutRecovered(state, seen), after, [
-    ...conditionEvents(before, after),
-    ...observed,
-  ]);
+  const seenState = withWitness(state, after, [...conditionEvents(before, after), ...observed]);
   const passed = withoutPassed(seenState.state);
   return {
     kind: "changed",
@@ -90,27 +87,12 @@ export function stale(state: State, stamp: Stamp, command: CommandOf<"stale">): 
 
 const SEEN = { up: "seen up", down: "seen down", unknown: "no longer judged" } as const;
 
-/** A later failure of a target that is up again is not the one that led to the takeover. */
-function withoutRecovered(state: State, seen: ReadonlyMap<string, Observation>): State {
-  const { takeover } = state;
-  if (takeover?.downSinceMs === undefined) return state;
-  const lasting = Object.entries(takeover.downSinceMs).filter(([key]) => seen.get(key)?.opinion !== "up");
-  return { ...state, takeover: { ...takeover, downSinceMs: Object.fromEntries(lasting) } };
-}
-
-/** `downSinceMs`: when the target failed, if there was no log to record that. */
-function recorded(
-  old: RecordedObservation | undefined,
-  now: Observation,
-  stamp: Stamp,
-  downSinceMs = stamp.nowMs,
-): RecordedObservation {
+function recorded(old: RecordedObservation | undefined, now: Observation, stamp: Stamp): RecordedObservation {
   if (old !== undefined && isSameOpinion(old, now)) return { ...old, evidence: now.evidence };
-  const ageMs = now.opinion === "down" ? stamp.nowMs - downSinceMs : 0;
   return {
     opinion: now.opinion,
-    sinceMs: stamp.nowMs - ageMs,
-    sinceWallMs: Math.max(0, stamp.wallMs - ageMs),
+    sinceMs: stamp.nowMs,
+    sinceWallMs: stamp.wallMs,
     index: stamp.index,
     evidence: now.evidence,
   };

@@ -4,10 +4,10 @@ import { logIndex, type NodeId, nodeId, type SiteId, type Term, term, type Witne
 import { type AgentFault, straysOf } from "../model/agent-faults.js";
 import { type ClusterConfig, findGroup, type WitnessConfig } from "../model/config.js";
 import { lookup, workingMode } from "../model/group.js";
-import { CIRCUMSTANCES_VERSION, logVersionOf, TAKEOVER_VERSION } from "../model/log-version.js";
+import { logVersionOf, TAKEOVER_VERSION } from "../model/log-version.js";
 import { type Member, memberOf, witnessConfigOf } from "../model/members.js";
 import type { GroupState, State } from "../model/state.js";
-import { formerVoters, type Takeover } from "../model/takeover.js";
+import { formerVoters } from "../model/takeover.js";
 import { withStrays } from "./apply-agents.js";
 import { withHostsOff } from "./apply-failsafe.js";
 import { ofAgents, withOccurrences } from "./notices.js";
@@ -18,7 +18,7 @@ const SKIPPED_TERMS = 1000;
 /** Bounds what a wrong epoch in an agent's report can cost. */
 const GENERATIONS_MAX = 1000;
 
-export interface TakeoverOptions extends Pick<Takeover, "downSinceMs"> {
+export interface TakeoverOptions {
   /** The surviving witness, which must be a member, with its disk and term. */
   readonly self: WitnessId;
   readonly disk: string;
@@ -41,7 +41,7 @@ export interface TakeoverOptions extends Pick<Takeover, "downSinceMs"> {
 
 /** As `restoredState`, with the survivor as the only voter and all other members as learners under new node ids. */
 export function takenOver(state: State, config: ClusterConfig, options: TakeoverOptions): State {
-  const { self, by, wallMs, downSinceMs } = options;
+  const { self, by, wallMs } = options;
   const names = [...new Set(state.members.map(({ witness }) => witness))].sort();
   const last = state.takeover?.generation ?? 0;
   const skipped = generationsToSkip(state, names, options);
@@ -103,7 +103,6 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
       firstNode,
       voters: voters.map((witness) => ({ node: nodeOf(witness.id), witness })),
       configVersion: config.version,
-      ...(downSinceMs && logVersionOf(state) >= CIRCUMSTANCES_VERSION && { downSinceMs }),
     },
   };
   const first = withStrays(withHostsOff(taken, { index }, options.hostsOff), options.strays ?? new Map());

@@ -184,10 +184,11 @@ export class Witness {
   }
 
   #liveStatus(): LiveStatus {
-    const { detector, data } = this.#observer;
+    const { detector, data, failureAges } = this.#observer;
     return {
       agents: detector.failsafesHeard(this.#context.monoMs),
       olderWitnesses: this.#membership.upgrade.olderThan(FAILSAFE_VERSION),
+      failingForMs: failureAges.all(),
       live: this.#alerts.clientStatuses.live(),
       data: Object.fromEntries(data.groups.map((group) => [group.id, data.statusOf(group)])),
     };

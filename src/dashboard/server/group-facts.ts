@@ -12,7 +12,7 @@ import type { PromiseStatus } from "../../core/model/failsafe-status.js";
 import { currentStep, runningPlan } from "../../core/model/group.js";
 import { agentTarget } from "../../core/model/lease.js";
 import { withoutPlan } from "../../core/model/legacy-text.js";
-import type { SiteVerdict } from "../../core/model/observation.js";
+import { type SiteVerdict, shownSinceMs } from "../../core/model/observation.js";
 import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
 import { awaitedStop } from "../../core/policy/plan-status.js";
 import { withoutDataReasons } from "../../text/data.js";
@@ -108,7 +108,11 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
       lastMoveAtMs: movedAtMs,
     },
     cause: `${state} ${site} ${unserved === null} ${running === null ? report.standing.code : wording.advice === null}`,
-    sites: report.sites.map(({ site, verdict, sinceMs }) => ({ site, verdict, sinceMs })),
+    sites: report.sites.map((one) => ({
+      site: one.site,
+      verdict: one.verdict,
+      sinceMs: shownSinceMs(one, nowMs),
+    })),
     origin: (justMoved || plan?.status !== "done" ? plan?.from : null) ?? ticket.site,
     agents: agentsOf(report),
     outcome: outcomeOf(report, nowMs),
@@ -297,7 +301,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
   }
   const status =
     justMoved && plan !== null
-      ? `${plan.from === null ? "started here" : `moved from ${plan.from}`} in ${span((plan.endedAtMs ?? nowMs) - plan.startedAtMs)}`
+      ? `${plan.from === null ? "started here" : `moved from ${plan.from}`}; the switch took ${span((plan.endedAtMs ?? nowMs) - plan.startedAtMs)}`
       : "no change";
   const readiness = readinessOf(report);
   const [outcome, standby] = [outcomeOf(report, nowMs), missingStandby(report)];

@@ -6,7 +6,7 @@ import { primaryOf } from "../../core/model/diagnose.js";
 import type { FailsafeStatus } from "../../core/model/failsafe-status.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
 import { withoutHoldReason } from "../../core/model/legacy-text.js";
-import type { SiteVerdict } from "../../core/model/observation.js";
+import { type SiteVerdict, shownSinceMs } from "../../core/model/observation.js";
 import { IDLE_TEXT, primaryChecks } from "../../core/model/primary-checks.js";
 import type { GroupState, State } from "../../core/model/state.js";
 import { previewSteps } from "../../core/plan/preview.js";
@@ -159,7 +159,7 @@ function siteView(
   const health =
     verdict === "unknown"
       ? "no majority knows whether it is up"
-      : `${verdict} for ${span(nowMs - (sinceMs ?? nowMs))}`;
+      : `${verdict} for ${span(nowMs - shownSinceMs({ site, verdict, sinceMs, targets }, nowMs))}`;
   const isReached = (routed?.site ?? ticket.site ?? observed?.site) === site;
   const hasFailed = plan?.status === "failed" && plan.to === site;
   const [track, badge]: [SiteView["track"], string] =
@@ -217,7 +217,7 @@ function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"
         tone: verdict === "down" ? "down" : "care",
         text:
           verdict === "down"
-            ? `${site} has been down for ${span(nowMs - (sinceMs ?? nowMs))}`
+            ? `${site} has been down for ${span(nowMs - shownSinceMs({ site, verdict, sinceMs, targets }, nowMs))}`
             : `Not every check of ${site} passes`,
         notes: targets.flatMap(({ target, reasons }) =>
           reasons.map(({ witness, text }) => `${shortTarget(target)}, seen by ${witness}: ${text}`),

@@ -31,7 +31,7 @@ export function countSites(groups: readonly AnswerGroup[]): SiteCount[] {
   const counts = new Map<string, SiteCount>();
   for (const { sites } of groups) {
     for (const { site, verdict, sinceMs } of sites) {
-      const count = counts.get(site) ?? { site, groups: 0, up: 0, down: 0, downSinceMs: 0 };
+      const count = counts.get(site) ?? { site, groups: 0, up: 0, down: 0, downSinceMs: -Infinity };
       counts.set(site, count);
       count.groups++;
       if (verdict !== "unknown") count[verdict]++;

@@ -33,7 +33,10 @@ const SPLIT: Split = {
     history: {},
     witnesses: { "*": { observations: {}, preflights: {} } },
   },
-  present: { heard: { "*": { unheard: {}, looks: {} } }, liveStatus: { agents: {}, live: {}, data: {} } },
+  present: {
+    heard: { "*": { unheard: {}, looks: {} } },
+    liveStatus: { agents: {}, live: {}, data: {}, failingForMs: {} },
+  },
 };
 
 /** After this time the page retries, with the same session. Unit: ms. */

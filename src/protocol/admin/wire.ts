@@ -271,6 +271,7 @@ const targetVerdict = message<TargetVerdict>({
   down: list(witness),
   unknown: list(witness),
   sinceMs: nullable(millis),
+  failingForMs: optional(millis),
   reasons: list(message<TargetVerdict["reasons"][number]>({ witness, text: string })),
   answer: optional(string),
 });

@@ -251,7 +251,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await assertAccessible();
     await assertFitsPhone();
     scene.hooks.release("promote");
-    await headline(/^shop failed over to b in .*\. No standby until a returns\.$/);
+    await headline(/^shop failed over to b within .*\. No standby until a returns\.$/);
   });
 
   test("gives a move its own address, with the times of `pointsman history`, on two pages and as Markdown", async () => {

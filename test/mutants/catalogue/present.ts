@@ -34,9 +34,9 @@ const BUGS: readonly (readonly [string, string, Mutant["edits"][number]])[] = [
     witness("alerts/notifier", "TAKEOVER_MS = 60_000", "TAKEOVER_MS = Infinity"),
   ],
   [
-    "a later failure is dated from before the takeover",
-    "down since it failed",
-    stateMachine("apply-view", 'seen.get(key)?.opinion !== "up"', "true"),
+    "a failure is dated from one witness's bad path",
+    "bad path",
+    witness("views/failure-ages", "OUTVOTED_MS = 10_000", "OUTVOTED_MS = Infinity"),
   ],
   [
     "an observed group reports that it cannot fail over",

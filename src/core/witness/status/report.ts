@@ -51,7 +51,9 @@ function groupReport(state: State, input: PolicyInput, { liveStatus, nowMs }: Pr
   const data = lookup(liveStatus?.data ?? {}, group.id);
   return {
     group: { ...shown, ...(gaps && { gaps: withoutOldGaps(gaps, nowMs) }) },
-    sites: verdicts.map(({ plannedFault: _, ...verdict }) => datedFromFailure(state, verdict)),
+    sites: verdicts.map(({ plannedFault: _, ...verdict }) =>
+      withFailureAges(verdict, liveStatus?.failingForMs),
+    ),
     fence: group.fence.kind,
     standing: policyStatus(input),
     cacheMs: 1000 * cacheSeconds(config, group),
@@ -63,15 +65,12 @@ function groupReport(state: State, input: PolicyInput, { liveStatus, nowMs }: Pr
   };
 }
 
-/** A verdict is only as old as the majority behind it, which a takeover and the return of the voters both replace. */
-function datedFromFailure({ takeover }: State, site: SiteVerdict): SiteVerdict {
-  const downSinceMs = takeover?.downSinceMs;
-  if (downSinceMs === undefined || site.verdict !== "down" || site.sinceMs === null) return site;
-  const failed = site.targets.filter(({ required, verdict }) => required && verdict === "down");
-  return {
-    ...site,
-    sinceMs: Math.min(site.sinceMs, ...failed.flatMap(({ target }) => downSinceMs[target] ?? [])),
-  };
+function withFailureAges(site: SiteVerdict, ages: Readonly<Record<string, number>> = {}): SiteVerdict {
+  const targets = site.targets.map((one) => {
+    const failingForMs = one.verdict === "down" ? ages[one.target] : undefined;
+    return failingForMs === undefined ? one : { ...one, failingForMs };
+  });
+  return { ...site, targets };
 }
 
 function dataReport({ config, state }: PolicyInput, { behind: _, ...data }: DataStatus): DataReport {

@@ -6,7 +6,7 @@ import type { AgentReport } from "../../model/agent.js";
 import type { AgentFault } from "../../model/agent-faults.js";
 import { lookup } from "../../model/group.js";
 import { knownAgents } from "../../model/known-agents.js";
-import { agentsAt, agentTarget, allWatched } from "../../model/lease.js";
+import { agentsAt } from "../../model/lease.js";
 import type { State, WitnessRecord } from "../../model/state.js";
 import { isUpForAll, type PolicyInput } from "../../policy/policy.js";
 import type { TakeoverOptions } from "../../state-machine/takeover.js";
@@ -33,25 +33,6 @@ export function ownRecord(
     sinceMs: 0,
     observations: Object.fromEntries(observations),
   };
-}
-
-/** By target that is down in `record`: the cluster time at which its probes began to fail, or its agent fell silent. */
-export function failureTimes(
-  { state, options, moment }: WitnessContext,
-  detector: Pick<Detector, "failingSinceMs" | "agentsHeard">,
-  record: WitnessRecord,
-): Record<string, number> {
-  const { nowMs, monoMs } = moment;
-  const silentMs = new Map(
-    detector.agentsHeard(monoMs).map(({ agent, ageMs }) => [agentTarget(agent), ageMs]),
-  );
-  const times: Record<string, number> = {};
-  for (const { key, name } of allWatched(state.config ?? options.config)) {
-    if (record.observations[key]?.opinion !== "down") continue;
-    const ageMs = silentMs.get(name) ?? monoMs - (detector.failingSinceMs(key) ?? monoMs);
-    times[key] = Math.max(0, Math.round(nowMs - ageMs));
-  }
-  return times;
 }
 
 /** By group: the site that is up, and whose agents serve the group or a partner on the failsafe. */

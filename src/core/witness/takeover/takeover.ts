@@ -33,17 +33,11 @@ import type { PreflightSchedule } from "../views/preflights.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { Generations } from "./generations.js";
 import type { ReachabilityCheck } from "./reachability-check.js";
-import {
-  failureTimes,
-  ownRecord,
-  servingSites,
-  signsOfLaterSwitches,
-  unknownServers,
-} from "./takeover-evidence.js";
+import { ownRecord, servingSites, signsOfLaterSwitches, unknownServers } from "./takeover-evidence.js";
 
 interface Parts {
   readonly reachability: ReachabilityCheck;
-  readonly detector: Pick<Detector, "viewOf" | "failingSinceMs" | "agentsHeard">;
+  readonly detector: Pick<Detector, "viewOf">;
   readonly grantor: Pick<LeaseGrantor, "leadingSinceMonoMs" | "terms">;
   readonly failsafeMembers: Pick<FailsafeMembers, "isSilent">;
   readonly preflights: Pick<PreflightSchedule, "reportsOf">;
@@ -100,7 +94,6 @@ export class TakeoverHandler {
     const { reports } = reachability;
     const { epochsAhead, outdated } = signsOfLaterSwitches(known, reports, preflights);
     const strays = unknownServers(known, reports);
-    const record = ownRecord(this.#context, detector);
     // As after an election, the time without a leader counts.
     const aged = { ...known, clusterTimeMs: Math.max(known.clusterTimeMs, moment.nowMs) };
     const own = {
@@ -109,11 +102,10 @@ export class TakeoverHandler {
       disk: raft.disk,
       term: raft.status().term,
       strays,
-      downSinceMs: failureTimes(this.#context, detector, record),
     };
     const firstState = (staysAt: ReadonlyMap<string, SiteId>, hostsOff: readonly string[]): State =>
       takenOver(aged, config, { ...own, epochsAhead, outdated, staysAt, hostsOff, by: request.by, wallMs });
-    const witnesses = { [self]: record };
+    const witnesses = { [self]: ownRecord(this.#context, detector) };
     const staysAt = servingSites(this.#inputsOf({ ...firstState(new Map(), []), witnesses }), reports);
     const inputs = this.#inputsOf({ ...firstState(staysAt, []), witnesses });
     const groups = inputs.map((input) => ({

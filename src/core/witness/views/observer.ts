@@ -9,6 +9,7 @@ import { BeatRelay } from "./beat-relay.js";
 import { ClientProbes } from "./client-probes.js";
 import { PrimaryDiscovery } from "./discovery.js";
 import { ExtraTicks } from "./extra-ticks.js";
+import { FailureAges } from "./failure-ages.js";
 import { FirstRefusals } from "./first-refusals.js";
 import { PreflightSchedule } from "./preflights.js";
 import { type OutdatedViewListener, ViewExchange } from "./view-exchange.js";
@@ -26,6 +27,7 @@ export class Observer {
   readonly discovery: PrimaryDiscovery;
   readonly preflights: PreflightSchedule;
   readonly clientProbes: ClientProbes;
+  readonly failureAges: FailureAges;
   readonly views: Views;
   readonly viewExchange: ViewExchange;
   readonly #context: WitnessContext;
@@ -52,6 +54,7 @@ export class Observer {
     this.discovery = new PrimaryDiscovery(context, this.detector);
     this.preflights = new PreflightSchedule(context, this.detector);
     this.clientProbes = new ClientProbes(context, this.detector);
+    this.failureAges = new FailureAges(context, this.detector);
     this.views = new Views(2 * timings.viewIntervalMs, onGroupChanged);
     const { detector, views, discovery, preflights, clientProbes } = this;
     const parts = { detector, views, discovery, preflights, clientProbes, onOutdatedView };
@@ -72,6 +75,7 @@ export class Observer {
     this.#firstRefusals.onTick();
     this.clientProbes.onTick(stalled, busy);
     this.#beatRelay.onTick();
+    this.failureAges.onTick();
     this.discovery.onTick();
     this.preflights.onTick();
     this.viewExchange.onTick();
