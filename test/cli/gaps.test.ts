@@ -18,10 +18,12 @@ async function begin(context: TestContext, shape: Partial<ClusterShape> = {}, is
   if (isHeld) await scene.command("hold shop --reason work");
   const check = new GapCheck(world, hosts);
   const history = () => world.process("w-b").witness?.state.history ?? assert.fail();
-  // On the clock of the primary's host, which may be off by a few percent.
+  // Simulated clocks drift by several percent, which would hide errors of measurement.
+  for (const { clock } of [...world.processes, ...hosts.all]) clock.setRate(world.agenda.nowMs, 1);
+  world.run(1000);
   const truth = { shutMs: 0 };
   const sample = () => {
-    if (hosts.open("shop").length === 0) truth.shutMs += 5 * primary.clock.rate;
+    if (hosts.open("shop").length === 0) truth.shutMs += 5;
     world.agenda.in(5, sample);
   };
   sample();
@@ -172,7 +174,7 @@ test("gaps that no witness could hear of are recorded later, with their start", 
   for (const process of world.processes) world.start(process);
   const all = records();
   assert.equal(all.length, 3, all.join("\n"));
-  const starts = [-2000, -1000, 0, 1000, 2000].map((ms) => new Date(wallMs + ms).toISOString().slice(11, 19));
+  const starts = [-1000, 0, 1000].map((ms) => new Date(wallMs + ms).toISOString().slice(11, 19));
   assert.match(all[0] ?? "", new RegExp(`from (${starts.join("|")}) UTC`));
   assertNear(report().group.gaps?.totalMs, truth.shutMs, 400);
 });
@@ -280,10 +282,7 @@ test("a drill's client check measures an outage beyond the gates, and then slows
   world.request(world.process("w-b"), request, () => undefined);
   world.run(5000);
   const { clients, group } = report();
-  assertNear(
-    outageSince(clients?.measured, group.plan?.startedAtMs ?? 0)?.outageMs,
-    2500 * world.process("w-b").clock.rate,
-  );
+  assertNear(outageSince(clients?.measured, group.plan?.startedAtMs ?? 0)?.outageMs, 2500);
   assert.ok(probes > 60, `${probes} probes`);
   probes = 0;
   world.run(10 * (clients?.measured?.intervalMs ?? 0));
