@@ -21,9 +21,16 @@ const HOOK = "/etc/pointsman/hooks/note";
 const HOOK_LOG = "/var/lib/pointsman/hook.log";
 
 function mailed(lab: Lab, subject: RegExp): Promise<boolean> {
-  return until(`a mail says ${subject}`, () =>
-    lab.mails().some(({ headers }) => subject.test(headers["subject"] ?? "")),
-  );
+  return until(`a mail says ${subject}`, () => {
+    assert.match(
+      lab
+        .mails()
+        .map(({ headers }) => headers["subject"])
+        .join("\n"),
+      subject,
+    );
+    return true;
+  });
 }
 
 /** Three witnesses vote, and nothing draws a warning. */

@@ -83,8 +83,15 @@ function parseMail(raw: string): Pick<Mail, "headers" | "body"> {
   const headers = Object.fromEntries(
     lines.map((line) => [
       line.slice(0, line.indexOf(":")).toLowerCase(),
-      line.slice(line.indexOf(":") + 1).trim(),
+      decodeWords(line.slice(line.indexOf(":") + 1).trim()),
     ]),
   );
   return { headers, body: raw.slice(end + 4).replaceAll("=\r\n", "") };
+}
+
+/** A header with any character beyond ASCII is encoded (RFC 2047). */
+function decodeWords(value: string): string {
+  return value.replace(/=\?UTF-8\?Q\?(.*?)\?= ?/g, (_, word: string) =>
+    decodeURIComponent(word.replaceAll("_", " ").replaceAll("=", "%")),
+  );
 }

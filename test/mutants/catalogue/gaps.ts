@@ -7,7 +7,7 @@ function bug(id: string, what: string, name: string, ...edits: Edit[]): Mutant {
     what,
     from: "own",
     breaks: "S7 GapsAreRecorded",
-    scenario: { file: "cli/gaps", name },
+    scenario: { file: "sim/gaps", name },
     edits,
   };
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { GapCheck, isGap } from "../../sim/checks/gaps.js";
-import type { ClusterShape } from "../../sim/document.js";
+import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { ANYWHERE } from "../../sim/world/network.js";
 import { leads } from "../../sim/world.js";
 import { outageSince } from "../../src/cli/follow/client-outage.js";
@@ -10,7 +10,7 @@ import { siteId } from "../../src/core/base/ids.js";
 import { RECENT_GAP_MS } from "../../src/core/model/gap.js";
 import { DRILL_REASON } from "../../src/core/model/legacy-text.js";
 import { reportOf } from "../../src/core/witness/status/report.js";
-import { cluster } from "./simulated-cluster.js";
+import { cluster } from "../cli/simulated-cluster.js";
 
 async function begin(context: TestContext, shape: Partial<ClusterShape> = {}, isHeld = true) {
   const scene = await cluster(context, { oneCheck: true, ...shape });
@@ -252,7 +252,9 @@ for (const shape of [{}, { agents: 2 }, { stopMs: 2000 }, { dataLoss: "none" }] 
   });
 
 test("a drill shows the gap of both moves", async (context) => {
-  const { printed } = await begin(context, {}, false);
+  // Without names, the drill waits for no TTL.
+  const groups = documentOf({ ...SMALL_CLUSTER, agents: 1 }).groups.map((group) => ({ ...group, route: [] }));
+  const { printed } = await cluster(context, {}, false, { groups });
   assert.match(await printed("drill shop"), /no gate open +\d+ ms +\d+ ms\n/);
 });
 
