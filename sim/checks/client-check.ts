@@ -125,11 +125,11 @@ export class ClientChecks {
 
   #onAlarm(process: Process, { alarm, receiver }: AlarmEffect): void {
     const { id, witness, clock } = process;
-    for (const { group } of alarm.groups ?? []) {
+    for (const { group, text } of alarm.groups ?? []) {
       if (group === GROUP && receiver.id === "chat") this.#said.set(id, alarm.event);
       if (alarm.event === "served") continue;
       check(
-        this.#lasted.has(`${id} ${clientKey(group)}`) || witness?.state.groups[group]?.source !== undefined,
+        this.#lasted.has(`${id} ${clientKey(group)}`) || text.includes(" takes no writes ("),
         TRUE,
         () => `${id} calls ${group} not served too soon`,
       );
