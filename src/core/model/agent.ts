@@ -40,7 +40,7 @@ export interface AgentReport {
   readonly remote?: string;
   /** It drops replies from before this entry of the log. Absent: an older release. */
   readonly heardIndex?: LogIndex;
-  /** Its clock, which includes suspend and may start anew with each process. Absent: an older release. */
+  /** The agent's clock. It runs during suspend, and a restart may reset it. Absent: an older release. */
   readonly clockMs?: number;
   /** Added by a witness that relays the report while it is short of CPU, or soon after. */
   readonly isRelayShortOfCpu?: boolean;

@@ -65,6 +65,6 @@ export const GAPS: readonly Mutant[] = [
     "GP9",
     "a switch's gap compares two agents' clocks",
     "no gate was open",
-    witness("leases/gap-records", "null : process.startedAtMonoMs + atMs", "null : atMs"),
+    witness("leases/gap-records", "null : run.startedAtMonoMs + atMs", "null : atMs"),
   ),
 ];

@@ -26,7 +26,7 @@ const RELAYED_MS = 1000;
 const SHORTAGE_AFTER_MS = 10_000;
 
 /** One run of an agent. */
-interface Process {
+interface AgentRun {
   readonly report: AgentReport;
   readonly heardAtMonoMs: number;
   /** When its clock read 0. */
@@ -37,7 +37,7 @@ export class GapRecords {
   readonly #context: WitnessContext;
   readonly #grantor: LeaseGrantor;
   /** By agent: its current process, after the last one before it that has served. */
-  readonly #processes = new Map<string, readonly Process[]>();
+  readonly #runs = new Map<string, readonly AgentRun[]>();
   readonly #shortOfCpuAtMonoMs = new Map<WitnessId, number>();
   #proposedAtMonoMs = Number.NEGATIVE_INFINITY;
 
@@ -51,14 +51,14 @@ export class GapRecords {
     const { agent, incarnation, seq, clockMs } = report;
     if (relay !== null && report.isRelayShortOfCpu) this.#shortOfCpuAtMonoMs.set(relay, heardAtMonoMs);
     if (clockMs === undefined) return;
-    const all = this.#processes.get(agent) ?? [];
+    const all = this.#runs.get(agent) ?? [];
     const known = all.find((one) => one.report.incarnation === incarnation);
     const heard = { report, heardAtMonoMs, startedAtMonoMs: heardAtMonoMs - clockMs };
-    if (known === undefined) this.#processes.set(agent, [...all.filter(hasServed).slice(-1), heard]);
+    if (known === undefined) this.#runs.set(agent, [...all.filter(hasServed).slice(-1), heard]);
     else if (seq >= known.report.seq) {
       const driftMs = 2 * this.#grantor.terms.maxClockDrift * (heardAtMonoMs - known.heardAtMonoMs);
       const startedAtMonoMs = Math.min(heard.startedAtMonoMs, known.startedAtMonoMs + driftMs);
-      this.#processes.set(agent, all.with(all.indexOf(known), { ...heard, startedAtMonoMs }));
+      this.#runs.set(agent, all.with(all.indexOf(known), { ...heard, startedAtMonoMs }));
     }
   }
 
@@ -70,10 +70,10 @@ export class GapRecords {
     if (context.isShortOfCpu) this.#shortOfCpuAtMonoMs.set(context.self, monoMs);
     if (awakeMs - (this.#grantor.leadingSinceMonoMs ?? awakeMs) < RELAYED_MS) return;
     let left = PROPOSALS_AT_ONCE;
-    for (const process of [...this.#processes.values()].flat())
-      for (const { group, gap } of process.report.groups) {
+    for (const run of [...this.#runs.values()].flat())
+      for (const { group, gap } of run.report.groups) {
         if (gap === undefined || context.isProposed(`gap ${group}`)) continue;
-        const command = this.#commandFor(process, group, gap);
+        const command = this.#commandFor(run, group, gap);
         if (command !== null && context.propose(`gap ${group}`, command) && --left === 0) return;
       }
   }
@@ -82,10 +82,10 @@ export class GapRecords {
   ofSwitch(group: GroupConfig, state: GroupState, plan: Plan): number | undefined {
     if (group.fence.kind !== "agent" || logVersionOf(this.#context.state) < GAPS_VERSION) return undefined;
     const timeOf = (agent: string, read: (claim: AgentGroupReport) => number | null): number | null => {
-      const process = this.#processes.get(agent)?.at(-1);
-      const claim = process && claimsOf(process.report).get(group.id);
+      const run = this.#runs.get(agent)?.at(-1);
+      const claim = run && claimsOf(run.report).get(group.id);
       const atMs = claim === undefined ? null : read(claim);
-      return process === undefined || atMs === null ? null : process.startedAtMonoMs + atMs;
+      return run === undefined || atMs === null ? null : run.startedAtMonoMs + atMs;
     };
     const firstEpoch = movesOf(state).findLast(({ status }) => status === "done")?.epoch ?? 0;
     const shutAt = ({ shut, serving }: AgentGroupReport): number | null =>
@@ -104,21 +104,21 @@ export class GapRecords {
   }
 
   /** Null: the gap is in the log already, or is not due yet. */
-  #commandFor(process: Process, group: string, gap: Gap): GapCommand | null {
+  #commandFor(run: AgentRun, group: string, gap: Gap): GapCommand | null {
     const { state, moment } = this.#context;
-    const { agent } = process.report;
+    const { agent } = run.report;
     const { incarnation } = gap;
     const config = state.config === null ? undefined : findGroup(state.config, group);
     const site = config === undefined ? null : siteInGroup(config, agent);
-    const untilMonoMs = process.startedAtMonoMs + gap.atMs + gap.forMs;
+    const untilMonoMs = run.startedAtMonoMs + gap.atMs + gap.forMs;
     const endedAgoMs = moment.monoMs - untilMonoMs;
     if (config === undefined || site === null || endedAgoMs < RELAYED_MS) return null;
     const last = lookup(state.groups, group)?.recordedGaps?.find((one) => one.agent === agent);
-    const isSilent = moment.monoMs - process.heardAtMonoMs > RELAYED_MS;
+    const isSilent = moment.monoMs - run.heardAtMonoMs > RELAYED_MS;
     // The last report of a process that has ended may repeat a gap from before those of its successor.
     const isOvertaken = last !== undefined && isSilent && moment.nowMs - endedAgoMs < last.endedAtMs;
     if (last?.incarnation === incarnation ? gap.number <= last.number : isOvertaken) return null;
-    const { sinceMonoMs, ...bound } = this.#startOf(process, group, gap);
+    const { sinceMonoMs, ...bound } = this.#startOf(run, group, gap);
     const starved = [...this.#shortOfCpuAtMonoMs].flatMap(([witness, atMonoMs]) =>
       atMonoMs >= sinceMonoMs && atMonoMs <= untilMonoMs + SHORTAGE_AFTER_MS ? [witness] : [],
     );
@@ -148,20 +148,20 @@ export class GapRecords {
 
   /** Whether the agent's gate was open all that time. A database's spare serves nobody. */
   #hasServedThroughout(agent: string, group: string, sinceMonoMs: number, untilMonoMs: number): boolean {
-    const process = this.#processes.get(agent)?.at(-1);
-    if (process === undefined || process.heardAtMonoMs < untilMonoMs) return false;
-    const { serving, opened, shut, data } = claimsOf(process.report).get(group) ?? {};
-    const changedAtMonoMs = process.startedAtMonoMs + Math.max(opened?.atMs ?? 0, shut?.atMs ?? 0);
+    const run = this.#runs.get(agent)?.at(-1);
+    if (run === undefined || run.heardAtMonoMs < untilMonoMs) return false;
+    const { serving, opened, shut, data } = claimsOf(run.report).get(group) ?? {};
+    const changedAtMonoMs = run.startedAtMonoMs + Math.max(opened?.atMs ?? 0, shut?.atMs ?? 0);
     return serving != null && data?.facts.member !== "spare" && changedAtMonoMs < sinceMonoMs - RELAYED_MS;
   }
 
   /** A gap that a new process has found began when its predecessor shut the gate, or after its last report. */
-  #startOf(process: Process, group: string, gap: Gap): { sinceMonoMs: number } & Pick<GapCommand, "bound"> {
-    const sinceMonoMs = process.startedAtMonoMs + gap.atMs;
+  #startOf(run: AgentRun, group: string, gap: Gap): { sinceMonoMs: number } & Pick<GapCommand, "bound"> {
+    const sinceMonoMs = run.startedAtMonoMs + gap.atMs;
     if (!gap.isFromStart) return { sinceMonoMs };
-    const former = this.#processes
-      .get(process.report.agent)
-      ?.find((one) => one !== process && one.startedAtMonoMs < sinceMonoMs);
+    const former = this.#runs
+      .get(run.report.agent)
+      ?.find((one) => one !== run && one.startedAtMonoMs < sinceMonoMs);
     const claim = former && claimsOf(former.report).get(group);
     const since = (atMs = 0): number => Math.min(sinceMonoMs, (former?.startedAtMonoMs ?? 0) + atMs);
     if (claim?.serving === gap.epoch) return { sinceMonoMs: since(former?.report.clockMs), bound: "at most" };
@@ -170,6 +170,6 @@ export class GapRecords {
   }
 }
 
-function hasServed({ report }: Process): boolean {
+function hasServed({ report }: AgentRun): boolean {
   return report.groups.some(({ serving, shut, gap }) => (serving ?? shut ?? gap) !== undefined);
 }
