@@ -140,6 +140,8 @@ export class DatabaseJobs {
         return this.#start();
       case "rejoin":
         return yield* this.#rejoin(job);
+      case "upkeep":
+        return null;
       case "release":
         database.waitsFor = [];
         database.holdsCommits = false;

@@ -51,5 +51,10 @@ export type DataJob =
    * primary, it does no more than `start`, and fails. Cancelling it never interrupts a rewind.
    */
   | { readonly kind: "rejoin"; readonly from: SiteId; readonly epoch: Epoch; readonly discard: string | null }
+  /**
+   * Brief work that a reading has asked for, such as giving up log that would fill the disk. It changes neither the
+   * role nor the sites that commits wait for, and is cancelled as soon as another job is due.
+   */
+  | { readonly kind: "upkeep" }
   /** The group no longer has `data`: commits wait for nobody, and a primary starts writable again. */
   | { readonly kind: "release" };

@@ -90,7 +90,8 @@ export function checkedOutcome(job: DataJob, outcome: StepOutcome, facts: DataFa
   return { ...outcome, kind: "failed", code: "data_job_failed", message, retriable: true };
 }
 
-function isBorneOut(job: DataJob, { role, member, holdsCommits, waitsFor = [] }: DataFacts): boolean {
+function isBorneOut(job: DataJob, facts: DataFacts): boolean {
+  const { role, member, holdsCommits, waitsFor = [] } = facts;
   switch (job.kind) {
     case "promote":
       return role === "primary" || member === "spare";
@@ -101,6 +102,8 @@ function isBorneOut(job: DataJob, { role, member, holdsCommits, waitsFor = [] }:
       return role !== "primary";
     case "start":
       return role !== "stopped";
+    case "upkeep":
+      return !facts.needsUpkeep;
     default:
       return true;
   }

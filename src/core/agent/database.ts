@@ -181,7 +181,7 @@ export class Database {
     if (diverged?.isWaiting === true) return found("rejoin_waits", describeWaiting(diverged, group, site));
     if (impostors.length > 0)
       return impostors.flatMap((one) => found(STANDBY_IMPOSTOR, describeImpostor(one)));
-    return (["stop", "rejoin", "sync", "start"] as const).flatMap((kind) => {
+    return (["stop", "rejoin", "sync", "start", "upkeep"] as const).flatMap((kind) => {
       const failure = this.#jobs.failureOf(kind);
       return failure === undefined
         ? []
@@ -194,7 +194,7 @@ export class Database {
   }
 
   claim(monoMs: number): Pick<AgentGroupReport, "data" | "stopFailure"> {
-    const { writeFailure: _, isRecovering: _recovering, ...facts } = this.#facts;
+    const { writeFailure: _, isRecovering: _recovering, needsUpkeep: _upkeep, ...facts } = this.#facts;
     const { unwritable } = this.#writes;
     const verified = this.#verified;
     const [reading, request] = [this.reading(monoMs), this.#synced.request];
@@ -284,6 +284,7 @@ export class Database {
     const isRunning = role === "primary" || role === "standby";
     this.#stopped = isRunning ? null : (this.#stopped ?? { atMonoMs: monoMs, isByOthers });
     if (isRunning) this.#jobs.forget("start");
+    if (!facts.needsUpkeep) this.#jobs.forget("upkeep");
     if (following !== undefined) {
       this.#upstream.onFollowing(following, monoMs);
       if (following === this.#data?.source?.site) this.#jobs.forget("rejoin");
@@ -365,11 +366,11 @@ export class Database {
     }
     this.#followLease(monoMs, leaseState);
     if (jobs.running !== undefined) {
-      if (this.#isObsolete(jobs.running, leaseState)) jobs.cancel();
+      if (this.#isObsolete(jobs.running, monoMs, leaseState)) jobs.cancel();
       return;
     }
     if (this.#facts === UNREAD || this.#obey(leaseState)) return;
-    const job = this.#wanted(monoMs, leaseState).find(({ kind }) => jobs.mayTry(kind, monoMs));
+    const job = this.#due(monoMs, leaseState) ?? this.#upkeep(monoMs, leaseState);
     if (job?.kind === "inspect") this.#check.onBegun(this.#known);
     if (job?.kind === "sync") this.#synced.onSyncBegun();
     // The group may get its `data` back before this job has ended.
@@ -438,7 +439,9 @@ export class Database {
     return data.source === undefined ? this.#facts.role === "primary" : this.#isSource;
   }
 
-  #isObsolete(job: DataJob, { own, order }: DataLeaseState): boolean {
+  #isObsolete(job: DataJob, monoMs: number, leaseState: DataLeaseState): boolean {
+    const { own, order } = leaseState;
+    if (job.kind === "upkeep") return order !== undefined || this.#due(monoMs, leaseState) !== undefined;
     if (job.kind === "rejoin") return job.from !== this.#upstream.wanted(this.#reply, own);
     if (job.kind === "drain") return order?.key.step !== "drain";
     if (job.kind === "verify") return this.#isAnyLost(this.#facts.waitsFor);
@@ -477,6 +480,16 @@ export class Database {
     const abandons = this.#check.abandons(this.#known);
     const synced = this.#synced.required(this.#data?.source);
     return { kind: "promote", holdCommits: !this.#isSource, synced, ...(abandons && { abandons }) };
+  }
+
+  #due(monoMs: number, leaseState: DataLeaseState): DataJob | undefined {
+    return this.#wanted(monoMs, leaseState).find(({ kind }) => this.#jobs.mayTry(kind, monoMs));
+  }
+
+  #upkeep(monoMs: number, { order }: DataLeaseState): DataJob | undefined {
+    const isManaged = this.#untilMonoMs !== UNMANAGED && this.#data !== undefined;
+    const isDue = this.#facts.needsUpkeep && order === undefined && this.#jobs.mayTry("upkeep", monoMs);
+    return isManaged && isDue ? { kind: "upkeep" } : undefined;
   }
 
   /** The jobs that it needs, the most urgent first. */

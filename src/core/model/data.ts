@@ -55,6 +55,8 @@ export interface DataFacts {
   readonly problem?: string;
   /** Role `unknown`: it recovers from a crash, so it takes no writes now, but may at any moment. */
   readonly isRecovering?: true;
+  /** It answers, and its driver has work for an `upkeep` job. */
+  readonly needsUpkeep?: true;
   /** Absent: it is the only server at its site. */
   readonly member?: (typeof MEMBER_STATES)[number];
   /** Why its kind cannot keep `loss: none`; absent: it can. */
@@ -84,6 +86,9 @@ export interface DataFacts {
   /** Absent: the disks of its data and log have room, or nothing is known about them. */
   readonly disk?: DiskProblem;
 }
+
+/** The part of a reading that leaves the agent. */
+type ReportedFacts = Omit<DataFacts, "writeFailure" | "isRecovering" | "needsUpkeep">;
 
 export interface WriteFailure {
   /** In the server's words, where it has any. */
@@ -228,7 +233,7 @@ export type DataCommand =
 
 /** What an agent reports about its database. */
 export interface DataClaim {
-  readonly facts: Omit<DataFacts, "writeFailure" | "isRecovering">;
+  readonly facts: ReportedFacts;
   /** It is the source and has the ticket, but has taken no writes for that long. */
   readonly unwritable?: WriteFailure & { readonly forMs: number };
   readonly reading?: SourceReading;

@@ -16,8 +16,8 @@ export interface ServerConfig {
 
 export type Rejoin = Extract<DataJob, { kind: "rejoin" }>;
 export type Promote = Extract<DataJob, { kind: "promote" }>;
-/** The jobs that answer with a line for people. */
-export type Change = Exclude<DataJob, { kind: "inspect" }>;
+/** The jobs that every kind carries out, and that answer with a line for people. */
+export type Change = Exclude<DataJob, { kind: "inspect" | "upkeep" }>;
 
 export interface JobOutcome extends StepOutcome {
   /** What an `inspect` job has found. */

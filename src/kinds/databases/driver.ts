@@ -45,6 +45,9 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
   /** The `inspect` job. */
   protected abstract inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory>;
 
+  /** The `upkeep` job, for a kind whose readings ask for it. Resolves with a line for people. */
+  protected upkeep?(signal: AbortSignal): Promise<string>;
+
   /** Whether a server that is slow to answer is certainly read-only. */
   protected abstract staysReadOnly(): Promise<boolean>;
 
@@ -89,6 +92,7 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
       signal.throwIfAborted();
       if (job.kind === "inspect")
         return { ...done("its history is known"), history: await this.inspect(signal, job.expected ?? []) };
+      if (job.kind === "upkeep") return done((await this.upkeep?.(signal)) ?? "nothing was due");
       const message = await this.carryOut(job, signal, (progress) => {
         this.#progress = progress;
       });

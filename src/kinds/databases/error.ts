@@ -5,6 +5,8 @@ export const DATABASE_CODES = {
   database_failed: "the database or one of its programs failed; the message has its error",
   database_behind:
     "the new site's database is not keeping up or lacks confirmed writes, or the primary's has gone back in time",
+  database_caution:
+    "a caution: something in the database would not survive a move or a restart; it may be intended, so it changes no exit code",
   database_disk:
     "a disk with the database's data or log is filling up, full or read-only: make room there, or repair it",
   database_diverged: "a rejoin would discard data, and waits for your decision (see `rejoin_waits`)",

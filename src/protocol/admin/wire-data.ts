@@ -39,6 +39,7 @@ type Internal =
   | "member"
   | "writeFailure"
   | "isRecovering"
+  | "needsUpkeep"
   | "disk"
   | "whyAsynchronous";
 

@@ -34,7 +34,8 @@ const SLOW_PROOF_MS = 3000;
 /** A copy has had time to start and follow by then. */
 const OLD_DATA_MS = 3_600_000;
 
-type Add = (message: string, blocks?: boolean) => void;
+/** `caution`: it may be intended, so monitoring ignores it. */
+export type Add = (message: string, blocks?: boolean | "caution") => void;
 
 /** `sql`: a connection that no job can hold up. */
 export async function check(
@@ -45,7 +46,11 @@ export async function check(
   const faults: HostFault[] = [];
   const add: Add = (message, blocks = false) => {
     if (!faults.some((one) => one.message === message))
-      faults.push({ code: "database_setup", message, blocks });
+      faults.push({
+        code: blocks === "caution" ? "database_caution" : "database_setup",
+        message,
+        blocks: blocks === true,
+      });
   };
   const unchecked =
     (what: string) =>

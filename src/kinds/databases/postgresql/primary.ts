@@ -4,10 +4,9 @@ import type { Promote } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "./history.js";
-import { isMemoryInUse, PROMOTING } from "./processes.js";
+import { PROMOTING } from "./processes.js";
 import { guardArchive } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
-import type { Session } from "./session.js";
 import {
   DETACHED,
   HOLD,
@@ -18,7 +17,8 @@ import {
   standbyNames,
   storeSettings,
 } from "./settings.js";
-import { RECEIVED, type Streams } from "./streams.js";
+import { createSlots } from "./slots.js";
+import type { Streams } from "./streams.js";
 import { historyFile, Log } from "./wal.js";
 
 /** A transaction that writes no log would not wait for standbys. */
@@ -26,28 +26,6 @@ export const WRITE = "SELECT pg_logical_emit_message(true, 'pointsman', '')";
 /** A job that waited for a dead standby would hold up the `sync` that ends the wait. */
 const LOCAL_WRITE = `BEGIN; SET LOCAL synchronous_commit = local; ${WRITE}; COMMIT`;
 export const NAMES = "SHOW synchronous_standby_names";
-const CATCH_UP_MS = 4000;
-
-/** Creates the sites' slots, and replaces those whose log is gone. */
-export async function createSlots(
-  session: Session,
-  sites: readonly SiteId[],
-  signal: AbortSignal,
-): Promise<void> {
-  const names = `'{${sites.map(slotOf).join()}}'::name[]`;
-  await session.run(
-    `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = ANY (${names}) AND restart_lsn IS NULL AND NOT active;
-    SELECT pg_create_physical_replication_slot(n, true) FROM unnest(${names}) n WHERE n NOT IN (SELECT slot_name FROM pg_replication_slots)`,
-    signal,
-  );
-}
-
-export async function dropIdleSlots(server: Server, signal: AbortSignal): Promise<void> {
-  await server.sql.run(
-    "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name ~ '^pointsman_' AND slot_type = 'physical' AND NOT active",
-    signal,
-  );
-}
 
 /**
  * Commits wait only once the checkpointer has loaded the setting, which it does between checkpoints. The first of the
@@ -214,51 +192,6 @@ export async function verify(server: Server, signal: AbortSignal): Promise<strin
       throw new DatabaseError(`another PostgreSQL server answers at ${host}`);
     await session.run(LOCAL_WRITE, signal);
     return `a test write through ${host} was committed`;
-  });
-}
-
-export function drain(server: Server, streams: Streams, to: SiteId, signal: AbortSignal): Promise<string> {
-  const { sql } = server;
-  return server.remote(server.address(to), async (standby) => {
-    const isWritable = (await server.settle(signal, CATCH_UP_MS)) === "primary";
-    if (isWritable) {
-      const behind = (why: string): DatabaseError =>
-        new DatabaseError(`site ${to} ${why}, so the primary was not stopped`, "database_behind");
-      if (!(await streams.isFollower(to, signal))) throw behind("is not streaming");
-      // The checkpoint shortens the one of the shutdown, during which nobody can write.
-      await Promise.all([standby.run("SELECT", signal), sql.run("CHECKPOINT", signal, 0)]);
-      const hasApplied = `pg_last_wal_replay_lsn() >= '${await sql.run("SELECT pg_current_wal_flush_lsn()", signal)}'`;
-      if (!(await poll(() => standby.holds(hasApplied, signal), signal, CATCH_UP_MS)))
-        throw behind(`needs more than ${CATCH_UP_MS / 1000} s to apply the log`);
-      await server.seal(true);
-    }
-    try {
-      const isShutDown = async (): Promise<boolean> => (await server.control()).isShutDown;
-      // A dead replica or a slow archive can delay the exit long after the last record is written.
-      await poll(
-        async () => !(await server.shutDown().catch(() => false)) || poll(isShutDown, signal, 500),
-        signal,
-      );
-      if (!(await isShutDown())) await server.halt(0, signal);
-      const log = await Log.open(server, signal);
-      const end = await log.end();
-      if (end === null) throw new Error("the end of the log cannot be read here");
-      const hasAll = await poll(() => standby.holds(`${RECEIVED} >= ${end}`, signal), signal, CATCH_UP_MS);
-      // Only a standby that was seen streaming is known to have this log, and not another of the same length.
-      const isSame = hasAll && (isWritable || (await log.matches(standby, log.history, end)));
-      if (isSame === null) throw new Error("its log cannot be compared, because it lacks the last segment");
-      if (!isSame) throw new Error("it lacks the end of the log");
-    } catch (error) {
-      throw new DatabaseError(
-        `PostgreSQL was stopped, but site ${to} did not confirm every write: ${(error as Error).message}`,
-        "database_behind",
-        false,
-      );
-    } finally {
-      await poll(async () => !(await isMemoryInUse(server)), signal, 1000);
-      await server.stop(0, signal);
-    }
-    return `PostgreSQL is stopped, and site ${to} has all of its log`;
   });
 }
 

@@ -8,13 +8,13 @@ import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
 import { compare, type Source, type Surplus, type Verdict } from "./compare.js";
 import { removeOldData } from "./old-data.js";
-import { createSlots, dropIdleSlots } from "./primary.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
 import { Rebuild } from "./rebuild.js";
 import { guardArchive, HAS_TARGET, RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { DETACHED, HOLD, slotOf, storeSettings } from "./settings.js";
+import { createSlots, dropIdleSlots } from "./slots.js";
 import { formatLsn, historyFile, parseHistory } from "./wal.js";
 
 /** For how long a standby may neither stream nor replay before the attempt fails. */

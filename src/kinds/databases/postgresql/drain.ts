@@ -1,0 +1,55 @@
+/** Stops the primary for a planned move, and confirms that the new site has all of its log. */
+import type { SiteId } from "../../../core/base/ids.js";
+import { DatabaseError } from "../error.js";
+import { poll } from "../poll.js";
+import { isMemoryInUse } from "./processes.js";
+import type { Server } from "./server.js";
+import { RECEIVED, type Streams } from "./streams.js";
+import { Log } from "./wal.js";
+
+const CATCH_UP_MS = 4000;
+
+export function drain(server: Server, streams: Streams, to: SiteId, signal: AbortSignal): Promise<string> {
+  const { sql } = server;
+  return server.remote(server.address(to), async (standby) => {
+    const isWritable = (await server.settle(signal, CATCH_UP_MS)) === "primary";
+    if (isWritable) {
+      const behind = (why: string): DatabaseError =>
+        new DatabaseError(`site ${to} ${why}, so the primary was not stopped`, "database_behind");
+      if (!(await streams.isFollower(to, signal))) throw behind("is not streaming");
+      // The checkpoint shortens the one of the shutdown, during which nobody can write.
+      await Promise.all([standby.run("SELECT", signal), sql.run("CHECKPOINT", signal, 0)]);
+      const hasApplied = `pg_last_wal_replay_lsn() >= '${await sql.run("SELECT pg_current_wal_flush_lsn()", signal)}'`;
+      if (!(await poll(() => standby.holds(hasApplied, signal), signal, CATCH_UP_MS)))
+        throw behind(`needs more than ${CATCH_UP_MS / 1000} s to apply the log`);
+      await server.seal(true);
+    }
+    try {
+      const isShutDown = async (): Promise<boolean> => (await server.control()).isShutDown;
+      // A dead replica or a slow archive can delay the exit long after the last record is written.
+      await poll(
+        async () => !(await server.shutDown().catch(() => false)) || poll(isShutDown, signal, 500),
+        signal,
+      );
+      if (!(await isShutDown())) await server.halt(0, signal);
+      const log = await Log.open(server, signal);
+      const end = await log.end();
+      if (end === null) throw new Error("the end of the log cannot be read here");
+      const hasAll = await poll(() => standby.holds(`${RECEIVED} >= ${end}`, signal), signal, CATCH_UP_MS);
+      // Only a standby that was seen streaming is known to have this log, and not another of the same length.
+      const isSame = hasAll && (isWritable || (await log.matches(standby, log.history, end)));
+      if (isSame === null) throw new Error("its log cannot be compared, because it lacks the last segment");
+      if (!isSame) throw new Error("it lacks the end of the log");
+    } catch (error) {
+      throw new DatabaseError(
+        `PostgreSQL was stopped, but site ${to} did not confirm every write: ${(error as Error).message}`,
+        "database_behind",
+        false,
+      );
+    } finally {
+      await poll(async () => !(await isMemoryInUse(server)), signal, 1000);
+      await server.stop(0, signal);
+    }
+    return `PostgreSQL is stopped, and site ${to} has all of its log`;
+  });
+}
