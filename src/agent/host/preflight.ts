@@ -8,7 +8,7 @@
 
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
 import type { AgentGroupReply, AgentReply } from "../../core/model/agent.js";
-import type { HostFault } from "../../core/model/readiness.js";
+import { type HostFault, isCaution } from "../../core/model/readiness.js";
 import { describeFailure } from "../../kinds/hook.js";
 import { describeWatch, type Found } from "./find-process.js";
 import { type Rehearsal, runWithFacts } from "./hooks.js";
@@ -183,7 +183,8 @@ export class HostPreflight {
       this.#keep(check, await check.run().catch(() => before));
     }
     queue.running = null;
-    const isUrgent = ({ blocks }: HostFault): boolean => blocks || queue === this.#databases;
+    const isUrgent = (fault: HostFault): boolean =>
+      fault.blocks || (queue === this.#databases && !isCaution(fault));
     if (checks.some((check) => this.#found.get(check)?.some(isUrgent)))
       queue.dueAt = Math.min(queue.dueAt, startedAt + SLOW_BLOCKED_MS - QUICK_MS / 2);
   }

@@ -38,6 +38,11 @@ export function isDiskFault({ code }: Fault): boolean {
   return code === DISK_FAULT;
 }
 
+/** Whether an agent's finding may be intended. It then counts as a caution, and gives way to real faults. */
+export function isCaution({ code }: Pick<Fault, "code">): boolean {
+  return code === "database_caution";
+}
+
 const ROUTE_FINDINGS = ["route_mismatch", "route_unreadable", "route_repeated", "route_contested"] as const;
 export type RouteFinding = (typeof ROUTE_FINDINGS)[number];
 
@@ -71,7 +76,7 @@ export function worstFaults(faults: readonly Fault[]): readonly Fault[] {
   const rank = ({ stops, step }: Fault): number =>
     stops === "nobody" || step === "drain" || step === "announce" ? 2 : stops === "this_witness" ? 0 : 1;
   return faults
-    .toSorted((one, other) => rank(one) - rank(other))
+    .toSorted((one, other) => rank(one) - rank(other) || Number(isCaution(one)) - Number(isCaution(other)))
     .slice(0, FAULTS_MAX)
     .map((fault) => ({ ...fault, message: cutFaultText(fault.message) }));
 }

@@ -28,6 +28,7 @@ import { primaryChecks } from "../../model/primary-checks.js";
 import {
   currentFaults,
   type Fault,
+  isCaution,
   isChecked,
   isDiskFault,
   isRouteFinding,
@@ -85,7 +86,12 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
   const partners = input.partners ?? [];
   const failsafe = failsafeReadiness(state, input, liveStatus);
   const monitors = monitorReadiness(input, primary, to);
-  const cautions = [...failsafe.cautions, ...monitors.cautions, ...coldStandby(input, to)];
+  const cautions = [
+    ...preflight.warnings.filter(isCaution),
+    ...failsafe.cautions,
+    ...monitors.cautions,
+    ...coldStandby(input, to),
+  ];
   const undetectable = whyUndetectable(state, input, primary, left);
   // Restarted witnesses briefly have no opinion. The leader logs an unknown primary if it lasts (readiness-monitor.ts).
   const isBrief =
@@ -126,7 +132,7 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
     needsApproval: [input, ...partners].some((one) => workingMode(one.group) === "approve"),
     outage: to === null ? null : outage,
     obstacles: [...stays, ...found.filter(({ passes }) => passes)].map(({ passes: _, ...one }) => one),
-    warnings: [...preflight.warnings, ...failsafe.warnings],
+    warnings: [...preflight.warnings.filter((one) => !isCaution(one)), ...failsafe.warnings],
     ...(cautions.length === 0 ? {} : { cautions }),
   };
 }
