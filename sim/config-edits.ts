@@ -2,6 +2,7 @@
 import type { ConfigWrite } from "../src/core/model/admin.js";
 import type { ClusterConfig, GroupConfig, GroupSite } from "../src/core/model/config.js";
 import { CONFIG_TEXTS_MAX, configSourceOf } from "../src/core/model/config-change.js";
+import type { DataConfig } from "../src/core/model/data.js";
 import { stopField } from "../src/core/model/lease.js";
 import type { State } from "../src/core/model/state.js";
 import { WRONG_PORT } from "./document.js";
@@ -82,11 +83,15 @@ export function withStop(group: GroupConfig, stopMs: number): GroupConfig {
 function editedGroup(group: GroupConfig, edit: ConfigEdit, site: string, number: number): GroupConfig {
   if (edit === "stop") return withStop(group, STOPS_MS[number % STOPS_MS.length] ?? 0);
   if (edit === "no stop") return withStop(group, 0);
-  if (edit === "loss" && group.data !== undefined)
-    return { ...group, data: { ...group.data, lossBytes: LOSSES[number % LOSSES.length] ?? null } };
+  if (edit === "loss" && group.data !== undefined) return { ...group, data: editedData(group.data, number) };
   if (edit === "ttl")
     return { ...group, route: group.route.map((route) => ({ ...route, ttlSeconds: 100 + number })) };
   return { ...group, sites: group.sites.map((at) => (at.site === site ? editedSite(at, edit, number) : at)) };
+}
+
+function editedData({ applyMs }: DataConfig, number: number): DataConfig {
+  const lossBytes = LOSSES[number % LOSSES.length] ?? null;
+  return { lossBytes, applyMs, ...(lossBytes === null && number % 2 === 1 && { isStrict: true }) };
 }
 
 function editedSite(at: GroupSite, edit: ConfigEdit, number: number): GroupSite {

@@ -52,6 +52,8 @@ export interface ClusterShape {
   readonly stopMs?: number;
   /** The first group has a database, with this `data.loss` in bytes. */
   readonly dataLoss?: number | "none";
+  /** `data.strict`, with a `dataLoss` of "none". */
+  readonly dataStrict?: boolean;
   /** Agents reach each other only through witnesses. */
   readonly relayedOnly?: boolean;
   /** The `confirm` of all targets; `web` is then an HTTP check, whose connection stays open. */
@@ -232,7 +234,15 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
         : shape.fence
           ? { kind: "exec", hook }
           : { kind: "none" },
-    ...(loss === undefined ? {} : { data: { lossBytes: loss === "none" ? null : loss, applyMs: 1000 } }),
+    ...(loss === undefined
+      ? {}
+      : {
+          data: {
+            lossBytes: loss === "none" ? null : loss,
+            applyMs: 1000,
+            ...(shape.dataStrict && { isStrict: true }),
+          },
+        }),
     ...(shape.failsafe === undefined ? {} : { failsafe: shape.failsafe }),
     ...(shape.powerOff === true ? { powerOff: hook } : {}),
     drain: hook,

@@ -11,7 +11,7 @@ import type { Ending, Plan, ReadinessRound } from "./fault-plan.js";
 import { DATA_KINDS, FAILSAFE_KINDS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
 import { drawFault, faultTargetsOf, LASTING_KINDS } from "./faults/draw.js";
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
-import { WRITE_AILMENTS } from "./hosts/database.js";
+import { type Ailment, CHORE_AILMENTS, WRITE_AILMENTS } from "./hosts/database.js";
 import { drawYearPlan } from "./year/plan.js";
 
 export function drawPlan(seed: number): Plan {
@@ -42,9 +42,11 @@ function withData(plan: Plan): Plan {
   if (kind === "readiness" || kind === "none" || !dice.chance(0.3)) return plan;
   // Sites that elect their own leader cannot keep `loss: none`.
   const losses = LOSSES.filter((loss) => !anyAgent || loss !== null);
+  const dataLoss = dice.pick(losses) ?? ("none" as const);
   const cluster = {
     ...plan.cluster,
-    dataLoss: dice.pick(losses) ?? ("none" as const),
+    dataLoss,
+    ...(dataLoss === "none" && new Dice(plan.seed, "strict").chance(0.4) && { dataStrict: true }),
     promotionChecks: false,
   };
   const targets = faultTargetsOf(cluster, dice);
@@ -83,7 +85,8 @@ function withData(plan: Plan): Plan {
     ...kept,
     ...changes,
     ...moves,
-    ...writeFailures(plan.seed, targets.sites, stormMs),
+    ...longAilments(new Dice(plan.seed, "write failures"), WRITE_AILMENTS, targets.sites, stormMs),
+    ...longAilments(new Dice(plan.seed, "chores"), CHORE_AILMENTS, targets.sites, stormMs),
     ...draw(dice.spread(3, 30), "data_move", ...chosen),
   ]
     .map((fault) => ({ ...fault, atMs: fault.atMs + quietMs }))
@@ -93,12 +96,16 @@ function withData(plan: Plan): Plan {
 }
 
 /** Many last long enough to be reported, which the other ailments seldom do. */
-function writeFailures(seed: number, sites: readonly string[], stormMs: number): Fault[] {
-  const dice = new Dice(seed, "write failures");
+function longAilments(
+  dice: Dice,
+  ailments: readonly Ailment[],
+  sites: readonly string[],
+  stormMs: number,
+): Fault[] {
   return Array.from({ length: dice.pick([0, 0, 3, 6]) }, () => ({
     kind: "data_ailment",
     site: dice.pick(sites),
-    ailment: dice.pick(WRITE_AILMENTS),
+    ailment: dice.pick(ailments),
     atMs: dice.between(0, stormMs / 2),
     forMs: dice.between(1000, 20_000),
   }));

@@ -20,6 +20,8 @@ export function watchWrites(world: World, hosts: Hosts, group: string): void {
       const { writeFailure } = input.facts;
       const sinceMs = failingSinceMs.get(database) ?? world.agenda.nowMs;
       if (world.agenda.nowMs - sinceMs >= LASTING_MS) lasted.add(host.site);
+      const isWaiting = database.awaitsStandby || database.waitsFor.length > 0;
+      if (isWaiting && world.agenda.nowMs - database.acknowledgedAtMs >= LASTING_MS) lasted.add(host.site);
       if (writeFailure?.isStorage) full.add(host.site);
       if (writeFailure === undefined) failingSinceMs.delete(database);
       else failingSinceMs.set(database, sinceMs);

@@ -41,6 +41,12 @@ class DataCheck {
   readonly #excuses: Excuses;
   /** Without those whose loss was allowed. */
   #acknowledged: Write[] = [];
+  /** With those. */
+  readonly #everAcknowledged = new WeakSet<Write>();
+  /** Every configuration so far has had `data.strict`. */
+  #isStrict = true;
+  /** The source's commits have begun to wait. */
+  #hasWaited = false;
   #index = 0;
   #leaseMs = 0;
   /** When the primary last got a lease or a promise while its agent could read it. */
@@ -97,6 +103,7 @@ class DataCheck {
 
   #onAcknowledged(database: Database, write: Write): void {
     const { site } = database;
+    this.#everAcknowledged.add(write);
     const other = this.#databases.find((one) => one !== database && one.mayAcknowledge);
     // Nothing fences a database that no agent has managed yet.
     if (
@@ -107,6 +114,8 @@ class DataCheck {
       this.#fail("OneWriter", `${site} and ${other.site} both acknowledge writes`);
     const source = this.#group?.source?.site ?? site;
     if (this.#isLogBroken || (source !== site && database.leftMs === Number.POSITIVE_INFINITY)) return;
+    if (this.#isStrict && this.#hasWaited && database.waitsFor.length === 0)
+      this.#fail("StrictNeedsStandby", `${site} acknowledges a write that no other site has`);
     this.#checkResumed(database);
     if (this.#group?.source !== undefined && !database.has(this.#acknowledged.at(-1)))
       this.#fail("NothingLost", `${site} takes writes, and lacks some that were acknowledged`);
@@ -154,7 +163,11 @@ class DataCheck {
   }
 
   #onDiscarded({ site, diverged }: Database, writes: readonly Write[]): void {
-    if (writes.length > DISCARD_MAX && !this.#consents.has(`${site} ${diverged?.id}`))
+    const acknowledged = writes.filter((write) => this.#everAcknowledged.has(write));
+    const wereWaiting =
+      acknowledged.length === 0 ||
+      this.#isAfterSetback(acknowledged, ...this.#databases.map((one) => one.site));
+    if (writes.length > DISCARD_MAX && !wereWaiting && !this.#consents.has(`${site} ${diverged?.id}`))
       this.#fail("DiscardNeedsConsent", `${site} discards ${writes.length} writes`);
     if (!this.#isLogBroken && writes.some((write) => this.#acknowledged.includes(write)))
       this.#fail("NothingLost", `${site} discards acknowledged writes that no plan has given up`);
@@ -165,6 +178,7 @@ class DataCheck {
     const group = groups[this.#id];
     const settings = config === null ? undefined : findGroup(config, this.#id);
     if (group === undefined || config === null || settings === undefined) return;
+    this.#isStrict &&= settings.data?.isStrict === true;
     for (const { site, discard } of group.rejoins ?? []) this.#consents.add(`${site} ${discard}`);
     if (!this.#isLogBroken && (group.ticket.unconfirmed === true || group.takeover !== undefined)) {
       this.#isLogBroken = true;
@@ -219,6 +233,7 @@ class DataCheck {
     const isHeard =
       input.kind === "message" ||
       (input.kind === "reply" && input.reply.groups.some(({ renewed }) => renewed !== null));
+    if (database?.awaitsStandby || database?.waitsFor.length) this.#hasWaited = true;
     const hadSetback = this.#isAfterSetback([], host.site);
     if (database?.mayAcknowledge) this.#checkResumed(database);
     if (isHeard && database?.mayAcknowledge && database.isAnswering) {

@@ -18,11 +18,11 @@ function jobsAt({ hosts }: FaultContext, site: string): DatabaseJobs {
 
 /** Takes a snapshot, and returns the function that puts it back. That leaves the server stopped. */
 export function backUp(host: Host, database: Database, isWholeHost: boolean): () => void {
-  const { upstream, waitsFor, holdsCommits, isHalfBuilt, diverged } = database;
+  const { upstream, waitsFor, holdsCommits, awaitsStandby, isHalfBuilt, diverged } = database;
   const [log, memory] = [[...database.log], host.memory];
   return () => {
     database.kill();
-    Object.assign(database, { log: [...log], upstream, waitsFor, holdsCommits, isHalfBuilt });
+    Object.assign(database, { log: [...log], upstream, waitsFor, holdsCommits, awaitsStandby, isHalfBuilt });
     database.setBack();
     database.isRestored = true;
     if (!isWholeHost) return;

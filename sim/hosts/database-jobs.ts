@@ -4,7 +4,7 @@ import type { SiteId } from "../../src/core/base/ids.js";
 import { type DataFacts, DISCARD_MAX } from "../../src/core/model/data.js";
 import type { StepOutcome } from "../../src/core/model/state.js";
 import { outcome } from "../world/outside.js";
-import type { Database } from "./database.js";
+import { type Database, WRITERS_MAX } from "./database.js";
 
 /** `unseen`: it takes effect, but reports a failure. */
 export type JobFault = "fails" | "slow" | "unseen";
@@ -111,7 +111,6 @@ export class DatabaseJobs {
   protected *work(job: DataJob): Work {
     const { database } = this;
     const isPrimary = (): boolean => database.state === "primary" && database.isAnswering;
-    const { length } = database.log;
     switch (job.kind) {
       case "inspect":
         return this.#start() ?? (yield* until(() => database.isAnswering, "it does not answer"));
@@ -120,14 +119,11 @@ export class DatabaseJobs {
       case "sync":
         if (!isPrimary()) return "it is not writable";
         database.waitsFor = job.sites;
+        database.awaitsStandby = job.awaitsStandby === true;
         database.holdsCommits = false;
         return null;
       case "verify":
-        return yield* until(
-          () => database.mayAcknowledge && database.isStored(length),
-          "no commit",
-          5 * WAIT_MS,
-        );
+        return yield* until(() => database.mayAcknowledge, "no commit", 5 * WAIT_MS);
       case "drain":
         return yield* this.#drain(job.to);
       case "stop":
@@ -140,9 +136,14 @@ export class DatabaseJobs {
         return this.#start();
       case "rejoin":
         return yield* this.#rejoin(job);
+      case "unblock":
+        database.endReaders();
+        return null;
       case "upkeep":
+        database.ailments.delete("untidy");
         return null;
       case "release":
+        database.awaitsStandby = false;
         database.waitsFor = [];
         database.holdsCommits = false;
         database.startsWritable = database.state === "primary";
@@ -164,8 +165,10 @@ export class DatabaseJobs {
     if (database.state === "primary" || !database.isAnswering) return null;
     if (holdCommits || !synced.every((site) => database.waitsFor.includes(site))) {
       database.holdsCommits = true;
+      database.awaitsStandby = false;
       database.waitsFor = [];
     }
+    database.endReaders();
     database.promotesAtMs ??= agenda.nowMs + dice.spread(1, this.faults.has("promote") ? 2 * WAIT_MS : 200);
     return null;
   }
@@ -175,6 +178,8 @@ export class DatabaseJobs {
     const to = database.peer(site);
     if (to === undefined || (database.state === "primary" && to.following !== database.site))
       return `${site} is not keeping up`;
+    const lag = yield* until(() => !to.isBlocked, `${site} does not apply the log`);
+    if (lag !== null) return lag;
     if (database.log.length === 0) return NO_DATA;
     database.startsWritable = false;
     database.shutDown();
@@ -183,7 +188,7 @@ export class DatabaseJobs {
     return database.reaches(to) && to.has(last) ? null : `${site} has not confirmed the end of the log`;
   }
 
-  *#rejoin({ from: site, discard }: Extract<DataJob, { kind: "rejoin" }>): Work {
+  *#rejoin({ from: site, discard, isCovered }: Extract<DataJob, { kind: "rejoin" }>): Work {
     const { database } = this;
     const from = database.peer(site);
     if (from?.state !== "primary" || !database.reaches(from)) return this.#start() ?? `${site} is no primary`;
@@ -191,7 +196,7 @@ export class DatabaseJobs {
     const own = database.log.filter((write) => !from.has(write));
     if (own.length > 0) {
       const id = `${own[0]?.atMs}+${own.length}`;
-      const isWaiting = own.length > DISCARD_MAX && discard !== id;
+      const isWaiting = own.length > DISCARD_MAX + (isCovered ? WRITERS_MAX : 0) && discard !== id;
       database.diverged = { id, transactions: own.length, keptIn: "/lost", isWaiting };
       if (isWaiting) return "it waits for consent";
       database.onDiscarded(own);

@@ -11,6 +11,7 @@ import type { MachineClock } from "../world/clock.js";
 import type { Network } from "../world/network.js";
 
 export const WRITE_BYTES = 100;
+export const WRITERS_MAX = 14;
 /** It writes, streams and looks at its deadline this often. Unit: ms. */
 const PULSE_MS = 50;
 /** For how long both ends believe in a stream that has fallen silent. Unit: ms. */
@@ -37,7 +38,9 @@ export const AILMENTS = ["hung", "unreadable", "paused", "idle", "slow", "stalle
  * `recovering`: it neither writes nor answers, and the agent can tell.
  */
 export const WRITE_AILMENTS = ["full", "cramped", "refusing", "recovering"] as const;
-export type Ailment = (typeof AILMENTS | typeof WRITE_AILMENTS)[number];
+/** `reader`: a query holds up a standby's replay. `backlog`: it has done so for too long. `untidy`: it needs upkeep. */
+export const CHORE_AILMENTS = ["reader", "backlog", "untidy"] as const;
+export type Ailment = (typeof AILMENTS | typeof WRITE_AILMENTS | typeof CHORE_AILMENTS)[number];
 
 export interface DatabaseMachine {
   readonly agenda: Agenda;
@@ -64,12 +67,15 @@ export class Database {
   upstream: SiteId | null = null;
   waitsFor: readonly SiteId[] = [];
   holdsCommits = false;
+  awaitsStandby = false;
+  acknowledgedAtMs = PAST;
   startsWritable = false;
   /** A rewind or a copy has begun and not ended. */
   isHalfBuilt = false;
   diverged: Diverged | undefined;
   /** When the promotion that is under way takes effect, whatever becomes of its job. */
   promotesAtMs: number | null = null;
+  writers: number;
   /** Counts its stops. */
   stops = 0;
   /** Counts the losses of its directory, and its setbacks. */
@@ -85,7 +91,6 @@ export class Database {
   onDeadline: () => void = () => undefined;
   #untilUptimeMs = Number.POSITIVE_INFINITY;
   readonly #stopMs: number;
-  readonly #writers: number;
   #waiting: Write[] = [];
   #clientWrites = 0;
   /** By follower: the length of log that it has confirmed, and when. */
@@ -96,7 +101,7 @@ export class Database {
     this.site = site;
     this.machine = machine;
     this.#stopMs = machine.dice.pick([0, DATA_STOP_MS - 2 * PULSE_MS]);
-    this.#writers = machine.dice.pick([2, 4, 14]);
+    this.writers = machine.dice.pick([2, 4, WRITERS_MAX]);
     machine.agenda.in(machine.dice.between(1, PULSE_MS), () => this.#pulse());
   }
 
@@ -154,6 +159,7 @@ export class Database {
 
   /** Every site that commits wait for has stored that much of the log. */
   isStored(length: number): boolean {
+    if (this.awaitsStandby) return false;
     return this.waitsFor.every(
       (site) => this.peer(site)?.impostor != null || (this.#confirmed.get(site)?.length ?? 0) >= length,
     );
@@ -167,7 +173,13 @@ export class Database {
     if (this.ailments.has("recovering")) return { ...silent, role: "unknown", isRecovering: true };
     if (!this.isAnswering) return { ...silent, role: "unknown", problem: "no answer" };
     const end = { timeline: log.at(-1)?.timeline ?? "", position: log.length * WRITE_BYTES };
-    const facts = { ...silent, ...end, role: state, history: { branches: this.branches() } };
+    const facts = {
+      ...silent,
+      ...end,
+      ...this.#choreFacts,
+      role: state,
+      history: { branches: this.branches() },
+    };
     const problem = this.ailments.has("paused") ? { problem: "its replay is paused" } : {};
     if (state === "standby") return { ...facts, ...problem, ...(following && { following }) };
     const followers = [...this.#confirmed]
@@ -189,6 +201,7 @@ export class Database {
       activity: `${this.#clientWrites}`,
       waitsFor: this.waitsFor,
       holdsCommits: this.holdsCommits,
+      awaitsStandby: this.awaitsStandby,
     };
   }
 
@@ -203,6 +216,22 @@ export class Database {
       ...(cause && this.state === "primary" && { writeFailure: { why: `it is ${cause}`, isStorage: false } }),
       ...(ailments.has("cramped") && { disk: { why: "its disk is nearly full", hasFailed: false } }),
     };
+  }
+
+  get #choreFacts(): Pick<DataFacts, "blockedBy" | "applyMs" | "needsUpkeep"> {
+    return {
+      ...(this.isBlocked && { blockedBy: "a report", applyMs: this.ailments.has("backlog") ? 60_000 : 0 }),
+      ...(this.ailments.has("untidy") && { needsUpkeep: true }),
+    };
+  }
+
+  get isBlocked(): boolean {
+    return this.state === "standby" && (this.ailments.has("reader") || this.ailments.has("backlog"));
+  }
+
+  endReaders(): void {
+    this.ailments.delete("reader");
+    this.ailments.delete("backlog");
   }
 
   get #impersonated(): readonly Database[] {
@@ -287,7 +316,7 @@ export class Database {
     if (!this.isWorking) return;
     if (this.promotesAtMs !== null && this.promotesAtMs <= agenda.nowMs) this.#promote();
     if (this.state === "standby") return this.#stream();
-    if (this.#waiting.length < this.#writers && !this.ailments.has("idle") && !this.refusesWrites) {
+    if (this.#waiting.length < this.writers && !this.ailments.has("idle") && !this.refusesWrites) {
       this.#waiting.push(this.#append(this.log.at(-1)?.timeline ?? ""));
       this.#clientWrites++;
     }
@@ -317,6 +346,7 @@ export class Database {
     const stored = this.#waiting.filter(({ number }) => this.isStored(number + 1));
     for (const write of this.#waiting.splice(0, stored.length)) {
       for (const peer of this.#impersonated) peer.setBack();
+      this.acknowledgedAtMs = this.machine.agenda.nowMs;
       this.onAcknowledged(write);
     }
   }

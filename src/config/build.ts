@@ -83,7 +83,7 @@ export function buildGroup(
   const own = buildRetry(section.retry ?? {}, DEFAULTS.retry);
   findings.push(...checkFailsafe(section, path));
   const data = section.data && buildData(section.data);
-  if (data) findings.push(...checkData(buildFence(fence).kind, section.steps?.drain?.onFailure, path));
+  if (data) findings.push(...checkData(data, buildFence(fence).kind, section.steps?.drain?.onFailure, path));
   return {
     id,
     mode: section.mode,

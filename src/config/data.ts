@@ -7,7 +7,7 @@ import type { Warn } from "../schema/advice-codes.js";
 import { DEFAULTS } from "../schema/defaults.js";
 import { describe, durationDefault, optional } from "../schema/describe.js";
 import { type Finding, findingAt, type Path } from "../schema/problem.js";
-import { leaf, Malformed, outOfBounds, Refused, timeLimit } from "../schema/values.js";
+import { flag, leaf, Malformed, outOfBounds, Refused, timeLimit } from "../schema/values.js";
 
 const LOSS_MAX = 1024 ** 4;
 
@@ -40,6 +40,11 @@ export const dataSchema = z.strictObject({
     loss,
     "`none`: each commit waits for the standby, and a failover loses nothing that was acknowledged. An amount: replication is asynchronous, and a standby that was further behind does not take over.",
   ),
+  strict: optional(
+    flag,
+    "With `loss: none`: without a standby, commits wait until one is back, even after a failover. Otherwise the primary continues alone.",
+    { default: false },
+  ),
   apply: optional(
     timeLimit,
     "A standby that needs longer to apply what it has received does not take over.",
@@ -51,11 +56,17 @@ export function buildData(section: z.output<typeof dataSchema>): DataConfig {
   return {
     lossBytes: section.loss === "none" ? null : section.loss,
     applyMs: section.apply ?? DEFAULTS.data.applyMs,
+    ...(section.strict && { isStrict: true }),
   };
 }
 
 /** What in a group with `data` would let it lose data without a word. */
-export function checkData(fence: string, onDrainFailure: string | undefined, path: Path): Finding[] {
+export function checkData(
+  data: DataConfig,
+  fence: string,
+  onDrainFailure: string | undefined,
+  path: Path,
+): Finding[] {
   const findings: Finding[] = [];
   if (fence !== "agent")
     findings.push(
@@ -64,6 +75,16 @@ export function checkData(fence: string, onDrainFailure: string | undefined, pat
         [...path, "data"],
         "needs agents, which manage the databases",
         "Write `fence: agent`, or leave out `data`.",
+      ),
+    );
+  if (data.isStrict && data.lossBytes !== null)
+    findings.push(
+      findingAt(
+        "contradiction",
+        [...path, "data", "strict"],
+        "needs synchronous replication",
+        "Write `loss: none`, or leave out `strict`.",
+        "true",
       ),
     );
   if (onDrainFailure === "skip")

@@ -78,6 +78,7 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
       data: {
         loss: group.data.lossBytes === null ? "none" : formatBytes(group.data.lossBytes),
         applyMs: group.data.applyMs,
+        strict: group.data.isStrict === true,
       },
     }),
   });

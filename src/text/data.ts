@@ -117,7 +117,7 @@ export function formatAllowedLoss(lossBytes: number | null): string {
 
 function promiseOf(
   { group, ownProbes }: GroupReport,
-  { lossBytes, source, sites }: DataReport,
+  { lossBytes, isStrict, source, sites }: DataReport,
 ): Omit<DataPoint, "notes"> {
   if (lossBytes !== null) return { tone: "fine", text: `asynchronous: ${formatAllowedLoss(lossBytes)}` };
   const synced = sites.flatMap(({ site, isSynced }) => (isSynced ? [site] : []));
@@ -128,8 +128,13 @@ function promiseOf(
       tone: "unknown",
       text: "`loss: none`, but it is not known whether a standby still has every write",
     };
+  if (sites.some(({ site, facts }) => site === source && facts?.awaitsStandby))
+    return { tone: "care", text: "COMMITS WAIT until there is a standby, because of `data.strict`" };
   return synced.length > 0
-    ? { tone: "fine", text: `synchronous: every acknowledged write is also at ${listed(synced)}` }
+    ? {
+        tone: "fine",
+        text: `${isStrict ? "strictly " : ""}synchronous: every acknowledged write is also at ${listed(synced)}`,
+      }
     : {
         tone: "care",
         text: `NOT SYNCHRONOUS now: commits wait only for ${source}, so no other site may take over`,
@@ -182,9 +187,9 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
   return point(false, `${text}, NOT FIT: ${unfit ?? answer ?? "no majority has judged it yet"}`);
 }
 
-function formatPrimary({ timeline, holdsCommits, retainedBytes = 0 }: DataFacts): string {
+function formatPrimary({ timeline, holdsCommits, awaitsStandby, retainedBytes = 0 }: DataFacts): string {
   const kept = retainedBytes === 0 ? "" : `, keeps ${formatBytes(retainedBytes)} of log for standbys`;
-  return `primary, ${holdsCommits === true ? "commits are held back" : "writable"}, timeline ${timeline}${kept}`;
+  return `primary, ${holdsCommits || awaitsStandby ? "commits are held back" : "writable"}, timeline ${timeline}${kept}`;
 }
 
 function isPrimaryRunning(data: DataReport): boolean {
@@ -194,7 +199,7 @@ function isPrimaryRunning(data: DataReport): boolean {
 function formatStandby(
   data: DataReport,
   { behindBytes }: SiteData,
-  { following, applyMs }: DataFacts,
+  { following, applyMs, blockedBy }: DataFacts,
 ): string {
   const isRead = isPrimaryRunning(data);
   // A lag of 0 would only mean that commits are stuck, or that nobody has written yet.
@@ -206,5 +211,6 @@ function formatStandby(
       ? []
       : [`${formatBytes(behindBytes)} behind${isRead ? "" : " the last known position"}`]),
     ...(applyMs === undefined ? [] : [`apply delay ${span(applyMs)}`]),
+    ...(blockedBy === undefined ? [] : [`replay waits for ${blockedBy}`]),
   ].join(", ");
 }

@@ -59,3 +59,11 @@ test("a site may need any one of its databases' agents, and should then check an
   );
   assert.deepEqual(paths(elects("fence: { agent: { stop: 5s } }")), ["groups.shop.sites.a.agents"]);
 });
+
+test("`strict` needs `loss: none`, and is stored only when it is on", () => {
+  assert.deepEqual(paths(withLoss("1MB, strict: true")), ["groups.shop.data.strict"]);
+  const { config } = accept(withLoss("none, strict: false"));
+  assert.deepEqual(config, accept(withLoss("none")).config);
+  const changes = differencesOf(config, accept(withLoss("none, strict: true")).config);
+  assert.match(changes.map(({ text }) => text).join(), /strict \w+ → \w+$/);
+});

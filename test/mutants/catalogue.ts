@@ -7,6 +7,7 @@ import { CONFIRMATION } from "./catalogue/confirmation.js";
 import { DATA } from "./catalogue/data.js";
 import { DATA_REPORTS } from "./catalogue/data-reports.js";
 import { DATA_RESTORES } from "./catalogue/data-restores.js";
+import { DATA_WAITS } from "./catalogue/data-waits.js";
 import { DATA_WRITES } from "./catalogue/data-writes.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
@@ -59,6 +60,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DATA_REPORTS,
   ...GAPS,
   ...DATA_WRITES,
+  ...DATA_WAITS,
   ...LIVE_SERVICE,
   ...ESTIMATE,
   ...TAKEOVER,

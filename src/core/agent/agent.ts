@@ -15,7 +15,7 @@ import type { AgentGroupReply, AgentGroupReport, AgentReply, AgentReport, Order 
 import { AgentPace } from "../model/agent-pace.js";
 import { lookup } from "../model/group.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/lease.js";
-import { cutFaultText, FAULTS_MAX, type HostFault } from "../model/readiness.js";
+import { cutFaultText, FAULTS_MAX, type HostFault, isCaution } from "../model/readiness.js";
 import { AgentContext } from "./agent-context.js";
 import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, withBypass } from "./bypass.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
@@ -266,7 +266,10 @@ export class Agent {
     const more =
       faults.length > FAULTS_MAX ? ` (one of ${faults.length} faults: see \`pointsman agent check\`)` : "";
     group.faults = faults
-      .toSorted((one, other) => Number(other.blocks) - Number(one.blocks))
+      .toSorted(
+        (one, other) =>
+          Number(other.blocks) - Number(one.blocks) || Number(isCaution(one)) - Number(isCaution(other)),
+      )
       .slice(0, FAULTS_MAX)
       .map((fault, at) => ({ ...fault, message: cutFaultText(fault.message + (at === 0 ? more : "")) }));
   }
@@ -369,6 +372,7 @@ export class Agent {
     );
     database.update(monoMs, {
       leaseEndMonoMs: gate.leaseEnd(monoMs),
+      leaseMs: this.#terms.leaseMs,
       own: memory.own,
       serving: gate.serving(monoMs),
       order: order?.key.step === "promote" || hasHookRun ? order : undefined,

@@ -32,9 +32,12 @@ export type DataJob =
       readonly isOrdered?: true;
       readonly abandons?: readonly Branch[];
     }
-  /** Done once every new commit waits for exactly these sites, also after a restart. */
-  | { readonly kind: "sync"; readonly sites: readonly SiteId[] }
-  /** Commit a transaction that changes no data, the way that a client would. */
+  /**
+   * Done once every new commit waits for exactly these sites, also after a restart. `awaitsStandby`: there are none,
+   * and it acknowledges no commit, although it serves readers.
+   */
+  | { readonly kind: "sync"; readonly sites: readonly SiteId[]; readonly awaitsStandby?: true }
+  /** Commit a transaction that changes no data, the way that a client would, but without waiting for a standby. */
   | { readonly kind: "verify" }
   /** Stop it, and confirm that `to` has stored all of its log. Touches nothing if `to` is not keeping up. */
   | { readonly kind: "drain"; readonly to: SiteId }
@@ -49,12 +52,21 @@ export type DataJob =
    * Make it a standby of `from`, by a rewind or a copy if need be. What only this site has is counted and kept first;
    * more than `DISCARD_MAX` transactions need `discard` to be their `Diverged.id`. While `from` does not answer as a
    * primary, it does no more than `start`, and fails. Cancelling it never interrupts a rewind.
+   * `isCovered` (`DataSource.covers`) raises that limit to the number of commits that can have been waiting.
    */
-  | { readonly kind: "rejoin"; readonly from: SiteId; readonly epoch: Epoch; readonly discard: string | null }
+  | {
+      readonly kind: "rejoin";
+      readonly from: SiteId;
+      readonly epoch: Epoch;
+      readonly discard: string | null;
+      readonly isCovered?: true;
+    }
   /**
    * Brief work that a reading has asked for, such as giving up log that would fill the disk. It changes neither the
    * role nor the sites that commits wait for, and is cancelled as soon as another job is due.
    */
   | { readonly kind: "upkeep" }
+  /** End the readers that its replay waits for, as `promote` and `rejoin` also do. It is cancelled like `upkeep`. */
+  | { readonly kind: "unblock" }
   /** The group no longer has `data`: commits wait for nobody, and a primary starts writable again. */
   | { readonly kind: "release" };

@@ -5,7 +5,7 @@ import { cutFaultText } from "../model/readiness.js";
 import type { StepOutcome } from "../model/state.js";
 import type { AgentContext } from "./agent-context.js";
 import type { DataJob } from "./data-job.js";
-import { isSameSites } from "./synced-sites.js";
+import { isInEffect } from "./synced-sites.js";
 
 type Kind = DataJob["kind"];
 
@@ -91,12 +91,12 @@ export function checkedOutcome(job: DataJob, outcome: StepOutcome, facts: DataFa
 }
 
 function isBorneOut(job: DataJob, facts: DataFacts): boolean {
-  const { role, member, holdsCommits, waitsFor = [] } = facts;
+  const { role, member } = facts;
   switch (job.kind) {
     case "promote":
       return role === "primary" || member === "spare";
     case "sync":
-      return role === "primary" && holdsCommits !== true && isSameSites(waitsFor, job.sites);
+      return role === "primary" && isInEffect(job, facts);
     case "stop":
     case "drain":
       return role !== "primary";

@@ -1,11 +1,26 @@
 /** For how long this host's primary database has taken no writes, and whether its site should give way. */
-import type { DataClaim, WriteFailure } from "../model/data.js";
+
+import type { SiteId } from "../base/ids.js";
+import type { DataClaim, DataFacts, DataReply, WriteFailure } from "../model/data.js";
 import { cutFaultText } from "../model/readiness.js";
 
 /** A query's temporary files can fill a disk for a moment. Unit: ms. */
 const GIVE_WAY_MS = 5000;
 /** After a longer gap between readings the agent itself was paused, and has seen nothing last. Unit: ms. */
 const GAP_MAX_MS = 1000;
+
+/** The failure of a primary whose commits wait for a standby that it does not have. */
+export function waitForStandby(
+  { awaitsStandby }: DataFacts,
+  missed: readonly SiteId[],
+  data: DataReply | undefined,
+): WriteFailure | undefined {
+  if (!awaitsStandby && missed.length === 0) return undefined;
+  const why = data?.isStrict
+    ? "commits wait for a standby, because of `data.strict`: bring one back, or apply `strict: false`"
+    : "commits wait for a lost standby until the witnesses have recorded its loss: bring back either";
+  return { why, isStorage: false };
+}
 
 export class DataWrites {
   unwritable: DataClaim["unwritable"];

@@ -26,9 +26,10 @@ import type { StepKey, StepOutcome } from "../model/state.js";
 import type { AgentContext } from "./agent-context.js";
 import { Confirmations } from "./confirmations.js";
 import type { HookOrder } from "./contract.js";
+import { choresOf } from "./data-chores.js";
 import type { DataJob } from "./data-job.js";
 import { checkedOutcome, DataJobs } from "./data-jobs.js";
-import { DataWrites } from "./data-writes.js";
+import { DataWrites, waitForStandby } from "./data-writes.js";
 import { Followers } from "./followers.js";
 import type { SavedReply } from "./handover-state.js";
 import { type Known, PromotionCheck } from "./promotion-check.js";
@@ -39,6 +40,7 @@ import { TIMEOUT_MS, Upstream } from "./upstream.js";
 export interface DataLeaseState {
   /** When the running lease of the held epoch ends; null: there is none. */
   readonly leaseEndMonoMs: number | null;
+  readonly leaseMs: number;
   /** As in `GroupMemory`. */
   readonly own: Epoch;
   readonly serving: Epoch | null;
@@ -203,6 +205,7 @@ export class Database {
     return {
       data: {
         facts,
+        knowsStrict: true,
         ...(unwritable && { unwritable }),
         ...(reading && { reading }),
         ...(request && { request }),
@@ -273,7 +276,8 @@ export class Database {
     const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.#self.site);
     this.#confirmations.onRead(facts, confirmed?.position ?? 0);
     const shouldWrite = this.#isSource && this.#reply?.held != null && member !== "spare";
-    this.#writes.onRead(shouldWrite ? facts.writeFailure : undefined, monoMs);
+    const failure = facts.writeFailure ?? waitForStandby(facts, this.#followers?.missed ?? [], this.#data);
+    this.#writes.onRead(shouldWrite ? failure : undefined, monoMs);
     this.#noteRestart(role, monoMs);
     if (facts.isRecovering) this.#last.onReadOnly(monoMs - ageMs);
     if (role === "unknown") return;
@@ -370,7 +374,7 @@ export class Database {
       return;
     }
     if (this.#facts === UNREAD || this.#obey(leaseState)) return;
-    const job = this.#due(monoMs, leaseState) ?? this.#upkeep(monoMs, leaseState);
+    const job = this.#due(monoMs, leaseState) ?? this.#chore(monoMs, leaseState);
     if (job?.kind === "inspect") this.#check.onBegun(this.#known);
     if (job?.kind === "sync") this.#synced.onSyncBegun();
     // The group may get its `data` back before this job has ended.
@@ -441,16 +445,11 @@ export class Database {
 
   #isObsolete(job: DataJob, monoMs: number, leaseState: DataLeaseState): boolean {
     const { own, order } = leaseState;
-    if (job.kind === "upkeep") return order !== undefined || this.#due(monoMs, leaseState) !== undefined;
+    if (job.kind === "upkeep" || job.kind === "unblock")
+      return order !== undefined || this.#due(monoMs, leaseState) !== undefined;
     if (job.kind === "rejoin") return job.from !== this.#upstream.wanted(this.#reply, own);
     if (job.kind === "drain") return order?.key.step !== "drain";
-    if (job.kind === "verify") return this.#isAnyLost(this.#facts.waitsFor);
-    return job.kind === "sync" && this.#isAnyLost(job.sites);
-  }
-
-  /** A job that waits for such a site would hold up the `sync` that ends the wait. */
-  #isAnyLost(sites: readonly SiteId[] = []): boolean {
-    return sites.some((site) => this.#followers?.isLost(site) !== false);
+    return job.kind === "sync" && this.#synced.isOutdated(job, this.#followers);
   }
 
   /** Starts the job for an attempt that has had none yet. */
@@ -479,17 +478,18 @@ export class Database {
     if (!this.#isComplete) return this.#check.jobFor(this.#known);
     const abandons = this.#check.abandons(this.#known);
     const synced = this.#synced.required(this.#data?.source);
-    return { kind: "promote", holdCommits: !this.#isSource, synced, ...(abandons && { abandons }) };
+    // Its settings may be from before `data.strict`.
+    const holdCommits = !this.#isSource || (this.#data?.isStrict === true && synced.length === 0);
+    return { kind: "promote", holdCommits, synced, ...(abandons && { abandons }) };
   }
 
   #due(monoMs: number, leaseState: DataLeaseState): DataJob | undefined {
     return this.#wanted(monoMs, leaseState).find(({ kind }) => this.#jobs.mayTry(kind, monoMs));
   }
 
-  #upkeep(monoMs: number, { order }: DataLeaseState): DataJob | undefined {
-    const isManaged = this.#untilMonoMs !== UNMANAGED && this.#data !== undefined;
-    const isDue = this.#facts.needsUpkeep && order === undefined && this.#jobs.mayTry("upkeep", monoMs);
-    return isManaged && isDue ? { kind: "upkeep" } : undefined;
+  #chore(monoMs: number, { order, leaseMs }: DataLeaseState): DataJob | undefined {
+    if (this.#untilMonoMs === UNMANAGED || this.#reply === null || order !== undefined) return undefined;
+    return choresOf(this.#facts, this.#reply, leaseMs).find(({ kind }) => this.#jobs.mayTry(kind, monoMs));
   }
 
   /** The jobs that it needs, the most urgent first. */
@@ -520,10 +520,17 @@ export class Database {
     if (from === null || !this.#upstream.isSourceRead(this.reading(monoMs), monoMs))
       return facts.role === "stopped" && !isRecent && serving === null ? [{ kind: "start" }] : [];
     if (this.#upstream.isFollowing(from, monoMs) || this.#needsStop || data.source === undefined) return [];
-    return [{ kind: "rejoin", from, epoch: data.source.epoch, discard: data.rejoin?.discard ?? null }];
+    const { epoch, covers = [] } = data.source;
+    const isCovered = data.isSynchronous && covers.includes(this.#self.site);
+    return [
+      { kind: "rejoin", from, epoch, discard: data.rejoin?.discard ?? null, ...(isCovered && { isCovered }) },
+    ];
   }
 
-  #wantedAsPrimary({ isSynchronous, isLeaving }: DataReply, serving: Epoch | null): readonly DataJob[] {
+  #wantedAsPrimary(
+    { isSynchronous, isStrict = false, isLeaving }: DataReply,
+    serving: Epoch | null,
+  ): readonly DataJob[] {
     const facts = this.#facts;
     const followers = this.#followers;
     const verified = this.#verified;
@@ -532,13 +539,11 @@ export class Database {
     const isTried = verified?.epoch === this.#reply?.held;
     const isFree = isTried || (serving === null && followers.watchedMs > TIMEOUT_MS);
     const mayWait = isSynchronous && facts.whyAsynchronous === undefined;
-    const sites = this.#synced.due(facts, followers, mayWait && isFree && !isLeaving);
+    const mayAdd = mayWait && isFree && !isLeaving;
+    const sync = this.#synced.due(facts, followers, { mayAdd, isStrict: mayWait && isStrict });
     const isVerifyDue =
       serving === this.#reply?.held && this.isReady && !(isTried && verified?.outcome.kind === "done");
-    return [
-      ...(sites === null ? [] : [{ kind: "sync", sites } as const]),
-      ...(isVerifyDue && !this.#isAnyLost(facts.waitsFor) ? [{ kind: "verify" } as const] : []),
-    ];
+    return [...(sync === null ? [] : [sync]), ...(isVerifyDue ? [{ kind: "verify" } as const] : [])];
   }
 }
 

@@ -78,7 +78,25 @@ export class Followers {
 
   /** Commits that wait for it would hang, or be released by another server. */
   isLost(site: SiteId): boolean {
-    if (this.#isImpersonated(site)) return true;
+    return this.#isImpersonated(site) || this.#isSilent(site);
+  }
+
+  /** The sites that commits wait for in vain. */
+  get missed(): readonly SiteId[] {
+    return [...this.#awaited.keys()].filter((site) => this.#isSilent(site) && !this.#isImpersonated(site));
+  }
+
+  /** What it has confirmed is known, so an older copy of it would be recognised. */
+  hasConfirmed(site: SiteId): boolean {
+    return (this.#awaited.get(site) ?? 0) > 0;
+  }
+
+  /** It streams with less than it had confirmed. */
+  hasGoneBack(site: SiteId): boolean {
+    return (this.#sites.get(site)?.position ?? Number.POSITIVE_INFINITY) < (this.#awaited.get(site) ?? 0);
+  }
+
+  #isSilent(site: SiteId): boolean {
     const last = this.#sites.get(site);
     return last === undefined
       ? this.watchedMs > ABSENT_MS

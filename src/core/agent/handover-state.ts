@@ -65,9 +65,18 @@ export function fromHandover({ data, ...reply }: SavedReply): AgentGroupReply {
 
 const data = shape<Omit<DataReply, "reading" | "expected">>({
   isSynchronous: flag,
+  isStrict: optional(flag),
   isLeaving: flag,
   isOnHold: flag,
-  source: optional(shape<DataSource>({ site: text, epoch: count, synced: list(text), token: count })),
+  source: optional(
+    shape<DataSource>({
+      site: text,
+      epoch: count,
+      synced: list(text),
+      covers: optional(list(text)),
+      token: count,
+    }),
+  ),
   rejoin: optional(shape<RejoinRequest>({ site: text, index: count, discard: optional(text) })),
 });
 

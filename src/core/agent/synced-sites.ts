@@ -6,13 +6,24 @@
  * - a site is requested only when commits wait for it, and it has stored everything from before they did;
  * - the setting changes only while this process's latest request is the committed one. Requests are compare-and-set, so
  *   no earlier one, even of an earlier process, can be applied after that.
+ *
+ * With `data.strict`, commits never wait for nobody. The last sites stay synced when they are lost, so that they can
+ * still take over.
  */
 import type { Epoch, SiteId } from "../base/ids.js";
 import type { DataFacts, DataReply, DataSource, SyncRequest } from "../model/data.js";
+import type { DataJob } from "./data-job.js";
 import type { Followers } from "./followers.js";
 
-export function isSameSites(one: readonly SiteId[], other: readonly SiteId[]): boolean {
+type Sync = Extract<DataJob, { kind: "sync" }>;
+
+function isSameSites(one: readonly SiteId[], other: readonly SiteId[]): boolean {
   return one.length === other.length && one.every((site) => other.includes(site));
+}
+
+export function isInEffect({ sites, awaitsStandby }: Sync, facts: DataFacts): boolean {
+  const isAwaitingAlike = (facts.awaitsStandby === true) === (awaitsStandby === true);
+  return facts.holdsCommits !== true && isAwaitingAlike && isSameSites(facts.waitsFor ?? [], sites);
 }
 
 export class SyncedSites {
@@ -48,6 +59,11 @@ export class SyncedSites {
     this.#marks.clear();
   }
 
+  /** A job that adds or keeps a site which is to be dropped would hold up the one that ends the wait for it. */
+  isOutdated({ sites }: Sync, followers: Followers | null): boolean {
+    return sites.some((site) => followers?.isLost(site) !== false && !this.#latest?.synced.includes(site));
+  }
+
   onSyncBegun(): void {
     this.#marks.clear();
   }
@@ -59,21 +75,26 @@ export class SyncedSites {
   /** Returns true if it has made a new request. */
   update(
     epoch: Epoch,
-    { source, isSynchronous }: DataReply,
+    { source, isSynchronous, isStrict }: DataReply,
     facts: DataFacts,
     followers: Followers,
   ): boolean {
     const isAwaited = (site: SiteId): boolean =>
-      facts.waitsFor?.includes(site) === true && !followers.isLost(site);
+      facts.waitsFor?.includes(site) === true &&
+      !followers.isLost(site) &&
+      !(isStrict && followers.hasGoneBack(site));
     for (const site of this.#marks.keys()) if (!isAwaited(site)) this.#marks.delete(site);
     const caughtUp = followers.streaming
       .filter(({ site, position }) => position >= (this.#marks.get(site) ?? Number.POSITIVE_INFINITY))
       .map(({ site }) => site);
     const latest = this.#latest;
-    const synced =
+    const live =
       isSynchronous && source?.site === this.#site
         ? [...new Set([...(latest ?? source).synced, ...caughtUp])].filter(isAwaited).sort()
         : [];
+    const mayStay = (site: SiteId): boolean =>
+      followers.missed.includes(site) && followers.hasConfirmed(site) && !followers.hasGoneBack(site);
+    const synced = isStrict && live.length === 0 ? (latest?.synced.filter(mayStay) ?? []) : live;
     const after = source?.token ?? 0;
     const isCurrent = latest?.epoch === epoch && isSameSites(latest.synced, synced);
     this.#isCommitted = isCurrent && latest.token === after;
@@ -83,8 +104,12 @@ export class SyncedSites {
     return true;
   }
 
-  /** The sites that a `sync` job should set now; null: none is due. `mayAdd`: also those that are not synced yet. */
-  due(facts: DataFacts, followers: Followers, mayAdd: boolean): readonly SiteId[] | null {
+  /** The `sync` job that is due, if any. `mayAdd`: also for sites that are not synced yet. */
+  due(
+    facts: DataFacts,
+    followers: Followers,
+    { mayAdd, isStrict }: Record<"mayAdd" | "isStrict", boolean>,
+  ): Sync | null {
     if (this.#latest === null || !this.#isCommitted) return null;
     const { synced } = this.#latest;
     const joining = followers.streaming
@@ -93,7 +118,7 @@ export class SyncedSites {
         (site) => mayAdd && !synced.includes(site) && (this.#marks.has(site) || followers.isClose(site)),
       );
     const sites = [...synced, ...joining].sort();
-    const isInPlace = facts.holdsCommits !== true && isSameSites(facts.waitsFor ?? [], sites);
-    return isInPlace && joining.every((site) => this.#marks.has(site)) ? null : sites;
+    const job: Sync = { kind: "sync", sites, ...(isStrict && sites.length === 0 && { awaitsStandby: true }) };
+    return isInEffect(job, facts) && joining.every((site) => this.#marks.has(site)) ? null : job;
   }
 }

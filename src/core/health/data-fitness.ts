@@ -83,9 +83,10 @@ function whyNoStandby({ group, limits }: DataEvidence, site: SiteId, { facts }: 
   if (problem !== undefined) return problem;
   if (member === "leaderless") return "its servers have no leader";
   if (member === "spare") return "the agent of its leading server is not reporting";
-  return applyMs > limits.applyMs
-    ? `it needs longer than \`data.apply\` (${formatMs(limits.applyMs)}) to apply what it has received`
-    : null;
+  if (applyMs <= limits.applyMs) return null;
+  const cause =
+    facts.blockedBy === undefined ? "" : `, because replay waits for ${facts.blockedBy}: end that`;
+  return `it needs longer than \`data.apply\` (${formatMs(limits.applyMs)}) to apply what it has received${cause}`;
 }
 
 function whyIncomplete(evidence: DataEvidence, site: SiteId): string | null {

@@ -124,7 +124,12 @@ const group = shape<GroupConfig>({
     exec: { hook },
     agent: { drainMs: orNull(amount), promoteMs: orNull(amount), stopMs: since(11, optional(amount)) },
   }),
-  data: since(11, optional(shape<DataConfig>({ lossBytes: orNull(count), applyMs: amount }))),
+  data: since(
+    11,
+    optional(
+      shape<DataConfig>({ lossBytes: orNull(count), applyMs: amount, isStrict: since(13, optional(flag)) }),
+    ),
+  ),
   failsafe: since(10, optional(oneOf(["always", "off"]))),
   powerOff: since(10, optional(hook)),
   drain: orNull(hook),

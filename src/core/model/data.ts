@@ -26,6 +26,8 @@ export interface DataConfig {
   readonly lossBytes: number | null;
   /** How long it may need to apply what it has received. */
   readonly applyMs: number;
+  /** Without a synchronous standby, commits wait. Absent: the primary continues alone. */
+  readonly isStrict?: boolean;
 }
 
 /**
@@ -71,12 +73,16 @@ export interface DataFacts {
   readonly waitsFor?: readonly SiteId[];
   /** Primary: it acknowledges no commit until the next `sync` job. */
   readonly holdsCommits?: boolean;
+  /** Primary: its last `sync` job had `awaitsStandby`. */
+  readonly awaitsStandby?: boolean;
   /** Primary: the log that it keeps for the other sites. */
   readonly retainedBytes?: number;
   /** Standby: the site that it streams from, with a history that is known to match. */
   readonly following?: SiteId;
   /** Standby: the estimated time to apply what it has received. */
   readonly applyMs?: number;
+  /** Standby: the reader that its replay waits for. `applyMs` leaves that wait out, because the agent can end it. */
+  readonly blockedBy?: string;
   /** What a running rejoin is doing, such as "copying: 1.2 GB of 8 GB". */
   readonly progress?: string;
   /** What the last rejoin found only here. It outlasts that rejoin and restarts, until the next promotion. */
@@ -151,6 +157,11 @@ export interface DataSource {
   readonly epoch: Epoch;
   /** The other sites that have every acknowledged write, because each commit waits for them. */
   readonly synced: readonly SiteId[];
+  /**
+   * The sites that a switch without loss has left behind, until they are synced again. Whatever only they have was
+   * still waiting for its commit, so no client relies on it. Absent: none.
+   */
+  readonly covers?: readonly SiteId[];
   /** That of the request that wrote this record; 0 after a restore, until the source is writable again. */
   readonly token: number;
 }
@@ -244,6 +255,8 @@ export interface DataClaim {
   readonly behind?: Pick<Behind, "branches" | "why"> & { readonly epoch: Epoch };
   /** This standby has less than the source says that it has confirmed. */
   readonly disputes?: boolean;
+  /** Absent: the agent is of an older release, which would ignore `data.strict`. */
+  readonly knowsStrict?: boolean;
   /** The last test write. */
   readonly verified?: { readonly epoch: Epoch; readonly outcome: StepOutcome };
 }
@@ -252,6 +265,7 @@ export interface DataClaim {
 export interface DataReply {
   /** `loss: none`. */
   readonly isSynchronous: boolean;
+  readonly isStrict?: boolean;
   /** A plan is taking the ticket elsewhere, so a stopped database must stay stopped. */
   readonly isLeaving: boolean;
   readonly isOnHold: boolean;

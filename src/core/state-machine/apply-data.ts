@@ -6,7 +6,7 @@ import { type DataCommand, hasAllWrites, type SyncRequest } from "../model/data.
 import { isGranted, lookup, runningPlan } from "../model/group.js";
 import type { GroupState, State } from "../model/state.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
-import { withSourceReplaced } from "./loss-claims.js";
+import { coveredBySwitch, withSourceReplaced } from "./loss-claims.js";
 
 /** Why the holder's request cannot be applied now; null if it can. */
 export function syncRefusal(group: GroupState, { epoch, after, synced }: SyncRequest): string | null {
@@ -48,10 +48,14 @@ function synced(state: State, stamp: Stamp, group: GroupState, request: CommandO
   const refusal = syncRefusal(group, request);
   if (refusal !== null || site === null) return refused(refusal ?? "no site holds the ticket");
   const before = group.source?.site === site ? group.source : undefined;
+  const covers = (before === undefined ? coveredBySwitch(group) : (before.covers ?? [])).filter(
+    (one) => one !== site && !request.synced.includes(one),
+  );
   const source = {
     site,
     epoch: before?.epoch ?? request.epoch,
     synced: request.synced,
+    ...(covers.length > 0 && { covers }),
     token: request.token,
   };
   if (before === undefined) {
@@ -102,7 +106,9 @@ function acceptRestore(
 
 /** Another cluster may have let the primary write alone since, or have moved the data. */
 export function doubtedSource({ source }: GroupState): Pick<GroupState, "source"> {
-  return source === undefined ? {} : { source: { ...source, synced: [], token: 0 } };
+  return source === undefined
+    ? {}
+    : { source: { site: source.site, epoch: source.epoch, synced: [], token: 0 } };
 }
 
 /** Consent to discard, too, was given in favour of the source of that time. */

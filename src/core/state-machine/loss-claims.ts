@@ -28,6 +28,12 @@ export function withSourceReplaced(state: State, group: GroupState): GroupState 
   return { ...group, formerSources: [...others, { site: source.site, epoch: ticket.epoch }] };
 }
 
+/** `DataSource.covers`, for the source that the running plan is about to make. Older log versions have no `basis`. */
+export function coveredBySwitch({ source, plan }: GroupState): readonly SiteId[] {
+  if (plan?.loss?.basis === undefined || !source?.synced.includes(plan.to)) return [];
+  return [source.site, ...source.synced, ...(source.covers ?? [])];
+}
+
 export function compared(state: State, { group: id, site, diverged }: ComparedCommand): Change {
   const before = lookup(state.groups, id);
   const config = state.config === null ? undefined : findGroup(state.config, id);

@@ -15,9 +15,10 @@ export interface ServerConfig {
 }
 
 export type Rejoin = Extract<DataJob, { kind: "rejoin" }>;
+export type Sync = Extract<DataJob, { kind: "sync" }>;
 export type Promote = Extract<DataJob, { kind: "promote" }>;
 /** The jobs that every kind carries out, and that answer with a line for people. */
-export type Change = Exclude<DataJob, { kind: "inspect" | "upkeep" }>;
+export type Change = Exclude<DataJob, { kind: "inspect" | "upkeep" | "unblock" }>;
 
 export interface JobOutcome extends StepOutcome {
   /** What an `inspect` job has found. */

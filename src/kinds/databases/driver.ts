@@ -45,7 +45,8 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
   /** The `inspect` job. */
   protected abstract inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory>;
 
-  /** The `upkeep` job, for a kind whose readings ask for it. Resolves with a line for people. */
+  /** The jobs of these names, for a kind whose readings ask for them. Each resolves with a line for people. */
+  protected unblock?(signal: AbortSignal): Promise<string>;
   protected upkeep?(signal: AbortSignal): Promise<string>;
 
   /** Whether a server that is slow to answer is certainly read-only. */
@@ -92,7 +93,8 @@ export abstract class Driver implements Pick<Database, "read" | "run"> {
       signal.throwIfAborted();
       if (job.kind === "inspect")
         return { ...done("its history is known"), history: await this.inspect(signal, job.expected ?? []) };
-      if (job.kind === "upkeep") return done((await this.upkeep?.(signal)) ?? "nothing was due");
+      if (job.kind === "upkeep" || job.kind === "unblock")
+        return done((await this[job.kind]?.(signal)) ?? "nothing was due");
       const message = await this.carryOut(job, signal, (progress) => {
         this.#progress = progress;
       });

@@ -70,9 +70,13 @@ export class Kept {
   }
 
   /** Records what a rejoin has found only here, and rejects if discarding it needs consent that the job lacks. */
-  async requireConsent(found: Omit<Diverged, "isWaiting">, { discard }: Rejoin): Promise<void> {
+  async requireConsent(
+    found: Omit<Diverged, "isWaiting">,
+    { discard }: Rejoin,
+    limit: number = DISCARD_MAX,
+  ): Promise<void> {
     const { id, transactions, keptIn } = found;
-    const isWaiting = (transactions ?? Infinity) > DISCARD_MAX && discard !== id;
+    const isWaiting = (transactions ?? Infinity) > limit && discard !== id;
     const diverged = { id, transactions, keptIn, isWaiting };
     await this.record(diverged);
     const { group, site } = this.#place;

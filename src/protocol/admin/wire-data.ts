@@ -50,9 +50,11 @@ const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({
   problem: optional(string),
   waitsFor: missingIfEmpty(list(site)),
   holdsCommits: optional(flag),
+  awaitsStandby: optional(flag),
   retainedBytes: optional(count),
   following: optional(site),
   applyMs: optional(millis),
+  blockedBy: optional(string),
   progress: optional(string),
   diverged: optional(
     message<Diverged>({ id: string, transactions: nullable(count), keptIn: string, isWaiting: flag }),
@@ -62,6 +64,7 @@ const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({
 export const dataReport: MessageCodec<DataReport> = message<DataReport>({
   lossBytes: nullable(count),
   applyMs: millis,
+  isStrict: optional(flag),
   source: nullable(site),
   sites: list(
     message<SiteData>({

@@ -97,6 +97,7 @@ export async function effectsOf(transition: Transition, known: Knowledge): Promi
       const serving = old?.state.ticket.site == null ? servingSitesOf(next.config) : [];
       found.push(
         ...(old === null ? returned(next, serving) : lostFence(before, old, next)),
+        ...stoppedCommits(old, next),
         ...expected(next, withIt(id), without(id), {
           serving,
           verdicts,
@@ -153,6 +154,14 @@ function lostLeases(
   const remedy =
     next === null ? 'follow "Stop using agents" in docs/guides/agents.md' : "switch over to another site";
   const text = `stops serving ${where}: the lease of agent ${listed(lost)} is no longer renewed. To avoid that, first ${remedy}`;
+  return [{ kind: "stops", from: site, to: null, interrupts: true, text }];
+}
+
+function stoppedCommits(old: Group | null, { config, state }: Group): Effect[] {
+  const { site } = state.ticket;
+  const becomesStrict = config.data?.isStrict && !old?.config.data?.isStrict;
+  if (!becomesStrict || site === null || state.source?.synced.length) return [];
+  const text = `stops committing at ${site}: \`data.strict\` needs a synchronous standby, and there is none. To avoid that, wait until \`pointsman status\` shows one`;
   return [{ kind: "stops", from: site, to: null, interrupts: true, text }];
 }
 

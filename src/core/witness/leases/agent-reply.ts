@@ -93,6 +93,7 @@ function dataReply(state: GroupState, config: GroupConfig, agent: string): DataR
   const rejoin = rejoins?.find(({ site }) => agentsAt(config, site).includes(agent));
   return {
     isSynchronous: config.data?.lossBytes === null,
+    ...(config.data?.isStrict && { isStrict: true }),
     isLeaving: plan !== null && plan.to !== ticket.site,
     isOnHold: mode === "hold",
     ...(source && { source }),

@@ -247,6 +247,12 @@ export function failsafeReadiness(
       ...(group.failsafe === "always"
         ? line("failsafe_always", `if all of site ${site} falls silent, the failover waits until ${how}`)
         : []),
+      ...(group.failsafe === "always" && group.data?.lossBytes === null
+        ? line(
+            "failsafe_always",
+            "with `loss: none`, commits wait if the standby and the witnesses' majority are lost together: put the third witness at a third place, or allow some `loss`",
+          )
+        : []),
       ...(inWitness.length === 0
         ? []
         : line(

@@ -23,6 +23,7 @@ import {
   cutFaultText,
   DISK_FAULT,
   type Fault,
+  type HostFault,
   noVerdictFault,
   type Preflight,
   type PreflightResult,
@@ -55,7 +56,13 @@ interface Schedule {
   found: { readonly faults: readonly Fault[]; readonly epoch: Epoch; readonly atMonoMs: number } | null;
 }
 
-type Health = Pick<Detector, "faultsOfAgent" | "hasServices" | "whyNoVerdict" | "touch">;
+const IGNORES_STRICT: HostFault = {
+  code: "database_setup",
+  message: "its release ignores `data.strict`, and would commit without a standby: upgrade it",
+  blocks: true,
+};
+
+type Health = Pick<Detector, "faultsOfAgent" | "hasServices" | "ignoresStrict" | "whyNoVerdict" | "touch">;
 
 type Context = Pick<WitnessContext, "state" | "monoMs" | "timings" | "preflightMs" | "emit">;
 
@@ -203,7 +210,10 @@ export class PreflightSchedule {
 
   #atHosts(group: GroupConfig): readonly Fault[] {
     if (group.fence.kind !== "agent") return [];
-    const faultsOf = (agent: string, site: SiteId) => this.#detector.faultsOfAgent(agent, group.id, site);
+    const faultsOf = (agent: string, site: SiteId): readonly HostFault[] => [
+      ...(group.data?.isStrict && this.#detector.ignoresStrict(agent, group.id) ? [IGNORES_STRICT] : []),
+      ...this.#detector.faultsOfAgent(agent, group.id, site),
+    ];
     const hasCapableAgent = (site: SiteId): boolean =>
       agentsAt(group, site).some((agent) => !faultsOf(agent, site).some(({ blocks }) => blocks));
     return group.sites.flatMap(({ site, anyAgent }) =>

@@ -13,6 +13,7 @@ import { inspect } from "../postgresql/history.js";
 import { verify, WRITE } from "../postgresql/primary.js";
 import { stopCommand } from "../postgresql/processes.js";
 import { Reader } from "../postgresql/reading.js";
+import { unblock } from "../postgresql/replay.js";
 import { Streams } from "../postgresql/streams.js";
 import { directories } from "../postgresql/writes.js";
 import { check, whyUnusable } from "./check.js";
@@ -97,6 +98,10 @@ export class Patroni extends Driver implements Database {
 
   protected inspect(signal: AbortSignal, expected: readonly Branch[]): Promise<DataHistory> {
     return inspect(this.#member, expected, signal);
+  }
+
+  protected override unblock(signal: AbortSignal): Promise<string> {
+    return unblock(this.#member.sql, signal);
   }
 
   protected staysReadOnly(): Promise<boolean> {

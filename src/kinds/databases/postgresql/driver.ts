@@ -14,6 +14,7 @@ import { promote, release, sync, verify } from "./primary.js";
 import { stopCommand } from "./processes.js";
 import { Reader } from "./reading.js";
 import { rejoin } from "./rejoin.js";
+import { unblock } from "./replay.js";
 import { Server } from "./server.js";
 import { Streams } from "./streams.js";
 import { directories } from "./writes.js";
@@ -53,6 +54,10 @@ export class Postgresql extends Driver implements Database {
     return inspect(this.#server, expected, signal);
   }
 
+  protected override unblock(signal: AbortSignal): Promise<string> {
+    return unblock(this.#server.sql, signal);
+  }
+
   protected staysReadOnly(): Promise<boolean> {
     return this.#server.staysReadOnly();
   }
@@ -63,7 +68,7 @@ export class Postgresql extends Driver implements Database {
       case "promote":
         return promote(server, job, signal);
       case "sync":
-        return sync(server, this.#streams, job.sites, signal);
+        return sync(server, this.#streams, job, signal);
       case "verify":
         return verify(server, signal);
       case "drain":

@@ -1,6 +1,5 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
-import type { SiteId } from "../../../core/base/ids.js";
-import type { Promote } from "../contract.js";
+import type { Promote, Sync } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "./history.js";
@@ -12,6 +11,7 @@ import {
   HOLD,
   IS_DURABLE,
   isSetToWaitFor,
+  NO_STANDBY,
   type Settings,
   slotOf,
   standbyNames,
@@ -129,7 +129,7 @@ export async function promote(server: Server, job: Promote, signal: AbortSignal)
 export async function sync(
   server: Server,
   streams: Streams,
-  sites: readonly SiteId[],
+  { sites, awaitsStandby }: Sync,
   signal: AbortSignal,
 ): Promise<string> {
   const { sql } = server;
@@ -142,17 +142,18 @@ export async function sync(
     throw new DatabaseError(
       `another server would confirm commits for site ${impostor.site}: give the one at ${impostor.address} its own application_name and primary_slot_name`,
     );
-  if (sites.length > 0 && !(await sql.holds(IS_DURABLE, signal)))
+  const names = awaitsStandby ? NO_STANDBY : standbyNames(sites);
+  if (names !== "" && !(await sql.holds(IS_DURABLE, signal)))
     throw new DatabaseError(
       "`loss: none` needs `synchronous_commit = on` and `fsync = on` in postgresql.conf",
       "database_setup",
     );
   const before = await sql.run(NAMES, signal);
-  server.isWaitProven = sites.length > 0 && (before === HOLD || (before !== "" && server.isWaitProven));
+  server.isWaitProven = names !== "" && (before === HOLD || (before !== "" && server.isWaitProven));
   // No commit can be released during the checkpoints below, so the long one comes before they begin to wait.
-  if (sites.length > 0 && before === "") await sql.run("CHECKPOINT", signal, 0);
-  await server.apply({ synchronous_standby_names: standbyNames(sites) }, signal);
-  if (sites.length === 0) {
+  if (names !== "" && before === "") await sql.run("CHECKPOINT", signal, 0);
+  await server.apply({ synchronous_standby_names: names }, signal);
+  if (names === "") {
     // It returns once the checkpointer has released the commits.
     await sql.run(WRITE, signal, 0);
     return "commits wait for no other site";
@@ -166,7 +167,7 @@ export async function sync(
     throw new DatabaseError("a WAL sender has not loaded synchronous_standby_names yet");
   // Waiting commits are only looked at when a standby replies, so give it something to reply to.
   await sql.run(LOCAL_WRITE, signal);
-  return `commits wait for ${sites.join(" and ")}`;
+  return `commits wait for ${sites.join(" and ") || "a standby"}`;
 }
 
 export async function verify(server: Server, signal: AbortSignal): Promise<string> {

@@ -1,12 +1,14 @@
 /** Reads the server's role and positions, on a connection of its own. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
+import { oneLine } from "../../../io/log/printable.js";
 import { silent } from "../driver.js";
 import { FLUSHED_WHOLE, HistoryMeter, IS_IDLE, TIMELINE } from "./history.js";
 import { isRunning, readPidFile } from "./processes.js";
+import { BLOCKER } from "./replay.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
-import { HOLD, IS_DURABLE, slotOf, standbyNames } from "./settings.js";
+import { HOLD, IS_DURABLE, NO_STANDBY, slotOf, standbyNames } from "./settings.js";
 import { RECEIVED, STREAMS, type Stream, type Streams } from "./streams.js";
 import { Log } from "./wal.js";
 import { Writes } from "./writes.js";
@@ -53,6 +55,7 @@ interface Standby {
   readonly replayed: number;
   readonly idle: boolean;
   readonly paused: boolean;
+  readonly blocker: string | null;
   readonly upstream: string | null;
 }
 
@@ -60,7 +63,7 @@ const query = (server: Server): string => `SELECT pg_is_in_recovery() AS standby
 \\if :standby
 SELECT json_build_object('timeline', ${newest("[0-9A-F]{16}")},
   'replayed', pg_last_wal_replay_lsn() - '0/0', 'position', ${RECEIVED},
-  'idle', ${IS_IDLE},
+  'idle', ${IS_IDLE}, 'blocker', ${BLOCKER},
   'paused', pg_is_in_recovery() AND pg_is_wal_replay_paused(),
   'upstream', CASE WHEN ${followsSql(server)} THEN current_setting('primary_conninfo') END);
 \\else
@@ -136,6 +139,7 @@ export class Reader {
       applyMs: Math.round(Math.min(this.#applyMs(row), 86_400_000)),
       ...(following === undefined ? {} : { following }),
       ...(following === undefined && (await this.#isOverwritten(row)) && { problem: OVERWRITTEN }),
+      ...(row.blocker !== null && { blockedBy: oneLine(row.blocker) }),
       ...(row.paused ? { problem: PAUSED } : {}),
     };
   }
@@ -143,7 +147,7 @@ export class Reader {
   #primary({ timeline, position, activity, names, durable, served, retained }: Primary): DataFacts {
     const { others, ownsStandbyNames } = this.#server;
     const named = others.filter((site: SiteId) => names.split(/\W+/).includes(slotOf(site)));
-    const isOurs = names === standbyNames(named);
+    const isOurs = names === standbyNames(named) || names === NO_STANDBY;
     return {
       role: "primary",
       timeline: `${timeline}`,
@@ -152,6 +156,7 @@ export class Reader {
       waitsFor: isOurs && durable ? named : [],
       // The user's own setting matches nobody once their standby has been adopted under our name.
       holdsCommits: names === HOLD || (ownsStandbyNames && names !== "" && !(isOurs && durable) && !served),
+      ...(names === NO_STANDBY && { awaitsStandby: true }),
       retainedBytes: retained,
     };
   }
@@ -177,6 +182,7 @@ export class Reader {
     if (
       this.#behind === null ||
       row.idle ||
+      row.blocker !== null ||
       row.replayed >= this.#behind.position ||
       row.replayed < this.#behind.replayed
     )

@@ -1,6 +1,7 @@
 /** Makes this server a standby of the source: compare, keep what only it has, rebuild if need be, and follow. */
 
 import type { SiteId } from "../../../core/base/ids.js";
+import { DISCARD_MAX } from "../../../core/model/data.js";
 import type { Rejoin } from "../contract.js";
 import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
@@ -13,7 +14,7 @@ import { Rebuild } from "./rebuild.js";
 import { guardArchive, HAS_TARGET, RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
-import { DETACHED, HOLD, slotOf, storeSettings } from "./settings.js";
+import { DETACHED, HOLD, slotOf, storedStandbyNames, storeSettings } from "./settings.js";
 import { createSlots, dropIdleSlots } from "./slots.js";
 import { formatLsn, historyFile, parseHistory } from "./wal.js";
 
@@ -49,7 +50,8 @@ export function rejoin(
       // The server may have recycled the log since it was counted and kept.
       const transactions = surplus.transactions ?? (last?.id === id ? last.transactions : null);
       const keptIn = transactions === null ? server.config.data : await keepLog(server, surplus, signal);
-      await kept.requireConsent({ id, transactions, keptIn }, job).catch(startAndFail);
+      const limit = job.isCovered ? await mostWaiting(server, session, signal) : DISCARD_MAX;
+      await kept.requireConsent({ id, transactions, keptIn }, job, limit).catch(startAndFail);
       if (transactions === null)
         keep = async (names) =>
           kept.record({
@@ -76,6 +78,14 @@ export function rejoin(
     const how = way === "follow" ? "" : `, after a ${failure === null ? way : `copy (${failure})`}`;
     return { how, leftSlot: /^(pointsman_|$)/.test(slot) ? null : slot };
   });
+}
+
+/** Each session has at most one waiting commit, and the source, as a former standby, allows no fewer sessions. */
+async function mostWaiting(server: Server, source: Session, signal: AbortSignal): Promise<number> {
+  // Somebody has let it commit alone since the switch.
+  if ((await storedStandbyNames(server)).length === 0) return DISCARD_MAX;
+  // The rest allows for autovacuum and other workers.
+  return Number(await source.run("SHOW max_connections", signal)) + DISCARD_MAX;
 }
 
 function keepLog(

@@ -28,6 +28,7 @@ import {
   removeStaleLocks,
 } from "./processes.js";
 import { guardArchive, RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
+import { END_BLOCKERS } from "./replay.js";
 import { Session } from "./session.js";
 import { DETACHED, quoted, SETTINGS_FILE, type Settings, slotOf, storeSettings } from "./settings.js";
 
@@ -171,10 +172,10 @@ export class Server extends Installation {
       );
   }
 
-  /** Ends a standby's sleep of wal_retrieve_retry_interval. */
+  /** Ends what a standby's replay waits for: wal_retrieve_retry_interval, or readers. */
   async wake(signal: AbortSignal): Promise<void> {
     await this.sql.run(
-      "SELECT pg_reload_conf() FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'",
+      `SELECT pg_reload_conf() FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'; ${END_BLOCKERS}`,
       signal,
     );
   }

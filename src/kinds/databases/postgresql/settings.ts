@@ -7,6 +7,8 @@ export type Settings = Readonly<Record<string, string>>;
 export const SETTINGS_FILE = "postgresql.auto.conf";
 /** No standby has this name, so every commit waits. */
 export const HOLD = "pointsman_holds_commits";
+/** The same, for as long as `data.strict` lacks a standby. */
+export const NO_STANDBY = "pointsman_awaits_standby";
 export const DETACHED: Settings = { primary_conninfo: "", primary_slot_name: "" };
 /** SQL: a commit that waits for a standby is on both disks when it returns. */
 export const IS_DURABLE =
@@ -22,10 +24,15 @@ export function standbyNames(sites: readonly SiteId[]): string {
   return sites.length === 0 ? "" : `FIRST ${sites.length} (${sites.map(slotOf).sort().join(", ")})`;
 }
 
+/** The words of the stored synchronous_standby_names. */
+export async function storedStandbyNames(files: Installation): Promise<string[]> {
+  const lines = (await files.text(SETTINGS_FILE))?.match(/(?<=^synchronous_standby_names\b).*/gm);
+  return lines?.at(-1)?.match(/\w+/g) ?? [];
+}
+
 /** Whether the stored setting makes commits wait for each of `sites`. */
 export async function isSetToWaitFor(files: Installation, sites: readonly SiteId[]): Promise<boolean> {
-  const lines = (await files.text(SETTINGS_FILE))?.match(/^synchronous_standby_names\b.*/gm);
-  const names = lines?.at(-1)?.split(/\W+/) ?? [];
+  const names = await storedStandbyNames(files);
   return sites.every((site) => names.includes(slotOf(site)));
 }
 

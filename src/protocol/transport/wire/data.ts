@@ -64,9 +64,11 @@ const facts = message<Omit<DataClaim["facts"], "impostors">>({
   followers: missingIfEmpty(followers),
   waitsFor: missingIfEmpty(sites),
   holdsCommits: optional(flag),
+  awaitsStandby: optional(flag),
   retainedBytes: optional(count),
   following: optional(site),
   applyMs: optional(elapsed),
+  blockedBy: optional(text),
   progress: optional(text),
   disk: optional(message<DiskProblem>({ why: text, hasFailed: flag })),
   diverged: optional(
@@ -95,6 +97,7 @@ export const dataClaim: MessageCodec<DataClaim> = message<DataClaim>({
   request: optional(message<SyncRequest>({ epoch: epochCount, after: count, token: count, synced: sites })),
   rejoinFailure: optional(text),
   behind: optional(message<NonNullable<DataClaim["behind"]>>({ epoch: epochCount, branches, why: text })),
+  knowsStrict: optional(flag),
   disputes: optional(flag),
   verified: optional(
     message<NonNullable<DataClaim["verified"]>>({ epoch: epochCount, outcome: inline(stepOutcome) }),
@@ -103,9 +106,18 @@ export const dataClaim: MessageCodec<DataClaim> = message<DataClaim>({
 
 export const dataReply: MessageCodec<DataReply> = message<DataReply>({
   isSynchronous: flag,
+  isStrict: optional(flag),
   isLeaving: flag,
   isOnHold: flag,
-  source: optional(message<DataSource>({ site, epoch: epochCount, synced: sites, token: count })),
+  source: optional(
+    message<DataSource>({
+      site,
+      epoch: epochCount,
+      synced: sites,
+      covers: missingIfEmpty(sites),
+      token: count,
+    }),
+  ),
   reading: optional(sourceReading),
   expected: optional(
     message<Expected>({

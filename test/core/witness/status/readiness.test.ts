@@ -270,6 +270,7 @@ function scheduled(log: Log) {
   const preflights = new PreflightSchedule(context, {
     faultsOfAgent: () => [],
     hasServices: () => null,
+    ignoresStrict: () => false,
     whyNoVerdict: () => null,
     touch: () => undefined,
   });

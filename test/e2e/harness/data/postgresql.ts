@@ -13,9 +13,12 @@ import {
 import { join } from "node:path";
 import { until } from "../../../support/until.js";
 import type { HostName } from "../tickets/network.js";
+import { SYNC } from "./cases.js";
 import type { Activity, Contents, Defect, Kind, Repair, Server, ServerPlace } from "./kind.js";
 import { type Connection, open, PORT } from "./postgresql-client.js";
+import { COMMIT_CASES } from "./postgresql-commits.js";
 import { POSTGRESQL_HAZARDS } from "./postgresql-hazards.js";
+import { readerCases } from "./postgresql-readers.js";
 
 export const HOME = "/var/lib/postgresql";
 export const DATA = `${HOME}/data`;
@@ -269,6 +272,6 @@ export const POSTGRESQL: Kind = {
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
-  cases: POSTGRESQL_HAZARDS,
+  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC)],
   server: (place) => new Postgresql(place),
 };

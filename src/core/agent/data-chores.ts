@@ -1,0 +1,16 @@
+/** The brief jobs that a managed database gets while no other is due. */
+import type { DataFacts } from "../model/data.js";
+import type { DataJob } from "./data-job.js";
+import type { SavedReply } from "./handover-state.js";
+
+/** The most urgent first. */
+export function choresOf(facts: DataFacts, { data, coming }: SavedReply, leaseMs: number): DataJob[] {
+  if (data === undefined) return [];
+  // This is the age that the leader stated, so a standby that is merely cut off keeps its readers.
+  const isSourceLost = !data.isOnHold && (data.reading?.ageMs ?? 0) > leaseMs;
+  const jobs: DataJob[] = [];
+  // With a long backlog the standby is unfit, and no switch would begin before it has replayed that.
+  if (facts.blockedBy !== undefined && (coming !== null || isSourceLost)) jobs.push({ kind: "unblock" });
+  if (facts.needsUpkeep) jobs.push({ kind: "upkeep" });
+  return jobs;
+}
