@@ -1,7 +1,11 @@
-/** `withDeadline`, on a fake clock. */
+/** Time limits that hold whatever the work and the garbage collector do. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withDeadline } from "../../src/io/deadline.js";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { abortAfter, withDeadline } from "../../src/io/deadline.js";
+import { until } from "../support/until.js";
 
 test("work that settles in time gives its result or error, and leaves no timer", async () => {
   const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
@@ -23,4 +27,15 @@ test("work that hangs is late at the deadline, and may still fail without harm",
   t.mock.timers.tick(1);
   assert.equal(await result, "late");
   fail(new Error("too late"));
+});
+
+test("a time limit that only AbortSignal.any refers to fires after a garbage collection", async () => {
+  setFlagsFromString("--expose-gc");
+  const collect: () => void = runInNewContext("gc");
+  const signal = AbortSignal.any([abortAfter(200), new AbortController().signal]);
+  // A weak reference holds its target until the end of the turn.
+  await nextTurn();
+  collect();
+  await until("the signal fires", () => signal.aborted);
+  assert.equal(signal.reason.name, "TimeoutError");
 });

@@ -111,6 +111,16 @@ test("each connection to a host is dialled in one place, which knows of names wi
   );
 });
 
+test("no time limit can be lost to Node's garbage collector", () => {
+  const found = sources.filter(
+    ({ path, text }) => /^src\/(?!dashboard\/page\/)/.test(path) && text.includes("AbortSignal.timeout("),
+  );
+  none(
+    found.map(({ path }) => path),
+    "uses AbortSignal.timeout instead of abortAfter in src/io/deadline.ts",
+  );
+});
+
 test("nothing is left for later", () => {
   // Put together here, so that this file does not find itself.
   const words = ["to" + "do", "fix" + "me", "for" + " now", "place" + "holder(?!=)", "not" + " implemented"];

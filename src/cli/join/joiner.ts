@@ -12,6 +12,7 @@ import { connect } from "node:tls";
 import { AdminClientError, connectAdmin } from "../../client/connection.js";
 import { errorOfRefusal } from "../../client/error.js";
 import { isSafeToRetry } from "../../core/model/code.js";
+import { abortAfter } from "../../io/deadline.js";
 import { CALL_TIMEOUT_MS } from "../../io/limits/tcp-ports.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { authorityName } from "../../io/tls/chain.js";
@@ -248,7 +249,7 @@ async function pinnedTrust(
   const address = formatHostPort(to);
   const socket = connect({ ...to, ALPNProtocols: ["h2"], rejectUnauthorized: false }).on("error", () => {});
   try {
-    await once(socket, "secureConnect", { signal: AbortSignal.timeout(CONNECT_MS) }).catch(
+    await once(socket, "secureConnect", { signal: abortAfter(CONNECT_MS) }).catch(
       ({ code }: NodeJS.ErrnoException) => {
         const why = code === "ABORT_ERR" ? "silence" : code;
         const full =

@@ -22,7 +22,7 @@ import type { State } from "../../core/model/state.js";
 import { withChangedRecords } from "../../core/state-machine/apply-records.js";
 import { isSettled } from "../../core/witness/views/preflights.js";
 import { usesIn } from "../../io/allow/uses.js";
-import { withDeadline } from "../../io/deadline.js";
+import { abortAfter, withDeadline } from "../../io/deadline.js";
 import { startFault } from "../../io/exec/start-fault.js";
 import { TRIAL_FINDINGS_MAX, TRIAL_MS_MAX } from "../../io/limits/peers.js";
 import { oneLine } from "../../io/log/printable.js";
@@ -254,7 +254,7 @@ function readJobs(
         !known.some((old) => isSame([old.read.command, old.values], [read.command, values])),
     )
     .map((route) => async () => {
-      const signal = AbortSignal.timeout(TRIAL_MS_MAX);
+      const signal = abortAfter(TRIAL_MS_MAX);
       const { kind, site, text } = await readValue(route, { config: before, group, witness, signal });
       const current = lookup(state().groups, group.id);
       const subject = `the route of ${group.id}`;

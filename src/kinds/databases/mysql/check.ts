@@ -1,6 +1,7 @@
 /** Finds what the server lacks for a failover and a rejoin. Each host tries its own login at all the others. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/readiness.js";
+import { abortAfter } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { isLogElsewhere } from "./binary-log.js";
@@ -45,7 +46,7 @@ export async function check(server: Server, reportsDown: boolean): Promise<HostF
   const faults: HostFault[] = [];
   const add: Add = (message, blocks = false) => void faults.push({ code: "database_setup", message, blocks });
   const { config, dialect } = server;
-  const signal = AbortSignal.timeout(CHECK_MS);
+  const signal = abortAfter(CHECK_MS);
   /** Null: it did not finish. `isUp`: the server is known to run, even if it does not answer. */
   const attempt = async <T>(
     site: SiteId,

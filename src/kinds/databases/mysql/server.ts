@@ -3,7 +3,7 @@ import { realpath } from "node:fs/promises";
 import { relative, resolve } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { Branch } from "../../../core/model/data-history.js";
-import { withDeadline } from "../../../io/deadline.js";
+import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import { exists } from "../../../io/files.js";
 import type { HostPort } from "../../../io/net/host-port.js";
 import { resolveSecret } from "../../../io/secrets/secret.js";
@@ -254,7 +254,7 @@ export class Server extends Service {
       return true;
     };
     const hasAnswered = await withDeadline(
-      demote(AbortSignal.timeout(limitMs)).catch(() => false),
+      demote(abortAfter(limitMs)).catch(() => false),
       limitMs,
       false,
     );

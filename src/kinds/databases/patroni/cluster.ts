@@ -4,6 +4,7 @@ import { request as http, type IncomingMessage } from "node:http";
 import { request as https, type RequestOptions } from "node:https";
 import { text } from "node:stream/consumers";
 import { parse } from "yaml";
+import { abortAfter } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { run } from "../programs.js";
 import { ASKS, type Daemon, PRE_PROMOTE } from "./daemon.js";
@@ -81,7 +82,7 @@ export class Cluster {
         ...(login ? { auth: `${login.username}:${login.password}` } : {}),
         method,
         agent: false,
-        signal: AbortSignal.timeout(ANSWER_MS),
+        signal: abortAfter(ANSWER_MS),
       };
       const answer = await new Promise<IncomingMessage>((resolve, reject) =>
         (certfile ? https : http)(url, options, resolve).on("error", reject).end(JSON.stringify(body)),

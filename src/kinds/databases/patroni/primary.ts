@@ -1,7 +1,7 @@
 /** The jobs of a member whose site is, or becomes, primary. Patroni elects and promotes; the agent only allows it. */
 import type { DataJob } from "../../../core/agent/data-job.js";
 import type { SiteId } from "../../../core/base/ids.js";
-import { withDeadline } from "../../../io/deadline.js";
+import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { drain as drainServer } from "../postgresql/drain.js";
@@ -196,7 +196,7 @@ export async function drain(
     await mark(member.file.name ?? null, signal);
     return await drainServer(member, streams, to, signal);
   } catch (error) {
-    const soon = AbortSignal.timeout(3000);
+    const soon = abortAfter(3000);
     if ((await member.role(soon)) === "primary") await mark(null, soon);
     throw error;
   }

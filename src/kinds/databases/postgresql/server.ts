@@ -6,6 +6,7 @@
  */
 import { readFile, stat } from "node:fs/promises";
 import type { SiteId } from "../../../core/base/ids.js";
+import { abortAfter } from "../../../io/deadline.js";
 import { exists } from "../../../io/files.js";
 import { oneLine } from "../../../io/log/printable.js";
 import type { HostPort } from "../../../io/net/host-port.js";
@@ -232,7 +233,7 @@ export class Server extends Installation {
     await removeTargets(this);
     if ((await this.isSealed()) && (await guardArchive(this, true)) && isRunning) {
       const { at } = await this.sql.row<{ at: string }>("pg_conf_load_time() AS at, pg_reload_conf()");
-      await poll(() => this.sql.holds(`pg_conf_load_time() <> '${at}'`), AbortSignal.timeout(1000));
+      await poll(() => this.sql.holds(`pg_conf_load_time() <> '${at}'`), abortAfter(1000));
     }
   }
 

@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
+import { abortAfter } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { check } from "./check.js";
@@ -155,7 +156,7 @@ export class Redis extends Driver implements Database {
   }
 
   check(): Promise<readonly HostFault[]> {
-    return scoped(AbortSignal.timeout(5000), (signal) => check(this.#server, signal));
+    return scoped(abortAfter(5000), (signal) => check(this.#server, signal));
   }
 
   async close(): Promise<void> {

@@ -1,4 +1,5 @@
 /** Writes the markers of a promoted process, and measures what clients write between them. */
+import { abortAfter } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { type Marker, markCommand } from "./marker.js";
 import type { Server } from "./server.js";
@@ -51,7 +52,7 @@ export class Heartbeat {
   async #beat(): Promise<void> {
     if (this.#isBeating) return;
     this.#isBeating = true;
-    const signal = AbortSignal.timeout(ANSWER_MS);
+    const signal = abortAfter(ANSWER_MS);
     try {
       const session = await this.#server.connect(signal);
       await this.write(session).finally(() => session.end());
