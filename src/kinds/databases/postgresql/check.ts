@@ -3,6 +3,7 @@ import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/readiness.js";
+import { abortAfter } from "../../../io/deadline.js";
 import { exists } from "../../../io/files.js";
 import { nullIfMissing } from "../directory.js";
 import { Kept, usedBytes } from "../kept.js";
@@ -58,7 +59,7 @@ export async function check(
       add(`${what} could not be checked: ${error.message}`);
   // The witnesses know from the readings which servers are down, but `agent check` has no readings.
   const reportsDown = isSynchronous === null;
-  const signal = AbortSignal.timeout(15_000);
+  const signal = abortAfter(15_000);
   try {
     await checkFiles(server, add);
     await checkEntries(server, add, signal).catch(unchecked("the database's files"));
@@ -308,7 +309,7 @@ async function checkCopy(server: Server, site: SiteId, add: Add): Promise<void> 
   const startMs = performance.now();
   let proof = server.slowProofs.get(site);
   if (proof === undefined || startMs > proof.untilMs) {
-    const signal = AbortSignal.timeout(PROOF_MS);
+    const signal = abortAfter(PROOF_MS);
     const problem = await server
       .remote(server.address(site), (session) => proveCopy(server, site, session, signal))
       .then(

@@ -8,7 +8,7 @@ import {
   type DataHistory,
   withFingerprint,
 } from "../../../core/model/data-history.js";
-import { withDeadline } from "../../../io/deadline.js";
+import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import type { Server } from "./server.js";
@@ -81,7 +81,7 @@ export class HistoryMeter {
 
   async #measure(end: number): Promise<void> {
     try {
-      const log = await Log.open(this.#server, AbortSignal.timeout(60_000), this.timeline);
+      const log = await Log.open(this.#server, abortAfter(60_000), this.timeline);
       const { position, isExact } = await log.beforeShutdowns(end);
       if (isExact) {
         const branches = await branchesOf(this.#server, log, end, position);

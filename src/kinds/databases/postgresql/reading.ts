@@ -1,13 +1,14 @@
 /** Reads the server's role and positions, on a connection of its own. */
-import type { SiteId } from "../../../core/base/ids.js";
-import type { DataFacts } from "../../../core/model/data.js";
+import { type SiteId } from "../../../core/base/ids.js";
+import { type DataFacts } from "../../../core/model/data.js";
+import { abortAfter } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { silent } from "../driver.js";
 import { FLUSHED_WHOLE, HistoryMeter, IS_IDLE, TIMELINE } from "./history.js";
 import { isRunning, readPidFile } from "./processes.js";
 import { BLOCKER } from "./replay.js";
 import { type Server, SIGNAL } from "./server.js";
-import type { Session } from "./session.js";
+import { type Session } from "./session.js";
 import { HOLD, IS_DURABLE, NO_STANDBY, slotOf, standbyNames } from "./settings.js";
 import { RECEIVED, STREAMS, type Stream, type Streams } from "./streams.js";
 import { Log } from "./wal.js";
@@ -165,9 +166,7 @@ export class Reader {
   async #isOverwritten({ idle, position, replayed }: Standby): Promise<boolean> {
     if (position === replayed) this.#scan = null;
     else if (idle && this.#scan?.position !== position) {
-      const scan = Log.open(this.#server, AbortSignal.timeout(60_000)).then((log) =>
-        log.isOverwritten(replayed),
-      );
+      const scan = Log.open(this.#server, abortAfter(60_000)).then((log) => log.isOverwritten(replayed));
       // A scan that fails is repeated.
       scan.catch(() => {
         this.#scan = null;
