@@ -81,7 +81,7 @@ export async function recoveryProblems(files: Installation, needsGuard: boolean)
   const { main, auto } = await readConfiguration(files);
   const problems = [...targets(main), ...targets(auto)].map(
     ({ file, name }) =>
-      `${file} sets ${name}, which can stop or promote a standby: remove that line, and run \`ALTER SYSTEM RESET ${name}\``,
+      `${file} sets ${name}, which can stop or promote a standby: remove that line, and any other for it in ${SETTINGS_FILE}`,
   );
   const command = (auto.get("restore_command") ?? main.get("restore_command"))?.value ?? "";
   const [, origin, inner] = GUARDED.exec(command) ?? [];
@@ -100,7 +100,7 @@ export async function recoveryProblems(files: Installation, needsGuard: boolean)
  * Reads the server's configuration files, which say what its next start will do. It need not be running.
  * Returns the last line for each setting, in postgresql.conf with its includes, and in postgresql.auto.conf.
  */
-async function readConfiguration(
+export async function readConfiguration(
   files: Installation,
 ): Promise<Record<"main" | "auto", ReadonlyMap<string, Line>>> {
   const words = await files.serverArguments();
