@@ -9,7 +9,7 @@ import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from ".
 import { NAMES, proveWait } from "../postgresql/primary.js";
 import { PROMOTING } from "../postgresql/processes.js";
 import { SIGNAL } from "../postgresql/server.js";
-import { HOLD, slotOf } from "../postgresql/settings.js";
+import { HOLD, slotOf, storeSettings } from "../postgresql/settings.js";
 import { createSlots } from "../postgresql/slots.js";
 import { RECEIVED, type Streams } from "../postgresql/streams.js";
 import { asksAgent, type Dynamic, PAUSED, promotesAlone } from "./cluster.js";
@@ -30,7 +30,8 @@ export async function setHold(member: Member, isHeld: boolean, signal: AbortSign
   if (await isLoaded()) return;
   if (isHeld)
     return member.apply({ synchronous_standby_names: HOLD }, signal).then(() => proveWait(member, signal));
-  await sql.run("ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()", signal);
+  await storeSettings(member, { synchronous_standby_names: null });
+  await sql.run("SELECT pg_reload_conf()", signal);
   if (!(await poll(isLoaded, signal, 5000)))
     throw new DatabaseError(
       "PostgreSQL does not reload: look for errors in pg_file_settings",

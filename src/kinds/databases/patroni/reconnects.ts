@@ -8,9 +8,8 @@ import { SETTINGS_FILE } from "../postgresql/settings.js";
 import { asksAgent } from "./cluster.js";
 import type { Member } from "./member.js";
 
-const SETTING = "wal_retrieve_retry_interval";
 /** An odd value, so that it is not mistaken for the user's. It also bounds the pause if the agent dies. */
-const PAUSE = `${SETTING} = '3599s'`;
+const PAUSE = "wal_retrieve_retry_interval = '3599s'";
 
 export class Reconnects {
   readonly #member: Member;
@@ -41,8 +40,12 @@ export class Reconnects {
   async #set(hasLostStream: boolean): Promise<void> {
     const member = this.#member;
     const pauses = hasLostStream && asksAgent(await member.cluster.loaded());
-    if (pauses === (await member.text(SETTINGS_FILE))?.includes(PAUSE)) return;
-    const change = pauses ? `SET ${PAUSE}` : `RESET ${SETTING}`;
-    await member.sql.run(`ALTER SYSTEM ${change}; SELECT pg_reload_conf()`, undefined, 1000);
+    const lines = (await member.text(SETTINGS_FILE))?.trimEnd().split("\n") ?? [];
+    if (pauses === lines.includes(PAUSE)) return;
+    // The last line wins, so the user's own value can stay.
+    const changed = pauses ? [...lines, PAUSE] : lines.filter((line) => line !== PAUSE);
+    await member.write(SETTINGS_FILE, `${changed.join("\n")}\n`);
+    const pid = await member.postmaster();
+    if (pid !== null) process.kill(pid, "SIGHUP");
   }
 }
