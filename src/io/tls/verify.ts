@@ -99,7 +99,7 @@ export function verifyCertificate(
  * `days` before the end. Programs such as cert-manager and step renew with a third of the lifetime left, so what they
  * may look after is overdue only in its last quarter.
  */
-function warningTime({ validFrom, validTo }: X509Certificate, days: number, isOwn: boolean): number {
+export function warningTime({ validFrom, validTo }: X509Certificate, days: number, isOwn: boolean): number {
   const endMs = Date.parse(validTo);
   const lifetimeMs = endMs - Date.parse(validFrom);
   const isRenewedByHand = isOwn && lifetimeMs > 2 * DAY_MS;

@@ -1,9 +1,18 @@
 /** How a kind of database is read from an agent's file, and the keys that the kinds share. */
-import type { z } from "zod";
+import { z } from "zod";
 import { named, report } from "../../schema/combine.js";
-import { describe } from "../../schema/describe.js";
+import { describe, optional } from "../../schema/describe.js";
 import { repeated } from "../../schema/problem.js";
-import { hostPort, Malformed, matching, Refused, siteName, TEXT } from "../../schema/values.js";
+import {
+  filePath,
+  hostPort,
+  Malformed,
+  matching,
+  Refused,
+  siteName,
+  TEXT,
+  word,
+} from "../../schema/values.js";
 
 export interface DatabaseKindConfig<D, Schema extends z.ZodType = z.ZodType> {
   readonly schema: Schema;
@@ -36,3 +45,19 @@ export function unitKey(example: string, defaultText: string): z.ZodOptional<z.Z
   const unit = name(/^\w[\w@.:\\-]*$/, `a unit such as ${example}`).optional();
   return describe(unit, "The systemd unit that runs the server.", { defaultText });
 }
+
+export const TLS_MODE = "verify-full";
+
+/** The `tls` key: how this host connects to the other sites' servers. */
+export const tlsSchema = z.strictObject({
+  mode: optional(
+    word([TLS_MODE, "verify-ca", "require"]),
+    "`verify-full` checks the server's CA and its name in `hosts`, `verify-ca` only the CA, and `require` insists only on encryption.",
+    { default: TLS_MODE },
+  ),
+  caFile: optional(filePath, "The CA certificates to trust (PEM).", {
+    defaultText: "the database's default",
+  }),
+  certFile: optional(filePath, "This host's client certificate (PEM)."),
+  keyFile: optional(filePath, "Its private key, without a passphrase."),
+});

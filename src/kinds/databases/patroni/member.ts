@@ -7,8 +7,9 @@ import { type HostPort, splitHostPort } from "../../../io/net/host-port.js";
 import type { DatabasePlace } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
+import { SECURITY_OPTION } from "../postgresql/conninfo.js";
 import { Server } from "../postgresql/server.js";
-import { quoted, type Settings, slotOf } from "../postgresql/settings.js";
+import { type Settings, slotOf } from "../postgresql/settings.js";
 import { Cluster } from "./cluster.js";
 import { Daemon } from "./daemon.js";
 import type { PatroniConfig, PatroniFile } from "./file.js";
@@ -38,11 +39,15 @@ export class Member extends Server {
     const hosts = Object.fromEntries(
       Object.entries(config.hosts).map(([site, [first = ""]]) => [site, first]),
     );
-    const user = file.postgresql?.authentication?.replication?.username ?? "replicator";
-    super(
-      { kind: "postgresql", data, hosts, unit: null, bin: file.postgresql?.bin_dir || null, user, passFile },
-      place,
+    const login = file.postgresql?.authentication?.replication ?? {};
+    const user = login.username ?? "replicator";
+    const security = Object.fromEntries(
+      Object.entries(login).flatMap(([name, value]) =>
+        value && SECURITY_OPTION.test(name) ? [[name, `${value}`]] : [],
+      ),
     );
+    const bin = file.postgresql?.bin_dir || null;
+    super({ kind: "postgresql", data, hosts, unit: null, bin, user, passFile, security }, place);
     this.file = file;
     this.daemon = new Daemon(config);
     this.cluster = new Cluster(config.config, file, this.daemon);
@@ -53,10 +58,15 @@ export class Member extends Server {
     return (this.#hosts[site] ?? []).map((address) => splitHostPort(address) as HostPort);
   }
 
+  get #own(): Partial<HostPort> {
+    const address = splitHostPort(this.file.postgresql?.connect_address ?? "", { defaultPort: 5432 });
+    return typeof address === "string" ? {} : address;
+  }
+
   /** The other members at this site. */
   get peers(): HostPort[] {
     const all = this.membersAt(this.place.site);
-    const own = splitHostPort(this.file.postgresql?.connect_address ?? "", { defaultPort: 5432 }) as HostPort;
+    const own = this.#own;
     return all.filter(({ host, port }) => all.length > 1 && (host !== own.host || port !== own.port));
   }
 
@@ -84,12 +94,8 @@ export class Member extends Server {
     return this.#located.get(site) ?? super.address(site);
   }
 
-  /** With Patroni's TLS settings. */
-  override conninfo(address: HostPort): string {
-    const tls = Object.entries(this.file.postgresql?.authentication?.replication ?? {})
-      .filter(([key, value]) => value && /^(ssl(?!password)|gssencmode|channel_binding)/.test(key))
-      .map(([key, value]) => `${key}=${quoted(`${value}`)}`);
-    return [super.conninfo(address), ...tls].join(" ");
+  protected override get ownHost(): string {
+    return this.#own.host ?? super.ownHost;
   }
 
   /** Until Patroni takes over. Another member may be using the site's slot. */

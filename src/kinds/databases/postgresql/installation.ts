@@ -10,6 +10,8 @@ export interface PostgresqlConfig extends ServerConfig {
   readonly bin: string | null;
   readonly user: string;
   readonly passFile: string | null;
+  /** libpq's options for connections to other sites. */
+  readonly security: Readonly<Record<string, string>>;
 }
 
 /** The start of pg_control, which is the same in all versions. */
@@ -29,6 +31,8 @@ const NOT_DATA = /\.(conf|crt|key|pem|log|opts)$|^(conf\.d|lost\+found|pgsql_tmp
 
 export class Installation extends DataDirectory {
   readonly config: PostgresqlConfig;
+  /** Two writes of one file would share its draft. */
+  #lastWrite: Promise<unknown> = Promise.resolve();
 
   constructor(config: PostgresqlConfig) {
     super(config.data, "postgres");
@@ -36,7 +40,13 @@ export class Installation extends DataDirectory {
   }
 
   /** Atomic and durable. Null removes the file. */
-  async write(name: string, text: string | null): Promise<void> {
+  write(name: string, text: string | null): Promise<void> {
+    const written = this.#lastWrite.then(() => this.#write(name, text));
+    this.#lastWrite = written.catch(() => {});
+    return written;
+  }
+
+  async #write(name: string, text: string | null): Promise<void> {
     if ((await this.text(name)) === text) return;
     // Base backups and rewinds skip names that begin with pgsql_tmp.
     const replace = 'dd of="pgsql_tmp.$1" conv=fsync status=none; mv -f "pgsql_tmp.$1" "$1"';

@@ -15,6 +15,8 @@ import { DatabaseError } from "../error.js";
 import { addressOf, otherSites } from "../hosts.js";
 import { poll } from "../poll.js";
 import { detached, run, stopUnit } from "../programs.js";
+import { readAdopted, saveAdopted } from "./adopted.js";
+import { formatOptions } from "./conninfo.js";
 import { Installation } from "./installation.js";
 import { OLD } from "./old-data.js";
 import {
@@ -53,6 +55,8 @@ export class Server extends Installation {
   /** How an operator changes a setting. */
   readonly howToSet = (name: string, value: unknown): string =>
     `add \`${name} = ${value}\` to postgresql.conf`;
+  /** libpq's options for connections to other sites, as of the last `loadSecurity`. */
+  security: Settings = this.config.security;
   /** The checkpointer is known to have told the backends that commits wait. */
   isWaitProven = false;
   /** The database that a copy has replaced is still there. */
@@ -80,6 +84,8 @@ export class Server extends Installation {
       // The memory's key is the directory's inode, so a copied pid file does not count.
       if (((file.memory[0] ?? 0) | 0) === ((await stat(this.config.data)).ino | 0)) this.#lastSeen = file;
       this.hasOldData = await exists(this.path(OLD));
+      // For `followed`. A failure shows at the next connection to another site.
+      await this.loadSecurity().catch(() => {});
       return {
         onlyReads,
         conninfo: `host=${quoted(host)} port=${port} dbname=postgres connect_timeout=3`,
@@ -93,11 +99,37 @@ export class Server extends Installation {
     return addressOf(this.config, site);
   }
 
-  conninfo({ host, port }: HostPort): string {
+  /** The name by which the other sites know this server. */
+  protected get ownHost(): string {
+    return this.address(this.place.site).host;
+  }
+
+  /** The agent's file overrides what was adopted. Patroni writes primary_conninfo itself, so nothing is adopted. */
+  async loadSecurity(): Promise<Settings> {
+    const adopted = this.ownsStandbyNames ? await readAdopted(this, this.place.stateDir) : {};
+    const options = Object.entries({ ...adopted, ...this.config.security });
+    this.security = Object.fromEntries(options.filter(([, value]) => value !== ""));
+    return this.security;
+  }
+
+  /** Whatever replaces the user's primary_conninfo begins with one of these two files. */
+  override async write(name: string, text: string | null): Promise<void> {
+    const mayReplace = this.ownsStandbyNames && [SETTINGS_FILE, "PG_VERSION"].includes(name);
+    if (mayReplace && text !== (await this.text(name))) await saveAdopted(this, this.place.stateDir);
+    return super.write(name, text);
+  }
+
+  conninfo({ host, port }: HostPort, options: Settings = this.security): string {
     const { user, passFile } = this.config;
-    const limits =
-      "connect_timeout=3 keepalives_idle=5 keepalives_interval=2 keepalives_count=5 tcp_user_timeout=15000";
-    return `host=${host} port=${port} user=${user} dbname=postgres ${limits}${passFile === null ? "" : ` passfile=${quoted(passFile)}`}`;
+    const checksName = options["sslmode"] === "verify-full" || "service" in options;
+    // The certificate need not name the address that moves.
+    const isMoving = this.place.addresses.some((one) => one.split("/")[0] === host);
+    return [
+      checksName && isMoving ? `host=${this.ownHost} hostaddr=${host}` : `host=${host}`,
+      `port=${port} user=${user} dbname=postgres`,
+      "connect_timeout=3 keepalives_idle=5 keepalives_interval=2 keepalives_count=5 tcp_user_timeout=15000",
+      ...formatOptions({ ...(passFile !== null && { passfile: passFile }), ...options }),
+    ].join(" ");
   }
 
   /** The settings of a standby of `site`. */
@@ -118,7 +150,7 @@ export class Server extends Installation {
 
   async remote<T>(address: HostPort, work: (session: Session) => Promise<T>, more = ""): Promise<T> {
     const session = new Session(`PostgreSQL at ${address.host} port ${address.port}`, this, async () => ({
-      conninfo: `${this.conninfo(address)} ${more}`,
+      conninfo: `${this.conninfo(address, await this.loadSecurity())} ${more}`,
     }));
     return work(session).finally(() => session.end());
   }
@@ -137,7 +169,8 @@ export class Server extends Installation {
       ...(await this.owner()).prefix,
       await this.program("pg_isready"),
       "-d",
-      this.conninfo(address),
+      // A failed TLS handshake would count as silence. So the server is not verified, and gets no password.
+      this.conninfo(address, { passfile: "/nonexistent" }),
     ];
     return run("pg_isready", command, { signal }).then(
       () => true,

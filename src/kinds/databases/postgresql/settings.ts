@@ -5,6 +5,8 @@ import type { Installation } from "./installation.js";
 export type Settings = Readonly<Record<string, string>>;
 
 export const SETTINGS_FILE = "postgresql.auto.conf";
+/** Turns a line of the user's into a comment. */
+export const REPLACED = "# replaced by Pointsman: ";
 /** No standby has this name, so every commit waits. */
 export const HOLD = "pointsman_holds_commits";
 /** The same, for as long as `data.strict` lacks a standby. */
@@ -55,7 +57,7 @@ export async function storeSettings(
     if (line === "") return [];
     if (added.delete(line) || !Object.hasOwn(settings, /^\s*([\w.]*)/.exec(line)?.[1]?.toLowerCase() ?? ""))
       return [line];
-    const comment = `# replaced by Pointsman: ${line}`;
+    const comment = REPLACED + line;
     return /pointsman_|= ''$/.test(line) || before.includes(comment) ? [] : [comment];
   });
   await files.write(SETTINGS_FILE, `${[...lines, ...added].join("\n")}\n`);
