@@ -7,6 +7,7 @@ import { abortAfter } from "../../../io/deadline.js";
 import { exists } from "../../../io/files.js";
 import { nullIfMissing } from "../directory.js";
 import { Kept, usedBytes } from "../kept.js";
+import { checkDirections, checkTls, tlsRemedy } from "./check-tls.js";
 import { OLD } from "./old-data.js";
 import { readPidFile } from "./processes.js";
 import { proveCopy } from "./proof.js";
@@ -87,6 +88,7 @@ export async function check(
       checkSettings(server, settings, isSynchronous === true, add);
       await checkCatalog(server, sql, isSynchronous === true, add).catch(unchecked("the roles and settings"));
     }
+    await checkTls(server, settings, add).catch(unchecked("TLS"));
     const checkSite = async (site: SiteId): Promise<void> => {
       const login = await checkLogin(server, site, settings, add, signal);
       if (login === "works") return checkCopy(server, site, add);
@@ -279,6 +281,7 @@ async function checkLogin(
   const logIn = async (): Promise<void> => {
     await server.remote(address, async (session) => {
       const theirs: Settings = JSON.parse(await session.run(SETTINGS, signal));
+      await checkDirections(server, site, session, add);
       if (ours === null) return checkRole(user, session, add);
       for (const name of LIMITS.filter((one) => Number(ours[one]) < Number(theirs[one])))
         add(
@@ -294,9 +297,12 @@ async function checkLogin(
   if (error === undefined) return "works";
   if (error === null || signal.aborted) return "unanswered";
   const client = /pg_hba\.conf.*?([\da-f]*[.:][\da-f.:]*[.:][\da-f]+)/.exec(error.message)?.[1];
-  if (client !== undefined)
+  const remedy = tlsRemedy(server, site, error);
+  const [type, method] = "sslcert" in server.security ? ["hostssl", "cert"] : ["host", "scram-sha-256"];
+  if (remedy !== null) add(`${user} cannot log in at site ${site} (${error.message}): ${remedy}`);
+  else if (client !== undefined)
     add(
-      `site ${site} refuses this host: add \`host postgres,replication ${user} ${client}/${client.includes(":") ? 128 : 32} scram-sha-256\` to pg_hba.conf there, and reload`,
+      `site ${site} refuses this host: add \`${type} postgres,replication ${user} ${client}/${client.includes(":") ? 128 : 32} ${method}\` to pg_hba.conf there, and reload`,
     );
   else
     add(

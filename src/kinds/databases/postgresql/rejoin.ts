@@ -40,6 +40,10 @@ export function rejoin(
       throw error;
     };
     const source = await readSource(server, from, session, signal).catch(startAndFail);
+    // A working stream is only replaced by one that can log in.
+    const streams = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')";
+    if (await server.sql.holds(streams, signal).catch(() => false))
+      await server.proveReplicationLogin(from, signal);
     const { way, surplus }: Verdict = hasDatabase ? await evaluate(server, source, signal) : { way: "copy" };
 
     const kept = new Kept(server.place);
