@@ -6,7 +6,7 @@ import { shortfall } from "../../../src/core/model/data-history.js";
 import { findScript } from "../../../src/kinds/databases/patroni/daemon.js";
 import { skipWithout } from "../../support/programs.js";
 import { inspected, reported } from "./history.fixture.js";
-import { BIN, rejoinJob, startNodes } from "./patroni.fixture.js";
+import { BIN, type Node, rejoinJob, startNodes } from "./patroni.fixture.js";
 import { asPostgres, BINS, exec, skipWithoutServer } from "./postgresql.fixture.js";
 
 const options = {
@@ -16,6 +16,12 @@ const options = {
 const RESUME = { kind: "promote", holdCommits: false } as const;
 const STOP = { kind: "stop", graceMs: 0 } as const;
 const STARTED = "SELECT pg_postmaster_start_time()";
+
+/** The file that created the first cluster would create another. */
+async function assertOnlyBootstraps({ database }: Node): Promise<void> {
+  const found = (await database.check(false)).map(({ code, message }) => `${code}: ${message}`);
+  assert.match(found.join("\n"), /^database_caution: .*delete `bootstrap`.*$/);
+}
 
 test("one member at each site", options, async (t) => {
   const { a, b } = await startNodes(t, ["a", "b"]);
@@ -30,7 +36,8 @@ test("one member at each site", options, async (t) => {
     await exec(...b.database.stopCommand);
     assert.deepEqual([await a.sql(STARTED), await b.sql(STARTED)], before);
     await a.eventually("lists b", async () => (await a.database.read()).followers?.[0]?.site === b.site);
-    assert.deepEqual([await a.database.check(false), await b.database.check(false)], [[], []]);
+    await assertOnlyBootstraps(a);
+    assert.deepEqual(await b.database.check(false), []);
   });
 
   await t.test("a planned move holds commits, and needs no rewind", async () => {
@@ -121,7 +128,7 @@ test("two members at a site, in synchronous mode", options, async (t) => {
     await a2.reads({ role: "standby", member: "spare" });
     await a1.eventually("has a synchronous standby", isSynchronous);
     await a1.reads({ member: "leader", holdsCommits: false, waitsFor: [] });
-    assert.deepEqual(await a1.database.check(false), []);
+    await assertOnlyBootstraps(a1);
     const seen = await reported(a1);
     await a1.insert(1);
     await exec(...a1.database.stopCommand);

@@ -3,6 +3,7 @@ import { realpath } from "node:fs/promises";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { check as checkServer } from "../postgresql/check.js";
 import type { Session } from "../postgresql/session.js";
+import { cautions } from "./cautions.js";
 import { AccessDenied, asksAgent, type Dynamic } from "./cluster.js";
 import type { PatroniConfig } from "./file.js";
 import type { Member } from "./member.js";
@@ -25,12 +26,18 @@ export async function check(member: Member, config: PatroniConfig, sql: Session)
   const fault = (message: string, blocks = false): HostFault => ({ code: "database_setup", message, blocks });
   const why = await whyUnusable(member, config);
   if (why !== null) return [fault(why, true)];
-  const [ofServer, ofPatroni] = await Promise.all([
+  const [ofServer, ofPatroni, risks] = await Promise.all([
     checkServer(member, sql, false),
     checkPatroni(member, config, sql).catch((error: Error) => error.message),
+    cautions(member, config.config).catch((error: Error) => [
+      `Patroni's file could not be checked: ${error.message}`,
+    ]),
   ]);
-  const faults = ofServer.map(({ message, blocks }) => fault(message, blocks));
-  return ofPatroni === null ? faults : [...faults, fault(ofPatroni)];
+  return [
+    ...ofServer,
+    ...(ofPatroni === null ? [] : [fault(ofPatroni)]),
+    ...risks.map((message) => ({ ...fault(message), code: "database_caution" })),
+  ];
 }
 
 async function checkPatroni(member: Member, { config }: PatroniConfig, sql: Session): Promise<string | null> {

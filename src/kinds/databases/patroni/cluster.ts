@@ -8,7 +8,7 @@ import { abortAfter } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { run } from "../programs.js";
 import { ASKS, type Daemon, PRE_PROMOTE } from "./daemon.js";
-import type { PatroniFile } from "./file.js";
+import type { PatroniFile, Rewinds } from "./file.js";
 
 const ANSWER_MS = 3000;
 const WAKE_EVERY_MS = 500;
@@ -20,9 +20,10 @@ export interface Dynamic {
   readonly primary_start_timeout?: number;
   readonly master_start_timeout?: number;
   readonly pause?: boolean;
+  readonly synchronous_mode?: boolean | string;
   readonly standby_cluster?: { readonly host?: string; readonly port?: number };
   readonly slots?: object;
-  readonly postgresql?: { readonly pre_promote?: string; readonly use_slots?: boolean };
+  readonly postgresql?: Rewinds & { readonly pre_promote?: string; readonly use_slots?: boolean };
   /** The member that a planned move has stopped. */
   readonly pointsman_drained?: string;
 }

@@ -64,6 +64,14 @@ export class Daemon extends Service {
     return this.#pid;
   }
 
+  /** The names of the settings in its environment, apart from those for its log. */
+  async variables(): Promise<string[]> {
+    const pid = await this.find();
+    if (pid === null) return [];
+    const script = `grep -zo '^PATRONI_[A-Z0-9_]*' /proc/${pid}/environ | tr '\\0' ' '`;
+    return (await this.#asOwner("reading Patroni's environment", script)).match(/PATRONI_(?!LOG)\w+/g) ?? [];
+  }
+
   /** Waits for one that `end` has told to exit. */
   override async isRunning(): Promise<boolean> {
     await this.#ended;

@@ -16,19 +16,27 @@ type Texts<Key extends string> = { readonly [K in Key]?: string };
 type Login = Texts<"username" | "password">;
 type Certificate = Texts<"certfile" | "keyfile" | "keyfile_password">;
 
+/** What Patroni does with a member that has diverged. Its file overrides the dynamic configuration. */
+export interface Rewinds {
+  readonly use_pg_rewind?: boolean;
+  readonly remove_data_directory_on_diverged_timelines?: boolean;
+}
+
 export interface PatroniFile extends Texts<"name" | "scope"> {
   readonly restapi?: Certificate &
     Texts<"listen" | "connect_address" | "cafile"> & { authentication?: Login };
   readonly ctl?: Certificate & Texts<"cacert">;
+  readonly watchdog?: { mode?: string | boolean; device?: string };
   readonly bootstrap?: { dcs?: { standby_cluster?: object } };
   readonly postgresql?: Texts<
-    "listen" | "connect_address" | "data_dir" | "config_dir" | "bin_dir" | "pre_promote"
-  > & {
-    authentication?: { replication?: Login };
-    create_replica_methods?: string[];
-    create_replica_method?: string[];
-    parameters?: Texts<"hba_file" | "ident_file">;
-  };
+    "listen" | "connect_address" | "data_dir" | "config_dir" | "bin_dir" | "pre_promote" | "pgpass"
+  > &
+    Rewinds & {
+      authentication?: { replication?: Login };
+      create_replica_methods?: string[];
+      create_replica_method?: string[];
+      parameters?: Texts<"hba_file" | "ident_file">;
+    };
 }
 
 /** Null: it cannot be read. The parser's own messages could quote a password. */

@@ -1,0 +1,50 @@
+/** Finds the settings of Patroni that work while all is well, but put data or a later switch at risk. */
+import { realpath } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { run } from "../programs.js";
+import { PAUSED } from "./cluster.js";
+import type { Member } from "./member.js";
+
+const UNTESTED = ["consul", "zookeeper", "exhibitor", "kubernetes", "raft"];
+
+/** `config`: the path of Patroni's file. */
+export async function cautions(member: Member, config: string): Promise<string[]> {
+  const { file } = member;
+  const dynamic = await member.cluster.loaded();
+  const found: string[] = [];
+  const reload = `in ${config}, and reload the agent`;
+
+  const { home, prefix } = await member.owner();
+  const passFile = member.config.passFile ?? join(home, ".pgpass");
+  const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
+  if ((await real(passFile)) === (await real(file.postgresql?.pgpass || join(home, "pgpass"))))
+    found.push(
+      `Patroni overwrites ${passFile} (its \`postgresql.pgpass\`), where the agent needs its password: put that into another file, and name it in \`passFile\``,
+    );
+  if (dynamic?.pause) found.push(`this site can neither take over nor rejoin while ${PAUSED}`);
+  if (dynamic !== null && "bootstrap" in file && !file.bootstrap?.dcs?.standby_cluster)
+    found.push(
+      `if this site loses its DCS and its data, Patroni creates an empty, writable database: delete \`bootstrap\` ${reload}`,
+    );
+  const settings = { ...dynamic?.postgresql, ...file.postgresql };
+  const discards = settings.use_pg_rewind || settings.remove_data_directory_on_diverged_timelines;
+  if (discards && member.peers.length > 0 && dynamic !== null && !dynamic.synchronous_mode)
+    found.push(
+      "after a failover within this site, Patroni discards the old leader's last writes, which are neither counted nor kept: run `patronictl edit-config -s synchronous_mode=true`",
+    );
+  const variables = await member.daemon.variables();
+  if (variables.length > 0)
+    found.push(
+      `the agent does not read Patroni's environment (${variables.slice(0, 3).join(", ")}): put those settings ${reload}`,
+    );
+  if ("citus" in file)
+    found.push("Citus is unsupported, because its clusters would not move together: remove `database`");
+  const { mode, device = "/dev/watchdog" } = file.watchdog ?? {};
+  // Many hosts have the device, but Patroni can use it only if it was given access.
+  const mayWrite = (await run("test", [...prefix, "test", "-w", device]).catch(() => null)) !== null;
+  const hasWatchdog = mode !== false && mode !== "off" && mayWrite;
+  const untested = [...UNTESTED.filter((name) => name in file), ...(hasWatchdog ? ["a watchdog"] : [])];
+  if (untested.length > 0)
+    found.push(`Pointsman is untested with Patroni and ${untested.join(" or ")}: test a failover yourself`);
+  return found;
+}
