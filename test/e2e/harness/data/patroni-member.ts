@@ -1,7 +1,7 @@
 /** One Patroni member, for the cases. Each site has one etcd, which stands for a cluster that outlives any one host. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../support/until.js";
 import type { Host } from "../tickets/host.js";
@@ -11,7 +11,7 @@ import { DATA, HOME, OWN, PASSWORD, POSTGRESQL, Postgresql, REQUIRED } from "./p
 import { PORT } from "./postgresql-client.js";
 import { other } from "./scene.js";
 
-const FILE = `${HOME}/patroni.yml`;
+export const FILE = `${HOME}/patroni.yml`;
 const AS_OWNER = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "env", `HOME=${HOME}`];
 const API_PORT = 8008;
 const ETCD_PORT = 2379;
@@ -23,20 +23,34 @@ function parametersOf(settings: string): object {
   );
 }
 
+interface Extras {
+  /** Lines of postgresql.conf. */
+  readonly settings: string;
+  /** The first lines of pg_hba.conf. */
+  readonly access: readonly string[];
+  /** That of the replication role, without its name. */
+  readonly login: object;
+}
+
 export class PatroniMember extends Postgresql {
   override readonly settings: object;
   readonly otherLog: string;
+  readonly #version: string;
   readonly #bin: string;
   readonly #name: string;
   readonly #address: string;
   readonly #etcd: ChildProcess | null = null;
   #peer: PatroniMember | null = null;
+  #extras: Extras = { settings: "", access: [], login: { password: PASSWORD } };
 
   /** With a name and an address, it is a further member of its site. */
   constructor(place: ServerPlace, name: string = place.site, address = place.addresses[place.site]) {
-    super({ ...place, bin: POSTGRESQL.versions["debian"] ?? "" });
-    const { host, site, bin, addresses } = place;
-    [this.#bin, this.#name, this.#address] = [bin, name, address];
+    // The version is that of Patroni or of PostgreSQL. The other is Debian's.
+    const isPatronis = existsSync(join(place.bin, "patroni"));
+    super({ ...place, bin: isPatronis ? (POSTGRESQL.versions["debian"] ?? "") : place.bin });
+    const { host, site, addresses } = place;
+    const bin = isPatronis ? place.bin : "/usr/bin";
+    [this.#version, this.#bin, this.#name, this.#address] = [place.bin, bin, name, address];
     this.settings = { patroni: { config: FILE, data: DATA, bin, hosts: addresses } };
     this.otherLog = host.outside(`${DATA}.log`);
     this.#configure(other(site));
@@ -54,6 +68,12 @@ export class PatroniMember extends Postgresql {
         stdio: "ignore",
       },
     );
+  }
+
+  /** Before its first start. */
+  customise(extras: Extras): void {
+    this.#extras = extras;
+    this.#configure(other(this.place.site));
   }
 
   #configure(standbyOf: HostName | null): void {
@@ -89,10 +109,14 @@ export class PatroniMember extends Postgresql {
         basebackup: { checkpoint: "fast" },
         authentication: {
           superuser: { username: "postgres", password: PASSWORD },
-          replication: { username: "pointsman", password: PASSWORD },
+          replication: { username: "pointsman", ...this.#extras.login },
         },
-        parameters: parametersOf(OWN.settings),
-        pg_hba: [...OWN.access.trim().split("\n"), "host postgres,replication all all scram-sha-256"],
+        parameters: parametersOf(OWN.settings + this.#extras.settings),
+        pg_hba: [
+          ...this.#extras.access,
+          ...OWN.access.trim().split("\n"),
+          "host postgres,replication all all scram-sha-256",
+        ],
       },
     };
     writeFileSync(host.outside(FILE), JSON.stringify(file));
@@ -188,7 +212,11 @@ export class PatroniMember extends Postgresql {
 
   /** Adds a member to this one's cluster, and destroys it with this one. */
   addPeer(name: string, host: Host, address: string, managementAddress: string): PatroniMember {
-    this.#peer = new PatroniMember({ ...this.place, bin: this.#bin, host, managementAddress }, name, address);
+    this.#peer = new PatroniMember(
+      { ...this.place, bin: this.#version, host, managementAddress },
+      name,
+      address,
+    );
     return this.#peer;
   }
 
