@@ -8,6 +8,7 @@ import { HOSTS } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import * as acts from "./acts.js";
 import { cutOff, HOOK } from "./faults.js";
+import { frozenServerChecked } from "./frozen-check.js";
 import type { Kind } from "./kind.js";
 import type { Act, Roles } from "./play.js";
 import * as restores from "./restore-acts.js";
@@ -183,6 +184,7 @@ export function casesOf(kind: Kind): Case[] {
     ...firstStarts(setup),
     ...strict,
     ...ASYNC_CASES,
+    ...on("tls", ASYNC, { "frozen-server-checked": frozenServerChecked }),
     ...(kind.cases ?? []),
     ...on("idle", setup, { "until-blackout": restores.idleUntilBlackout }),
     ...on("restore", setup, RESTORES),

@@ -1,17 +1,18 @@
 /** Patroni, for the cases. The common ones have one member at each site. */
 
 import { ASYNC } from "./cases.js";
-import type { Kind } from "./kind.js";
+import { type Kind } from "./kind.js";
 import { PatroniMember } from "./patroni-member.js";
 import { SITE_CASES } from "./patroni-site.js";
-import { POSTGRESQL } from "./postgresql.js";
+import { PATRONI_TLS_CASES } from "./patroni-tls.js";
 import { readerCases } from "./postgresql-readers.js";
+import { POSTGRESQL } from "./postgresql.js";
 
 export const PATRONI: Kind = {
   ...POSTGRESQL,
   name: "patroni",
-  versions: { debian: "/usr/bin" },
+  versions: { ...POSTGRESQL.versions, debian: "/usr/bin" },
   whyAsynchronous: "Patroni chooses synchronous standbys only among its own members",
-  cases: [...SITE_CASES, ...readerCases(ASYNC)],
+  cases: [...SITE_CASES, ...readerCases(ASYNC), ...PATRONI_TLS_CASES],
   server: (place) => new PatroniMember(place),
 };

@@ -1,24 +1,17 @@
 /** PostgreSQL under pg_ctl, for the cases. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import {
-  appendFileSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { join } from "node:path";
 import { until } from "../../../support/until.js";
-import type { HostName } from "../tickets/network.js";
+import { type HostName } from "../tickets/network.js";
 import { SYNC } from "./cases.js";
-import type { Activity, Contents, Defect, Kind, Repair, Server, ServerPlace } from "./kind.js";
-import { type Connection, open, PORT } from "./postgresql-client.js";
+import { type Activity, type Contents, type Defect, type Kind, type Repair, type Server, type ServerPlace } from "./kind.js";
+import { PORT, open, type Connection } from "./postgresql-client.js";
 import { COMMIT_CASES } from "./postgresql-commits.js";
 import { POSTGRESQL_HAZARDS } from "./postgresql-hazards.js";
 import { readerCases } from "./postgresql-readers.js";
+import { TLS_CASES } from "./postgresql-tls.js";
+import { execFileSync } from "node:child_process";
+import { appendFileSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 
 export const HOME = "/var/lib/postgresql";
 export const DATA = `${HOME}/data`;
@@ -272,6 +265,6 @@ export const POSTGRESQL: Kind = {
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
-  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC)],
+  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES],
   server: (place) => new Postgresql(place),
 };
