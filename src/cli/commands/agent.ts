@@ -53,8 +53,10 @@ function registerUnits(agent: Command, file: () => string, cli: Cli): void {
       const { HostError } = await import("../../agent/host/host-error.js");
       const config = await loadFile(file(), cli);
       const { openDatabases } = await import("../../agent/databases.js");
-      const paths = [...(await openDatabases(config)).values()].flatMap((one) => one.writablePaths);
-      await installUnits(config, paths, (change) => cli.out(change)).catch((error: Error) => {
+      const paths = new Set<string>();
+      for (const one of (await openDatabases(config)).values())
+        for (const path of [...one.writablePaths, ...((await one.pathsForCopy?.()) ?? [])]) paths.add(path);
+      await installUnits(config, [...paths], (change) => cli.out(change)).catch((error: Error) => {
         if (error instanceof HostError) throw new CliError(EXIT.unavailable, error.code, error.message);
         if (!("syscall" in error)) throw error;
         throw new CliError(EXIT.unavailable, "hands_data_unwritable", `${error.message}: run this as root`);

@@ -58,6 +58,8 @@ export interface Database {
   readonly stopCommand: readonly string[];
   /** The paths outside `stateDir` that jobs write to, for the sandbox of the agent's unit. */
   readonly writablePaths: readonly string[];
+  /** Further such paths, which a copy would need, as far as the other sites answer. Never rejects. */
+  pathsForCopy?(): Promise<readonly string[]>;
   /** Closes its connections, and leaves the server as it is. */
   close(): Promise<void>;
 }

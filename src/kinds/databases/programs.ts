@@ -5,7 +5,9 @@ import { exists } from "../../io/files.js";
 import { oneLine } from "../../io/log/printable.js";
 import { DatabaseError } from "./error.js";
 
-export type RunOptions = Partial<Pick<CommandOptions, "env" | "signal" | "stdinText" | "timeoutMs">>;
+export type RunOptions = Partial<
+  Pick<CommandOptions, "env" | "leftovers" | "signal" | "stdinText" | "timeoutMs">
+>;
 
 /** Resolves with the standard output. There is no time limit by default: recovery and copies can take days. */
 export async function run(

@@ -7,6 +7,7 @@
 import type { SiteId } from "../../../core/base/ids.js";
 import { formatHostPort } from "../../../io/net/host-port.js";
 import type { Rejoin } from "../contract.js";
+import { list } from "../directory.js";
 import type { Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
@@ -17,6 +18,7 @@ import { followsSql, RECEIVED } from "../postgresql/reading.js";
 import { readSource, rejoin as rejoinServer, staleHistory } from "../postgresql/rejoin.js";
 import { slotOf } from "../postgresql/settings.js";
 import { createSlots } from "../postgresql/slots.js";
+import { sourceTablespaces } from "../postgresql/tablespaces.js";
 import { type Dynamic, PAUSED } from "./cluster.js";
 import type { Member } from "./member.js";
 import { setHold } from "./primary.js";
@@ -41,11 +43,13 @@ export async function rejoin(
     };
     const source = await readSource(member, job.from, session, signal).catch(startAndFail);
     const dynamic =
-      (await cluster.dynamic(signal).catch(startAndFail)) ?? (await bootstrap(member, signal, report));
+      (await cluster.dynamic(signal).catch(startAndFail)) ??
+      (await bootstrap(member, source, signal, report));
     if (dynamic.pause) throw new DatabaseError(PAUSED);
     const changes = { ...cluster.takeOver(dynamic), ...standbyOf(member, job.from, dynamic) };
     // Patroni's own rewind or copy is never interrupted.
-    const isIdle = async (): Promise<boolean> => !(await daemon.isRebuilding());
+    const isIdle = async (): Promise<boolean> =>
+      !(await daemon.isRebuilding()) && !(await isCreatingReplica(member));
     await poll(isIdle, signal);
 
     let how = "";
@@ -80,6 +84,12 @@ export async function rejoin(
   });
 }
 
+/** A method with `no_params`, as is usual for pgBackRest, cannot be recognised by its arguments. */
+async function isCreatingReplica({ cluster, daemon }: Member): Promise<boolean> {
+  if (!(await daemon.isRunning())) return false;
+  return JSON.parse(await cluster.ask("GET", "/patroni").catch(() => "{}")).state === "creating replica";
+}
+
 /** Patroni has one port for all hosts, and no timeout for a dead one, so the primary comes first. */
 function standbyOf(member: Member, from: SiteId, { slots, standby_cluster }: Dynamic): object {
   const primary = member.address(from);
@@ -102,7 +112,12 @@ function standbyOf(member: Member, from: SiteId, { slots, standby_cluster }: Dyn
 }
 
 /** Only Patroni can create a cluster. */
-async function bootstrap(member: Member, signal: AbortSignal, report: Report): Promise<Dynamic> {
+async function bootstrap(
+  member: Member,
+  source: Source,
+  signal: AbortSignal,
+  report: Report,
+): Promise<Dynamic> {
   const { cluster, daemon } = member;
   if (
     !member.file.bootstrap?.dcs?.standby_cluster ||
@@ -113,10 +128,14 @@ async function bootstrap(member: Member, signal: AbortSignal, report: Report): P
       "database_setup",
     );
   report("Patroni is copying");
+  let advice = `see ${daemon.log}`;
+  for (const { path } of await sourceTablespaces(member, source.session, signal))
+    if ((await list(path)).length > 0)
+      advice = `its first copy needs the tablespace directory ${path} to be empty, even of lost+found`;
   await daemon.start(signal);
   let json = "";
   await poll(async () => {
-    if (!(await daemon.isRunning())) throw new DatabaseError(`Patroni has exited: see ${daemon.log}`);
+    if (!(await daemon.isRunning())) throw new DatabaseError(`Patroni has exited: ${advice}`);
     json = await cluster.ask("GET", "/config").catch(() => "");
     return json !== "";
   }, signal);

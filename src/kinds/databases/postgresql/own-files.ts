@@ -8,6 +8,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { exists } from "../../../io/files.js";
 import { list } from "../directory.js";
+import { DatabaseError } from "../error.js";
 import { requireRoom, usedBytes } from "../kept.js";
 import { run } from "../programs.js";
 import { DATA, NEITHER } from "./old-data.js";
@@ -26,16 +27,29 @@ export class OwnFiles {
     this.#beside = `${server.config.data}.own-files`;
   }
 
+  /** Changes nothing. A mount point's lost+found is the usual cause. */
+  async rewindObstacle(): Promise<string | null> {
+    const server = this.#server;
+    const isLocked = "-type d ! -writable -print -quit";
+    const locked =
+      (await this.#find(isLocked)) ||
+      (await server.shell("find", `find -L pg_tblspc -maxdepth 2 ${isLocked} || :`));
+    if (locked === "") return null;
+    return `pg_rewind cannot write to ${server.path(locked)}, so a former primary needs a full copy: \`chown\` that directory to the database's owner`;
+  }
+
   /** Leaves them in place, and resolves with those that need `moveAside`. */
   async save(signal: AbortSignal): Promise<string[]> {
     const server = this.#server;
     const { stateDir } = server.place;
+    const obstacle = await this.rewindObstacle();
+    if (obstacle !== null) throw new DatabaseError(obstacle);
     // A link succeeds where a rename would. What an earlier directory has left there must not pass for ours.
     const probe = `[ ! -e "$1" ] || mv "$1" "$1-$(date +%s)"; if ln PG_VERSION "$1"; then rm "$1"; echo yes; fi`;
     const canMove = (await server.shell("linking", probe, [this.#beside])) === "yes";
     const [moved, packed]: [string[], string[]] = [[], []];
     let packedBytes = 0;
-    for (const name of (await list(server.path())).filter((one) => !DATA.test(one) && !NEITHER.test(one))) {
+    for (const name of await this.#names()) {
       const bytes = await usedBytes([server.path(name)], signal);
       if (canMove && bytes >= LARGE_BYTES) moved.push(name);
       else {
@@ -57,6 +71,18 @@ export class OwnFiles {
     await this.#server.shell("moving the server's logs aside", script, [this.#beside, ...names]);
   }
 
+  /** pg_rewind would fail halfway at a file that it cannot overwrite, such as root's key. */
+  async makeWritable(): Promise<void> {
+    const replace = 'for f; do install -m 600 "$f" pgsql_tmp.file; mv -f pgsql_tmp.file "$f"; done';
+    await this.#find(`-type f ! -writable -exec sh -ec '${replace}' sh {} +`);
+  }
+
+  /** PostgreSQL lets a group read a key only if root owns it, and what is copied or restored is no longer root's. */
+  async protectKeys(): Promise<void> {
+    const isKey = "-size -100k -exec grep -q 'PRIVATE KEY-----' {} ';'";
+    await this.#find(`! -readable -prune -o -type f -uid $(id -u) -perm /077 ${isKey} -exec chmod go= {} +`);
+  }
+
   /** May be repeated. Only for a half rebuilt directory: otherwise what was saved may be outdated or incomplete. */
   async restore(): Promise<void> {
     const server = this.#server;
@@ -69,10 +95,21 @@ export class OwnFiles {
       ]);
     const script = 'cd "$0"; tar -xp --recursive-unlink; sync -f .';
     const extract = [...(await server.owner()).prefix, "sh", "-ec", script, server.path()];
-    await run("restoring the configuration", ["sh", "-ec", '"$@" <"$0"; rm "$0"', this.#tar, ...extract]);
+    await run("restoring the configuration", ["sh", "-ec", '"$@" <"$0"', this.#tar, ...extract]);
+    await this.protectKeys();
+    await this.forget();
   }
 
   forget(): Promise<void> {
     return rm(this.#tar, { force: true });
+  }
+
+  async #names(): Promise<string[]> {
+    return (await list(this.#server.path())).filter((name) => !DATA.test(name) && !NEITHER.test(name));
+  }
+
+  async #find(expression: string): Promise<string> {
+    const paths = (await this.#names()).map((name) => `./${name}`);
+    return this.#server.shell("find", `[ $# = 0 ] || find "$@" -ignore_readdir_race ${expression}`, paths);
   }
 }

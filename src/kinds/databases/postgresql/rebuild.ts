@@ -5,22 +5,25 @@
  */
 import type { SiteId } from "../../../core/base/ids.js";
 import { exists } from "../../../io/files.js";
+import { oneLine } from "../../../io/log/printable.js";
 import { list } from "../directory.js";
 import { DatabaseError } from "../error.js";
-import { hasRoom, requireRoom, sizeText } from "../kept.js";
+import { hasRoom, requireRoom } from "../kept.js";
 import { poll } from "../poll.js";
-import { killScript, run } from "../programs.js";
+import { run } from "../programs.js";
 import type { Source } from "./compare.js";
 import { HALF_REBUILT } from "./installation.js";
-import { eraseData, NEITHER, outsideLogBytes, removeOldData, STAGE, setDataAside } from "./old-data.js";
+import { eraseData, eraseOldData, outsideLogBytes, STAGE, setDataAside } from "./old-data.js";
 import { OwnFiles } from "./own-files.js";
 import { findProcesses, removeStaleLocks } from "./processes.js";
-import { proveCopy } from "./proof.js";
+import { type CopyPlan, proveCopy } from "./proof.js";
 import { RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
 import { HOLD, type Settings, storeSettings } from "./settings.js";
+import { createSlots } from "./slots.js";
+import { Stage } from "./stage.js";
+import { ownTablespaces, TABLESPACE_LIST, type Tablespace } from "./tablespaces.js";
 
-const PROGRESS = "pgsql_tmp.progress";
 /** Prints a checksum that changes with any file. */
 const FINGERPRINT = "find -L . -printf '%p %s %C@\\n' 2>&1 | sha256sum";
 
@@ -31,6 +34,7 @@ export class Rebuild {
   readonly #signal: AbortSignal;
   readonly #report: (progress: string) => void;
   readonly #ownFiles: OwnFiles;
+  readonly #stage: Stage;
 
   constructor(
     server: Server,
@@ -45,23 +49,26 @@ export class Rebuild {
     this.#signal = signal;
     this.#report = report;
     this.#ownFiles = new OwnFiles(server);
+    this.#stage = new Stage(server, source, signal, report);
   }
 
-  /** Comes first, also before a rewind: if that fails halfway, only a copy can follow. Resolves with its size. */
-  async prepare(): Promise<number> {
+  /** Comes first, also before a rewind: if that fails halfway, only a copy can follow. */
+  async prepare(): Promise<CopyPlan> {
     const [server, signal] = [this.#server, this.#signal];
     const { data } = server.config;
     const { prefix } = await server.owner();
     await run(`creating ${data}`, [...prefix, "sh", "-ec", 'mkdir -pm 700 "$0"; chmod g-w,o= "$0"', data]);
     // The programs of a killed agent may still be writing.
     await poll(async () => (await findProcesses(server, "pg_rewind|tar|mv|cp|rm")).length === 0, signal);
-    await this.#removeStage();
+    await this.#stage.remove();
     return proveCopy(server, this.#from, this.#source.session, signal);
   }
 
   /** Resolves with null, or with the reason why only a copy can help. */
   async rewind(): Promise<string | null> {
     const [server, signal, { session, timeline }] = [this.#server, this.#signal, this.#source];
+    // It would pass for one of this site's own files, and be put back as it was.
+    if (this.#isAnyInside(await ownTablespaces(server))) return "a tablespace is inside the data directory";
     this.#report("rewinding");
     await this.#awaitRelease();
     // pg_rewind takes the source's timeline from its last checkpoint.
@@ -81,6 +88,7 @@ export class Rebuild {
       if (!(await server.control()).isShutDown) await this.#recover();
       await this.#mark();
       await this.#ownFiles.moveAside(large);
+      await this.#ownFiles.makeWritable();
       await this.#runRewind(rewind);
     } catch (error) {
       return (error as Error).message;
@@ -128,21 +136,30 @@ export class Rebuild {
     }
   }
 
-  /** If there is room for both, the old data stays until the copy follows. `keep` gets its entries. */
-  async copy(bytes: number, keep: ((names: readonly string[]) => Promise<void>) | null): Promise<void> {
+  /**
+   * If there is room for both, the old data stays until the copy follows. `keep` is called when the server has stopped.
+   * Resolves with null, or with the reason why pg_basebackup had to stand in for the user's command.
+   */
+  async copy(plan: CopyPlan, keep: (() => Promise<void>) | null): Promise<string | null> {
     const [server, signal] = [this.#server, this.#signal];
     const { data } = server.config;
     this.#report("copying");
     const contents = await server.contents();
     await (contents === "half rebuilt" ? this.#ownFiles.restore() : this.#ownFiles.forget());
     signal.throwIfAborted();
-    await this.#requireEmptyTablespaces();
-    if (keep !== null) await requireRoom(data, bytes, "a copy");
-    else if (!(await hasRoom(data, bytes + (await outsideLogBytes(server, signal))))) await this.#makeRoom();
+    await server.write(
+      TABLESPACE_LIST,
+      JSON.stringify([...(await ownTablespaces(server)), ...plan.tablespaces]),
+    );
+    // With a tablespace in it, the directory would be neither empty nor a database.
+    if (contents === "empty" && this.#isAnyInside(plan.tablespaces)) await this.#mark();
+    if (keep !== null)
+      for (const { directory, bytes } of plan.disks) await requireRoom(directory, bytes, "a copy");
+    else if (!(await this.#hasRoomForBoth(plan))) await this.#makeRoom();
     try {
-      await this.#fetch();
+      const failure = await this.#fetch(plan);
       await server.halt(0, signal);
-      await keep?.((await list(data)).filter((name) => name === "PG_VERSION" || !NEITHER.test(name)));
+      await keep?.();
       const isConfigured =
         (await list(data)).includes("postgresql.conf") ||
         !(await exists(server.path(STAGE, "postgresql.conf")));
@@ -151,23 +168,25 @@ export class Rebuild {
       await this.#mark();
       const isWorthKeeping = keep === null && contents !== "empty";
       await (isWorthKeeping ? setDataAside(server, versionFile) : eraseData(server));
-      const move = `rm -f ${STAGE}/server.log; if [ -d pg_wal ]; then mv ${STAGE}/pg_wal/* pg_wal/; sync -f pg_wal/; fi; for f in ${STAGE}/*; do [ -e "\${f#*/}" ] || mv "$f" .; done`;
-      await server.shell("moving the copy into place", move);
+      await this.#stage.moveIntoPlace();
+      await this.#ownFiles.protectKeys();
       await this.#finish(settings);
+      return failure;
     } finally {
-      await this.#removeStage();
+      await this.#stage.remove();
     }
   }
 
-  /** pg_basebackup writes each tablespace to the path that it has at the source. */
-  async #requireEmptyTablespaces(): Promise<void> {
-    const select = "pg_tablespace_location(oid) AS path FROM pg_tablespace";
-    for (const { path } of await this.#source.session.rows<{ path: string }>(select, this.#signal))
-      if (path.startsWith("/") && (await list(path)).length > 0)
-        throw new DatabaseError(
-          `a copy needs the tablespace directory ${path} to be empty: stop PostgreSQL, and move aside the contents of that directory and of ${this.#server.config.data}`,
-          "database_setup",
-        );
+  #isAnyInside(tablespaces: readonly Tablespace[]): boolean {
+    return tablespaces.some(({ path }) => `${path}/`.startsWith(this.#server.path("/")));
+  }
+
+  async #hasRoomForBoth({ disks }: CopyPlan): Promise<boolean> {
+    const logBytes = await outsideLogBytes(this.#server, this.#signal);
+    const answers = disks.map(({ directory, bytes }, at) =>
+      hasRoom(directory, bytes + (at === 0 ? logBytes : 0)),
+    );
+    return !(await Promise.all(answers)).includes(false);
   }
 
   /** First the source makes a whole backup and discards it, which also finds bad sectors and checksums. */
@@ -183,39 +202,28 @@ export class Rebuild {
     await server.halt(0, signal);
     await this.#mark();
     await eraseData(server);
-    await removeOldData(server);
+    await eraseOldData(server);
   }
 
-  async #fetch(): Promise<void> {
-    const server = this.#server;
+  /** A backup may be out of reach or of no use, as after the loss of a site. The group needs a standby all the same. */
+  async #fetch(plan: CopyPlan): Promise<string | null> {
+    const [server, signal] = [this.#server, this.#signal];
     await this.#awaitRelease();
+    let failure: string | null = null;
+    if (server.config.copy !== undefined) {
+      try {
+        await this.#stage.runCommand(server.config.copy, plan);
+        return null;
+      } catch (error) {
+        signal.throwIfAborted();
+        failure = `with pg_basebackup, because ${(error as Error).message}`;
+      }
+      // The source may have given up the slot meanwhile.
+      await createSlots(this.#source.session, [server.place.site], signal);
+    }
     const slot = server.upstream(this.#from)["primary_slot_name"];
-    const command = [
-      await server.program("pg_basebackup", this.#source.version),
-      "-D",
-      ".",
-      "-d",
-      this.#source.conninfo,
-      ...(slot ? ["-S", slot] : []),
-      "-wP",
-      "-c",
-      "fast",
-      "--no-manifest",
-    ];
-    let isRunning = true;
-    const timer = setInterval(async () => {
-      const [, done, all] =
-        [
-          ...((await server.text(PROGRESS).catch(() => null)) ?? "").slice(-200).matchAll(/(\d+)\/(\d+) kB/g),
-        ].at(-1) ?? [];
-      if (isRunning && all !== undefined)
-        this.#report(`copying: ${sizeText(Number(done) * 1024)} of ${sizeText(Number(all) * 1024)}`);
-    }, 500);
-    const script = `mkdir -m 700 ${STAGE}; cd ${STAGE}; "$@" 2>../${PROGRESS} || { grep -v ' kB \\|removing' ../${PROGRESS}; exit 1; }`;
-    await server.shell("pg_basebackup", script, command, { signal: this.#signal }).finally(() => {
-      isRunning = false;
-      clearInterval(timer);
-    });
+    await this.#stage.runBaseBackup(plan, slot, failure === null ? "" : `, ${oneLine(failure, 150)}`);
+    return failure;
   }
 
   /** A new primary cannot release its commits during an immediate checkpoint. */
@@ -238,13 +246,6 @@ export class Rebuild {
         ? { listen_addresses: listen.map((host) => (host === theirs.host ? ours.host : host)).join() }
         : {}),
     };
-  }
-
-  async #removeStage(): Promise<void> {
-    await this.#server.shell(
-      "removing an unfinished copy",
-      `if [ -d ${STAGE} ]; then (cd ${STAGE}; ${killScript("pg_basebackup", "QUIT")}); fi; rm -rf ${STAGE} ${PROGRESS}`,
-    );
   }
 
   #mark(): Promise<void> {

@@ -1,8 +1,8 @@
 /**
  * Keeps the user's recovery settings from acting in a read-only start, which may come at boot, before the agent's.
  *
- * A target that a restore has left behind would promote a standby. A shared archive would lead a former primary onto
- * the other site's timeline, and so destroy the log that only it has.
+ * A target that a restore has left behind would promote a standby. A shared archive would lead a former primary, or a
+ * standby that is ahead, onto the other site's timeline, and so destroy the log that only it has.
  */
 
 import { readFile, stat } from "node:fs/promises";
@@ -30,6 +30,8 @@ const NO_ARCHIVE = "pgsql_tmp.no-archive";
 const ASKS_TIMELINE = `grep -q ^${PROMOTING} standby.signal && [ %p = pg_wal/RECOVERYHISTORY ] && [ ! -e pg_wal/%f ]`;
 /** Goes before a primary's restore_command. Emptying that command instead would break every restore of its backups. */
 const GUARD = `[ -e ${NO_ARCHIVE} ] && [ -s standby.signal ] && [ ! -e ${RECOVERY_SIGNAL} ] && ! { ${ASKS_TIMELINE}; } && exit 1`;
+/** A standby may fetch segments, but learns of timelines only from its source. A promotion fills standby.signal. */
+const STANDBY_GUARD = `[ -e ${NO_ARCHIVE} ] && [ ! -s standby.signal ] && [ ! -e ${RECOVERY_SIGNAL} ] && [ %p = pg_wal/RECOVERYHISTORY ] && exit 1`;
 /** The first word says which file the user's command belongs in. */
 const GUARDED = /^: pointsman_(main|auto); .*? && exit 1; (.*)/;
 
@@ -62,18 +64,36 @@ export async function removeTargets(files: Installation): Promise<boolean> {
   return true;
 }
 
-/** Adds or removes the guard. Resolves with whether a running server must reload. */
-export async function guardArchive(files: Installation, isGuarded: boolean): Promise<boolean> {
+/** Adds a primary's or a standby's guard, or removes it. Resolves with whether a running server must reload. */
+export async function guardArchive(files: Installation, guard: boolean | "standby"): Promise<boolean> {
+  const { command, stored, wanted } = await readArchive(files, guard);
+  await files.write(NO_ARCHIVE, guard && command !== "" ? "" : null);
+  if (wanted !== stored) await storeSettings(files, { restore_command: wanted }, (value) => `'${value}'`);
+  return wanted !== stored;
+}
+
+export async function isStandbyGuarded(files: Installation): Promise<boolean> {
+  const { command, stored, wanted } = await readArchive(files, "standby");
+  return stored === wanted && (command === "" || (await files.text(NO_ARCHIVE)) !== null);
+}
+
+/** The user's own, with the escapes of a configuration file. Empty if there is none. */
+export async function restoreCommand(files: Installation): Promise<string> {
+  return (await readArchive(files, false)).command;
+}
+
+/** The user's restore_command, and what postgresql.auto.conf has and should have. */
+async function readArchive(
+  files: Installation,
+  guard: boolean | "standby",
+): Promise<{ command: string; stored: string | null; wanted: string | null }> {
   const { main, auto } = await readConfiguration(files);
   const stored = auto.get("restore_command")?.value ?? null;
   const [, origin, inner = stored] = GUARDED.exec(stored ?? "") ?? [];
   const own = origin === "main" ? null : inner;
   const command = own ?? main.get("restore_command")?.value ?? "";
-  const isNeeded = isGuarded && command !== "";
-  const wanted = isNeeded ? `: pointsman_${own === null ? "main" : "auto"}; ${GUARD}; ${command}` : own;
-  await files.write(NO_ARCHIVE, isNeeded ? "" : null);
-  if (wanted !== stored) await storeSettings(files, { restore_command: wanted }, (value) => `'${value}'`);
-  return wanted !== stored;
+  const guarded = `: pointsman_${own === null ? "main" : "auto"}; ${guard === "standby" ? STANDBY_GUARD : GUARD}; ${command}`;
+  return { command, stored, wanted: guard && command !== "" ? guarded : own };
 }
 
 /** What the agent could not put right, or has not yet, each with its remedy. */
