@@ -5,6 +5,7 @@ import { oneOrMore } from "../../../schema/combine.js";
 import { describe, optional } from "../../../schema/describe.js";
 import { filePath, hostPort } from "../../../schema/values.js";
 import { bySite, type DatabaseKindConfig, unitKey } from "../config.js";
+import { copyKey } from "../postgresql/config.js";
 import type { PatroniConfig } from "./file.js";
 
 const schema = describe(
@@ -16,6 +17,7 @@ const schema = describe(
       "For each site, the `postgresql.connect_address` of every member.",
     ),
     unit: unitKey("patroni@15-main", "none: the agent runs `patroni`"),
+    copy: copyKey,
     bin: optional(filePath, "The directory of `patroni` and `patronictl`.", {
       defaultText: "found in `PATH`",
     }),
@@ -28,11 +30,12 @@ const schema = describe(
 
 export const patroni: DatabaseKindConfig<PatroniConfig, typeof schema> = {
   schema,
-  build: ({ config, data, hosts, unit = null, bin = null, passFile = null }) => ({
+  build: ({ config, data, hosts, copy, unit = null, bin = null, passFile = null }) => ({
     kind: "patroni",
     config: resolve(config),
     data: resolve(data),
     hosts,
+    ...(copy && { copy }),
     unit,
     bin,
     passFile,

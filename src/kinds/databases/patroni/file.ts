@@ -8,6 +8,8 @@ export interface PatroniConfig extends Omit<ServerConfig, "hosts"> {
   readonly config: string;
   /** By site: each member's `host:port`. */
   readonly hosts: Readonly<Record<string, readonly string[]>>;
+  /** The command that makes a copy. Default: pg_basebackup. */
+  readonly copy?: readonly string[] | undefined;
   readonly bin: string | null;
   readonly passFile: string | null;
 }

@@ -1,18 +1,18 @@
 /** A PostgreSQL server under Patroni. Whenever the agent halts it, Patroni ends too, so only one is in charge. */
-import { mkdir, rm } from "node:fs/promises";
-import { join, resolve } from "node:path";
-import type { SiteId } from "../../../core/base/ids.js";
+import { type SiteId } from "../../../core/base/ids.js";
 import { exists, replaceFile } from "../../../io/files.js";
-import { type HostPort, splitHostPort } from "../../../io/net/host-port.js";
-import type { DatabasePlace } from "../contract.js";
+import { splitHostPort, type HostPort } from "../../../io/net/host-port.js";
+import { type DatabasePlace } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { SECURITY_OPTION } from "../postgresql/conninfo.js";
 import { Server } from "../postgresql/server.js";
-import { type Settings, slotOf } from "../postgresql/settings.js";
+import { slotOf, type Settings } from "../postgresql/settings.js";
 import { Cluster } from "./cluster.js";
 import { Daemon } from "./daemon.js";
-import type { PatroniConfig, PatroniFile } from "./file.js";
+import { type PatroniConfig, type PatroniFile } from "./file.js";
+import { mkdir, rm } from "node:fs/promises";
+import { join, resolve } from "node:path";
 
 const LOCATE_MS = 2000;
 
@@ -35,7 +35,7 @@ export class Member extends Server {
   readonly #leadFile = join(this.place.stateDir, "last-primary");
 
   constructor(config: PatroniConfig, file: PatroniFile, place: DatabasePlace) {
-    const { data, passFile } = config;
+    const { data, copy, passFile } = config;
     const hosts = Object.fromEntries(
       Object.entries(config.hosts).map(([site, [first = ""]]) => [site, first]),
     );
@@ -47,7 +47,7 @@ export class Member extends Server {
       ),
     );
     const bin = file.postgresql?.bin_dir || null;
-    super({ kind: "postgresql", data, hosts, unit: null, bin, user, passFile, security }, place);
+    super({ kind: "postgresql", data, hosts, copy, unit: null, bin, user, passFile, security }, place);
     this.file = file;
     this.daemon = new Daemon(config);
     this.cluster = new Cluster(config.config, file, this.daemon);

@@ -1,13 +1,13 @@
 /** The keys of a `postgresql` database. */
-import { resolve } from "node:path";
-import { z } from "zod";
 import { byName } from "../../../schema/combine.js";
 import { describe, optional } from "../../../schema/describe.js";
-import { filePath, Malformed, matching, TEXT } from "../../../schema/values.js";
-import { type DatabaseKindConfig, hostsKey, name, TLS_MODE, tlsSchema, unitKey } from "../config.js";
+import { Malformed, TEXT, command, filePath, matching } from "../../../schema/values.js";
+import { TLS_MODE, hostsKey, name, tlsSchema, type DatabaseKindConfig, unitKey } from "../config.js";
 import { SECURITY_OPTION } from "./conninfo.js";
-import type { PostgresqlConfig } from "./installation.js";
-import type { Settings } from "./settings.js";
+import { type PostgresqlConfig } from "./installation.js";
+import { type Settings } from "./settings.js";
+import { resolve } from "node:path";
+import { z } from "zod";
 
 const USER = "pointsman";
 
@@ -37,11 +37,18 @@ function securityOf({
   };
 }
 
+export const copyKey: z.ZodOptional<z.ZodType<string[], unknown>> = describe(
+  command.optional(),
+  "The command that writes a fresh copy to `$PGDATA`, such as `[pgbackrest, --stanza=shop, restore]`.",
+  { defaultText: "`pg_basebackup`" },
+);
+
 const schema = describe(
   z.strictObject({
     data: describe(filePath, "The data directory. PostgreSQL's programs run as its owner."),
     hosts: hostsKey(5432),
     unit: unitKey("postgresql@15-main", "none: the agent uses `pg_ctl`"),
+    copy: copyKey,
     bin: optional(filePath, "The directory of `pg_ctl` and the other programs.", {
       defaultText: "found by the data directory's version",
     }),
@@ -62,10 +69,11 @@ const schema = describe(
 
 export const postgresql: DatabaseKindConfig<PostgresqlConfig, typeof schema> = {
   schema,
-  build: ({ data, hosts, unit = null, bin = null, user = USER, passFile = null, tls }) => ({
+  build: ({ data, hosts, copy, unit = null, bin = null, user = USER, passFile = null, tls }) => ({
     kind: "postgresql",
     data: resolve(data),
     hosts,
+    ...(copy && { copy }),
     unit,
     bin,
     user,

@@ -7,6 +7,8 @@ import { DatabaseError } from "../error.js";
 
 export interface PostgresqlConfig extends ServerConfig {
   readonly kind: "postgresql";
+  /** The command that makes a copy. Default: pg_basebackup. */
+  readonly copy?: readonly string[] | undefined;
   readonly bin: string | null;
   readonly user: string;
   readonly passFile: string | null;
