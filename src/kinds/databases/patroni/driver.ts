@@ -12,6 +12,7 @@ import { writablePaths } from "../postgresql/driver.js";
 import { inspect } from "../postgresql/history.js";
 import { verify, WRITE } from "../postgresql/primary.js";
 import { stopCommand } from "../postgresql/processes.js";
+import { pathsForCopy } from "../postgresql/proof.js";
 import { Reader } from "../postgresql/reading.js";
 import { unblock } from "../postgresql/replay.js";
 import { Streams } from "../postgresql/streams.js";
@@ -90,6 +91,10 @@ export class Patroni extends Driver implements Database {
 
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
     return this.#reader.writes.whyNone(hasDiskFailed);
+  }
+
+  pathsForCopy(): Promise<readonly string[]> {
+    return pathsForCopy(this.#member);
   }
 
   directories(): Promise<readonly string[]> {

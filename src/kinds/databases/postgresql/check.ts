@@ -9,6 +9,7 @@ import { nullIfMissing } from "../directory.js";
 import { Kept, usedBytes } from "../kept.js";
 import { checkDirections, checkTls, tlsRemedy } from "./check-tls.js";
 import { OLD } from "./old-data.js";
+import { OwnFiles } from "./own-files.js";
 import { readPidFile } from "./processes.js";
 import { proveCopy } from "./proof.js";
 import { HAS_TARGET, recoveryProblems } from "./recovery.js";
@@ -137,6 +138,8 @@ async function checkEntries(server: Server, add: Add, signal: AbortSignal): Prom
       add(
         `${name} cannot read ${entry}, so this database cannot be copied or rewound: move it away, or run \`chown -R ${name} ${entry}\``,
       );
+    const obstacle = entry === "" ? await new OwnFiles(server).rewindObstacle() : null;
+    if (obstacle !== null) add(obstacle, "caution");
     // Patroni rewrites the recovery settings at every start.
     if (server.ownsStandbyNames && !(await server.isRestoring()))
       for (const problem of await recoveryProblems(server, await server.isSealed())) add(problem);

@@ -8,10 +8,12 @@ import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
 import { check } from "./check.js";
 import { drain } from "./drain.js";
+import { GuardUpkeep } from "./guard-upkeep.js";
 import { inspect } from "./history.js";
 import type { PostgresqlConfig } from "./installation.js";
 import { promote, release, sync, verify } from "./primary.js";
 import { stopCommand } from "./processes.js";
+import { pathsForCopy } from "./proof.js";
 import { Reader } from "./reading.js";
 import { rejoin } from "./rejoin.js";
 import { unblock } from "./replay.js";
@@ -25,6 +27,7 @@ export class Postgresql extends Driver implements Database {
   readonly #server: Server;
   readonly #streams: Streams;
   readonly #reader: Reader;
+  readonly #guard: GuardUpkeep;
 
   constructor(config: PostgresqlConfig, place: DatabasePlace) {
     super("PostgreSQL", place);
@@ -32,6 +35,7 @@ export class Postgresql extends Driver implements Database {
     this.#server = new Server(config, place);
     this.#streams = new Streams(this.#server);
     this.#reader = new Reader(this.#server, this.#streams);
+    this.#guard = new GuardUpkeep(this.#server);
   }
 
   get writablePaths(): readonly string[] {
@@ -39,11 +43,19 @@ export class Postgresql extends Driver implements Database {
   }
 
   protected readServer(isJobRunning: boolean): Promise<DataFacts> {
-    return this.#reader.read(isJobRunning);
+    return this.#reader.read(isJobRunning).then((facts) => this.#guard.onRead(facts));
+  }
+
+  protected override upkeep(signal: AbortSignal): Promise<string> {
+    return this.#guard.run(signal).then(() => "the settings are up to date");
   }
 
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
     return this.#reader.writes.whyNone(hasDiskFailed);
+  }
+
+  pathsForCopy(): Promise<readonly string[]> {
+    return pathsForCopy(this.#server);
   }
 
   directories(): Promise<readonly string[]> {

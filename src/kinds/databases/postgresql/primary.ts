@@ -200,6 +200,7 @@ export async function verify(server: Server, signal: AbortSignal): Promise<strin
 export async function release(server: Server, signal: AbortSignal): Promise<string> {
   if ((await server.contents()) !== "database") return "there is no database";
   const role = await server.role(signal);
+  if ((await server.text(SIGNAL)) === "") await guardArchive(server, false);
   const settings = { synchronous_standby_names: "" };
   await (role === null ? storeSettings(server, settings) : server.apply(settings, signal));
   if (role !== "primary") return "PostgreSQL stays read-only";

@@ -8,7 +8,7 @@ import { DatabaseError } from "../error.js";
 import { Kept } from "../kept.js";
 import { poll } from "../poll.js";
 import { compare, type Source, type Surplus, type Verdict } from "./compare.js";
-import { removeOldData } from "./old-data.js";
+import { keepData, removeOldData } from "./old-data.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
 import { Rebuild } from "./rebuild.js";
 import { guardArchive, HAS_TARGET, RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
@@ -16,6 +16,7 @@ import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
 import { DETACHED, HOLD, slotOf, storedStandbyNames, storeSettings } from "./settings.js";
 import { createSlots, dropIdleSlots } from "./slots.js";
+import { createNewDirectories } from "./tablespaces.js";
 import { formatLsn, historyFile, parseHistory } from "./wal.js";
 
 /** For how long a standby may neither stream nor replay before the attempt fails. */
@@ -57,22 +58,23 @@ export function rejoin(
       const limit = job.isCovered ? await mostWaiting(server, session, signal) : DISCARD_MAX;
       await kept.requireConsent({ id, transactions, keptIn }, job, limit).catch(startAndFail);
       if (transactions === null)
-        keep = async (names) =>
+        keep = async () =>
           kept.record({
             id,
             transactions,
             isWaiting: false,
-            keptIn: await kept.keepDirectory(server, id, names, signal),
+            keptIn: await keepData(server, kept, id, signal),
           });
     } else if (last?.isWaiting) await kept.record(null);
 
     await createSlots(session, [server.place.site], signal);
+    if (hasDatabase) await createNewDirectories(server, session);
     let failure: string | null = null;
     if (way !== "follow") {
       const rebuild = new Rebuild(server, from, source, signal, report);
-      const bytes = await rebuild.prepare().catch(startAndFail);
+      const plan = await rebuild.prepare().catch(startAndFail);
       if (way === "rewind") failure = await rebuild.rewind();
-      if (way === "copy" || failure !== null) await rebuild.copy(bytes, keep);
+      if (way === "copy" || failure !== null) failure = (await rebuild.copy(plan, keep)) ?? failure;
       report("replaying the log");
     }
     const slot = await server.sql.run("SHOW primary_slot_name", signal).catch(() => "");
@@ -178,7 +180,8 @@ async function follow(server: Server, from: SiteId, source: Source, signal: Abor
   const hadTarget = await removeTargets(server);
   if ((await server.role(signal)) === null ? hadTarget : await sql.holds(HAS_TARGET, signal))
     await server.halt(0, signal);
-  await guardArchive(server, false);
+  // Patroni writes the recovery settings itself.
+  await guardArchive(server, server.ownsStandbyNames && "standby");
   // Commits are held from now on, so that a promotion need not wait for that.
   const settings = { ...server.upstream(from), synchronous_standby_names: HOLD };
   await server.write(SIGNAL, "");
