@@ -102,7 +102,7 @@ class Operator {
 
 function scene(
   name: string,
-  files: { readonly data: string; readonly database: string },
+  files: { readonly data: string; readonly database: string; readonly more?: Record<HostName, string> },
   body: (operator: Operator, t: TestContext) => Promise<void>,
 ): void {
   const isInstalled = existsSync(TEMPLATE) || process.env["CI"] === "true";
@@ -136,7 +136,7 @@ function scene(
               site,
               "create user shop; create table orders (id int primary key); grant all on orders to shop",
             );
-          await host.run(BOTH + (site === "a" ? AT_A : AT_B));
+          await host.run(BOTH + (site === "a" ? AT_A : AT_B) + (files.more?.[site] ?? ""));
           writeFileSync(on.host(site).outside(AGENT_FILE), written(`agent-${site}.yaml`) + files.database);
           await host.run("systemctl enable --now pointsman-agent");
           await until("the agent names its sandbox", () =>
@@ -206,6 +206,38 @@ scene("the guide leads to a failover and back", { data: DATA, database: DATABASE
     await operator.sql("b", "insert into orders values (0)");
   });
 });
+
+const SPACE = "install -d -o postgres /var/lib/fast";
+const PGBACKREST = `printf '%s\\n' '[global]' repo1-bundle=y compress-type=lz4 start-fast=y \\
+  '[shop]' pg1-path=/var/lib/postgresql/15/main > /etc/pgbackrest.conf
+su - postgres -c psql <<SQL
+CREATE TABLESPACE fast LOCATION '/var/lib/fast';
+ALTER TABLE orders SET TABLESPACE fast;
+ALTER SYSTEM SET archive_mode = on;
+ALTER SYSTEM SET archive_command = 'pgbackrest --stanza=shop archive-push %p';
+SQL
+systemctl restart postgresql@15-main
+su - postgres -c 'pgbackrest --stanza=shop stanza-create && pgbackrest --stanza=shop backup'`;
+
+scene(
+  "tablespaces and pgBackRest work in the agent's sandbox",
+  {
+    data: DATA,
+    database: `${DATABASE}        ${/`(copy: .*?)`/.exec(GUIDE)?.[1]}\n`,
+    more: { a: `${SPACE}\n${PGBACKREST}`, b: SPACE },
+  },
+  async (operator) => {
+    // Only a has the backups, so pg_basebackup has stood in at b.
+    const a = operator.on.systemd("a");
+    await operator.type(MOVE_BACK.replace("--to a", "--to b"));
+    await operator.settled("b");
+    await a.run(`systemctl stop pointsman-agent postgresql@15-main
+      rm -r /var/lib/postgresql/15/main /var/lib/fast/*; systemctl start pointsman-agent`);
+    await until("a has a copy", () => operator.sql("a", "select 1"), { everyMs: 500, timeoutMs: 60_000 });
+    await operator.settled("b");
+    await a.run("grep pgBackRest /var/lib/postgresql/15/main/backup_label.old");
+  },
+);
 
 scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }, async (operator, t) => {
   const { on } = operator;

@@ -120,7 +120,7 @@ alone("without room for both, the old data goes only after a whole trial backup"
   rmSync(`${a.data}/empty`);
   await asPostgres("mkdir", `${a.data}-space`);
   await a.sql(`CREATE TABLESPACE space LOCATION '${a.data}-space'`);
-  await failsIntact(b, a, /tablespace directory/, "3");
+  await failsIntact(b, a, /a tablespace needs/, "3");
   await a.sql("DROP TABLESPACE space");
   assert.match(await b.join(a), /copy$/);
 });

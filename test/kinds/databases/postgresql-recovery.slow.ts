@@ -41,6 +41,7 @@ for (const file of ["postgresql.auto.conf", "conf.d/own.conf"]) {
       await a.pgCtl("start");
       assert.equal(await a.sql("SELECT count(*) FROM t"), "18");
       await a.join(b, await waitsWith(18, a, b));
+      await a.must({ kind: "release" });
       assert.equal(
         await a.sql("SELECT setting, sourcefile FROM pg_settings WHERE name = 'restore_command'"),
         `${RESTORE}|${a.data}/${file}`,
@@ -130,3 +131,21 @@ alone(
     );
   },
 );
+
+alone("a standby that is ahead and restarts does not follow the archive", async ({ a, b, c }) => {
+  await useArchive(a, "postgresql.conf");
+  await a.lead();
+  await b.join(a);
+  await c.join(a);
+  await c.sql("ALTER SYSTEM RESET restore_command", "ALTER SYSTEM SET bgwriter_lru_maxpages = 0", RELOAD);
+  await until("it asks for upkeep", async () => (await c.database.read()).needsUpkeep);
+  await c.must({ kind: "upkeep" });
+  await b.lead();
+  await a.insert(18);
+  await c.equals(a);
+  for (const site of [c, a]) await site.pgCtl("stop", "-m", "immediate");
+  await b.insert(3);
+  await archiveAll(b);
+  await c.pgCtl("start");
+  await c.join(b, await waitsWith(18, c, b));
+});
