@@ -1,6 +1,7 @@
 /** Patroni, for the cases. The common ones have one member at each site. */
 
 import { ASYNC } from "./cases.js";
+import { copyCases } from "./copy-acts.js";
 import { type Kind } from "./kind.js";
 import { PatroniMember } from "./patroni-member.js";
 import { SITE_CASES } from "./patroni-site.js";
@@ -13,6 +14,6 @@ export const PATRONI: Kind = {
   name: "patroni",
   versions: { ...POSTGRESQL.versions, debian: "/usr/bin" },
   whyAsynchronous: "Patroni chooses synchronous standbys only among its own members",
-  cases: [...SITE_CASES, ...readerCases(ASYNC), ...PATRONI_TLS_CASES],
+  cases: [...SITE_CASES, ...readerCases(ASYNC), ...PATRONI_TLS_CASES, ...copyCases("patroni")],
   server: (place) => new PatroniMember(place),
 };

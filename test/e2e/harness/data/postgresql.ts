@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { until } from "../../../support/until.js";
 import { type HostName } from "../tickets/network.js";
 import { SYNC } from "./cases.js";
+import { copyCases } from "./copy-acts.js";
 import { type Activity, type Contents, type Defect, type Kind, type Repair, type Server, type ServerPlace } from "./kind.js";
 import { PORT, open, type Connection } from "./postgresql-client.js";
 import { COMMIT_CASES } from "./postgresql-commits.js";
@@ -265,6 +266,6 @@ export const POSTGRESQL: Kind = {
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
-  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES],
+  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES, ...copyCases("postgresql")],
   server: (place) => new Postgresql(place),
 };
