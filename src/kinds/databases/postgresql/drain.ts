@@ -2,6 +2,7 @@
 import type { SiteId } from "../../../core/base/ids.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
+import { Consumers } from "./consumers.js";
 import { isMemoryInUse } from "./processes.js";
 import type { Server } from "./server.js";
 import { RECEIVED, type Streams } from "./streams.js";
@@ -11,26 +12,30 @@ const CATCH_UP_MS = 4000;
 
 export function drain(server: Server, streams: Streams, to: SiteId, signal: AbortSignal): Promise<string> {
   const { sql } = server;
+  const consumers = new Consumers(server, to);
   return server.remote(server.address(to), async (standby) => {
     const isWritable = (await server.settle(signal, CATCH_UP_MS)) === "primary";
     if (isWritable) {
       const behind = (why: string): DatabaseError =>
         new DatabaseError(`site ${to} ${why}, so the primary was not stopped`, "database_behind");
       if (!(await streams.isFollower(to, signal))) throw behind("is not streaming");
+      await consumers.catchUp(signal);
       // The checkpoint shortens the one of the shutdown, during which nobody can write.
       await Promise.all([standby.run("SELECT", signal), sql.run("CHECKPOINT", signal, 0)]);
-      const hasApplied = `pg_last_wal_replay_lsn() >= '${await sql.run("SELECT pg_current_wal_flush_lsn()", signal)}'`;
+      const position = await sql.run("SELECT pg_current_wal_flush_lsn()", signal);
+      const hasApplied = `pg_last_wal_replay_lsn() >= '${position}'`;
       if (!(await poll(() => standby.holds(hasApplied, signal), signal, CATCH_UP_MS)))
         throw behind(`needs more than ${CATCH_UP_MS / 1000} s to apply the log`);
       await server.seal(true);
+      await consumers.beforeShutdown(position, signal);
     }
     try {
       const isShutDown = async (): Promise<boolean> => (await server.control()).isShutDown;
       // A dead replica or a slow archive can delay the exit long after the last record is written.
-      await poll(
-        async () => !(await server.shutDown().catch(() => false)) || poll(isShutDown, signal, 500),
-        signal,
-      );
+      await poll(async () => {
+        await consumers.endOverdue();
+        return !(await server.shutDown().catch(() => false)) || poll(isShutDown, signal, 200);
+      }, signal);
       if (!(await isShutDown())) await server.halt(0, signal);
       const log = await Log.open(server, signal);
       const end = await log.end();
@@ -50,6 +55,6 @@ export function drain(server: Server, streams: Streams, to: SiteId, signal: Abor
       await poll(async () => !(await isMemoryInUse(server)), signal, 1000);
       await server.stop(0, signal);
     }
-    return `PostgreSQL is stopped, and site ${to} has all of its log`;
+    return `PostgreSQL is stopped, and site ${to} has all of its log${consumers.note}`;
   });
 }
