@@ -1,16 +1,14 @@
 /** PostgreSQL with streaming replication, driven through its own programs. */
-import { readdirSync, realpathSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
-import type { DataFacts } from "../../../core/model/data.js";
-import type { Branch, DataHistory } from "../../../core/model/data-history.js";
-import type { HostFault } from "../../../core/model/readiness.js";
-import type { Change, Database, DatabasePlace } from "../contract.js";
+import { type Branch, type DataHistory } from "../../../core/model/data-history.js";
+import { type DataFacts } from "../../../core/model/data.js";
+import { type HostFault } from "../../../core/model/readiness.js";
+import { type Change, type Database, type DatabasePlace } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
 import { check } from "./check.js";
 import { drain } from "./drain.js";
 import { GuardUpkeep } from "./guard-upkeep.js";
 import { inspect } from "./history.js";
-import type { PostgresqlConfig } from "./installation.js";
+import { type PostgresqlConfig } from "./installation.js";
 import { promote, release, sync, verify } from "./primary.js";
 import { stopCommand } from "./processes.js";
 import { pathsForCopy } from "./proof.js";
@@ -18,8 +16,11 @@ import { Reader } from "./reading.js";
 import { rejoin } from "./rejoin.js";
 import { unblock } from "./replay.js";
 import { Server } from "./server.js";
+import { SlotUpkeep } from "./slot-upkeep.js";
 import { Streams } from "./streams.js";
 import { directories } from "./writes.js";
+import { readdirSync, realpathSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 
 export class Postgresql extends Driver implements Database {
   readonly whyAsynchronous = null;
@@ -28,6 +29,7 @@ export class Postgresql extends Driver implements Database {
   readonly #streams: Streams;
   readonly #reader: Reader;
   readonly #guard: GuardUpkeep;
+  readonly #slots: SlotUpkeep;
 
   constructor(config: PostgresqlConfig, place: DatabasePlace) {
     super("PostgreSQL", place);
@@ -36,6 +38,7 @@ export class Postgresql extends Driver implements Database {
     this.#streams = new Streams(this.#server);
     this.#reader = new Reader(this.#server, this.#streams);
     this.#guard = new GuardUpkeep(this.#server);
+    this.#slots = new SlotUpkeep(this.#server, this.#reader.session);
   }
 
   get writablePaths(): readonly string[] {
@@ -43,11 +46,14 @@ export class Postgresql extends Driver implements Database {
   }
 
   protected readServer(isJobRunning: boolean): Promise<DataFacts> {
-    return this.#reader.read(isJobRunning).then((facts) => this.#guard.onRead(facts));
+    return this.#reader
+      .read(isJobRunning)
+      .then((facts) => this.#slots.onRead(facts))
+      .then((facts) => this.#guard.onRead(facts));
   }
 
-  protected override upkeep(signal: AbortSignal): Promise<string> {
-    return this.#guard.run(signal).then(() => "the settings are up to date");
+  protected override async upkeep(signal: AbortSignal): Promise<string> {
+    return this.#slots.run(signal).finally(() => this.#guard.run(signal));
   }
 
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
@@ -90,12 +96,11 @@ export class Postgresql extends Driver implements Database {
       case "start":
         return server.startReadOnly(signal).then(() => "PostgreSQL is running");
       case "rejoin":
-        return rejoin(server, job, signal, report).then(({ how, leftSlot }) => {
-          const advice = `, and no longer uses slot ${leftSlot}: drop it there, or it holds back log`;
-          return `PostgreSQL follows site ${job.from}${leftSlot === null ? how : advice}`;
-        });
+        return rejoin(server, job, signal, report).then(
+          ({ how }) => `PostgreSQL follows site ${job.from}${how}`,
+        );
       case "release":
-        return release(server, signal);
+        return this.#slots.release(signal).then(() => release(server, signal));
     }
   }
 

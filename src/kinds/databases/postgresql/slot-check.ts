@@ -1,0 +1,77 @@
+/** Finds the slots that a move would leave behind, and those that may fill the disk. Any of them may be intended. */
+import { logRoom } from "./log-room.js";
+import type { Server } from "./server.js";
+import type { Session } from "./session.js";
+import type { Settings } from "./settings.js";
+import { failoverSlotsAt, readSlots, type Slot } from "./slots.js";
+
+/** What a standby needs to synchronise slots. */
+const SYNC_SETTINGS: Settings = {
+  wal_level: "logical",
+  sync_replication_slots: "on",
+  hot_standby_feedback: "on",
+};
+
+export async function checkSlots(
+  server: Server,
+  sql: Session,
+  settings: Settings,
+  add: (message: string, level: "caution") => void,
+): Promise<void> {
+  const report = ([first, ...more]: readonly Slot[], text: string): void => {
+    const others = more.length === 0 ? "" : ` (like ${more[0]?.name}${more.length > 1 ? " and others" : ""})`;
+    if (first !== undefined)
+      add(`slot ${first.name}${others} ${text.replace("NAME", first.name)}`, "caution");
+  };
+  const drop = "run `SELECT pg_drop_replication_slot('NAME')` on this server";
+  const all = (await readSlots(sql)).filter((slot) => !slot.isOurs);
+  const { free, used, reserve, kept } = await logRoom(server, sql);
+  const large = all.filter(({ heldBytes }) => heldBytes > Math.max(free, kept));
+  report(large, `holds more log than its disk has room left: let its consumer catch up, or ${drop}`);
+
+  const slots = all.filter((slot) => server.ownsStandbyNames || !mayBeOfMember(slot));
+  const canSync = server.ownsStandbyNames && "sync_replication_slots" in settings;
+  const source = canSync ? server.followed(settings["primary_conninfo"] ?? "") : undefined;
+  const own = slots.filter((slot) => canSync && slot.hasFailover);
+  // Another check reports a source that does not answer.
+  const moving = source === undefined ? own : await failoverSlotsAt(server, source).catch(() => own);
+  const staying = slots.filter(({ name }) => !moving.some((slot) => slot.name === name));
+  const isStandby = settings["in_hot_standby"] === "on";
+  const unused = staying.filter((slot) => !slot.isActive && (isStandby || !slot.isLogical));
+  const isAwaited = unused.some(({ name }) =>
+    settings["synchronized_standby_slots"]?.split(/\W+/).includes(name),
+  );
+  const unlist = isAwaited ? "remove it from synchronized_standby_slots, and " : "";
+  report(unused, `is unused, and holds back log: if nothing needs it, ${unlist}${drop}`);
+
+  if (!isStandby) {
+    const remedy = canSync
+      ? "set `failover = true` on its subscription, or create the slot with `failover`"
+      : "create it again after each move, and resynchronise the consumer; only PostgreSQL 17 or later, without Patroni, can move it";
+    const logical = staying.filter((slot) => slot.isLogical);
+    report(logical, `stays behind in a move, so its consumer would miss changes: ${remedy}`);
+    const physical = staying.filter((slot) => !slot.isLogical && slot.isActive);
+    report(physical, "is physical, and stays behind in a move: create it at the new primary afterwards");
+  }
+  const lacking = Object.entries(SYNC_SETTINGS).filter(([name, value]) => settings[name] !== value);
+  if (lacking.length > 0) {
+    const lines = lacking.map(([name, value]) => `\`${name} = ${value}\``).join(" and ");
+    const then = settings["wal_level"] === "logical" ? "reload" : "restart";
+    report(moving, `would be lost in a move to this site: add ${lines} to postgresql.conf, and ${then}`);
+  } else if (source !== undefined)
+    report(
+      moving.filter(({ name }) => !own.some((slot) => slot.name === name && slot.isSynced)),
+      "is not synchronised yet, so a move to this site may lose it: let its consumer read, and run `SELECT pg_log_standby_snapshot()` on an idle primary; if this lasts, see this server's log",
+    );
+
+  if (Number(settings["max_slot_wal_keep_size"]) * 2 ** 20 > free + used - reserve)
+    add(
+      "the disk of pg_wal has no room for max_slot_wal_keep_size, so an absent standby would need a new copy sooner, and a slot of yours could fill it: make room, or lower that setting",
+      "caution",
+    );
+}
+
+/** Patroni names a slot after each member, and drops unused ones itself. */
+function mayBeOfMember({ name, isLogical, consumer }: Slot): boolean {
+  return !isLogical && (consumer === null || consumer.toLowerCase().replaceAll(/[-.]/g, "_") === name);
+}
