@@ -242,7 +242,8 @@ alone(
     const { pid } = b;
     await a.lead();
     await b.must(STOP);
-    assert.match(await b.join(a), /no longer uses slot mine/);
+    await b.join(a);
+    assert.match((await a.database.check(true))[0]?.message ?? "", /pg_drop_replication_slot\('mine'\)/);
     assert.equal(b.pid, pid);
     assert.equal(await a.sql("SELECT active FROM pg_replication_slots WHERE slot_name = 'mine'"), "f");
     assert.match(readFileSync(`${a.data}/postgresql.auto.conf`, "utf8"), /# replaced.*walreceiver/);

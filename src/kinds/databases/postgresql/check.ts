@@ -16,6 +16,7 @@ import { HAS_TARGET, recoveryProblems } from "./recovery.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
 import { type Settings, slotOf } from "./settings.js";
+import { checkSlots } from "./slot-check.js";
 
 const FUNCTIONS = [
   "pg_ls_dir(text,boolean,boolean)",
@@ -88,6 +89,7 @@ export async function check(
     if (settings !== null) {
       checkSettings(server, settings, isSynchronous === true, add);
       await checkCatalog(server, sql, isSynchronous === true, add).catch(unchecked("the roles and settings"));
+      await checkSlots(server, sql, settings, add).catch(unchecked("the replication slots"));
     }
     await checkTls(server, settings, add).catch(unchecked("TLS"));
     const checkSite = async (site: SiteId): Promise<void> => {

@@ -17,7 +17,7 @@ import {
   standbyNames,
   storeSettings,
 } from "./settings.js";
-import { createSlots } from "./slots.js";
+import { createSlots, endSlotSync } from "./slots.js";
 import type { Streams } from "./streams.js";
 import { historyFile, Log } from "./wal.js";
 
@@ -116,7 +116,7 @@ export async function promote(server: Server, job: Promote, signal: AbortSignal)
     await server.apply(settings, signal);
     if (holdCommits && !wasHeld) await proveWait(server, signal);
     await reserveTimelines(server, abandoned, signal);
-    await Promise.all([server.write(SIGNAL, PROMOTING), keepLog()]);
+    await Promise.all([server.write(SIGNAL, PROMOTING), keepLog(), endSlotSync(sql, signal)]);
     await sql.run("SELECT pg_promote(false) WHERE pg_is_in_recovery()", signal);
     await poll(() => server.wake(signal).then(() => sql.holds("NOT pg_is_in_recovery()", signal)), signal);
   }

@@ -32,7 +32,7 @@ export function rejoin(
   job: Rejoin,
   signal: AbortSignal,
   report: (progress: string) => void,
-): Promise<{ readonly how: string; readonly leftSlot: string | null }> {
+): Promise<{ readonly how: string }> {
   const { from } = job;
   return server.remote(server.address(from), async (session) => {
     const hasDatabase = (await server.contents()) === "database";
@@ -77,12 +77,11 @@ export function rejoin(
       if (way === "copy" || failure !== null) failure = (await rebuild.copy(plan, keep)) ?? failure;
       report("replaying the log");
     }
-    const slot = await server.sql.run("SHOW primary_slot_name", signal).catch(() => "");
     await follow(server, from, source, signal);
     await removeOldData(server);
     server.hasOldData = false;
     const how = way === "follow" ? "" : `, after a ${failure === null ? way : `copy (${failure})`}`;
-    return { how, leftSlot: /^(pointsman_|$)/.test(slot) ? null : slot };
+    return { how };
   });
 }
 
