@@ -1,11 +1,11 @@
 /** One member of a Patroni cluster. Each site has its own, and all but the primary site's are standby clusters. */
-import type { SiteId } from "../../../core/base/ids.js";
-import type { DataFacts } from "../../../core/model/data.js";
-import type { Branch, DataHistory } from "../../../core/model/data-history.js";
-import type { HostFault } from "../../../core/model/readiness.js";
+import { type SiteId } from "../../../core/base/ids.js";
+import { type DataFacts } from "../../../core/model/data.js";
+import { type Branch, type DataHistory } from "../../../core/model/data-history.js";
+import { type HostFault } from "../../../core/model/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
-import type { Change, Database, DatabasePlace } from "../contract.js";
+import { type Change, type Database, type DatabasePlace } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { writablePaths } from "../postgresql/driver.js";
@@ -15,6 +15,7 @@ import { stopCommand } from "../postgresql/processes.js";
 import { pathsForCopy } from "../postgresql/proof.js";
 import { Reader } from "../postgresql/reading.js";
 import { unblock } from "../postgresql/replay.js";
+import { SlotUpkeep } from "../postgresql/slot-upkeep.js";
 import { Streams } from "../postgresql/streams.js";
 import { directories } from "../postgresql/writes.js";
 import { check, whyUnusable } from "./check.js";
@@ -34,6 +35,7 @@ export class Patroni extends Driver implements Database {
   readonly #member: Member;
   readonly #streams: Streams;
   readonly #reader: Reader;
+  readonly #slots: SlotUpkeep;
   readonly #survey: Survey;
   readonly #reconnects: Reconnects;
   #isFirstReading = true;
@@ -47,6 +49,7 @@ export class Patroni extends Driver implements Database {
     this.#member = new Member(config, readPatroniFile(config) ?? {}, place);
     this.#streams = new Streams(this.#member, (site) => this.#member.membersAt(site));
     this.#reader = new Reader(this.#member, this.#streams);
+    this.#slots = new SlotUpkeep(this.#member, this.#reader.session);
     this.#survey = new Survey(this.#member);
     this.#reconnects = new Reconnects(this.#member);
   }
@@ -59,7 +62,10 @@ export class Patroni extends Driver implements Database {
     const survey = this.#survey;
     const asked = Promise.all([survey.view.refresh(1000), survey.askPeers(400)]);
     const [{ following, startsWritable: _, ...facts }] = await Promise.all([
-      this.#reader.read(isJobRunning).catch((error: Error) => silent("unknown", oneLine(error.message, 300))),
+      this.#reader
+        .read(isJobRunning)
+        .then((read) => this.#slots.onRead(read))
+        .catch((error: Error) => silent("unknown", oneLine(error.message, 300))),
       this.#isFirstReading && withDeadline(asked, 500, null),
     ]);
     this.#isFirstReading = false;
@@ -87,6 +93,10 @@ export class Patroni extends Driver implements Database {
           : "leaderless",
       startsWritable: facts.role !== "empty" && promotesAlone(loaded),
     };
+  }
+
+  protected override upkeep(signal: AbortSignal): Promise<string> {
+    return this.#slots.run(signal);
   }
 
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
