@@ -325,9 +325,10 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   stopClock = runtime.startClock(TICK_MS, { monoMs, asleepMs: sleepClock() });
   for (const [group, database] of databases) {
     let role = "";
+    let following: string | undefined;
     void database.watch((facts) => {
-      if (facts.role !== role) preflight.onDatabaseChanged();
-      role = facts.role;
+      if (facts.role !== role || facts.following !== following) preflight.onDatabaseChanged();
+      ({ role, following } = facts);
       runtime.post({ kind: "data_read", group, facts });
     }, ending.signal);
   }
