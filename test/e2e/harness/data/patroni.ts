@@ -7,6 +7,7 @@ import { PatroniMember } from "./patroni-member.js";
 import { SITE_CASES } from "./patroni-site.js";
 import { PATRONI_TLS_CASES } from "./patroni-tls.js";
 import { readerCases } from "./postgresql-readers.js";
+import { PATRONI_SLOT_CASES } from "./postgresql-slots.js";
 import { POSTGRESQL } from "./postgresql.js";
 
 export const PATRONI: Kind = {
@@ -14,6 +15,6 @@ export const PATRONI: Kind = {
   name: "patroni",
   versions: { ...POSTGRESQL.versions, debian: "/usr/bin" },
   whyAsynchronous: "Patroni chooses synchronous standbys only among its own members",
-  cases: [...SITE_CASES, ...readerCases(ASYNC), ...PATRONI_TLS_CASES, ...copyCases("patroni")],
+  cases: [...SITE_CASES, ...readerCases(ASYNC), ...PATRONI_TLS_CASES, ...copyCases("patroni"), ...PATRONI_SLOT_CASES],
   server: (place) => new PatroniMember(place),
 };

@@ -9,6 +9,7 @@ import { PORT, open, type Connection } from "./postgresql-client.js";
 import { COMMIT_CASES } from "./postgresql-commits.js";
 import { POSTGRESQL_HAZARDS } from "./postgresql-hazards.js";
 import { readerCases } from "./postgresql-readers.js";
+import { SLOT_CASES } from "./postgresql-slots.js";
 import { TLS_CASES } from "./postgresql-tls.js";
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -266,6 +267,6 @@ export const POSTGRESQL: Kind = {
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
-  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES, ...copyCases("postgresql")],
+  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES, ...copyCases("postgresql"), ...SLOT_CASES],
   server: (place) => new Postgresql(place),
 };
