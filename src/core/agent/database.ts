@@ -255,6 +255,9 @@ export class Database {
       if (this.#stopped !== null && after?.expected?.abandons !== undefined && this.#isSource)
         this.#stopped.isByOthers = false;
     }
+    // A start that was typed just before the `resume` may still be under way.
+    if (before?.isOnHold && !after?.isOnHold && this.#stopped?.isByOthers)
+      this.#stopped = { atMonoMs: monoMs, isByOthers: true };
     this.#reply = reply;
     this.hear(after?.reading, monoMs);
   }
