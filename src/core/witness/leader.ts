@@ -53,6 +53,7 @@ export class Leader {
       gaps: agents.gaps,
       failsafeMembers: agents.failsafeMembers,
       data: observer.data,
+      restarts: observer.restarts,
       newSite: new NewSiteWatch(context, observer.detector, agents.grantor),
       bootstrap,
       upgrade: membership.upgrade,

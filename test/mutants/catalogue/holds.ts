@@ -59,6 +59,30 @@ const ROWS: readonly (readonly [what: string, edit: Edit, file: string, name: st
     RULES,
     "a forgotten hold",
   ],
+  [
+    "a database's restart under a hold pages",
+    witness("views/held-restarts", "return !isDamaged &&", "return false &&"),
+    "sim/data-restarts",
+    "raises no alarm",
+  ],
+  [
+    "a hold hides a damaged database",
+    witness("views/held-restarts", "!isDamaged &&", ""),
+    "sim/data-restarts",
+    "are no restart",
+  ],
+  [
+    "a hold hides a stopped database for ever",
+    witness("views/held-restarts", "sinceMs + RESTART_MS", "Infinity"),
+    "sim/data-restarts",
+    "after five minutes",
+  ],
+  [
+    "a restart outlasts its hold",
+    witness("views/held-restarts", "heldMs + REPORT_MS", "Infinity"),
+    "sim/data-restarts",
+    "still down",
+  ],
 ];
 
 export const HOLDS: readonly Mutant[] = ROWS.map(([what, edit, file, name], at) => ({

@@ -22,6 +22,7 @@ import type { LiveStatus } from "../../model/failsafe-status.js";
 import { lookup } from "../../model/group.js";
 import type { State } from "../../model/state.js";
 import type { ClientProbes } from "../views/client-probes.js";
+import type { HeldRestarts } from "../views/held-restarts.js";
 import type { Views } from "../views/views.js";
 import type { WitnessContext } from "../witness-context.js";
 import { WriteOutages } from "./write-outages.js";
@@ -55,6 +56,7 @@ export class ClientStatuses {
   readonly #views: Pick<Views, "observationOf">;
   readonly #detector: Pick<Detector, "ownProbes" | "reaches">;
   readonly #writeOutages: WriteOutages;
+  readonly #restarts: HeldRestarts;
   /** The checks that failed here while the cluster saw them pass, and have not passed since. */
   readonly #outvoted = new WeakSet<ClientWatch>();
   #silentMs = 0;
@@ -67,10 +69,12 @@ export class ClientStatuses {
     views: Pick<Views, "observationOf">,
     detector: Pick<Detector, "ownProbes" | "reaches">,
     data: DataWatch,
+    restarts: HeldRestarts,
   ) {
     this.#context = context;
     this.#probes = probes;
     this.#views = views;
+    this.#restarts = restarts;
     this.#detector = detector;
     this.#writeOutages = new WriteOutages(context, data);
   }
@@ -100,12 +104,13 @@ export class ClientStatuses {
     let left = NOTES_AT_ONCE;
     for (const group of new Set([...this.#probes.all.keys(), ...unservedAmong(state.groups)])) {
       if (this.#writeOutages.all.has(group) && lookup(state.groups, group)?.notServed !== undefined) continue;
-      const watch = this.#probes.all.get(group)?.watch;
+      const { watch, group: config } = this.#probes.all.get(group) ?? {};
       const change = lookup(state.groups, group)?.notServed === undefined ? "down" : "up";
       const { [change]: witnesses, texts } = this.#votesOn(group);
       const key = `clients ${group}`;
       if ((watch !== undefined && witnesses.length < majority(state.config)) || context.isProposed(key))
         continue;
+      if (change === "down" && config !== undefined && this.#restarts.isRestarting(config)) continue;
       const forMs = watch?.opinion === change ? Math.round(monoMs - watch.sinceMs) : 0;
       context.propose(key, {
         kind: "clients",
@@ -221,6 +226,8 @@ export class ClientStatuses {
         : { ...unknown, expected, message: `${message}, but ${EXPECTED[expected]}` };
     }
     const failure = failureText(failing, texts.down);
+    if (!isLocal && this.#restarts.isRestarting(probed.group))
+      return { ...unknown, message: `${failure}, but its database was stopped under a hold` };
     if (!isLocal || passing.length > 0 || watch.opinion !== "down")
       return { ...unknown, message: `${failure}, but no majority has confirmed that` };
     if (noted === undefined && this.#outvoted.has(watch))

@@ -47,6 +47,7 @@ import type { BootstrapDriver } from "../members/bootstrap-driver.js";
 import type { LeadershipTransfer } from "../members/leadership-transfer.js";
 import type { Upgrade } from "../members/upgrade.js";
 import { decideCommand, policyInputOf } from "../policy-input.js";
+import type { HeldRestarts } from "../views/held-restarts.js";
 import type { CurrentRecords, Views } from "../views/views.js";
 import type { Moment, WitnessContext } from "../witness-context.js";
 import { DueGroups } from "./due-groups.js";
@@ -70,6 +71,7 @@ interface Parts {
   >;
   readonly newSite: Pick<NewSiteWatch, "evaluate">;
   readonly data: Pick<DataWatch, "evaluateGrant" | "awaited">;
+  readonly restarts: Pick<HeldRestarts, "isRestarting">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
   readonly upgrade: Pick<Upgrade, "waitsFor">;
   readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
@@ -371,6 +373,7 @@ export class Reconciler {
       propose({ kind: "serving", group: group.id, ...serving });
       return false;
     }
+    if ([input, ...(input.partners ?? [])].some((one) => this.#isDownForRestart(one))) return false;
     const decision = decide(input);
     if (decision.kind === "switch") {
       const others = input.partners?.filter((one) =>
@@ -412,6 +415,11 @@ export class Reconciler {
     const { message, evidence } = standing;
     propose({ kind: "note", group: group.id, code: noted, message, evidence, ...(withheld && { withheld }) });
     return false;
+  }
+
+  #isDownForRestart({ group, state, verdicts }: PolicyInput): boolean {
+    const isFailing = verdicts.some(({ site, verdict }) => site === state.ticket.site && verdict !== "up");
+    return isFailing && this.#parts.restarts.isRestarting(group, true);
   }
 
   /** Proposes a command of the group's plan, and those that can follow it at once. */

@@ -11,6 +11,7 @@ import { PrimaryDiscovery } from "./discovery.js";
 import { ExtraTicks } from "./extra-ticks.js";
 import { FailureAges } from "./failure-ages.js";
 import { FirstRefusals } from "./first-refusals.js";
+import { HeldRestarts } from "./held-restarts.js";
 import { PreflightSchedule } from "./preflights.js";
 import { type OutdatedViewListener, ViewExchange } from "./view-exchange.js";
 import { Views } from "./views.js";
@@ -24,6 +25,7 @@ interface Listeners {
 export class Observer {
   readonly detector: Detector;
   readonly data: DataWatch;
+  readonly restarts: HeldRestarts;
   readonly discovery: PrimaryDiscovery;
   readonly preflights: PreflightSchedule;
   readonly clientProbes: ClientProbes;
@@ -38,6 +40,7 @@ export class Observer {
     const { options, timings } = context;
     this.#context = context;
     this.data = new DataWatch(context, (target) => this.detector.failingSinceMs(target));
+    this.restarts = new HeldRestarts(context, this.data);
     const extraTicks = new ExtraTicks(context);
     this.detector = new Detector({
       config: options.config,
@@ -73,6 +76,7 @@ export class Observer {
         ...(wasLastDown(state, probe.target) && { wasDown: true }),
       });
     this.#firstRefusals.onTick();
+    this.restarts.onTick();
     this.clientProbes.onTick(stalled, busy);
     this.#beatRelay.onTick();
     this.failureAges.onTick();

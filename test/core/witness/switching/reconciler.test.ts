@@ -64,6 +64,7 @@ function stage(by = ME, underWay = "", key: StepKey = PROMOTE) {
   const reconciler = new Reconciler(context, {
     data: { evaluateGrant: () => null, awaited: () => [] },
     views: new Views(400),
+    restarts: { isRestarting: () => false },
     gaps: { ofSwitch: () => undefined },
     grantor: { evaluate: () => NO_AGENTS, asking: () => [], reportOf: () => null },
     failsafeMembers: {
