@@ -32,7 +32,7 @@ const PAGE_HEADER_BYTES = 24;
 const SEGMENT_HEADER_BYTES = 40;
 /** Two different records may have this much in common, before their checksums. */
 const COMMON_HEADER_BYTES = 16;
-const CHECKPOINT_BYTES = 114;
+export const CHECKPOINT_BYTES = 114;
 
 function aligned(bytes: number): number {
   return Math.ceil(bytes / 8) * 8;
@@ -209,6 +209,34 @@ export class Log {
     const span = this.history.findLast(({ begin }) => begin < replayed);
     const last = span && (await this.#scan({ ...span, end: replayed }, this.#start(replayed - 1)));
     return last != null && this.#positionAfter(last) !== replayed;
+  }
+
+  /**
+   * How far the stored pages reach into the record after `replayed`. The result stays short of that record's end, so
+   * it claims no commit.
+   */
+  async endOfPartialRecord(replayed: number): Promise<number> {
+    let end = replayed;
+    let left: number | undefined;
+    for (let start = replayed - (replayed % PAGE_BYTES); ; start += PAGE_BYTES) {
+      const file = this.#files.path("pg_wal", this.segment(this.history, start));
+      const page = await readPart(file, start % this.segmentBytes, PAGE_BYTES);
+      // A page's header has its position, and how much of a record is left.
+      if (page === null || Number(page.readBigUInt64LE(8)) !== start) return end;
+      if (left !== undefined && page.readUInt32LE(16) !== left) return end;
+      const at = Math.max(
+        end - start,
+        start === this.#start(start) ? SEGMENT_HEADER_BYTES : PAGE_HEADER_BYTES,
+      );
+      if (left === undefined && at + COMMON_HEADER_BYTES <= PAGE_BYTES) {
+        // The rest of a page may be left from a recycled segment, whose records have far older predecessors.
+        const distance = start + at - Number(page.readBigUInt64LE(at + 8));
+        if (distance <= 0 || distance >= this.segmentBytes) return end;
+      }
+      left = (left ?? page.readUInt32LE(at)) - (PAGE_BYTES - at);
+      if (left <= 0) return end;
+      end = start + PAGE_BYTES;
+    }
   }
 
   #positionAfter(last: Scan): number {
