@@ -66,6 +66,7 @@ export class HistoryMeter {
   #end = 0;
   #found: { readonly history?: DataHistory } = {};
   #pending: Promise<void> | null = null;
+  #partial: { readonly replayed: number; readonly end: Promise<number> } | null = null;
 
   constructor(server: Server, timeline: number | undefined) {
     this.#server = server;
@@ -77,6 +78,18 @@ export class HistoryMeter {
     if (end !== null && end > this.#end) this.#pending ??= this.#measure(end);
     await withDeadline(this.#pending, MEASURE_MS, null);
     return this.#found;
+  }
+
+  /** The end of a standby's log. It confirms parts of a record too, but no longer counts them after a restart. */
+  stored(replayed: number): Promise<number> {
+    if (this.#partial?.replayed !== replayed) {
+      const log = Log.open(this.#server, AbortSignal.timeout(60_000));
+      this.#partial = {
+        replayed,
+        end: log.then((one) => one.endOfPartialRecord(replayed)).catch(() => replayed),
+      };
+    }
+    return withDeadline(this.#partial.end, MEASURE_MS, replayed);
   }
 
   async #measure(end: number): Promise<void> {

@@ -1,5 +1,7 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
-import type { Promote, Sync } from "../contract.js";
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Promote, type Sync } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "./history.js";
@@ -18,7 +20,8 @@ import {
   storeSettings,
 } from "./settings.js";
 import { createSlots, endSlotSync } from "./slots.js";
-import type { Streams } from "./streams.js";
+import { type Streams } from "./streams.js";
+import { hasSavedUnlogged, putUnloggedBack, resetUnlogged } from "./unlogged.js";
 import { historyFile, Log } from "./wal.js";
 
 /** A transaction that writes no log would not wait for standbys. */
@@ -26,6 +29,8 @@ export const WRITE = "SELECT pg_logical_emit_message(true, 'pointsman', '')";
 /** A job that waited for a dead standby would hold up the `sync` that ends the wait. */
 const LOCAL_WRITE = `BEGIN; SET LOCAL synchronous_commit = local; ${WRITE}; COMMIT`;
 export const NAMES = "SHOW synchronous_standby_names";
+/** An operator's pg_ctl looks every 100 ms, and fails if the server has been stopped again by then. */
+const PG_CTL_MS = 250;
 
 /**
  * Commits wait only once the checkpointer has loaded the setting, which it does between checkpoints. The first of the
@@ -94,16 +99,22 @@ export async function promote(server: Server, job: Promote, signal: AbortSignal)
   const role = await server.settle(signal);
   // Without slots a rejoin may need a copy, which is no reason to stay down.
   const keepLog = (): Promise<void> => createSlots(sql, server.others, signal).catch(() => {});
+  let remark = "";
   if (
     role !== "primary" &&
     abandoned === 0 &&
     (await server.wasPrimary()) &&
     (role === null ||
       ((await sql.run("SHOW primary_conninfo", signal)) === "" &&
-        !(await isNextTimelineFree(server, signal))))
+        ((await hasSavedUnlogged(server, signal)) || !(await isNextTimelineFree(server, signal)))))
   ) {
     // It resumes its own timeline: the next number may have been taken by a promotion that nobody saw.
-    if (role !== null) await server.unitStarted(signal).then(() => server.halt(1000, signal));
+    if (role !== null) {
+      await (server.config.unit === null ? sleep(PG_CTL_MS, null, { signal }) : server.unitStarted(signal));
+      await server.halt(1000, signal);
+    }
+    remark = await putUnloggedBack(server, signal);
+    signal.throwIfAborted();
     await storeSettings(server, settings);
     await server.write(SIGNAL, null);
     await server.launch(signal);
@@ -122,8 +133,8 @@ export async function promote(server: Server, job: Promote, signal: AbortSignal)
   }
   // A restart after a backend's crash uses the loaded settings.
   await server.apply(DETACHED, signal);
-  await Promise.all([server.seal(true), keepLog()]);
-  return role === "primary" ? "PostgreSQL is writable already" : "PostgreSQL is writable";
+  await Promise.all([server.seal(true), keepLog(), resetUnlogged(server, true).catch(() => {})]);
+  return role === "primary" ? "PostgreSQL is writable already" : `PostgreSQL is writable${remark}`;
 }
 
 export async function sync(

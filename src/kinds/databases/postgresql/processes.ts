@@ -13,6 +13,9 @@ export const PROMOTING = "promoting";
 
 const SERVER = "postgres|postmaster";
 
+/** Defines `scan`, which succeeds if a process of the server is left. */
+export const FIND_SERVER: string = finder(SERVER);
+
 /** SIGQUIT is PostgreSQL's immediate shutdown. */
 export const KILL_SERVER: string = killScript(SERVER, "QUIT");
 
@@ -76,6 +79,6 @@ export async function isRunning(files: Installation): Promise<boolean> {
 export async function removeStaleLocks(files: Installation): Promise<void> {
   const { pid, host, port } = await readPidFile(files);
   if (!(await exists(`/proc/${pid}`))) return;
-  const script = `${finder(SERVER)}; scan || for f; do [ "$(head -n 2 "$f")" != "$(head -n 2 postmaster.pid)" ] || rm -f "$f" || :; done`;
+  const script = `${FIND_SERVER}; scan || for f; do [ "$(head -n 2 "$f")" != "$(head -n 2 postmaster.pid)" ] || rm -f "$f" || :; done`;
   await files.shell("removing lock files", script, [`${host}/.s.PGSQL.${port}.lock`, "postmaster.pid"]);
 }
