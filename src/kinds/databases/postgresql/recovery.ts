@@ -5,12 +5,13 @@
  * standby that is ahead, onto the other site's timeline, and so destroy the log that only it has.
  */
 
-import { readFile, stat } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
 import { list, nullIfMissing } from "../directory.js";
-import type { Installation } from "./installation.js";
+import { type Installation } from "./installation.js";
 import { PROMOTING } from "./processes.js";
 import { SETTINGS_FILE, storeSettings } from "./settings.js";
+import { SAVE_UNLOGGED, resetUnlogged } from "./unlogged.js";
+import { readFile, stat } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 
 /** Only the user creates it. While it exists, the recovery settings are deliberate. */
 export const RECOVERY_SIGNAL = "recovery.signal";
@@ -29,7 +30,7 @@ const NO_ARCHIVE = "pgsql_tmp.no-archive";
 /** A promotion must learn from the archive which timelines are taken. */
 const ASKS_TIMELINE = `grep -q ^${PROMOTING} standby.signal && [ %p = pg_wal/RECOVERYHISTORY ] && [ ! -e pg_wal/%f ]`;
 /** Goes before a primary's restore_command. Emptying that command instead would break every restore of its backups. */
-const GUARD = `[ -e ${NO_ARCHIVE} ] && [ -s standby.signal ] && [ ! -e ${RECOVERY_SIGNAL} ] && ! { ${ASKS_TIMELINE}; } && exit 1`;
+const GUARD = `[ -e ${NO_ARCHIVE} ] && [ -s standby.signal ] && [ ! -e ${RECOVERY_SIGNAL} ] && ! { ${ASKS_TIMELINE}; } && ${SAVE_UNLOGGED} && exit 1`;
 /** A standby may fetch segments, but learns of timelines only from its source. A promotion fills standby.signal. */
 const STANDBY_GUARD = `[ -e ${NO_ARCHIVE} ] && [ ! -s standby.signal ] && [ ! -e ${RECOVERY_SIGNAL} ] && [ %p = pg_wal/RECOVERYHISTORY ] && exit 1`;
 /** The first word says which file the user's command belongs in. */
