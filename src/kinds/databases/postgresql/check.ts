@@ -1,8 +1,6 @@
 /** Finds what the server lacks for a failover and a rejoin. Each host tries its own logins at all the others. */
-import { stat } from "node:fs/promises";
-import { join } from "node:path";
-import type { SiteId } from "../../../core/base/ids.js";
-import type { HostFault } from "../../../core/model/readiness.js";
+import { type SiteId } from "../../../core/base/ids.js";
+import { type HostFault } from "../../../core/model/readiness.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { exists } from "../../../io/files.js";
 import { nullIfMissing } from "../directory.js";
@@ -13,10 +11,13 @@ import { OwnFiles } from "./own-files.js";
 import { readPidFile } from "./processes.js";
 import { proveCopy } from "./proof.js";
 import { HAS_TARGET, recoveryProblems } from "./recovery.js";
-import type { Server } from "./server.js";
-import type { Session } from "./session.js";
-import { type Settings, slotOf } from "./settings.js";
+import { type Server } from "./server.js";
+import { type Session } from "./session.js";
+import { slotOf, type Settings } from "./settings.js";
 import { checkSlots } from "./slot-check.js";
+import { unloggedCaution } from "./unlogged.js";
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
 
 const FUNCTIONS = [
   "pg_ls_dir(text,boolean,boolean)",
@@ -90,6 +91,12 @@ export async function check(
       checkSettings(server, settings, isSynchronous === true, add);
       await checkCatalog(server, sql, isSynchronous === true, add).catch(unchecked("the roles and settings"));
       await checkSlots(server, sql, settings, add).catch(unchecked("the replication slots"));
+      const unlogged = await unloggedCaution(
+        server,
+        !server.ownsStandbyNames,
+        settings["restore_command"] !== "",
+      );
+      if (unlogged !== null) add(unlogged, "caution");
     }
     await checkTls(server, settings, add).catch(unchecked("TLS"));
     const checkSite = async (site: SiteId): Promise<void> => {

@@ -135,7 +135,7 @@ export class Reader {
     return {
       role: "standby",
       timeline: `${row.timeline}`,
-      position: row.position,
+      position: Math.max(row.position, following === undefined ? await meter.stored(row.replayed) : 0),
       ...(await meter.read(row.replayed)),
       applyMs: Math.round(Math.min(this.#applyMs(row), 86_400_000)),
       ...(following === undefined ? {} : { following }),
