@@ -25,6 +25,8 @@ export interface Setup {
   readonly lossBytes: number | null;
   /** Further keys of the group. */
   readonly group?: object;
+  /** Starts the receivers, and returns the `notify` of the witnesses' file. */
+  readonly notify?: (network: TicketsNetwork) => Promise<object>;
   /** Each database shares a small disk with its agent. */
   readonly hasSmallDisks?: boolean;
   /** What exists before Pointsman starts. Default: a primary at a, and nothing at b. */
@@ -84,7 +86,9 @@ export class DataScene {
       delayMs: 10,
       others: setup.others,
       service: { port: kind.port, setUp },
-      edit: ({ groups }, network) => {
+      edit: async (document, network) => {
+        const { groups } = document;
+        if (setup.notify) document.notify = await setup.notify(network);
         // The defaults would allow one move a minute.
         groups[GROUP] = {
           ...groups[GROUP],
