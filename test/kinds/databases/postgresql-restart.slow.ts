@@ -1,0 +1,98 @@
+/** What a restart must keep, and what it must not bring back, on real servers. */
+import assert from "node:assert/strict";
+import { until } from "../../support/until.js";
+import { asPostgres, exec, type Site } from "./postgresql.fixture.js";
+import { alone, faultsOf, paired, RELOAD, RESUME } from "./postgresql-plays.fixture.js";
+
+const COUNTS = "SELECT (SELECT count(*) FROM near), (SELECT count(*) FROM far)";
+const FILL = `TRUNCATE near, far; INSERT INTO near (p) SELECT point(n, n) FROM generate_series(1, 1000) n;
+  INSERT INTO far SELECT string_agg(md5(n::text), '') FROM generate_series(1, 1000) n`;
+
+function saved({ data }: Site): Promise<string> {
+  return exec("find", "-L", data, "-name", "pgsql_tmp.unlogged");
+}
+
+alone("unlogged tables come through a restart whole, or else empty", async ({ a }, t) => {
+  await asPostgres("mkdir", `${a.data} space`);
+  await a.sql(
+    `CREATE TABLESPACE space LOCATION '${a.data} space'`,
+    "CREATE UNLOGGED TABLE near (id serial PRIMARY KEY, p point); CREATE INDEX ON near USING gist (p)",
+    "CREATE UNLOGGED TABLE far (body text) TABLESPACE space",
+  );
+  assert.match(await faultsOf(a), /^(?=.{1,400}$).*A clean restart empties them too/m);
+  await a.sql("ALTER SYSTEM SET restore_command = 'false'", RELOAD);
+  await a.lead();
+  assert.match(await faultsOf(a), /not by a clean restart/);
+  const play = (name: string, counts: string, then: () => Promise<unknown>): Promise<void> =>
+    t.test(name, async () => {
+      await a.sql(FILL);
+      // Debian's pg_ctlcluster clears the environment.
+      await asPostgres(
+        "env",
+        "-i",
+        `${a.config.bin}/pg_ctl`,
+        "restart",
+        "-D",
+        a.data,
+        "-l",
+        `${a.data}/server.log`,
+      );
+      await assert.rejects(a.insert(1), /read-only/);
+      await then();
+      const message = await a.must(RESUME);
+      assert.equal(await a.sql(COUNTS), counts, message);
+      assert.equal(await saved(a), "");
+    });
+  await play("a clean restart", "1000|1", async () => {});
+  assert.equal(await a.sql("SELECT nextval('near_id_seq'), length(body || '.') FROM far"), "1001|32001");
+  assert.doesNotMatch(await exec(`${a.config.bin}/pg_controldata`, a.data), /unlogged rels: +0\/0*3E8\n/);
+  await play("a crash while it is read-only", "1000|1", () => a.pgCtl("restart", "-m", "immediate"));
+  await play("a saved file is missing", "0|0", () =>
+    exec("sh", "-ec", 'cd "$0"/pg_tblspc/*/*/*/pgsql_tmp.unlogged; rm $(tail -n 1 list)', a.data),
+  );
+  await play("it was promoted by hand meanwhile", "0|0", async () => {
+    await a.sql("SELECT pg_promote()");
+    await a.pgCtl("stop", "-m", "immediate");
+    await a.must({ kind: "start" });
+  });
+  await play("a crash of the primary", "0|0", async () => {
+    await a.must(RESUME);
+    await a.pgCtl("restart", "-m", "immediate");
+  });
+});
+
+paired("saved unlogged tables do not outlast another site's turn", async ({ a, b }) => {
+  await a.sql("CREATE UNLOGGED TABLE u AS SELECT 1", "ALTER SYSTEM SET restore_command = 'false'");
+  await a.must(RESUME);
+  await a.pgCtl("restart");
+  assert.notEqual(await saved(a), "");
+  await b.lead();
+  await a.join(b);
+  assert.equal(await saved(a), "");
+  await a.lead();
+  assert.equal(await a.sql("SELECT count(*) FROM u"), "0");
+});
+
+paired("a restarted standby shows the part of a record that it has stored, and no more", async ({ a, b }) => {
+  const received = await until("part of a record arrives", async () => {
+    await a.sql(
+      "BEGIN; SELECT pg_logical_emit_message(false, 'large', repeat('x', 1500000)); ROLLBACK",
+      "SELECT pg_sleep(1)",
+    );
+    return (
+      Number(
+        await b.sql(
+          "SELECT r - '0/0' FROM pg_last_wal_receive_lsn() r WHERE r - pg_last_wal_replay_lsn() > 1496000",
+        ),
+      ) || false
+    );
+  });
+  const last = await a.sql(`SELECT pg_walfile_name('0/0'::pg_lsn + ${received - 1})`);
+  await a.pgCtl("stop", "-m", "immediate");
+  await b.pgCtl("restart");
+  await until("it shows that part", async () => (await b.database.read()).position === received);
+  await exec("rm", `${b.data}/pg_wal/${last}`);
+  await b.pgCtl("restart");
+  const left = Math.floor((received - 1) / 2 ** 20) * 2 ** 20;
+  await until("it shows less", async () => (await b.database.read()).position === left);
+});
