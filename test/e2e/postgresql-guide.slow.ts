@@ -270,6 +270,17 @@ scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }
     await on.systemd("b").run("! pgrep -x postgres");
     await on.systemd("b").run("systemctl start postgresql@15-main");
   });
+  await act(t, "with a restore_command, it keeps its unlogged tables", async () => {
+    await operator.sql("a", "create unlogged table cache as select 1");
+    await operator.sql("a", "alter system set restore_command = 'false'");
+    await a.run("systemctl reload pointsman-agent");
+    await until("the agent has seen it", async () =>
+      /pointsman/.test(await operator.sql("a", "show restore_command")),
+    );
+    await a.run("systemctl restart postgresql@15-main");
+    await operator.writes("a");
+    assert.equal(await operator.sql("a", "select count(*) from cache; drop table cache"), "1");
+  });
   await act(t, "a database that was taken back needs neither agent nor standby", async () => {
     await operator.type("pointsman config adopt");
     const file = join(on.host("c").directory, "changed.yaml");

@@ -9,12 +9,13 @@ import { PATRONI_TLS_CASES } from "./patroni-tls.js";
 import { readerCases } from "./postgresql-readers.js";
 import { PATRONI_SLOT_CASES } from "./postgresql-slots.js";
 import { POSTGRESQL } from "./postgresql.js";
+import { PATRONI_UPGRADE_CASES } from "./upgrade-acts.js";
 
 export const PATRONI: Kind = {
   ...POSTGRESQL,
   name: "patroni",
   versions: { ...POSTGRESQL.versions, debian: "/usr/bin" },
   whyAsynchronous: "Patroni chooses synchronous standbys only among its own members",
-  cases: [...SITE_CASES, ...readerCases(ASYNC), ...PATRONI_TLS_CASES, ...copyCases("patroni"), ...PATRONI_SLOT_CASES],
+  cases: [...SITE_CASES, ...readerCases(ASYNC), ...PATRONI_TLS_CASES, ...copyCases("patroni"), ...PATRONI_SLOT_CASES, ...PATRONI_UPGRADE_CASES],
   server: (place) => new PatroniMember(place),
 };

@@ -11,6 +11,7 @@ import { POSTGRESQL_HAZARDS } from "./postgresql-hazards.js";
 import { readerCases } from "./postgresql-readers.js";
 import { SLOT_CASES } from "./postgresql-slots.js";
 import { TLS_CASES } from "./postgresql-tls.js";
+import { UPGRADE_CASES } from "./upgrade-acts.js";
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -267,6 +268,6 @@ export const POSTGRESQL: Kind = {
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
-  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES, ...copyCases("postgresql"), ...SLOT_CASES],
+  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES, ...copyCases("postgresql"), ...SLOT_CASES, ...UPGRADE_CASES],
   server: (place) => new Postgresql(place),
 };
