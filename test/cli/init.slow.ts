@@ -135,6 +135,20 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     assert.equal(group.route[0].rfc2136.key.algorithm, "hmac-sha512");
   });
 
+  test("asks for each of three sites, and invites no tie-breaker", async () => {
+    const init = await sh(
+      "pointsman init www.example.test --sites a,b,c --out three",
+      "\n127.0.0.3\n127.0.0.4\ngood.key\nshop\nc\n",
+    );
+    const witness = spawn("sh", "-c", `exec ${WAITING.exec(init.output)?.[1] ?? assert.fail(init.output)}`);
+    await until("init ends", () => init.exit !== undefined);
+    witness.child.kill();
+    await until("the witness ends", () => witness.exit !== undefined);
+    assert.deepEqual(init.output.match(/(?<=invite witness ).*?(?=--dir)/g), ["--site a ", "--site b "]);
+    const { groups } = parse(readFileSync(join(directory, "three/pointsman.yaml"), "utf8"));
+    assert.deepEqual(groups.shop.sites.c.records, { "www.example.test": { A: "127.0.0.4" } });
+  });
+
   test("keeps an alias an alias", async () => {
     const { group } = await written(
       "alias.deep.example.test --standby spare.example.test --key-file good.key",
@@ -171,7 +185,14 @@ describe("pointsman init NAME", { skip: skipWithoutNetns() || skipNameServer("bi
     for (const [words, expected] of [
       ["www.example.test", /--standby <addresses> is missing/],
       [`www.example.test ${FLAGS} --host 10.9.9.9`, /not an address of this machine/],
-      ["www.example.test --addresses 127.0.0.3,127.0.0.4", /neither site/],
+      ["www.example.test --addresses 127.0.0.3,127.0.0.4", /none of the sites/],
+      [`www.example.test ${FLAGS} --sites a,b,c`, /--addresses <a,b> is missing .*site c/],
+      ["www.example.test --sites a,b,c --addresses 127.0.0.2,127.0.0.3", /Give 3 values/],
+      [
+        "www.example.test --sites a,b,c --addresses 127.0.0.2,127.0.0.3,127.0.0.4 --standby 127.0.0.4",
+        /Site b has that/,
+      ],
+      ["127.0.0.9/24 --sites a,b,c --addresses 127.0.0.2,127.0.0.3,127.0.0.4 --site none", /one of a, b, c/],
       ["many.example.test --standby 127.0.0.4", /points to both sites/],
       [`x.wild.example.test ${FLAGS}`, /wildcard/],
       [`used.example.test ${FLAGS}`, /^pointsman: another cluster.*_pointsman.used.example.test TXT/m],

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { checkConfig } from "../../src/cli/check/config.js";
 import { loadAgentConfig } from "../../src/config/agent-file.js";
 import { USAGE } from "../../src/io/tls/verify.js";
+import { accept } from "../config/fixture.js";
 import { folder, INIT } from "./setup-fixture.js";
 
 test("a virtual address gets agents, and only its owner can read a key", async (t) => {
@@ -24,6 +25,62 @@ test("a virtual address gets agents, and only its owner can read a key", async (
   await run("tls issue viewer ben");
   for (const key of ["ca.key", "w-a/witness.key", "viewer-ben.pem"])
     assert.equal(statSync(at(`pointsman-tls/${key}`)).mode & 0o077, 0, key);
+});
+
+test("each of several sites gets a witness and an agent, and only an even number a tie-breaker", async (t) => {
+  const { run, read } = folder(t);
+  for (const places of [
+    ["a", "b", "c"],
+    ["a", "b", "c", "d", null],
+  ]) {
+    const sites = places.filter((site) => site !== null);
+    const [hosts, services] = [
+      places.map((_, at) => `10.${at}.0.5`),
+      sites.map((_, at) => `10.${at}.0.10:80`),
+    ];
+    const out = sites.join("");
+    const lines = await run(
+      `init --cluster shop --witnesses ${hosts} --services ${services} --sites ${sites} --move 10.50.0.10/24 --out ${out}`,
+    );
+    const { config, warnings } = accept(read(`${out}/pointsman.yaml`));
+    assert.deepEqual(
+      config.witnesses.map(({ id, site }) => [id, site]),
+      places.map((site) => [`w-${site ?? "e"}`, site]),
+    );
+    assert.deepEqual(
+      config.groups[0]?.sites.map(({ site }) => site),
+      sites,
+    );
+    assert.deepEqual(
+      warnings.filter(({ code }) => /witnesses|majority/.test(code)),
+      [],
+    );
+    assert.match(lines, /ssh root@10.2.0.10 .*agent-c.yaml/);
+    assert.equal(lines.match(/systemctl enable/g)?.length, places.length + sites.length);
+  }
+});
+
+test("the questions follow the number of sites", async (t) => {
+  const { run, read } = folder(t);
+  const typed = "shop\na b c\nw1 w2 w3\n10.1.0.10:80 10.2.0.10:80";
+  assert.match(await run("init", 2, typed), /--services .* Give 3 values: one each for sites a, b and c\./);
+  await run("init", 0, `${typed} 10.3.0.10:80\nwww.example.com`);
+  assert.match(read("pointsman.yaml"), /A: 10.3.0.10/);
+});
+
+test("lists that do not fit the sites are refused", async (t) => {
+  const { at, run } = folder(t);
+  for (const [flags, expected] of [
+    ["--sites a", /Give 2 to 15 names/],
+    ["--sites a,b,A", /different values/],
+    ["--sites a,b,c", /--services does not match --sites. Give 3 values/],
+    ["--sites a,b,c,d", /--witnesses .* Give 5 values: .*, then one elsewhere/],
+    ["--addresses 10.1.0.1,10.2.0.1,10.3.0.1", /--addresses .* Give 2 values/],
+  ] as const)
+    assert.match(await run(`${INIT} --move www.example.com ${flags}`, 2), expected);
+  assert.match(await run("import keepalived.conf --sites a,b,c", 2), /takes two names/);
+  assert.match(await run("import keepalived.conf --witnesses w1,w2", 2), /Give 3 values/);
+  assert.deepEqual(readdirSync(at("")), []);
 });
 
 test("what is missing or wrong is named, and nothing is written", async (t) => {

@@ -2,8 +2,9 @@
 import { type Command, Option } from "commander";
 import { type Cli, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
+import { usageError } from "../exit-codes.js";
 import type { ImportOptions } from "../import/keepalived.js";
-import { QUESTIONS } from "../setup/questions.js";
+import { QUESTIONS, requireCounts } from "../setup/questions.js";
 
 export function registerImport(program: Command, cli: Cli): void {
   const option = ({ flag, text, parse }: (typeof QUESTIONS)[keyof typeof QUESTIONS]): Option =>
@@ -13,11 +14,19 @@ export function registerImport(program: Command, cli: Cli): void {
     .description("write an initial configuration from the keepalived.conf of one site")
     .argument("<file>", "keepalived.conf, or - for standard input")
     .addOption(option(QUESTIONS.cluster).default("main"))
-    .addOption(option(QUESTIONS.sites).default(["a", "b"], "a,b"))
+    .addOption(
+      option({ ...QUESTIONS.sites, text: "names of the two sites, the preferred one first" }).default(
+        ["a", "b"],
+        "a,b",
+      ),
+    )
     .addOption(option(QUESTIONS.witnesses))
     .option("--out <folder>", "output folder", ".")
     .option("--json", "print machine-readable JSON", false)
     .action(async (file: string, options: ImportOptions & { out: string; json: boolean }) => {
+      if (options.sites.length > 2)
+        throw usageError("--sites takes two names here: add further sites to the files afterwards");
+      requireCounts(options, options.sites);
       const { writeImported } = await import("../import/write.js");
       const result = await writeImported(file, options, options.out);
       if (options.json) return cli.json(result);

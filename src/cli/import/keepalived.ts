@@ -6,7 +6,7 @@
 import { isIP, isIPv6 } from "node:net";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { plainHost } from "../../schema/values.js";
-import { toYaml } from "../setup/first-files.js";
+import { toYaml, witnessName } from "../setup/first-files.js";
 import { leaveOut, type Statement, settingOf, statementsOf, take, takeItems } from "./keepalived-conf.js";
 import { adviceOn, notesOn } from "./keepalived-notes.js";
 import { targetOf } from "./keepalived-pool.js";
@@ -47,8 +47,7 @@ export function importKeepalived(
   const instances = instancesOf(conf);
   if (instances.length === 0) return null;
   const hosts = options.witnesses ?? EXAMPLES.witnesses;
-  const third = ["c", "third", "tie"].find((name) => !sites.includes(name));
-  const witnesses = hosts.map((host, at) => ({ id: `w-${sites[at] ?? third}`, site: sites[at], host }));
+  const witnesses = hosts.map((host, at) => ({ id: witnessName(sites[at], sites), site: sites[at], host }));
   const pairOf = (site: string): string[] => [`${site}-1`, `${site}-2`];
   const groups = instances.map((instance) => {
     const checks = checksOf(instance, conf, notes);

@@ -22,7 +22,14 @@ import { findPrimary, isFromWildcard, type Records, readRecords, type Zone, zone
 import { type Check, checksFor, failureOf, firstPassing, targetOf } from "./look-service.js";
 import { parseHost } from "./options.js";
 import { type Prompter, reasonOf, refuse } from "./prompt.js";
-import { EMBEDDED, GUIDED, type GuidedOptions, QUESTIONS } from "./questions.js";
+import {
+  EMBEDDED,
+  GUIDED,
+  type GuidedOptions,
+  needsTieBreaker,
+  QUESTIONS,
+  requireCounts,
+} from "./questions.js";
 
 interface Talk {
   readonly move: string;
@@ -39,11 +46,13 @@ interface Signed {
   readonly records: Records;
 }
 
+const USUAL_SITES = ["a", "b"] as const;
 const ALGORITHMS: readonly TsigKey["algorithm"][] = ["hmac-sha256", "hmac-sha512"];
 
 /** Throws `CliError`. */
 export async function askSetup(talk: Talk): Promise<Setup> {
   const { move, options, prompter } = talk;
+  requireCounts(options, options.sites ?? USUAL_SITES);
   const isAddress = move.includes("/");
   const service = await (isAddress ? askSites(talk, []) : askName(talk));
   const label = isAddress ? undefined : /^(?:www\.)?([a-z][a-z\d-]{0,49})\./.exec(move)?.[1];
@@ -95,10 +104,9 @@ async function askZone({ move, options, prompter, say }: Talk): Promise<Zone> {
 /** `current`: what the name points to now. */
 async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Setup, "sites" | "client">> {
   const { move, options, prompter, say } = talk;
-  const { sites: [a, b] = ["a", "b"], services, despiteChecks } = options;
+  const { sites: [a, ...standbys] = USUAL_SITES, services, despiteChecks } = options;
   const [name = move] = move.split("/");
   const given = options.addresses ?? services?.map(({ host }) => host);
-  const [givenA, givenB] = [options.serving ?? given?.[0], options.standby ?? given?.[1]];
   const read = (text: string): readonly string[] => {
     const hosts = parseHosts(text);
     if (hosts.includes(name)) refuse(`${name} is what moves: give the site's own address.`);
@@ -111,12 +119,15 @@ async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Se
       parse: read,
     },
     undefined,
-    givenA ?? (current.join() || undefined),
+    options.serving ?? given?.[0] ?? (current.join() || undefined),
   );
   const check = services === undefined ? await askCheck(talk, name, first) : services;
-  const siteOf = async (at: 0 | 1, hosts: readonly string[]): Promise<Site> => {
-    const id = at === 0 ? a : b;
-    const target = isCheck(check) ? targetOf(check, hosts) : { [check[at].kind]: check[at].target };
+  const sites: Site[] = [];
+  const nextSite = async (id: string, hosts: readonly string[]): Promise<Site> => {
+    const service = services?.[sites.length];
+    const target = isCheck(check)
+      ? targetOf(check, hosts)
+      : { ...(service && { [service.kind]: service.target }) };
     const failure = await failureOf(target);
     if (failure !== null && !despiteChecks)
       refuse(`Site ${id} fails the check: ${failure}. If you expect that, add --despite-checks.`);
@@ -125,20 +136,29 @@ async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Se
     );
     return { id, hosts, target };
   };
-  const serving = await siteOf(0, first);
-  const parse = (text: string): Promise<Site> => {
-    const hosts = read(text);
-    if (hosts.some((host) => first.includes(host)))
-      refuse(
-        `Site ${a} has that address. If ${name} points to both sites, remove the standby's record first.`,
-      );
-    if (current.length > 0 && first !== current && hosts !== current)
-      throw usage(`${name} points to ${listed(current)}, which is neither site: correct the addresses`);
-    return siteOf(1, hosts);
-  };
+  sites.push(await nextSite(a, first));
   const both = new Set(first.map(isIP)).size > 1 ? " (IPv4 and IPv6)" : "";
-  const text = `Address of the standby, site ${b}${both}?`;
-  const sites = [serving, await prompter.ask({ ...GUIDED.standby, text, parse }, undefined, givenB)];
+  for (const id of standbys) {
+    const parse = (text: string): Promise<Site> => {
+      const hosts = read(text);
+      const owner = sites.find((site) => hosts.some((host) => site.hosts.includes(host)));
+      if (owner !== undefined)
+        refuse(
+          `Site ${owner.id} has that address. If ${name} points to both sites, remove the standby's record first.`,
+        );
+      const isPointedTo = hosts === current || sites.some((site) => site.hosts === current);
+      if (id === standbys.at(-1) && current.length > 0 && !isPointedTo)
+        throw usage(
+          `${name} points to ${listed(current)}, which is none of the sites: correct the addresses`,
+        );
+      return nextSite(id, hosts);
+    };
+    const isSecond = id === standbys[0];
+    const { flag } = isSecond ? GUIDED.standby : QUESTIONS.addresses;
+    const text = `Address of the standby, site ${id}${both}?`;
+    const answer = (isSecond ? options.standby : undefined) ?? given?.[sites.length];
+    sites.push(await prompter.ask({ flag, text, parse }, undefined, answer));
+  }
   const client = isCheck(check) ? targetOf(check, [name]) : clientOf({ services: check, move });
   // A name without records cannot pass before the group is enabled.
   const failure = current.length > 0 || name !== move ? await failureOf(client) : null;
@@ -236,12 +256,14 @@ async function askWitness(talk: Talk, sites: readonly Site[]): Promise<Pick<Setu
   const isFixed = (host: string): boolean => ![move.replace(/\/.*/, ""), "0.0.0.0", "::"].includes(host);
   const own = (await ownAddresses(sites[1]?.hosts[0] ?? "")).filter(isFixed);
   const ids = sites.map(({ id }) => id);
-  const choice = `${ids.join(", ")}, or none for the tie-breaker`;
+  const mayBreakTies = needsTieBreaker(ids);
+  const choice = mayBreakTies ? `${ids.join(", ")}, or none for the tie-breaker` : `one of ${ids.join(", ")}`;
   const site = await prompter.ask(
     {
       ...GUIDED.site,
       text: `Site of this machine: ${choice}?`,
-      parse: (text) => (ids.includes(text) ? text : text === "none" ? undefined : refuse(`Give ${choice}.`)),
+      parse: (text) =>
+        ids.includes(text) ? text : text === "none" && mayBreakTies ? undefined : refuse(`Give ${choice}.`),
     },
     sites.find(({ hosts }) => hosts.some((host) => own.includes(host)))?.id ?? ids[0],
     options.site,

@@ -15,13 +15,16 @@ export interface FirstFiles {
   readonly delegation: readonly string[];
 }
 
-const SITES = [0, 1] as const;
+/** A witness is named after its site, and the tie-breaker after none of them. */
+export function witnessName(site: string | undefined, sites: readonly string[]): string {
+  const spare = sites.length === 2 ? ["c", "third", "tie"] : [..."cdefghijklmnopqrstuvwxyz"];
+  return `w-${site ?? spare.find((name) => !sites.includes(name))}`;
+}
 
 export function firstFiles(answers: Answers): FirstFiles {
   const { cluster, sites, services, move } = answers;
-  const third = ["c", "third", "tie"].find((name) => !sites.includes(name));
   const witnesses = answers.witnesses.map((host, at) => ({
-    id: `w-${sites[at] ?? third}`,
+    id: witnessName(sites[at], sites),
     site: sites[at],
     host,
     nameServer: isIP(host) === 0 ? host : `ns${at + 1}.${move}`,
@@ -58,15 +61,15 @@ export function firstFiles(answers: Answers): FirstFiles {
       groups: { [cluster]: groupOf(answers) },
     },
   );
-  const agents = (movesAddress(answers) ? SITES : []).map((at) => ({
-    name: sites[at],
-    host: services[at].host,
+  const agents = (movesAddress(answers) ? services : []).map(({ host }, at) => ({
+    name: sites[at] ?? "",
+    host,
     text: toYaml(
       `The agent on the host that serves at site ${sites[at]}; docs/reference/agent-file.md explains the keys.`,
       {
         cluster,
         site: sites[at],
-        listen: formatHostPort({ host: services[at].host, port: AGENT_PORT }),
+        listen: formatHostPort({ host, port: AGENT_PORT }),
         tls: {},
         witnesses: Object.fromEntries(witnesses.map(({ id, address }) => [id, address(7400)])),
         groups: { [cluster]: { addresses: { address: move, interface: answers.interface } } },
@@ -83,9 +86,9 @@ export function firstFiles(answers: Answers): FirstFiles {
 function groupOf(answers: Answers): object {
   const { services, addresses, move, nameServer: server, zone } = answers;
   const sites = Object.fromEntries(
-    SITES.map((at) => {
+    services.map(({ kind, target }, at) => {
       const address = movesAddress(answers) ? undefined : addresses?.[at];
-      const targets = { service: { [services[at].kind]: services[at].target, confirm: "300ms" } };
+      const targets = { service: { [kind]: target, confirm: "300ms" } };
       return [answers.sites[at], { targets, records: address && { [move]: { [typeOf(address)]: address } } }];
     }),
   );

@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { isMap, parseDocument } from "yaml";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { formatDuration } from "../../schema/values.js";
-import { toYaml } from "./first-files.js";
+import { toYaml, witnessName } from "./first-files.js";
 import type { Zone } from "./look-dns.js";
 import { CHECK_TIMEOUT_MS } from "./look-service.js";
 
@@ -46,7 +46,7 @@ export function movedIn(text: string): string | undefined {
 export function guidedFile({ move, cluster, sites, client, route, host, site }: Setup): string {
   const ids = sites.map(({ id }) => id);
   const addresses = Object.entries(PORTS).map(([key, port]) => [key, formatHostPort({ host, port })]);
-  const witness = `w-${site ?? ["c", "third", "tie"].find((name) => !ids.includes(name))}`;
+  const witness = witnessName(site, ids);
   const entries = sites.map(({ id, hosts, target }) => [
     id,
     { targets: { service: target }, records: route && { [move]: recordsOf(hosts) } },

@@ -24,7 +24,7 @@ import { CONFIRM, guidedFile, movedIn } from "./guided-file.js";
 import { refusal } from "./init.js";
 import { Machine } from "./machine.js";
 import { Prompter, reasonOf } from "./prompt.js";
-import { type GuidedOptions, QUESTIONS } from "./questions.js";
+import { type GuidedOptions, needsTieBreaker, QUESTIONS } from "./questions.js";
 import { createFolder, refuseToReplace } from "./tls-folder.js";
 
 const IN_USE =
@@ -156,7 +156,11 @@ function nextCommands({ isStandard, paths }: Machine, config: ClusterConfig, mov
     ...sites
       .filter((id) => id !== own)
       .map((id) => invite(`witness --site ${id}`, `for a machine at site ${id}`)),
-    ...(own === null ? [] : [invite("witness", "for the tie-breaker, at a third location")]),
+    ...(own === null || !needsTieBreaker(sites)
+      ? []
+      : [
+          invite("witness", `for the tie-breaker, at ${sites.length === 2 ? "a third" : "another"} location`),
+        ]),
     ...(move.includes("/") ? sites : []).map((id) =>
       invite(`agent --site ${id}`, `for the service's host at site ${id}`),
     ),

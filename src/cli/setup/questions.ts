@@ -1,12 +1,15 @@
 /** The inputs of `pointsman init`. Each is a flag, and is prompted for if the flag is missing. */
 import { isIP } from "node:net";
 import { ID_PATTERN } from "../../core/base/ids.js";
+import { WITNESSES_MAX } from "../../core/model/config.js";
 import { hostPortOf, isHostName, readHostPort } from "../../io/net/host-port.js";
+import { listed } from "../../text/words.js";
+import { usageError } from "../exit-codes.js";
 import { parseHost } from "./options.js";
 import { Prompter, refuse } from "./prompt.js";
 
-/** For the primary site, then for the standby. */
-type Pair<T> = readonly [T, T];
+/** One value for each site, the preferred site first. */
+type BySite<T> = readonly [T, ...T[]];
 
 /** A check of the service, and the host that it probes. */
 export interface Service {
@@ -17,13 +20,13 @@ export interface Service {
 
 export interface Answers {
   readonly cluster: string;
-  readonly sites: Pair<string>;
-  /** Three hosts; the third is the tie-breaker. */
+  readonly sites: BySite<string>;
+  /** A host at each site, and then the tie-breaker, if there is one. */
   readonly witnesses: readonly string[];
-  readonly services: Pair<Service>;
+  readonly services: BySite<Service>;
   readonly move: string;
   readonly interface?: string;
-  readonly addresses?: Pair<string>;
+  readonly addresses?: BySite<string>;
   readonly nameServer?: string;
   readonly zone?: string;
 }
@@ -47,24 +50,29 @@ export function movesAddress({ move }: Answers): boolean {
   return move.includes("/");
 }
 
+/** Each site has a witness, and the number of witnesses should be odd. */
+export function needsTieBreaker(sites: readonly string[]): boolean {
+  return sites.length % 2 === 0;
+}
+
 /** In the order in which they are asked. */
 export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Key]> } = {
   cluster: { flag: "--cluster <name>", text: "name of the service, such as shop", parse: parseId },
   sites: {
     flag: "--sites <a,b>",
-    text: "names of the two sites, the preferred one first",
-    parse: (text) => pair(text, parseId),
+    text: "names of two or more sites, the preferred one first",
+    parse: parseSites,
     usual: () => "a,b",
   },
   witnesses: {
     flag: "--witnesses <a,b,c>",
-    text: "hosts of the three witnesses: one at each site, then one elsewhere",
-    parse: (text) => splitValues(text, 3).map(parseHost),
+    text: "hosts of the witnesses: one at each site, then one elsewhere if the number of sites is even",
+    parse: (text) => parseList(text, parseHost),
   },
   services: {
     flag: "--services <a,b>",
-    text: "how to check the service at each site: two URLs, or host:port twice",
-    parse: (text) => pair(text, parseService),
+    text: "how to check the service at each site: a URL or host:port for each",
+    parse: (text) => parseList(text, parseService),
   },
   move: {
     flag: "--move <what>",
@@ -81,9 +89,12 @@ export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Ke
   addresses: {
     flag: "--addresses <a,b>",
     text: "IP address that the name points to for each site",
-    parse: (text) => pair(text, (one) => (isIP(one) === 0 ? refuse(`${one} is not an IP address.`) : one)),
-    usual: ({ services: [a, b] }) =>
-      isIP(a.host) !== 0 && isIP(b.host) !== 0 && a.host !== b.host ? `${a.host},${b.host}` : undefined,
+    parse: (text) =>
+      parseList(text, (one) => (isIP(one) === 0 ? refuse(`${one} is not an IP address.`) : one)),
+    usual: ({ services }) => {
+      const hosts = services.map(({ host }) => host);
+      return hosts.every(isIP) && areDistinct(hosts) ? hosts.join() : undefined;
+    },
     isNeeded: (before) => !movesAddress(before),
   },
   nameServer: {
@@ -110,7 +121,7 @@ export const GUIDED = {
     flag: "--serving <addresses>",
     text: "the service at the first site; default: the name's records",
   },
-  standby: { flag: "--standby <addresses>", text: "the service at the standby site, or a name for a CNAME" },
+  standby: { flag: "--standby <addresses>", text: "the service at the second site, or a name for a CNAME" },
   keyFile: { flag: "--key-file <file>", text: "the DNS key, as tsig-keygen prints it" },
   keyName: { flag: "--key-name <name>", text: "its name, if the file holds only the secret" },
   site: { flag: "--site <name>", text: "site of this machine, or none for the tie-breaker" },
@@ -139,10 +150,17 @@ export async function completeAnswers(given: Partial<Answers>): Promise<Answers>
   const reader = new Prompter();
   try {
     for (const [key, question] of all) {
+      if (answers.sites !== undefined) requireCounts(given, answers.sites);
       if (answers[key] !== undefined || question.isNeeded?.(answers) === false) continue;
       const usual = question.usual?.(answers);
+      const parse = (text: string): unknown => {
+        const value = question.parse(text);
+        const remedy = countRemedy(key, value, answers.sites);
+        return remedy === null ? value : refuse(remedy);
+      };
       Object.assign(answers, {
-        [key]: isAsking || usual === undefined ? await reader.ask(question, usual) : question.parse(usual),
+        [key]:
+          isAsking || usual === undefined ? await reader.ask({ ...question, parse }, usual) : parse(usual),
       });
     }
     return answers;
@@ -151,16 +169,38 @@ export async function completeAnswers(given: Partial<Answers>): Promise<Answers>
   }
 }
 
-function splitValues(text: string, count: number): string[] {
-  const words = text.split(/[\s,]+/).filter((word) => word !== "");
-  if (words.length !== count || new Set(words).size !== count)
-    refuse(`Give ${count} different values, separated by commas.`);
-  return words;
+/** Throws `CliError` if a flag's list does not fit the sites. Flags come in any order, so no parser can tell. */
+export function requireCounts(given: object, sites: readonly string[]): void {
+  for (const [key, value] of Object.entries(given)) {
+    const remedy = countRemedy(key, value, sites);
+    if (remedy !== null) throw usageError(`--${key} does not match --sites. ${remedy}`);
+  }
 }
 
-function pair<T>(text: string, parse: (one: string) => T): Pair<T> {
-  const [first = "", second = ""] = splitValues(text, 2);
-  return [parse(first), parse(second)];
+function countRemedy(key: string, value: unknown, sites: readonly string[]): string | null {
+  if (key === "sites" || !Array.isArray(value)) return null;
+  const hasTieBreaker = key === "witnesses" && needsTieBreaker(sites);
+  const count = sites.length + (hasTieBreaker ? 1 : 0);
+  if (value.length === count) return null;
+  return `Give ${count} values: one each for sites ${listed(sites)}${hasTieBreaker ? ", then one elsewhere" : ""}.`;
+}
+
+function areDistinct(words: readonly string[]): boolean {
+  return new Set(words).size === words.length;
+}
+
+function parseList<T>(text: string, parse: (one: string) => T): BySite<T> {
+  const [first, ...rest] = text.split(/[\s,]+/).filter((word) => word !== "");
+  if (first === undefined || !areDistinct([first, ...rest]))
+    refuse("Give different values, separated by commas.");
+  return [parse(first), ...rest.map(parse)];
+}
+
+function parseSites(text: string): BySite<string> {
+  const sites = parseList(text.toLowerCase(), parseId);
+  if (sites.length < 2 || sites.length > WITNESSES_MAX)
+    refuse(`Give 2 to ${WITNESSES_MAX} names, separated by commas.`);
+  return sites;
 }
 
 function parseId(text: string): string {
