@@ -13,7 +13,7 @@
  * After each case, no acknowledged row may be missing, except after an asynchronous failover whose report and rejoin
  * account for it. Two databases never acknowledge writes at once, and both end equal. The only repair is
  * `rejoin --discard`, except under restore/ and hazard/, which play an administrator's mishaps and their remedies.
- * Outages are printed and not checked.
+ * Outages are printed and not checked. scale/large needs 10 GB of disk in TMPDIR; POINTSMAN_E2E_MEGABYTES resizes it.
  * The last line is one JSON object. Exit code 1: a case failed. POINTSMAN_E2E_KEEP names a folder for the logs.
  */
 import { existsSync } from "node:fs";

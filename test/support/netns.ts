@@ -21,6 +21,8 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { delayLineWords } from "./delay-line.js";
 
+const DELAY_DEVICE = "delay0";
+
 const PREFIX = "pml";
 const MANAGEMENT_SITES_MAX = 8;
 const MANAGEMENT_LABS = 2 ** 17 / 4 / MANAGEMENT_SITES_MAX;
@@ -166,7 +168,7 @@ export class NetLab {
 
   /** From now on, each packet between two sites takes that long. Needs /dev/net/tun and perl. */
   async delay(ms: number): Promise<void> {
-    const device = "delay0";
+    const device = DELAY_DEVICE;
     const words = ["netns", "exec", this.#router, ...delayLineWords(device, ms)];
     const line = spawn("ip", words, { stdio: ["pipe", "pipe", "pipe"] });
     this.#children.add(line);
@@ -186,6 +188,18 @@ export class NetLab {
         ipIn(this.#router, ["rule", "add", "iif", `s${site}c${carrier}`, "lookup", "200"]);
     this.#isDelayed = true;
     this.#apply();
+  }
+
+  /** Allows packets of 64 kB between delayed sites. With ordinary ones, the delay line would limit a large copy. */
+  widen(): void {
+    const set = (namespace: string, device: string): unknown =>
+      ipIn(namespace, ["link", "set", device, "mtu", "65000"]);
+    set(this.#router, DELAY_DEVICE);
+    for (const site of this.#everySite())
+      for (let carrier = 0; carrier < this.carriers; carrier++) {
+        set(this.#router, `s${site}c${carrier}`);
+        set(this.namespace(site), `c${carrier}`);
+      }
   }
 
   /** Drops every packet from one site to another; the other direction goes on. */

@@ -50,8 +50,12 @@ export function judge(evidence: Evidence): Judgement {
   const broken = [...lossFaults(evidence, lost)];
   if (acks.length === 0) broken.push("no write was acknowledged");
   if (overlaps(acks)) broken.push("both databases acknowledged writes at the same time");
-  if (!isDeepStrictEqual(contents.a, contents.b)) broken.push("the sites' data differs");
+  if (!areEqual(contents)) broken.push("the sites' data differs");
   return { lost, broken };
+}
+
+export function areEqual(contents: Evidence["contents"]): boolean {
+  return Object.values(contents).every((one) => isDeepStrictEqual(one, contents.a));
 }
 
 function* lossFaults({ lossBytes, rowBytes, failover }: Evidence, lost: readonly Ack[]): Generator<string> {

@@ -1,6 +1,5 @@
 /** Plays one case on a scene, waits until the group has recovered, and has the result checked. */
 import assert from "node:assert/strict";
-import { isDeepStrictEqual } from "node:util";
 import type { DataLoss } from "../../../../src/core/model/data.js";
 import { describeLoss } from "../../../../src/core/model/data-text.js";
 import type { AuditRecord, Plan } from "../../../../src/core/model/state.js";
@@ -8,7 +7,7 @@ import { until } from "../../../support/until.js";
 import type { Place } from "../tickets/deployment.js";
 import type { HostName } from "../tickets/network.js";
 import { clockMs, FROM_WALL_MS } from "../tickets/watched.js";
-import { type Evidence, type Judgement, judge, outageMs } from "./judge.js";
+import { areEqual, type Evidence, type Judgement, judge, outageMs } from "./judge.js";
 import { type DataScene, dataAt, other } from "./scene.js";
 
 export interface Roles {
@@ -27,6 +26,7 @@ export interface Played {
   readonly failover?: Evidence["failover"];
   /** When each decision was made and each step ended, in ms since the case began; up to a tick too early. */
   readonly steps: string;
+  readonly figures: DataScene["figures"];
 }
 
 /** `leader`: null for an act that begins at the first start. Throws if a promise was broken. */
@@ -40,6 +40,7 @@ export async function play(scene: DataScene, act: Act, leader: Place | null = "c
     index = (await on.status("c")).raft.applied;
   }
   scene.judgedIndex = index;
+  scene.figures = undefined;
   const fromMs = clockMs();
   await act(scene, { primary, standby: other(primary) });
   const { acks, lost, failover } = await settleAndJudge(scene);
@@ -52,6 +53,7 @@ export async function play(scene: DataScene, act: Act, leader: Place | null = "c
     lost: lost.length,
     failover,
     steps: steps.join(", "),
+    figures: scene.figures,
   };
 }
 
@@ -90,11 +92,12 @@ export async function settleAndJudge(
 }
 
 /** Gives the last rows time to reach the standby. */
-function finalContents({ servers }: DataScene): Promise<Evidence["contents"]> {
+function finalContents({ servers, sites }: DataScene): Promise<Evidence["contents"]> {
   const endMs = clockMs() + 10_000;
-  return until("both databases answer", async () => {
-    const [a, b] = await Promise.all([servers.a.contents(), servers.b.contents()]);
-    return (isDeepStrictEqual(a, b) || clockMs() > endMs) && { a, b };
+  return until("all databases answer", async () => {
+    const entries = await Promise.all(sites.map(async (site) => [site, await servers[site].contents()]));
+    const contents: Evidence["contents"] = Object.fromEntries(entries);
+    return (areEqual(contents) || clockMs() > endMs) && contents;
   });
 }
 

@@ -5,12 +5,15 @@ import { type HostName } from "../tickets/network.js";
 import { SYNC } from "./cases.js";
 import { copyCases } from "./copy-acts.js";
 import { type Activity, type Contents, type Defect, type Kind, type Repair, type Server, type ServerPlace } from "./kind.js";
+import { largeDatabase } from "./large-database.js";
+import { PGBENCH } from "./pgbench.js";
 import { PORT, open, type Connection } from "./postgresql-client.js";
 import { COMMIT_CASES } from "./postgresql-commits.js";
 import { POSTGRESQL_HAZARDS } from "./postgresql-hazards.js";
 import { readerCases } from "./postgresql-readers.js";
 import { SLOT_CASES } from "./postgresql-slots.js";
 import { TLS_CASES } from "./postgresql-tls.js";
+import { threeSites } from "./three-sites.js";
 import { UPGRADE_CASES } from "./upgrade-acts.js";
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -68,7 +71,7 @@ export class Postgresql implements Server {
   constructor(place: ServerPlace) {
     const { host, site, bin, addresses } = place;
     this.place = place;
-    const hosts = { a: `${addresses.a}:${PORT}`, b: `${addresses.b}:${PORT}` };
+    const hosts = Object.fromEntries(Object.entries(addresses).map(([name, at]) => [name, `${at}:${PORT}`]));
     this.settings = { postgresql: { data: DATA, bin, hosts } };
     const [home, sockets] = [host.outside(HOME), host.outside("/run/postgresql")];
     this.log = join(home, "server.log");
@@ -268,6 +271,6 @@ export const POSTGRESQL: Kind = {
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
-  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES, ...copyCases("postgresql"), ...SLOT_CASES, ...UPGRADE_CASES],
+  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES, ...copyCases("postgresql"), ...SLOT_CASES, ...UPGRADE_CASES, ...threeSites("scale"), ...largeDatabase(PGBENCH)],
   server: (place) => new Postgresql(place),
 };

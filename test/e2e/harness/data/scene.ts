@@ -10,7 +10,7 @@ import { LEASE_DEFAULTS } from "../../../../src/core/model/lease.js";
 import type { AuditRecord } from "../../../../src/core/model/state.js";
 import { until } from "../../../support/until.js";
 import { THIS } from "../../../upgrade/packages.js";
-import { Deployment, PLACE, PLACES, type Place } from "../tickets/deployment.js";
+import { Deployment, PLACE, PLACES, type Place, THIRD_SITE } from "../tickets/deployment.js";
 import { HOSTS, type HostName, type TicketsNetwork } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import { clockMs } from "../tickets/watched.js";
@@ -23,6 +23,10 @@ export type Servers = Readonly<Record<HostName, Server>>;
 export interface Setup {
   /** Null: `loss: none`. */
   readonly lossBytes: number | null;
+  /** Further keys of the group's `data`. */
+  readonly data?: object;
+  /** The tie-breaker's host has a database too, as site c. */
+  readonly hasThirdSite?: boolean;
   /** Further keys of the group. */
   readonly group?: object;
   /** Starts the receivers, and returns the `notify` of the witnesses' file. */
@@ -38,6 +42,10 @@ export interface Setup {
 
 export const other = (site: HostName): HostName => (site === "a" ? "b" : "a");
 
+function sitesOf({ hasThirdSite }: Setup): readonly HostName[] {
+  return hasThirdSite ? [...HOSTS, THIRD_SITE] : HOSTS;
+}
+
 export function dataAt({ data }: GroupReport, site: HostName): SiteData | undefined {
   return data?.sites.find((one) => one.site === site);
 }
@@ -46,28 +54,34 @@ export class DataScene {
   readonly on: Deployment;
   readonly kind: Kind;
   readonly setup: Setup;
+  readonly sites: readonly HostName[];
   readonly servers: Servers;
   readonly writers: Writers;
   /** The `Diverged.id` of each `rejoin --discard`. */
   readonly discarded = new Set<string>();
   /** The switches up to this entry of the log are accounted for. */
   judgedIndex = 0;
+  /** What the current case has measured itself. It is printed with the result. */
+  figures: object | undefined;
 
   private constructor(on: Deployment, kind: Kind, setup: Setup, servers: Servers) {
     this.on = on;
     this.kind = kind;
     this.setup = setup;
+    this.sites = sitesOf(setup);
     this.servers = servers;
-    this.writers = new Writers(on.network, kind.client);
+    this.writers = new Writers(on.network, kind.client, this.sites);
   }
 
   /** `root`: the built checkout or package that is deployed. */
   static async create(kind: Kind, bin: string, setup: Setup, root = THIS): Promise<DataScene> {
+    const sites = sitesOf(setup);
     const servers = {} as Record<HostName, Server>;
     const setUp = async (on: Deployment): Promise<void> => {
       const { lab } = on.network;
-      const addresses = { a: lab.address(PLACE.a), b: lab.address(PLACE.b) };
-      for (const site of HOSTS) {
+      const addresses = {} as Record<HostName, string>;
+      for (const site of sites) addresses[site] = lab.address(PLACE[site]);
+      for (const site of sites) {
         const [host, managementAddress] = [on.host(site), lab.managementAddress(PLACE[site])];
         if (setup.hasSmallDisks) await new Disk(host, kind.home).create();
         servers[site] = kind.server({ site, host, bin, addresses, managementAddress });
@@ -80,9 +94,10 @@ export class DataScene {
       }
       await (setup.databases?.(servers, on) ?? servers.a.create());
     };
-    const data = { loss: setup.lossBytes === null ? "none" : `${setup.lossBytes >> 20}MB` };
+    const data = { loss: setup.lossBytes === null ? "none" : `${setup.lossBytes >> 20}MB`, ...setup.data };
     const on = await Deployment.create({
       root,
+      sites,
       delayMs: 10,
       others: setup.others,
       service: { port: kind.port, setUp },
@@ -145,9 +160,11 @@ export class DataScene {
     assert.equal(answer.kind, "accepted", JSON.stringify(answer));
   }
 
-  /** What `pointsman agent check` prints at both hosts. */
+  /** What `pointsman agent check` prints at each site. */
   async checkAgents(): Promise<string> {
-    const ended = await Promise.all(HOSTS.map((site) => this.on.host(site).type("pointsman agent check")));
+    const ended = await Promise.all(
+      this.sites.map((site) => this.on.host(site).type("pointsman agent check")),
+    );
     return ended.map(({ output }) => output.replace(/\s+/g, " ")).join("\n");
   }
 
@@ -191,32 +208,33 @@ export class DataScene {
     this.discarded.add(diverged.id);
   }
 
-  /** Waits until new rows reach both sites and the group could fail over. Returns the primary. */
+  /** Waits until new rows reach all sites and the group could fail over. Returns the primary. */
   settle(): Promise<HostName> {
     // Until the agents have renewed, "ready" may be from before the fault.
     const fromMs = clockMs() + LEASE_DEFAULTS.wan.renewEveryMs;
     this.writers.run();
-    return this.see("both sites get new rows, and the group is ready", async (report) => {
+    return this.see("all sites get new rows, and the group is ready", async (report) => {
       const { ticket, plan } = report.group;
       if (ticket.status !== "held" || plan?.status === "running") return false;
       const primary = ticket.site as string as HostName;
-      const standby = other(primary);
-      await this.consent(report, standby);
-      if (report.readiness?.state !== "ready" || dataAt(report, standby)?.unfit !== null) return false;
+      const standbys = this.sites.filter((site) => site !== primary);
+      for (const site of standbys) await this.consent(report, site);
+      if (report.readiness?.state !== "ready") return false;
+      if (standbys.some((site) => dataAt(report, site)?.unfit !== null)) return false;
       const row = this.writers.latest("outside", primary, fromMs);
       if (row === undefined || this.writers.latest(primary, primary, fromMs) === undefined) return false;
       const views = await Promise.all(PLACES.map((place) => this.on.status(place)));
       if (views.some(({ groups }) => groups[0]?.readiness?.state !== "ready")) return false;
-      return (
-        !(await this.servers[standby].isWritable()) && (await this.servers[standby].has(row.id)) && primary
-      );
+      for (const site of standbys)
+        if ((await this.servers[site].isWritable()) || !(await this.servers[site].has(row.id))) return false;
+      return primary;
     });
   }
 
   async destroy(): Promise<void> {
     try {
-      for (const site of HOSTS) await this.on.agent(site).powerOff();
-      for (const site of HOSTS) await this.servers[site].destroy();
+      for (const site of this.sites) await this.on.agent(site).powerOff();
+      for (const site of this.sites) await this.servers[site].destroy();
     } finally {
       await this.on.destroy();
     }

@@ -18,7 +18,7 @@ const HANGING_EVERY_MS = 2000;
 const [client, writer, address, first] = process.argv.slice(2) as [string, Writer, string, string];
 const { connect } = (await import(client)) as { connect: Connect };
 const isOutside = writer === "outside";
-const avoidUntilMs = { a: 0, b: 0 };
+const avoidUntilMs = { a: 0, b: 0, c: 0 };
 let nextId = Number(first);
 let isOn = false;
 process.on("message", (message) => (isOn = message === true)).on("disconnect", () => process.exit(0));

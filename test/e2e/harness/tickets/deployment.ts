@@ -42,6 +42,9 @@ export const PLACE = { ...HOST, c: 3 } as const;
 export type Place = keyof typeof PLACE;
 export const PLACES: readonly Place[] = ["a", "b", "c"];
 
+/** The tie-breaker's host as a third site. `HostName` leaves it out, because nearly every test is about a pair. */
+export const THIRD_SITE = "c" as HostName;
+
 const ADMIN_PORT = 7401;
 export const DASHBOARD_PORT = 7403;
 /** The witnesses' user, if they are `unprivileged`. */
@@ -64,6 +67,8 @@ export interface DeploymentOptions {
   readonly edit?: ((document: Written, network: TicketsNetwork) => void | Promise<void>) | undefined;
   /** True: witnesses run as an ordinary user, as their unit says. Default: as root, so hooks can use a test's files. */
   readonly unprivileged?: boolean;
+  /** Default: a and b. */
+  readonly sites?: readonly HostName[];
   /** How many further machines the network has. */
   readonly others?: number | undefined;
   /** A folder on the disk that the tie-breaker uses. */
@@ -300,19 +305,24 @@ export class Deployment extends Watched {
   }
 
   async #setUp(options: DeploymentOptions): Promise<void> {
-    const { root, delayMs, edit, diskOfC, unprivileged, underSystemd, service } = options;
+    const { root, delayMs, edit, diskOfC, unprivileged, underSystemd, service, sites = HOSTS } = options;
     const directory = this.#directory;
     const { lab } = this.network;
     this.network.join(PLACE.c);
     if (delayMs !== undefined) await lab.delay(delayMs);
     const address = (place: Place): string => lab.address(PLACE[place]);
+    const isSite = (place: Place): place is HostName => sites.some((site) => site === place);
     const flags = {
       cluster: GROUP,
-      sites: HOSTS.join(),
+      sites: sites.join(),
       witnesses: PLACES.map(address).join(),
-      services: HOSTS.map((host) =>
-        service === undefined ? `http://${address(host)}:${HTTP_PORT}/` : `${address(host)}:${service.port}`,
-      ).join(),
+      services: sites
+        .map((host) =>
+          service === undefined
+            ? `http://${address(host)}:${HTTP_PORT}/`
+            : `${address(host)}:${service.port}`,
+        )
+        .join(),
       move: `${VIP}/24`,
       interface: "lan0",
       admin: "operator",
@@ -348,7 +358,7 @@ export class Deployment extends Watched {
         chownSync(host.outside("/etc/pointsman/tls/witness.key"), NOBODY, 0);
       }
       add(`w-${place}`, () => host.unitFile("pointsman@.service").replaceAll("%i", `w-${place}`));
-      if (place === "c") continue;
+      if (!isSite(place)) continue;
       copy(`agent-${place}.yaml`, "agent.yaml");
       copy(`pointsman-tls/agent-${place}`, "tls");
       if (underSystemd !== undefined) {
@@ -365,7 +375,7 @@ export class Deployment extends Watched {
       this.#systemds.get(host)?.run("systemctl enable --now pointsman-agent") ??
       Promise.all([service === undefined && this.service(host).start(), this.agent(host).start()]);
     // In the order of the commands that `init` prints.
-    await Promise.all(HOSTS.map(start));
+    await Promise.all(sites.map(start));
     await Promise.all(PLACES.map((place) => this.witness(place).start()));
     if (service === undefined) this.watch(VIP);
   }

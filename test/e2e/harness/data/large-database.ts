@@ -1,0 +1,137 @@
+/**
+ * A database of 2 GB on disk, under load: a first copy, a planned move, a failover, and the old primary's return.
+ * A kind supplies a `Workload`. POINTSMAN_E2E_MEGABYTES sets another size.
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../support/until.js";
+import type { HostName } from "../tickets/network.js";
+import { clockMs } from "../tickets/watched.js";
+import { type Case, on as casesOn } from "./cases.js";
+import { cutOff } from "./faults.js";
+import { outageMs } from "./judge.js";
+import type { Server } from "./kind.js";
+import { assertServesAll } from "./rows.js";
+import { type DataScene, dataAt, type Setup } from "./scene.js";
+
+const MEGABYTES = Number(process.env["POINTSMAN_E2E_MEGABYTES"] ?? 2048);
+/** Before each switch, so that the servers have changed pages to write. */
+const LOAD_MS = 20_000;
+const REBUILD_MS = 600_000;
+
+export interface Workload {
+  /** The smallest loss that the kind can keep. */
+  readonly setup: Setup;
+  /** What the old primary's agent must log when it has rejoined. */
+  readonly rejoined: RegExp;
+  /** Starts a primary of at least that size, with the guide's settings. */
+  create(server: Server, megabytes: number): Promise<void>;
+  /** Loads the virtual address, through any outage, until the signal. Counts the acknowledged transactions. */
+  run(scene: DataScene, signal: AbortSignal): Promise<number>;
+  /** Reads all of the load's data, and throws if it is inconsistent. */
+  audit(server: Server): Promise<{ readonly transactions: number; readonly checksum: string }>;
+}
+
+interface Phase {
+  readonly tookMs: number;
+  /** The longest time without an acknowledged write. */
+  readonly gapMs: number;
+}
+
+async function timed({ writers }: DataScene, work: () => Promise<unknown>): Promise<Phase> {
+  const fromMs = clockMs();
+  await work();
+  await writers.servedAnywhere();
+  return { tookMs: Math.round(clockMs() - fromMs), gapMs: outageMs(writers.acks, fromMs) };
+}
+
+/** Waits until the site could take over, and returns the progress that it has reported meanwhile. */
+async function rejoin(scene: DataScene, site: HostName): Promise<string[]> {
+  const progress = new Set<string>();
+  const { facts } = await until(
+    `${site} is a fit standby`,
+    async () => {
+      const data = dataAt(await scene.report(), site);
+      if (data?.facts?.progress !== undefined) progress.add(data.facts.progress);
+      return (data?.facts?.diverged?.isWaiting || (data?.facts?.following && data.unfit === null)) && data;
+    },
+    { everyMs: 250, timeoutMs: REBUILD_MS },
+  );
+  assert.ok(!facts?.diverged?.isWaiting, `${site} waits for a person: ${JSON.stringify(facts?.diverged)}`);
+  return [...progress];
+}
+
+async function firstCopy(scene: DataScene): Promise<void> {
+  const isShown = async (): Promise<boolean> => /copying: .+ of /.test(await scene.pointsman("status"));
+  const [progress] = await Promise.all([
+    rejoin(scene, "b"),
+    until("status shows the copy", isShown, { everyMs: 500 }),
+  ]);
+  assert.ok(progress.filter((text) => text.startsWith("copying: ")).length > 1, `no progress: ${progress}`);
+}
+
+async function phases(scene: DataScene, { rejoined }: Workload): Promise<Record<string, Phase>> {
+  const { on, writers } = scene;
+  const copy = await timed(scene, () => firstCopy(scene));
+  await on.lead("c");
+  assert.equal(await scene.settle(), "a");
+  const undisturbed = await timed(scene, () => sleep(LOAD_MS));
+  const move = await timed(scene, () => scene.beginMove("b").then(() => writers.served("b")));
+  const follow = await timed(scene, () => rejoin(scene, "a"));
+  await sleep(LOAD_MS);
+  assert.equal(await scene.settle(), "b");
+  // Unlike a kill, a cut always leaves log that only the old primary has.
+  const failover = await timed(scene, () => {
+    cutOff(scene, "b", true);
+    return writers.served("a");
+  });
+  if (scene.setup.lossBytes === null) await assertServesAll(scene, "a");
+  const log = (): string => readFileSync(on.agent("b").log, "utf8");
+  const { length } = log();
+  cutOff(scene, "b", false);
+  const rebuild = await timed(scene, () => rejoin(scene, "b"));
+  assert.equal(await scene.settle(), "a");
+  assert.match(log().slice(length), rejoined);
+  return { copy, undisturbed, move, follow, failover, rebuild };
+}
+
+async function underLoad(scene: DataScene, workload: Workload): Promise<void> {
+  const { servers, writers } = scene;
+  writers.run();
+  await writers.served("a");
+  const [load, fromMs] = [new AbortController(), clockMs()];
+  const [transactions, times] = await Promise.all([
+    workload.run(scene, load.signal),
+    phases(scene, workload).finally(() => load.abort()),
+  ]);
+  const perSecond = Math.round((1000 * transactions) / (clockMs() - fromMs));
+  scene.figures = { megabytes: MEGABYTES, transactions, perSecond, ...times };
+  await scene.settle();
+  const [a, b] = await Promise.all([workload.audit(servers.a), workload.audit(servers.b)]);
+  assert.deepEqual(a, b);
+  assert.ok(transactions > 0, "the load committed nothing");
+  if (scene.setup.lossBytes === null)
+    assert.ok(
+      a.transactions >= transactions,
+      `only ${a.transactions} of ${transactions} transactions are left`,
+    );
+  assert.deepEqual([...scene.discarded], [], "a rejoin waited for a person");
+}
+
+export function largeDatabase(workload: Workload): Case[] {
+  const databases: Setup["databases"] = async ({ a }, on) => {
+    const { directory } = on.host("a");
+    const type = execFileSync("findmnt", ["-fno", "FSTYPE", "-T", directory], { encoding: "utf8" }).trim();
+    assert.notEqual(type, "tmpfs", `${directory} is in memory: set TMPDIR to a folder on a disk`);
+    on.network.lab.widen();
+    await workload.create(a, MEGABYTES);
+  };
+  return casesOn(
+    "scale",
+    { ...workload.setup, databases },
+    { large: (scene) => underLoad(scene, workload) },
+    null,
+  );
+}
