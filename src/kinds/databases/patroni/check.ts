@@ -1,12 +1,13 @@
 /** Finds what a member lacks: PostgreSQL's own needs, and Patroni's. */
-import { type HostFault } from "../../../core/model/readiness.js";
+
+import { realpath } from "node:fs/promises";
+import type { HostFault } from "../../../core/model/readiness.js";
 import { check as checkServer } from "../postgresql/check.js";
-import { type Session } from "../postgresql/session.js";
+import type { Session } from "../postgresql/session.js";
 import { cautions } from "./cautions.js";
 import { AccessDenied, asksAgent, type Dynamic } from "./cluster.js";
-import { type PatroniConfig } from "./file.js";
-import { type Member } from "./member.js";
-import { realpath } from "node:fs/promises";
+import type { PatroniConfig } from "./file.js";
+import type { Member } from "./member.js";
 
 /** What makes the agent unable to manage this member; null: nothing. */
 export async function whyUnusable(member: Member, { config, data }: PatroniConfig): Promise<string | null> {

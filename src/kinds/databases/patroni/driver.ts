@@ -1,11 +1,11 @@
 /** One member of a Patroni cluster. Each site has its own, and all but the primary site's are standby clusters. */
-import { type SiteId } from "../../../core/base/ids.js";
-import { type DataFacts } from "../../../core/model/data.js";
-import { type Branch, type DataHistory } from "../../../core/model/data-history.js";
-import { type HostFault } from "../../../core/model/readiness.js";
+import type { SiteId } from "../../../core/base/ids.js";
+import type { DataFacts } from "../../../core/model/data.js";
+import type { Branch, DataHistory } from "../../../core/model/data-history.js";
+import type { HostFault } from "../../../core/model/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
-import { type Change, type Database, type DatabasePlace } from "../contract.js";
+import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { writablePaths } from "../postgresql/driver.js";

@@ -1,18 +1,19 @@
 /** A PostgreSQL server under Patroni. Whenever the agent halts it, Patroni ends too, so only one is in charge. */
-import { type SiteId } from "../../../core/base/ids.js";
+
+import { mkdir, rm } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import type { SiteId } from "../../../core/base/ids.js";
 import { exists, replaceFile } from "../../../io/files.js";
-import { splitHostPort, type HostPort } from "../../../io/net/host-port.js";
-import { type DatabasePlace } from "../contract.js";
+import { type HostPort, splitHostPort } from "../../../io/net/host-port.js";
+import type { DatabasePlace } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { SECURITY_OPTION } from "../postgresql/conninfo.js";
 import { Server } from "../postgresql/server.js";
-import { slotOf, type Settings } from "../postgresql/settings.js";
+import { type Settings, slotOf } from "../postgresql/settings.js";
 import { Cluster } from "./cluster.js";
 import { Daemon } from "./daemon.js";
-import { type PatroniConfig, type PatroniFile } from "./file.js";
-import { mkdir, rm } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import type { PatroniConfig, PatroniFile } from "./file.js";
 
 const LOCATE_MS = 2000;
 

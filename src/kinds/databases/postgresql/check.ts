@@ -1,6 +1,9 @@
 /** Finds what the server lacks for a failover and a rejoin. Each host tries its own logins at all the others. */
-import { type SiteId } from "../../../core/base/ids.js";
-import { type HostFault } from "../../../core/model/readiness.js";
+
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
+import type { SiteId } from "../../../core/base/ids.js";
+import type { HostFault } from "../../../core/model/readiness.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { exists } from "../../../io/files.js";
 import { nullIfMissing } from "../directory.js";
@@ -11,13 +14,11 @@ import { OwnFiles } from "./own-files.js";
 import { readPidFile } from "./processes.js";
 import { proveCopy } from "./proof.js";
 import { HAS_TARGET, recoveryProblems } from "./recovery.js";
-import { type Server } from "./server.js";
-import { type Session } from "./session.js";
-import { slotOf, type Settings } from "./settings.js";
+import type { Server } from "./server.js";
+import type { Session } from "./session.js";
+import { type Settings, slotOf } from "./settings.js";
 import { checkSlots } from "./slot-check.js";
 import { unloggedCaution } from "./unlogged.js";
-import { stat } from "node:fs/promises";
-import { join } from "node:path";
 
 const FUNCTIONS = [
   "pg_ls_dir(text,boolean,boolean)",

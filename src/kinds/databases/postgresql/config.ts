@@ -1,13 +1,14 @@
 /** The keys of a `postgresql` database. */
-import { byName } from "../../../schema/combine.js";
-import { describe, optional } from "../../../schema/describe.js";
-import { Malformed, TEXT, command, filePath, matching } from "../../../schema/values.js";
-import { TLS_MODE, hostsKey, name, tlsSchema, type DatabaseKindConfig, unitKey } from "../config.js";
-import { SECURITY_OPTION } from "./conninfo.js";
-import { type PostgresqlConfig } from "./installation.js";
-import { type Settings } from "./settings.js";
+
 import { resolve } from "node:path";
 import { z } from "zod";
+import { byName } from "../../../schema/combine.js";
+import { describe, optional } from "../../../schema/describe.js";
+import { command, filePath, Malformed, matching, TEXT } from "../../../schema/values.js";
+import { type DatabaseKindConfig, hostsKey, name, TLS_MODE, tlsSchema, unitKey } from "../config.js";
+import { SECURITY_OPTION } from "./conninfo.js";
+import type { PostgresqlConfig } from "./installation.js";
+import type { Settings } from "./settings.js";
 
 const USER = "pointsman";
 

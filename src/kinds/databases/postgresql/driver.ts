@@ -1,14 +1,17 @@
 /** PostgreSQL with streaming replication, driven through its own programs. */
-import { type Branch, type DataHistory } from "../../../core/model/data-history.js";
-import { type DataFacts } from "../../../core/model/data.js";
-import { type HostFault } from "../../../core/model/readiness.js";
-import { type Change, type Database, type DatabasePlace } from "../contract.js";
+
+import { readdirSync, realpathSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { DataFacts } from "../../../core/model/data.js";
+import type { Branch, DataHistory } from "../../../core/model/data-history.js";
+import type { HostFault } from "../../../core/model/readiness.js";
+import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
 import { check } from "./check.js";
 import { drain } from "./drain.js";
 import { GuardUpkeep } from "./guard-upkeep.js";
 import { inspect } from "./history.js";
-import { type PostgresqlConfig } from "./installation.js";
+import type { PostgresqlConfig } from "./installation.js";
 import { promote, release, sync, verify } from "./primary.js";
 import { stopCommand } from "./processes.js";
 import { pathsForCopy } from "./proof.js";
@@ -19,8 +22,6 @@ import { Server } from "./server.js";
 import { SlotUpkeep } from "./slot-upkeep.js";
 import { Streams } from "./streams.js";
 import { directories } from "./writes.js";
-import { readdirSync, realpathSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
 
 export class Postgresql extends Driver implements Database {
   readonly whyAsynchronous = null;
@@ -53,7 +54,9 @@ export class Postgresql extends Driver implements Database {
   }
 
   protected override async upkeep(signal: AbortSignal): Promise<string> {
-    return this.#slots.run(signal).finally(() => this.#guard.run(signal));
+    const message = await this.#slots.run(signal);
+    await this.#guard.run(signal);
+    return message;
   }
 
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {

@@ -1,7 +1,7 @@
 /** The jobs of a server that is, or becomes, the primary. Each resolves with a line for people. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Promote, type Sync } from "../contract.js";
+import type { Promote, Sync } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "./history.js";
@@ -20,7 +20,7 @@ import {
   storeSettings,
 } from "./settings.js";
 import { createSlots, endSlotSync } from "./slots.js";
-import { type Streams } from "./streams.js";
+import type { Streams } from "./streams.js";
 import { hasSavedUnlogged, putUnloggedBack, resetUnlogged } from "./unlogged.js";
 import { historyFile, Log } from "./wal.js";
 

@@ -1,6 +1,6 @@
 /** Reads the server's role and positions, on a connection of its own. */
-import { type SiteId } from "../../../core/base/ids.js";
-import { type DataFacts } from "../../../core/model/data.js";
+import type { SiteId } from "../../../core/base/ids.js";
+import type { DataFacts } from "../../../core/model/data.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { silent } from "../driver.js";
@@ -8,7 +8,7 @@ import { FLUSHED_WHOLE, HistoryMeter, IS_IDLE, TIMELINE } from "./history.js";
 import { isRunning, readPidFile } from "./processes.js";
 import { BLOCKER } from "./replay.js";
 import { type Server, SIGNAL } from "./server.js";
-import { type Session } from "./session.js";
+import type { Session } from "./session.js";
 import { HOLD, IS_DURABLE, NO_STANDBY, slotOf, standbyNames } from "./settings.js";
 import { RECEIVED, STREAMS, type Stream, type Streams } from "./streams.js";
 import { Log } from "./wal.js";

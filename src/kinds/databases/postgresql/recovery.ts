@@ -5,13 +5,13 @@
  * standby that is ahead, onto the other site's timeline, and so destroy the log that only it has.
  */
 
-import { list, nullIfMissing } from "../directory.js";
-import { type Installation } from "./installation.js";
-import { PROMOTING } from "./processes.js";
-import { SETTINGS_FILE, storeSettings } from "./settings.js";
-import { SAVE_UNLOGGED, resetUnlogged } from "./unlogged.js";
 import { readFile, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { list, nullIfMissing } from "../directory.js";
+import type { Installation } from "./installation.js";
+import { PROMOTING } from "./processes.js";
+import { SETTINGS_FILE, storeSettings } from "./settings.js";
+import { resetUnlogged, SAVE_UNLOGGED } from "./unlogged.js";
 
 /** Only the user creates it. While it exists, the recovery settings are deliberate. */
 export const RECOVERY_SIGNAL = "recovery.signal";
@@ -68,6 +68,7 @@ export async function removeTargets(files: Installation): Promise<boolean> {
 /** Adds a primary's or a standby's guard, or removes it. Resolves with whether a running server must reload. */
 export async function guardArchive(files: Installation, guard: boolean | "standby"): Promise<boolean> {
   const { command, stored, wanted } = await readArchive(files, guard);
+  if (guard !== true) await resetUnlogged(files, false);
   await files.write(NO_ARCHIVE, guard && command !== "" ? "" : null);
   if (wanted !== stored) await storeSettings(files, { restore_command: wanted }, (value) => `'${value}'`);
   return wanted !== stored;

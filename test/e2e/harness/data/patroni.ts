@@ -2,13 +2,13 @@
 
 import { ASYNC } from "./cases.js";
 import { copyCases } from "./copy-acts.js";
-import { type Kind } from "./kind.js";
+import type { Kind } from "./kind.js";
 import { PatroniMember } from "./patroni-member.js";
 import { SITE_CASES } from "./patroni-site.js";
 import { PATRONI_TLS_CASES } from "./patroni-tls.js";
+import { POSTGRESQL } from "./postgresql.js";
 import { readerCases } from "./postgresql-readers.js";
 import { PATRONI_SLOT_CASES } from "./postgresql-slots.js";
-import { POSTGRESQL } from "./postgresql.js";
 import { PATRONI_UPGRADE_CASES } from "./upgrade-acts.js";
 
 export const PATRONI: Kind = {
@@ -16,6 +16,13 @@ export const PATRONI: Kind = {
   name: "patroni",
   versions: { ...POSTGRESQL.versions, debian: "/usr/bin" },
   whyAsynchronous: "Patroni chooses synchronous standbys only among its own members",
-  cases: [...SITE_CASES, ...readerCases(ASYNC), ...PATRONI_TLS_CASES, ...copyCases("patroni"), ...PATRONI_SLOT_CASES, ...PATRONI_UPGRADE_CASES],
+  cases: [
+    ...SITE_CASES,
+    ...readerCases(ASYNC),
+    ...PATRONI_TLS_CASES,
+    ...copyCases("patroni"),
+    ...PATRONI_SLOT_CASES,
+    ...PATRONI_UPGRADE_CASES,
+  ],
   server: (place) => new PatroniMember(place),
 };

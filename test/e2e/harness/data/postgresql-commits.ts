@@ -124,7 +124,7 @@ export const COMMIT_CASES: readonly Case[] = [
   ...on("pool", SYNC, { "cut-off-while-committing": poolCutOff }),
   ...on(
     "strict",
-    { ...SYNC, group: { data: { loss: "none", strict: true } } },
+    { ...SYNC, data: { strict: true } },
     {
       switchover,
       "standby-then-primary-lost": standbyThenPrimaryLost,

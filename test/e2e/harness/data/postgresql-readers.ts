@@ -57,11 +57,10 @@ const lostAfterBacklog: Act = async (scene, { primary, standby }) => {
   await boot(scene, primary);
 };
 
-export function readerCases({ lossBytes }: Setup): Case[] {
-  const data = { loss: lossBytes === null ? "none" : `${lossBytes}B`, apply: "1s" };
+export function readerCases(setup: Setup): Case[] {
   return on(
     "reader",
-    { lossBytes, group: { data } },
+    { ...setup, data: { apply: "1s" } },
     {
       "none-switchover": switchover,
       "none-failover": databaseKilled,

@@ -1,13 +1,24 @@
 /** PostgreSQL under pg_ctl, for the cases. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import {
+  appendFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
 import { until } from "../../../support/until.js";
-import { type HostName } from "../tickets/network.js";
+import type { HostName } from "../tickets/network.js";
 import { SYNC } from "./cases.js";
 import { copyCases } from "./copy-acts.js";
-import { type Activity, type Contents, type Defect, type Kind, type Repair, type Server, type ServerPlace } from "./kind.js";
+import type { Activity, Contents, Defect, Kind, Repair, Server, ServerPlace } from "./kind.js";
 import { largeDatabase } from "./large-database.js";
 import { PGBENCH } from "./pgbench.js";
-import { PORT, open, type Connection } from "./postgresql-client.js";
+import { type Connection, open, PORT } from "./postgresql-client.js";
 import { COMMIT_CASES } from "./postgresql-commits.js";
 import { POSTGRESQL_HAZARDS } from "./postgresql-hazards.js";
 import { readerCases } from "./postgresql-readers.js";
@@ -15,9 +26,6 @@ import { SLOT_CASES } from "./postgresql-slots.js";
 import { TLS_CASES } from "./postgresql-tls.js";
 import { threeSites } from "./three-sites.js";
 import { UPGRADE_CASES } from "./upgrade-acts.js";
-import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 
 export const HOME = "/var/lib/postgresql";
 export const DATA = `${HOME}/data`;
@@ -271,6 +279,17 @@ export const POSTGRESQL: Kind = {
   // The records for the row, its index entry and the commit.
   rowBytes: 64 + 64 + 40,
   client: new URL("./postgresql-client.js", import.meta.url).href,
-  cases: [...POSTGRESQL_HAZARDS, ...COMMIT_CASES, ...readerCases(SYNC), ...TLS_CASES, ...copyCases("postgresql"), ...SLOT_CASES, ...UPGRADE_CASES, ...threeSites("scale"), ...largeDatabase(PGBENCH)],
+  cases: [
+    ...POSTGRESQL_HAZARDS,
+    ...COMMIT_CASES,
+    ...readerCases(SYNC),
+    ...TLS_CASES,
+    ...copyCases("postgresql"),
+    ...SLOT_CASES,
+    ...UPGRADE_CASES,
+    ...threeSites("scale"),
+    ...threeSites("strict", { strict: true }),
+    ...largeDatabase(PGBENCH),
+  ],
   server: (place) => new Postgresql(place),
 };
