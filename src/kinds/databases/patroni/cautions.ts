@@ -7,6 +7,20 @@ import type { Member } from "./member.js";
 
 const UNTESTED = ["consul", "zookeeper", "exhibitor", "kubernetes", "raft"];
 
+/** Patroni reads a standby's timeline with the replication login, at localhost if the server listens there. */
+async function failsAtLocalhost(member: Member): Promise<boolean> {
+  const { listen = "", use_unix_socket_repl } = member.file.postgresql ?? {};
+  const isLocal = /(^|,)\s*(\*|0\.0\.0\.0|127\.0\.0\.1|localhost)([,:]|$)/.test(listen);
+  if (member.security["sslmode"] !== "verify-full" || use_unix_socket_repl || !isLocal) return false;
+  const address = { host: "localhost", port: Number(/:(\d+)$/.exec(listen)?.[1] ?? 5432) };
+  return member
+    .remote(address, (session) => session.run("SELECT"))
+    .then(
+      () => false,
+      ({ message }: Error) => message.includes("does not match host name"),
+    );
+}
+
 /** `config`: the path of Patroni's file. */
 export async function cautions(member: Member, config: string): Promise<string[]> {
   const { file } = member;
@@ -14,6 +28,10 @@ export async function cautions(member: Member, config: string): Promise<string[]
   const found: string[] = [];
   const reload = `in ${config}, and reload the agent`;
 
+  if (await failsAtLocalhost(member))
+    found.push(
+      "Patroni cannot read this member's timeline, and may never elect it, because the server's certificate does not name localhost: add that name, or set `postgresql.use_unix_socket_repl` and allow that login",
+    );
   const { home, prefix } = await member.owner();
   const passFile = member.config.passFile ?? join(home, ".pgpass");
   const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));

@@ -35,6 +35,7 @@ export interface PatroniFile extends Texts<"name" | "scope"> {
   > &
     Rewinds & {
       authentication?: { replication?: Login };
+      use_unix_socket_repl?: boolean;
       create_replica_methods?: string[];
       create_replica_method?: string[];
       parameters?: Texts<"hba_file" | "ident_file">;

@@ -7,7 +7,14 @@ import { ASYNC, type Case, on as casesOn } from "./cases.js";
 import { FILE, type PatroniMember } from "./patroni-member.js";
 import type { Act } from "./play.js";
 import { HOME } from "./postgresql.js";
-import { installCertificates, LOGIN, ONLY_CERTIFICATES, TLS, TLS_ACTS } from "./postgresql-tls.js";
+import {
+  installCertificates,
+  LOGIN,
+  ONLY_CERTIFICATES,
+  TLS,
+  TLS_ACTS,
+  useCertificate,
+} from "./postgresql-tls.js";
 import type { Servers } from "./scene.js";
 
 async function databases(servers: Servers, on: Deployment): Promise<void> {
@@ -23,10 +30,17 @@ const riskyFile: Act = async (scene) => {
   const file = JSON.parse(before);
   file.postgresql.pgpass = `${HOME}/.pgpass`;
   writeFileSync(path, JSON.stringify(file));
+  const present = async (name: string): Promise<void> => {
+    await useCertificate(scene.on, "b", name);
+    await (scene.servers.b as PatroniMember).sql("SELECT pg_reload_conf()");
+  };
+  await present("only-b");
   const [a = "", b = ""] = (await scene.checkAgents()).split("\n");
   writeFileSync(path, before);
+  await present("b");
+  assert.match(b, /does not name localhost/);
   assert.match(a, /empty, writable database/);
-  assert.doesNotMatch(a, /Patroni overwrites/);
+  assert.doesNotMatch(a, /Patroni overwrites|localhost/);
   assert.match(b, /Patroni overwrites \S+\.pgpass/);
   assert.doesNotMatch(b, /empty, writable database/);
 };

@@ -28,7 +28,7 @@ export const LOGIN = {
   sslkey: `${TLS}/pointsman.key`,
 };
 
-function useCertificate(on: Deployment, site: HostName, name: string): Promise<void> {
+export function useCertificate(on: Deployment, site: HostName, name: string): Promise<void> {
   return on
     .host(site)
     .run(["sh", "-ec", `cd ${TLS}; cp -p $0.crt server.crt; cp -p $0.key server.key`, name]);
@@ -36,7 +36,11 @@ function useCertificate(on: Deployment, site: HostName, name: string): Promise<v
 
 export async function installCertificates(servers: Servers, on: Deployment): Promise<void> {
   const { a, b } = (servers.a as Postgresql).place.addresses;
-  makeCertificates(on.host("a").outside(TLS), { a: `IP:${a}`, b: `IP:${b}` });
+  makeCertificates(on.host("a").outside(TLS), {
+    a: `IP:${a},DNS:localhost`,
+    b: `IP:${b},DNS:localhost`,
+    "only-b": `IP:${b}`,
+  });
   execFileSync("cp", ["-a", on.host("a").outside(TLS), on.host("b").outside(TLS)]);
   for (const site of HOSTS) await useCertificate(on, site, site);
 }
