@@ -83,7 +83,7 @@ export class HistoryMeter {
   /** The end of a standby's log. It confirms parts of a record too, but no longer counts them after a restart. */
   stored(replayed: number): Promise<number> {
     if (this.#partial?.replayed !== replayed) {
-      const log = Log.open(this.#server, AbortSignal.timeout(60_000));
+      const log = Log.open(this.#server, abortAfter(60_000));
       this.#partial = {
         replayed,
         end: log.then((one) => one.endOfPartialRecord(replayed)).catch(() => replayed),
