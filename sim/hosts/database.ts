@@ -218,9 +218,12 @@ export class Database {
     };
   }
 
-  get #choreFacts(): Pick<DataFacts, "blockedBy" | "applyMs" | "needsUpkeep"> {
+  get #choreFacts(): Pick<DataFacts, "blockingReader" | "applyMs" | "needsUpkeep"> {
     return {
-      ...(this.isBlocked && { blockedBy: "a report", applyMs: this.ailments.has("backlog") ? 60_000 : 0 }),
+      ...(this.isBlocked && {
+        blockingReader: "a report",
+        applyMs: this.ailments.has("backlog") ? 60_000 : 0,
+      }),
       ...(this.ailments.has("untidy") && { needsUpkeep: true }),
     };
   }

@@ -220,6 +220,7 @@ function faultOf(work: Promise<unknown>): Promise<HostFault | null> {
 }
 
 function describeJob(job: DataJob): string {
+  if (job.kind === "sync" && job.awaitsStandby) return "wait for a standby";
   if (job.kind === "sync") return `sync with ${job.sites.join(", ") || "no site"}`;
   if (job.kind === "drain") return `drain to ${job.to}`;
   return job.kind === "rejoin" ? `rejoin from ${job.from}` : job.kind;

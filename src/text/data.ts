@@ -199,7 +199,7 @@ function isPrimaryRunning(data: DataReport): boolean {
 function formatStandby(
   data: DataReport,
   { behindBytes }: SiteData,
-  { following, applyMs, blockedBy }: DataFacts,
+  { following, applyMs, blockingReader }: DataFacts,
 ): string {
   const isRead = isPrimaryRunning(data);
   // A lag of 0 would only mean that commits are stuck, or that nobody has written yet.
@@ -211,6 +211,6 @@ function formatStandby(
       ? []
       : [`${formatBytes(behindBytes)} behind${isRead ? "" : " the last known position"}`]),
     ...(applyMs === undefined ? [] : [`apply delay ${span(applyMs)}`]),
-    ...(blockedBy === undefined ? [] : [`replay waits for ${blockedBy}`]),
+    ...(blockingReader === undefined ? [] : [`replay waits for ${blockingReader}`]),
   ].join(", ");
 }

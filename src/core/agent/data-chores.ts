@@ -10,7 +10,7 @@ export function choresOf(facts: DataFacts, { data, coming }: SavedReply, leaseMs
   const isSourceLost = !data.isOnHold && (data.reading?.ageMs ?? 0) > leaseMs;
   const jobs: DataJob[] = [];
   // With a long backlog the standby is unfit, and no switch would begin before it has replayed that.
-  if (facts.blockedBy !== undefined && (coming !== null || isSourceLost)) jobs.push({ kind: "unblock" });
+  if (facts.blockingReader !== undefined && (coming !== null || isSourceLost)) jobs.push({ kind: "unblock" });
   if (facts.needsUpkeep) jobs.push({ kind: "upkeep" });
   return jobs;
 }

@@ -1,5 +1,5 @@
 /**
- * One group's database on this host: decides which job it needs next (docs/internals/protocol.md, C2 to C9).
+ * One group's database on this host: decides which job it needs next (docs/internals/protocol.md, C2 to C12).
  *
  * Invariants:
  * - it is promoted only under a running lease, and the host has a deadline for stopping it by then;

@@ -85,7 +85,7 @@ function whyNoStandby({ group, limits }: DataEvidence, site: SiteId, { facts }: 
   if (member === "spare") return "the agent of its leading server is not reporting";
   if (applyMs <= limits.applyMs) return null;
   const cause =
-    facts.blockedBy === undefined ? "" : `, because replay waits for ${facts.blockedBy}: end that`;
+    facts.blockingReader === undefined ? "" : `, because replay waits for ${facts.blockingReader}: end that`;
   return `it needs longer than \`data.apply\` (${formatMs(limits.applyMs)}) to apply what it has received${cause}`;
 }
 

@@ -3,7 +3,7 @@
  *
  * The *source* is the site whose database has every acknowledged write. A newly promoted database acknowledges nothing
  * until the log names it as the source, so a switch that fails before then can go back without loss.
- * docs/internals/protocol.md has the rules (C1 to C9).
+ * docs/internals/protocol.md has the rules (C1 to C12).
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { GroupConfig } from "./config.js";
@@ -82,7 +82,7 @@ export interface DataFacts {
   /** Standby: the estimated time to apply what it has received. */
   readonly applyMs?: number;
   /** Standby: the reader that its replay waits for. `applyMs` leaves that wait out, because the agent can end it. */
-  readonly blockedBy?: string;
+  readonly blockingReader?: string;
   /** What a running rejoin is doing, such as "copying: 1.2 GB of 8 GB". */
   readonly progress?: string;
   /** What the last rejoin found only here. It outlasts that rejoin and restarts, until the next promotion. */

@@ -54,7 +54,7 @@ const facts = message<Omit<NonNullable<SiteData["facts"]>, Internal>>({
   retainedBytes: optional(count),
   following: optional(site),
   applyMs: optional(millis),
-  blockedBy: optional(string),
+  blockingReader: optional(string),
   progress: optional(string),
   diverged: optional(
     message<Diverged>({ id: string, transactions: nullable(count), keptIn: string, isWaiting: flag }),

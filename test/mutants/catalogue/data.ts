@@ -153,7 +153,11 @@ export const DATA: readonly Mutant[] = [
     "C6.5: a restore keeps the synced sites",
     SYNCED,
     "vouches for no standby",
-    stateMachine("apply-data", "...source, synced: [], token: 0", "...source, token: 0"),
+    stateMachine(
+      "apply-data",
+      "source.epoch, synced: [], token: 0",
+      "source.epoch, synced: source.synced, token: 0",
+    ),
   ),
   bug(
     "Z20",
@@ -167,7 +171,7 @@ export const DATA: readonly Mutant[] = [
     "C7: any promotion undoes a drain",
     LOST,
     "has not heard of the drain",
-    agent("database", "holdCommits: !this.#isSource,", "holdCommits: !this.#isSource, isOrdered: true,"),
+    agent("database", "holdCommits, synced,", "holdCommits, synced, isOrdered: true,"),
   ),
   bug(
     "Z22",

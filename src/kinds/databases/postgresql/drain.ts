@@ -7,6 +7,7 @@ import { isMemoryInUse } from "./processes.js";
 import type { Server } from "./server.js";
 import { RECEIVED, type Streams } from "./streams.js";
 import { Log } from "./wal.js";
+import { type Session } from "./session.js";
 
 const CATCH_UP_MS = 4000;
 
@@ -40,7 +41,7 @@ export function drain(server: Server, streams: Streams, to: SiteId, signal: Abor
       const log = await Log.open(server, signal);
       const end = await log.end();
       if (end === null) throw new Error("the end of the log cannot be read here");
-      const hasAll = await poll(() => standby.holds(`${RECEIVED} >= ${end}`, signal), signal, CATCH_UP_MS);
+      const hasAll = await receives(standby, end, signal);
       // Only a standby that was seen streaming is known to have this log, and not another of the same length.
       const isSame = hasAll && (isWritable || (await log.matches(standby, log.history, end)));
       if (isSame === null) throw new Error("its log cannot be compared, because it lacks the last segment");
@@ -57,4 +58,16 @@ export function drain(server: Server, streams: Streams, to: SiteId, signal: Abor
     }
     return `PostgreSQL is stopped, and site ${to} has all of its log${consumers.note}`;
   });
+}
+
+/** Waits while log arrives. With an archive, a shutdown fills up its segment, which takes a slow link many seconds. */
+async function receives(standby: Session, end: number, signal: AbortSignal): Promise<boolean> {
+  let position = 0;
+  const hasMoved = async (): Promise<boolean> => {
+    const before = position;
+    position = Number(await standby.run(`SELECT ${RECEIVED}`, signal));
+    return position > before;
+  };
+  while (position < end) if (!(await poll(hasMoved, signal, CATCH_UP_MS))) return false;
+  return true;
 }

@@ -140,7 +140,7 @@ export class Reader {
       applyMs: Math.round(Math.min(this.#applyMs(row), 86_400_000)),
       ...(following === undefined ? {} : { following }),
       ...(following === undefined && (await this.#isOverwritten(row)) && { problem: OVERWRITTEN }),
-      ...(row.blocker !== null && { blockedBy: oneLine(row.blocker) }),
+      ...(row.blocker !== null && { blockingReader: oneLine(row.blocker) }),
       ...(row.paused ? { problem: PAUSED } : {}),
     };
   }

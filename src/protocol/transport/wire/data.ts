@@ -68,7 +68,7 @@ const facts = message<Omit<DataClaim["facts"], "impostors">>({
   retainedBytes: optional(count),
   following: optional(site),
   applyMs: optional(elapsed),
-  blockedBy: optional(text),
+  blockingReader: optional(text),
   progress: optional(text),
   disk: optional(message<DiskProblem>({ why: text, hasFailed: flag })),
   diverged: optional(

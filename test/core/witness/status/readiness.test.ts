@@ -6,7 +6,7 @@ import { evaluateGroup } from "../../../../src/core/health/health.js";
 import type { Command } from "../../../../src/core/model/command.js";
 import type { GroupConfig } from "../../../../src/core/model/config.js";
 import { allWatched } from "../../../../src/core/model/lease.js";
-import type { Fault, Readiness } from "../../../../src/core/model/readiness.js";
+import { type Fault, type Readiness, worstFaults } from "../../../../src/core/model/readiness.js";
 import { decide, type PolicyInput, validateSwitchover } from "../../../../src/core/policy/policy.js";
 import type { Effect } from "../../../../src/core/witness/contract.js";
 import { readinessOf } from "../../../../src/core/witness/status/readiness.js";
@@ -88,6 +88,18 @@ test("a group is not called ready before a witness has checked it", () => {
   assert.equal(brief(log), "pending b unchecked");
   assert.equal(brief(report(log, [W[0]], [KEY])), "pending b unchecked (dns_badsig)");
   assert.equal(brief(report(log, [W[1]], [])), "ready b (dns_badsig)");
+});
+
+test("what may be intended in a database is a caution, and displaces no fault", () => {
+  const caution: Fault = { ...NO_INTERFACE, stops: "nobody", code: "database_caution", message: "a slot" };
+  const log = report(settled(), W, [caution]);
+  assert.equal(brief(log), "ready b");
+  assert.deepEqual(
+    said(log).cautions?.map(({ message }) => message),
+    ["a slot"],
+  );
+  const warning = { ...caution, code: "database_setup" };
+  assert.deepEqual(worstFaults([caution, caution, caution, caution, warning])[0], warning);
 });
 
 test("a monitor that would be lost with the primary's site is not counted on", () => {
@@ -256,7 +268,7 @@ test("the expected outage is the detection by the document and the switch by the
 });
 
 /** A witness's schedule on the state of the log; `run` returns the times at which it asked for a check. */
-function scheduled(log: Log) {
+function scheduled(log: Log, ignoresStrict = (_agent: string) => false) {
   const effects: Effect[] = [];
   const context = {
     get state() {
@@ -270,7 +282,7 @@ function scheduled(log: Log) {
   const preflights = new PreflightSchedule(context, {
     faultsOfAgent: () => [],
     hasServices: () => null,
-    ignoresStrict: () => false,
+    ignoresStrict,
     whyNoVerdict: () => null,
     touch: () => undefined,
   });
@@ -357,4 +369,16 @@ test("a standby does not count if its majority needs the witness at the primary'
   const witnesses = input.config.witnesses.map((one) => (one.id === W[0] ? { ...one, site: A } : one));
   const { state, obstacles } = readinessOf(log.state, { ...input, config: { ...input.config, witnesses } });
   assert.deepEqual([state, ...obstacles.map(({ code }) => code)], ["not_ready", "standby_unseen"]);
+});
+
+test("an agent that would ignore `data.strict` stops a switch to its site", () => {
+  const faultsWith = (isStrict: boolean) => {
+    const sites = group().sites.map((at) => ({ ...at, agents: [at.site] }));
+    const fence = { kind: "agent", drainMs: 1000, promoteMs: 1000 } as const;
+    const shop = { ...group(), sites, fence, data: { lossBytes: null, applyMs: 1000, isStrict } };
+    const log = { state: { ...settled().state, config: config([shop]) } } as Log;
+    const reports = scheduled(log, (agent) => agent === "b").preflights.reportsOf("shop");
+    return reports.flatMap(({ faults }) => faults.map(({ site, stops }) => `${site} ${stops}`));
+  };
+  assert.deepEqual([faultsWith(false), faultsWith(true)], [[], ["b any_witness"]]);
 });

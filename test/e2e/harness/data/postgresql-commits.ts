@@ -112,7 +112,9 @@ const turnedOffAfterFailover: Act = async (scene, { primary, standby }) => {
   assert.equal((await scene.report()).group.plan?.status, "done");
   assert.match((await scene.on.command("c", ["status"])).stdout, /COMMITS WAIT/);
   await scene.pointsman("config", "adopt");
-  await scene.pointsman("config", "apply", lenient, "--yes");
+  // Its exit code says that the lost site's witness has not confirmed the change.
+  const applied = await scene.on.command("c", ["config", "apply", lenient, "--yes"]);
+  assert.match(applied.stdout + applied.stderr, /version 2 is in force/);
   await scene.writers.served(standby);
   const { exit, stdout } = await scene.on.command("c", ["config", "apply", strict, "--yes"]);
   assert.notEqual(exit, 0);

@@ -36,7 +36,7 @@ function withReader(conflict: keyof typeof CONFLICTS, act: Act): Act {
     assert.equal((await reader.query(read)).error, undefined);
     for (const statement of writes) await primary.sql(statement);
     await scene.see("status names the reader", (report) =>
-      dataAt(report, roles.standby)?.facts?.blockedBy?.includes(`process ${pid}`),
+      dataAt(report, roles.standby)?.facts?.blockingReader?.includes(`process ${pid}`),
     );
     assert.equal((await reader.query("SELECT 1")).value, "1", "the reader was ended without need");
     await act(scene, roles);
