@@ -2,13 +2,18 @@
 import { poll } from "../poll.js";
 import type { Session } from "./session.js";
 
+/** SQL. pg_blocking_pids() finds nobody for the process that replays, because that is no backend. */
+const HOLDERS = `SELECT held.pid FROM pg_locks wanted JOIN pg_locks held USING (locktype, database, relation)
+  WHERE held.granted AND NOT wanted.granted
+  AND wanted.pid IN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup')`;
+
 /**
  * SQL, after FROM. PostgreSQL names the holders of a lock. For a conflict with a snapshot or a pinned page it names
  * nobody, so every open transaction counts.
  */
 const BLOCKERS = `pg_stat_activity replay, pg_stat_activity reader
   WHERE replay.backend_type = 'startup' AND reader.backend_type = 'client backend' AND reader.application_name <> 'pointsman'
-  AND CASE WHEN replay.wait_event_type = 'Lock' THEN reader.pid = ANY (pg_blocking_pids(replay.pid))
+  AND CASE WHEN replay.wait_event_type = 'Lock' THEN reader.pid IN (${HOLDERS})
     ELSE replay.wait_event ~ '^(RecoveryConflict|Buffer(Pin|Cleanup))' AND reader.state <> 'idle' END`;
 
 /** SQL: the oldest of them, in words, or null. Its query is left out, because that may contain secrets. */
