@@ -10,7 +10,7 @@ import { logDisk, logRoom } from "./log-room.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
 import { slotOf } from "./settings.js";
-import { failoverSlotsAt, readSlots, type Slot } from "./slots.js";
+import { failoverSlotsAt, lostFailoverSlots, readSlots, type Slot } from "./slots.js";
 
 const LOOK_EVERY_MS = { primary: 1000, standby: 3000 };
 /** A standby that has not streamed for this long no longer takes over, so consumers need not wait for it. */
@@ -77,7 +77,7 @@ export class SlotUpkeep {
     if (!this.#server.ownsStandbyNames || (role !== "primary" && following === undefined)) return tasks;
     const isNeeded = role === "primary" && slots.some((slot) => slot.hasFailover);
     tasks.push(...(await this.#holdConsumers(isNeeded ? this.#server.others : [], sql, signal)));
-    if (following !== undefined) tasks.push(...(await this.#dropMoved(slots, following, signal)));
+    if (following !== undefined) tasks.push(...(await this.#dropMoved(slots, following, sql, signal)));
     return tasks;
   }
 
@@ -117,16 +117,23 @@ export class SlotUpkeep {
 
   /**
    * PostgreSQL synchronises no slot while a former primary has its own of the same name. But a new copy becomes usable
-   * only once its consumer reads, so until one does, the old slots are kept for a rollback.
+   * only once its consumer reads, so until one does, the old slots are kept for a rollback, unless replay has
+   * invalidated them.
    */
-  async #dropMoved(slots: readonly Slot[], source: SiteId, signal?: AbortSignal): Promise<Task[]> {
+  async #dropMoved(
+    slots: readonly Slot[],
+    source: SiteId,
+    sql: Session,
+    signal?: AbortSignal,
+  ): Promise<Task[]> {
     const old = slots.filter((slot) => slot.hasFailover && !slot.isSynced && !slot.isActive);
-    const theirs =
-      old.length === 0 ? [] : await failoverSlotsAt(this.#server, source, signal).catch(() => []);
-    if (!theirs.some(({ confirmed }) => old.every((slot) => confirmed > slot.confirmed))) return [];
-    return old
-      .filter(({ name }) => theirs.some((slot) => slot.name === name))
-      .map(({ name }) => async (signal) => {
+    const lost = await lostFailoverSlots(sql, signal);
+    if (old.length === 0 && lost.length === 0) return [];
+    const theirs = await failoverSlotsAt(this.#server, source, signal).catch(() => []);
+    const hasRead = theirs.some(({ confirmed }) => old.every((slot) => confirmed > slot.confirmed));
+    return [...lost, ...(hasRead ? old.map(({ name }) => name) : [])]
+      .filter((name) => theirs.some((slot) => slot.name === name))
+      .map((name) => async (signal) => {
         await this.#server.sql.run(
           `SELECT pg_drop_replication_slot('${name}') WHERE pg_is_in_recovery()`,
           signal,

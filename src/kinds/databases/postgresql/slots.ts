@@ -33,6 +33,16 @@ export function readSlots(session: Session, signal?: AbortSignal): Promise<Slot[
   );
 }
 
+/** The names of the invalidated slots with `failover` that were made here, which PostgreSQL never replaces. */
+export async function lostFailoverSlots(session: Session, signal?: AbortSignal): Promise<string[]> {
+  const slots = await session.rows<Pick<Slot, "name">>(
+    `slot_name AS name FROM pg_replication_slots s
+    WHERE wal_status = 'lost' AND NOT active AND to_jsonb(s) @> '{"failover": true, "synced": false}'`,
+    signal,
+  );
+  return slots.map(({ name }) => name);
+}
+
 export async function failoverSlotsAt(server: Server, site: SiteId, signal?: AbortSignal): Promise<Slot[]> {
   const slots = await server.remote(server.address(site), (session) => readSlots(session, signal));
   return slots.filter((slot) => slot.hasFailover);
