@@ -86,7 +86,11 @@ export class SlotUpkeep {
     const disk = await logDisk(this.#server);
     if (disk.free >= disk.reserve) return [];
     const { free, reserve, kept } = await logRoom(this.#server, sql, signal);
+    // The data itself may be filling the disk, and then this standby has to take over.
+    const { followers = [], waitsFor = [] } = this.#facts ?? {};
+    const needed = followers.filter(({ site }) => waitsFor.includes(site)).map(({ site }) => slotOf(site));
     return slots
+      .filter(({ name }) => !needed.includes(name))
       .filter(({ isOurs, heldBytes }) => isOurs && free < reserve && heldBytes > Math.max(free, kept))
       .map(({ name }) => async (signal) => {
         const end = `SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = '${name}' AND active`;
