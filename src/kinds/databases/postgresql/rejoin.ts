@@ -11,10 +11,10 @@ import { compare, type Source, type Surplus, type Verdict } from "./compare.js";
 import { keepData, removeOldData } from "./old-data.js";
 import { followsSql, RECEIVED, TIMELINE } from "./reading.js";
 import { Rebuild } from "./rebuild.js";
-import { guardArchive, HAS_TARGET, RECOVERY_SIGNAL, removeTargets } from "./recovery.js";
+import { guardArchive, HAS_TARGET, RECOVERY_SIGNAL, readConfiguration, removeTargets } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
 import type { Session } from "./session.js";
-import { DETACHED, HOLD, slotOf, storedStandbyNames, storeSettings } from "./settings.js";
+import { DETACHED, HOLD, slotOf, storeSettings } from "./settings.js";
 import { createSlots, dropIdleSlots } from "./slots.js";
 import { createNewDirectories } from "./tablespaces.js";
 import { formatLsn, historyFile, parseHistory } from "./wal.js";
@@ -87,8 +87,12 @@ export function rejoin(
 
 /** Each session has at most one waiting commit, and the source, as a former standby, allows no fewer sessions. */
 async function mostWaiting(server: Server, source: Session, signal: AbortSignal): Promise<number> {
+  const { main, auto } = await readConfiguration(server);
+  const names = auto.get("synchronous_standby_names")?.value ?? "";
+  const level = (auto.get("synchronous_commit") ?? main.get("synchronous_commit"))?.value ?? "on";
+  const waits = ["on", "true", "yes", "1", "remote_apply"].includes(level.toLowerCase());
   // Somebody has let it commit alone since the switch.
-  if ((await storedStandbyNames(server)).length === 0) return DISCARD_MAX;
+  if (!waits || !names.includes("pointsman_")) return DISCARD_MAX;
   // The rest allows for autovacuum and other workers.
   return Number(await source.run("SHOW max_connections", signal)) + DISCARD_MAX;
 }

@@ -27,7 +27,7 @@ export function standbyNames(sites: readonly SiteId[]): string {
 }
 
 /** The words of the stored synchronous_standby_names. */
-export async function storedStandbyNames(files: Installation): Promise<string[]> {
+async function storedStandbyNames(files: Installation): Promise<string[]> {
   const lines = (await files.text(SETTINGS_FILE))?.match(/(?<=^synchronous_standby_names\b).*/gm);
   return lines?.at(-1)?.match(/\w+/g) ?? [];
 }
