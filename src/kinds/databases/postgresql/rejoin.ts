@@ -148,7 +148,8 @@ async function evaluate(server: Server, source: Source, signal: AbortSignal): Pr
   await server.stop(0, signal);
   // Another site is the source, so a restore here can only end as its standby.
   await server.write(RECOVERY_SIGNAL, null);
-  await removeForeignLog(server, signal);
+  // The programs cannot read what is left from before a major upgrade, which counts as another database.
+  if ((await server.control()).system === source.system) await removeForeignLog(server, signal);
   const verdict = await compare(server, source, signal);
   if (verdict.way === "follow") return verdict;
   if ((await server.role(signal)) === null) {
