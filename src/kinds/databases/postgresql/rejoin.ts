@@ -232,9 +232,9 @@ async function removeForeignLog(server: Server, signal: AbortSignal): Promise<vo
   const newest = (await list(server.path("pg_wal"))).findLast((name) => name.endsWith(".history"));
   if (newest === undefined) return;
   const program = await server.program("pg_controldata");
-  const control = await server.shell("pg_controldata", 'exec "$1" .', [program], { signal });
+  const control = await server.shell("pg_controldata", 'exec "$1" . 2>&1', [program], { signal });
   const [, high = "", low = "", own] = RECOVERED.exec(control) ?? CHECKPOINT.exec(control) ?? [];
-  if (own === undefined || control.includes("WARNING"))
+  if (own === undefined || control.includes("CRC"))
     throw new DatabaseError(`pg_controldata cannot read ${server.path("global/pg_control")}`);
   const applied = Number.parseInt(high + low.padStart(8, "0"), 16);
   const history = parseHistory(await server.text(`pg_wal/${newest}`), timelineOf(newest));

@@ -38,9 +38,16 @@ export async function checkSlots(
   const staying = slots.filter(({ name }) => !moving.some((slot) => slot.name === name));
   const isStandby = settings["in_hot_standby"] === "on";
   const unused = staying.filter((slot) => !slot.isActive && (isStandby || !slot.isLogical));
-  const isAwaited = unused.some(({ name }) =>
-    settings["synchronized_standby_slots"]?.split(/\W+/).includes(name),
+  const awaited: string[] = settings["synchronized_standby_slots"]?.match(/\w+/g) ?? [];
+  const missing = awaited.find(
+    (name) => !name.startsWith("pointsman_") && !all.some((slot) => slot.name === name),
   );
+  if (missing !== undefined)
+    report(
+      moving,
+      `would deliver nothing from this site, which lacks slot ${missing}: remove that from synchronized_standby_slots`,
+    );
+  const isAwaited = unused.some(({ name }) => awaited.includes(name));
   const unlist = isAwaited ? "remove it from synchronized_standby_slots, and " : "";
   report(unused, `is unused, and holds back log: if nothing needs it, ${unlist}${drop}`);
 

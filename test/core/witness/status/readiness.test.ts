@@ -377,8 +377,8 @@ test("an agent that would ignore `data.strict` stops a switch to its site", () =
     const fence = { kind: "agent", drainMs: 1000, promoteMs: 1000 } as const;
     const shop = { ...group(), sites, fence, data: { lossBytes: null, applyMs: 1000, isStrict } };
     const log = { state: { ...settled().state, config: config([shop]) } } as Log;
-    const reports = scheduled(log, (agent) => agent === "b").preflights.reportsOf("shop");
-    return reports.flatMap(({ faults }) => faults.map(({ site, stops }) => `${site} ${stops}`));
+    const faults = scheduled(log, (agent) => agent === "b").reported() ?? [];
+    return faults.map(({ site, stops }) => `${site} ${stops}`);
   };
   assert.deepEqual([faultsWith(false), faultsWith(true)], [[], ["b any_witness"]]);
 });
