@@ -5,9 +5,9 @@ import { poll } from "../poll.js";
 import { Consumers } from "./consumers.js";
 import { isMemoryInUse } from "./processes.js";
 import type { Server } from "./server.js";
+import type { Session } from "./session.js";
 import { RECEIVED, type Streams } from "./streams.js";
 import { Log } from "./wal.js";
-import { type Session } from "./session.js";
 
 const CATCH_UP_MS = 4000;
 
