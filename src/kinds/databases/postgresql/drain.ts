@@ -19,7 +19,9 @@ export function drain(server: Server, streams: Streams, to: SiteId, signal: Abor
     if (isWritable) {
       const behind = (why: string): DatabaseError =>
         new DatabaseError(`site ${to} ${why}, so the primary was not stopped`, "database_behind");
-      if (!(await streams.isFollower(to, signal))) throw behind("is not streaming");
+      // In a rollback, that site may only just be rejoining.
+      if (!(await poll(() => streams.isFollower(to, signal), signal, CATCH_UP_MS)))
+        throw behind("is not streaming");
       await consumers.catchUp(signal);
       // The checkpoint shortens the one of the shutdown, during which nobody can write.
       await Promise.all([standby.run("SELECT", signal), sql.run("CHECKPOINT", signal, 0)]);
