@@ -138,7 +138,7 @@ export class Rebuild {
 
   /**
    * If there is room for both, the old data stays until the copy follows. `keep` is called when the server has stopped.
-   * Resolves with null, or with the reason why pg_basebackup had to stand in for the user's command.
+   * Resolves with null, or with the reason why pg_basebackup was used instead of the user's command.
    */
   async copy(plan: CopyPlan, keep: (() => Promise<void>) | null): Promise<string | null> {
     const [server, signal] = [this.#server, this.#signal];
