@@ -92,12 +92,10 @@ export async function check(
       checkSettings(server, settings, isSynchronous === true, add);
       await checkCatalog(server, sql, isSynchronous === true, add).catch(unchecked("the roles and settings"));
       await checkSlots(server, sql, settings, add).catch(unchecked("the replication slots"));
-      const unlogged = await unloggedCaution(
-        server,
-        !server.ownsStandbyNames,
-        settings["restore_command"] !== "",
+      await unloggedCaution(server, !server.ownsStandbyNames, settings["restore_command"] !== "").then(
+        (caution) => caution !== null && add(caution, "caution"),
+        unchecked("unlogged tables"),
       );
-      if (unlogged !== null) add(unlogged, "caution");
     }
     await checkTls(server, settings, add).catch(unchecked("TLS"));
     const checkSite = async (site: SiteId): Promise<void> => {

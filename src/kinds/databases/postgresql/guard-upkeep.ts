@@ -18,7 +18,8 @@ export class GuardUpkeep {
     if (facts.following === undefined) this.#isDue = false;
     else if (performance.now() >= this.#lookAtMs) {
       this.#lookAtMs = performance.now() + LOOK_EVERY_MS;
-      this.#isDue = !(await isStandbyGuarded(this.#server).catch(() => true));
+      // The job reports a configuration that cannot be read.
+      this.#isDue = !(await isStandbyGuarded(this.#server).catch(() => false));
     }
     return this.#isDue ? { ...facts, needsUpkeep: true } : facts;
   }

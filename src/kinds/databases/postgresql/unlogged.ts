@@ -75,7 +75,7 @@ export async function unloggedCaution(
   isPatroni: boolean,
   hasRestoreCommand: boolean,
 ): Promise<string | null> {
-  if ((await files.shell("looking for unlogged tables", ANY).catch(() => "")) === "") return null;
+  if ((await files.shell("looking for unlogged tables", ANY)) === "") return null;
   const emptied = "unlogged tables are emptied by every move, crash or lapsed lease";
   const remedy = "run `ALTER TABLE ... SET LOGGED` on those whose rows you need";
   if (isPatroni)
