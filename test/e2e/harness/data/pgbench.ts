@@ -9,7 +9,7 @@ import type { Workload } from "./large-database.js";
 import type { Postgresql } from "./postgresql.js";
 
 /** Each leaves a waiting commit at a primary that is cut off, as the writers do. */
-const CLIENTS = 6;
+const CLIENTS = 16;
 const MEGABYTES_PER_SCALE = 14.9;
 /** The guide's sizes, and a cache for a quarter of the data. */
 const SETTINGS = `
