@@ -187,6 +187,9 @@ async function lostWitnesses(t: TestContext, scene: Scene): Promise<void> {
     const voters = async () =>
       (await pages.type(b, "no-leader", "members")).match(/^\W*w-[abc] .*\bvoter\b/gm);
     await until("all vote", async () => (await voters())?.length === 3, { everyMs: 2000 });
+    // A hold stands in for the higher epoch that a takeover on the other side would leave.
+    await b.run("pointsman hold shop --reason epoch");
+    await pages.type(b, "no-leader", "pointsman resume");
     await scene.expectFailoverAndReturn();
   });
   await act(t, "without any witness, the service is moved by hand", async () => {

@@ -118,7 +118,7 @@ test(
     assert.match(await faultsOf(a), /slot mine is unused.*remove it from synchronized_standby_slots/);
     assert.match(
       await faultsOf(b),
-      /^slot feed would be lost.*sync_replication_slots = on.*feedback = on.*reload$/,
+      /^slot feed would deliver nothing.*lacks slot mine.*\nslot feed would be lost.*sync_replication_slots = on.*feedback = on.*reload$/,
     );
     await upkeep(a);
     assert.equal(await a.sql(AWAITED), "mine,pointsman_b");
