@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { shortfall } from "../../../src/core/model/data-history.js";
 import { findScript } from "../../../src/kinds/databases/patroni/daemon.js";
 import { skipWithout } from "../../support/programs.js";
@@ -188,10 +189,18 @@ test(
     await asPostgres("cp", "-a", a.data, `${a.data}.old`);
     await a.must(RESUME);
     await a.insert(12);
-    await b.join(a);
+    // Without a rejoin to wake it, Patroni usually has yet to compare the new timeline when the primary stops.
+    await b.equals(a);
     const abandons = await reported(a);
     await a.must(STOP);
     await a.exited();
+    await b.eventually("has stopped reconnecting", async () => {
+      await b.database.read();
+      return (await b.sql("SHOW wal_retrieve_retry_interval")) === "3599s";
+    });
+    const advice = (await b.database.check(false)).map(({ message }) => message).join("\n");
+    const [, remedy = ""] = /later writes: first run `patronictl (.*?)`/.exec(advice) ?? assert.fail(advice);
+    await b.control(...remedy.split(" "), "--force");
 
     await asPostgres("sh", "-c", 'rm -r "$0"; mv "$0.old" "$0"', a.data);
     await a.boot();
@@ -203,6 +212,8 @@ test(
     await a.must({ ...RESUME, abandons });
     await a.reads({ timeline: "3" });
     await a.insert(100);
+    // Time for a reconnection, and then for a round of Patroni's loop.
+    await sleep(20_000);
     assert.equal((await b.attempt(rejoinJob(a))).code, "database_diverged");
     const { diverged } = await b.database.read();
     assert.ok(diverged?.isWaiting);

@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { run } from "../programs.js";
 import { PAUSED } from "./cluster.js";
 import type { Member } from "./member.js";
+import { hasPausedReconnects } from "./reconnects.js";
 
 const UNTESTED = ["consul", "zookeeper", "exhibitor", "kubernetes", "raft"];
 
@@ -49,6 +50,11 @@ export async function cautions(member: Member, config: string): Promise<string[]
   if (discards && member.peers.length > 0 && dynamic !== null && !dynamic.synchronous_mode)
     found.push(
       "after a failover within this site, Patroni discards the old leader's last writes, which are neither counted nor kept: run `patronictl edit-config -s synchronous_mode=true`",
+    );
+  // Patroni compares timelines after a restart or a change of timeline, and waits for a writable source to do so.
+  if (settings.use_pg_rewind && (await hasPausedReconnects(member)))
+    found.push(
+      `if you accept a restore of the primary, Patroni may discard this standby's later writes: first ${file.postgresql?.use_pg_rewind ? `turn use_pg_rewind off in ${config}, and reload Patroni and the agent` : "run `patronictl edit-config -s postgresql.use_pg_rewind=false` here"}, and undo that after the rejoin`,
     );
   const variables = await member.daemon.variables();
   if (variables.length > 0)
