@@ -5,6 +5,7 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { DataFacts } from "../../../src/core/model/data.js";
 import { until } from "../../support/until.js";
 import { asPostgres, BINS, type Site, skipWithoutServer, startSites } from "./postgresql.fixture.js";
@@ -30,6 +31,9 @@ async function accusesNobody(primary: Site): Promise<DataFacts> {
     if (left === 0) return facts;
   }
 }
+
+/** Without the rejoin's test login, which the gateway keeps open too. */
+const STREAMS = "pg_stat_replication WHERE state <> 'startup'";
 
 /** A NAT gateway to the primary, which does not tell it when a client is gone. Resolves with its address. */
 async function startGateway(t: TestContext, primary: Site): Promise<string> {
@@ -108,6 +112,8 @@ for (const [version, bin] of Object.entries(BINS)) {
       );
       process.kill(b.pid, "SIGSTOP");
       t.after(() => process.kill(b.pid, "SIGCONT"));
+      // A receiver that is just connecting would take the slot while the clone restarts.
+      await sleep(2000);
       await startClone();
       await reads(a, hasOnlyImpostor);
       await clone.equals(a);
@@ -136,7 +142,7 @@ for (const [version, bin] of Object.entries(BINS)) {
     await t.test("from a second address, behind NAT", async () => {
       await b.reopen({ hosts: { ...b.config.hosts, a: gateway } });
       await b.join(a);
-      assert.equal(await a.sql("SELECT client_addr FROM pg_stat_replication"), "127.0.0.9");
+      assert.equal(await a.sql(`SELECT client_addr FROM ${STREAMS}`), "127.0.0.9");
       assert.equal((await accusesNobody(a)).followers?.length, 1);
     });
 
@@ -153,7 +159,7 @@ for (const [version, bin] of Object.entries(BINS)) {
       await a.reopen();
       await reads(a, ({ followers }) => followers?.length === 0);
       await accusesNobody(a);
-      assert.equal(await a.sql("SELECT state FROM pg_stat_replication"), "streaming");
+      assert.equal(await a.sql(`SELECT state FROM ${STREAMS}`), "streaming");
     });
   });
 }

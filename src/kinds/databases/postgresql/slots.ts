@@ -20,15 +20,18 @@ export interface Slot {
   readonly consumer: string | null;
 }
 
-/** Without temporary and invalidated ones, which neither keep log for long nor survive a promotion. */
+/**
+ * Without temporary and invalidated ones, which neither keep log for long nor survive a promotion.
+ * A physical slot has no status until its consumer has confirmed something.
+ */
 export function readSlots(session: Session, signal?: AbortSignal): Promise<Slot[]> {
   return session.rows<Slot>(
     `slot_name AS name, slot_name ~ '^pointsman_' AND slot_type = 'physical' AS "isOurs",
     slot_type = 'logical' AS "isLogical", active AS "isActive", coalesce(confirmed_flush_lsn - '0/0', 0) AS confirmed,
     to_json(s) -> 'failover' AS "hasFailover", to_json(s) -> 'synced' AS "isSynced",
-    CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn AS "heldBytes",
+    coalesce(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn, 0) AS "heldBytes",
     (SELECT application_name FROM pg_stat_activity WHERE pid = active_pid) AS consumer
-    FROM pg_replication_slots s WHERE NOT temporary AND wal_status <> 'lost' ORDER BY slot_name`,
+    FROM pg_replication_slots s WHERE NOT temporary AND coalesce(wal_status <> 'lost', active) ORDER BY slot_name`,
     signal,
   );
 }
