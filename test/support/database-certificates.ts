@@ -1,12 +1,16 @@
-/** Certificates for PostgreSQL's servers and roles, made with openssl as an administrator would. */
+/** Certificates for databases and their users, made with openssl as an administrator would. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 
 /**
- * Writes NAME.crt and NAME.key, for the user postgres: the CAs `ca` and `other-ca`, the roles `pointsman` and
+ * Writes NAME.crt and NAME.key, for `owner`: the CAs `ca` and `other-ca`, the roles `pointsman` and
  * `stranger`, and each of `servers`, whose values are alternative names such as IP:10.0.0.1.
  */
-export function makeCertificates(directory: string, servers: Readonly<Record<string, string>>): void {
+export function makeCertificates(
+  directory: string,
+  servers: Readonly<Record<string, string>>,
+  owner = "postgres",
+): void {
   mkdirSync(directory, { recursive: true });
   const make = (name: string, more = ""): void => {
     const words = `req -x509 -days 365 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name} -keyout ${name}.key -out ${name}.crt ${more}`;
@@ -16,7 +20,7 @@ export function makeCertificates(directory: string, servers: Readonly<Record<str
   for (const name of ["ca", "other-ca"]) make(name);
   for (const name of ["pointsman", "stranger"]) make(name, signed);
   for (const [name, host] of Object.entries(servers)) make(name, `${signed} -addext subjectAltName=${host}`);
-  execFileSync("chown", ["-R", "postgres:", directory]);
+  execFileSync("chown", ["-R", `${owner}:`, directory]);
 }
 
 /** The lines of postgresql.conf for the certificate `server`. */

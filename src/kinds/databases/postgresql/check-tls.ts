@@ -2,9 +2,8 @@
 import { readFile, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
-import { certificatesIn } from "../../../io/tls/credentials.js";
-import { EXPIRY_DAYS, formatDate, warningTime } from "../../../io/tls/verify.js";
 import { run } from "../programs.js";
+import { expiryProblem } from "../tls.js";
 import { FILE_OPTIONS, lacking, securityIn } from "./conninfo.js";
 import { readConfiguration } from "./recovery.js";
 import type { Server } from "./server.js";
@@ -28,8 +27,10 @@ export async function checkTls(server: Server, settings: Settings | null, add: A
       add(problem, server.ownsStandbyNames && option in server.config.security ? false : "caution");
   }
   const own = security["sslmode"]?.startsWith("verify") ? settings?.["ssl_cert_file"] : undefined;
-  for (const path of [security["sslcert"], security["sslrootcert"], own])
-    if (path) await checkExpiry(resolve(server.path(), path), add);
+  for (const path of [security["sslcert"], security["sslrootcert"], own]) {
+    const problem = path ? await expiryProblem(resolve(server.path(), path), "reload PostgreSQL") : null;
+    if (problem !== null) add(problem);
+  }
   if (server.ownsStandbyNames) await checkFormer(server, add);
 }
 
@@ -44,19 +45,6 @@ async function fileProblem(server: Server, option: string, path: string): Promis
   return (await readFile(path)).includes("ENCRYPTED")
     ? `${path} needs a passphrase, which the agent cannot give: remove it with \`openssl pkey\``
     : null;
-}
-
-async function checkExpiry(path: string, add: Add): Promise<void> {
-  // The login reports a file without certificates.
-  const all = await readFile(path, "utf8")
-    .then((text) => certificatesIn(text, path))
-    .catch(() => []);
-  // A file of CAs may still hold those that have been replaced.
-  const last = all[0]?.ca ? all.sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo))[0] : all[0];
-  if (last !== undefined && warningTime(last, EXPIRY_DAYS.warning, false) < Date.now())
-    add(
-      `${path} is valid only until ${formatDate(Date.parse(last.validTo))}, and replication needs it: renew it, and reload PostgreSQL`,
-    );
 }
 
 /** Release 0.3.0 adopted standbys without their options. Restoring them unasked could break a working stream. */
