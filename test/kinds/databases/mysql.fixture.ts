@@ -23,7 +23,7 @@ type Hosts = Readonly<Record<string, string>>;
 export class Site extends Instance {
   readonly id: SiteId;
   readonly port: number;
-  readonly config: DatabaseKinds[ProductName];
+  config: DatabaseKinds[ProductName];
   database: Database;
 
   constructor(kind: ProductName, bin: string, top: string, id: string, hosts: Hosts) {
@@ -109,6 +109,11 @@ export class Site extends Instance {
 
   async faults(): Promise<string> {
     return (await this.database.check(false)).map(({ message }) => message).join("\n");
+  }
+
+  async upkeep(): Promise<string> {
+    await this.reads(({ needsUpkeep }) => needsUpkeep);
+    return this.must({ kind: "upkeep" });
   }
 
   async lead(): Promise<void> {

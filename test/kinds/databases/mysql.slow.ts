@@ -311,7 +311,7 @@ paired("check names what would break a switch", async ({ a, b }) => {
   await a.must({ kind: "drain", to: b.id });
   assert.deepEqual(await a.sql("SELECT @@event_scheduler"), [a.isMysql ? "ON" : "OFF"]);
   await b.lead();
-  assert.match(await b.faults(), /ALTER EVENT.*shop.nightly/);
+  assert.match(await b.faults(), /did not move.*shop.nightly/);
   await b.sql("CREATE TABLE shop.m (n int) ENGINE = MEMORY; CREATE PROCEDURE shop.p() DELETE FROM shop.m");
   await b.reopen({ b: `127.0.0.2:${b.port}` });
   assert.match(await b.faults(), a.isMysql ? /bind_address.*MEMORY/s : /bind_address.*shop\.p\n.*MEMORY/s);

@@ -10,14 +10,14 @@ import { requireOneChannel } from "./replica.js";
 import { isOn, type Server } from "./server.js";
 import { codeOf, isRefusal, type Row, type Session } from "./session.js";
 import { readState, type State } from "./state.js";
+import { differences, readVariables, restartCautions, filterCautions, semiSyncCautions } from "./cautions.js";
+import { tlsProblems, tlsRemedy } from "./tls.js";
+import { strandedEvents } from "./events.js";
+import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 
 /** Without the last two, a crash can leave the tables, the log and the replicas with different transactions. */
 const SETTINGS: Row = { log_bin: "ON", sync_binlog: "1", innodb_flush_log_at_trx_commit: "1" };
 const HAZARDS = [
-  [
-    "SELECT CONCAT(event_schema, '.', event_name) FROM information_schema.events WHERE status LIKE '%SIDE_DISABLED' AND NOT @@read_only",
-    "events do not move with the primary: run `ALTER EVENT ... ENABLE` (or DISABLE) for",
-  ],
   [
     "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE engine = 'MEMORY' AND table_type = 'BASE TABLE'",
     "a replica that restarts empties its MEMORY tables, and must then be copied: run `ALTER TABLE ... ENGINE = InnoDB` for",
@@ -26,9 +26,9 @@ const HAZARDS = [
 /** MySQL's limit for replication. */
 const PASSWORD_BYTES_MAX = 32;
 /** Listing the tables of a large schema is slow. */
-const CHECK_MS = 60_000;
+const CHECK_MS = DATABASE_SLOW_QUERY_MS_MAX;
 
-type Add = (message: string, blocks?: boolean) => void;
+type Add = (message: string, blocks?: boolean | "caution") => void;
 
 export function requireDistinct(ours: State, theirs: State, site: SiteId): void {
   if (ours.id !== theirs.id && ours.origin !== theirs.origin) return;
@@ -44,7 +44,7 @@ export function requireDistinct(ours: State, theirs: State, site: SiteId): void 
 
 export async function check(server: Server, reportsDown: boolean): Promise<HostFault[]> {
   const faults: HostFault[] = [];
-  const add: Add = (message, blocks = false) => void faults.push({ code: "database_setup", message, blocks });
+  const add: Add = (message, blocks = false) => void faults.push({ code: blocks === "caution" ? "database_caution" : "database_setup", message, blocks: blocks === true });
   const { config, dialect } = server;
   const signal = abortAfter(CHECK_MS);
   /** Null: it did not finish. `isUp`: the server is known to run, even if it does not answer. */
@@ -64,7 +64,9 @@ export async function check(server: Server, reportsDown: boolean): Promise<HostF
       const { message } = error as Error;
       const unchecked = `the server at site ${site} could not be checked`;
       const grant = isOwn ? "ALL" : dialect.grants.join(", ");
+      const remedy = config.tls && tlsRemedy(error, site);
       if (signal.aborted) add(`${unchecked} within ${CHECK_MS / 1000} s: see SHOW PROCESSLIST there`);
+      else if (remedy) add(`${message}: ${remedy}`);
       else if (error instanceof DatabaseError) add(message, isOwn);
       else if (isRefusal(error) && /denied|not allowed|blocked/.test(message))
         add(
@@ -90,6 +92,13 @@ export async function check(server: Server, reportsDown: boolean): Promise<HostF
     const checkSite = async (site: SiteId, remote: Session): Promise<void> => {
       const theirs = await readState(server, remote, signal);
       if (ours !== null) requireDistinct(ours, theirs, site);
+      if (ours?.upstream?.site === site && theirs.isWritable) {
+        const own = server.session();
+        const found = await differences(server, own, site, remote, signal)
+          .catch((error: Error) => [`this server could not be compared with site ${site}: ${error.message}`])
+          .finally(() => own.end());
+        for (const caution of found) add(caution, "caution");
+      }
       const bytes = await requireCopyable(server, site, remote, signal);
       if (hasDatabase) await requireSpace(server, bytes, signal);
     };
@@ -113,8 +122,7 @@ export async function check(server: Server, reportsDown: boolean): Promise<HostF
 
 async function checkOwn(server: Server, session: Session, add: Add, signal: AbortSignal): Promise<State> {
   const { dialect } = server;
-  const [rows = []] = await session.run("SHOW GLOBAL VARIABLES", signal);
-  const variables: Row = Object.fromEntries(rows.map(Object.values));
+  const variables = await readVariables(session, signal);
   const { version = "", skip_name_resolve, max_connect_errors } = variables;
   if (
     version.includes("MariaDB") !== (dialect.name === "MariaDB") ||
@@ -123,7 +131,8 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
     throw new DatabaseError(
       `the server has version ${version}: this kind needs ${dialect.name} ${dialect.since} or later`,
     );
-  const lines = Object.entries({ ...SETTINGS, ...dialect.settings })
+  const required = { ...SETTINGS, ...dialect.settings };
+  const lines = Object.entries(required)
     .filter(([name, value]) => variables[name] !== value)
     .map(([name, value]) => `\`${name} = ${name === "log_bin" ? "binlog" : value}\``);
   // Without a log, every position is 0 and every comparison succeeds.
@@ -151,11 +160,15 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
       `the server does not listen at ${server.config.hosts[site]}: correct \`hosts.${site}\`, or its \`bind_address\` and \`port\``,
     );
   requireOneChannel(state);
-  const { Source_SSL_CA_File, Source_SSL_Cert } = state.upstream?.status ?? {};
-  if (Source_SSL_CA_File || Source_SSL_Cert)
-    add(
-      "replication uses certificates, but after a switch it will encrypt without them: protect the link otherwise, and remove them",
-    );
+  const status = state.upstream?.status;
+  for (const problem of await tlsProblems(server, variables, status)) add(problem);
+  if (state.isWritable) for (const problem of await strandedEvents(server, session, signal)) add(problem);
+  for (const caution of [
+    ...(await restartCautions(server, required, variables)),
+    ...(filter === undefined ? filterCautions(status) : []),
+    ...semiSyncCautions(variables),
+  ])
+    add(caution, "caution");
   if (state.isWritable && state.upstream !== null && state.upstream.site === undefined)
     add(
       "this primary replicates from a server that is not in `hosts`: end that with STOP REPLICA; RESET REPLICA ALL",
@@ -164,7 +177,7 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
   if ((await missingGrants(session, ["SUPER", "RELOAD", "PROCESS", "DROP", "SHUTDOWN"], signal)) !== "")
     add(`the agent lacks privileges: run \`GRANT ALL ON *.* TO ${server.config.user}@localhost\``);
   for (const [query, message] of [...dialect.hazards, ...HAZARDS]) {
-    const names = await session.column(`${query} LIMIT 5`, signal, 0);
+    const names = await session.column(`${query} LIMIT 5`, signal, CHECK_MS);
     if (names.length > 0) add(`${message} ${names.join(", ")}`);
   }
   return state;

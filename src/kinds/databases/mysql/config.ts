@@ -3,10 +3,15 @@ import { resolve } from "node:path";
 import { z } from "zod";
 import { describe, optional } from "../../../schema/describe.js";
 import { filePath } from "../../../schema/values.js";
-import { type DatabaseKindConfig, hostsKey, name, unitKey } from "../config.js";
+import { type DatabaseKindConfig, hostsKey, name, unitKey, tlsSchema } from "../config.js";
 import type { MysqlConfig } from "./server.js";
 
 const USER = "pointsman";
+
+/** There is no `mode`, because MariaDB checks either both the CA and the name, or neither. */
+const tlsKey = tlsSchema.omit({ mode: true }).extend({
+  caFile: describe(filePath, "The CA certificates to trust (PEM)."),
+});
 
 function configOf<Kind extends string>(kind: Kind, text: string): DatabaseKindConfig<MysqlConfig<Kind>> {
   const keys = z.strictObject({
@@ -23,6 +28,9 @@ function configOf<Kind extends string>(kind: Kind, text: string): DatabaseKindCo
       "The account for the agent and for replication.",
       { default: USER },
     ),
+    tls: optional(tlsKey, "Verified TLS for replication, copies and the agent's logins at other sites.", {
+      defaultText: "TLS where it is offered, without checking certificates",
+    }),
   });
   return {
     schema: describe(keys, text),

@@ -2,7 +2,7 @@
 import { dirname, resolve } from "node:path";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { Branch, DataHistory } from "../../../core/model/data-history.js";
-import type { HostFault } from "../../../core/model/readiness.js";
+import { type HostFault, isCaution } from "../../../core/model/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace } from "../contract.js";
 import { diskProblem } from "../disks.js";
@@ -19,6 +19,7 @@ import { Rejoining } from "./rejoin.js";
 import { MARK, type MysqlConfig, Server } from "./server.js";
 import type { Row } from "./session.js";
 import { readFromLog } from "./writes.js";
+import { Upkeep } from "./upkeep.js";
 
 /** A check that takes longer is repeated less often, so that it does not keep a large schema busy. */
 const SLOW_CHECK_MS = 8000;
@@ -31,7 +32,8 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
   readonly writablePaths: readonly string[];
   readonly #server: Server;
   readonly #reader: Reader;
-  #passedUntilMs = 0;
+  readonly #upkeep: Upkeep;
+  #passed: { readonly untilMs: number; readonly cautions: readonly HostFault[] } = { untilMs: 0, cautions: [] };
   #isReadingLog = false;
   /** The last reading that showed its role. */
   #known: DataFacts | null = null;
@@ -47,6 +49,7 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     );
     this.writablePaths = [config.data];
     this.#reader = new Reader(this.#server);
+    this.#upkeep = new Upkeep(this.#server);
   }
 
   override async read(): Promise<DataFacts> {
@@ -71,10 +74,14 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     return (await diskProblem(await this.directories()))?.hasFailed ? readFromLog(known, logFile) : null;
   }
 
-  protected async readServer(): Promise<DataFacts> {
+  protected async readServer(isJobRunning: boolean): Promise<DataFacts> {
     const facts = await this.#reader.read();
     if (facts.role !== "unknown") this.#known = facts;
-    return facts;
+    return this.#upkeep.onRead(facts, isJobRunning);
+  }
+
+  protected override upkeep(signal: AbortSignal): Promise<string> {
+    return this.#upkeep.run(signal);
   }
 
   async whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
@@ -122,16 +129,17 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
 
   async check(isSynchronous: boolean | null): Promise<readonly HostFault[]> {
     const startMs = performance.now();
-    if (startMs < this.#passedUntilMs) return [];
+    if (startMs < this.#passed.untilMs) return this.#passed.cautions;
     // The witnesses know from the readings which servers are down, but `agent check` has no readings.
     const faults = await check(this.#server, isSynchronous === null);
     const tookMs = performance.now() - startMs;
-    if (faults.length === 0 && tookMs > SLOW_CHECK_MS) this.#passedUntilMs = startMs + 10 * tookMs;
+    if (faults.every(isCaution) && tookMs > SLOW_CHECK_MS) this.#passed = { untilMs: startMs + 10 * tookMs, cautions: faults };
     return faults;
   }
 
   async close(): Promise<void> {
     this.#reader.close();
+    this.#upkeep.close();
     this.#server.sql.end();
   }
 }

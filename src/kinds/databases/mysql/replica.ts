@@ -8,6 +8,8 @@ import { isWithin } from "./gtids.js";
 import type { Mark, Server } from "./server.js";
 import { isRefusal, quote } from "./session.js";
 import { FILE_BYTES, type State } from "./state.js";
+import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
+import { streamOptions } from "./tls.js";
 
 const CONNECT_MS = 8000;
 const STOP_MS = 500;
@@ -36,7 +38,7 @@ export async function applyAll(server: Server, signal: AbortSignal): Promise<Sta
   const { isApplying, status = {} } = state.upstream ?? {};
   if (isApplying === false && (!isDone() || status["Replica_IO_Running"] !== "No"))
     await server.sql.run(server.dialect.resume(status), signal);
-  await server.sql.run("STOP REPLICA IO_THREAD", signal, 0);
+  await server.sql.run("STOP REPLICA IO_THREAD", signal, DATABASE_SLOW_QUERY_MS_MAX);
   await poll(async () => {
     state = await server.state(signal);
     return isDone() || !state.upstream?.isApplying;
@@ -57,7 +59,7 @@ export async function stopReplica(server: Server, forget: boolean, signal: Abort
       "user = 'system user' AND state = 'Waiting for an event from Coordinator'",
       signal,
     );
-    await server.sql.run(sql, signal, 0);
+    await server.sql.run(sql, signal, DATABASE_SLOW_QUERY_MS_MAX);
   });
 }
 
@@ -91,11 +93,12 @@ export async function follow(
     "HEARTBEAT_PERIOD = 1",
     // Since 11.4, MariaDB requires TLS by default.
     `SSL = ${Number(isEncrypted)}`,
+    ...streamOptions(server.config),
   ];
   const mark: Mark = { role: "replica", source: { site, origin: source.origin, executed: source.executed } };
   await server.setMark(mark);
   const change = server.dialect.changeSource(options, state.executed);
-  await server.sql.run(`RESET REPLICA; ${change}; START REPLICA ${isPaused ? "IO_THREAD" : ""}`, signal, 0);
+  await server.sql.run(`RESET REPLICA; ${change}; START REPLICA ${isPaused ? "IO_THREAD" : ""}`, signal, DATABASE_SLOW_QUERY_MS_MAX);
   const failure = (): string => state.upstream?.status["Last_IO_Error"] ?? "";
   const hasOutcome = async (): Promise<boolean> => {
     state = await server.state(signal);

@@ -17,6 +17,7 @@ import { Service } from "../service.js";
 import type { Dialect } from "./dialect.js";
 import { codeOf, isRefusal, quote, type Row, Session } from "./session.js";
 import { readState, type State } from "./state.js";
+import { clientTls, type DatabaseTls } from "../tls.js";
 
 export interface MysqlConfig<Kind = string> extends ServerConfig {
   readonly kind: Kind;
@@ -24,6 +25,7 @@ export interface MysqlConfig<Kind = string> extends ServerConfig {
   readonly config: string | null;
   readonly bin: string | null;
   readonly user: string;
+  readonly tls?: Omit<DatabaseTls, "mode">;
 }
 
 /** The agent's marker file in the data directory. */
@@ -92,17 +94,22 @@ export class Server extends Service {
     ).bytes.toString();
   }
 
-  /** By default through this server's socket. */
-  session(at?: HostPort): Session {
+  /** By default through this server's socket. `name`: what the certificate must have. */
+  session(at?: HostPort, name = at?.host): Session {
+    const { tls } = this.config;
     return new Session(`${this.dialect.name}${at ? ` at ${at.host}` : ""}`, async () => ({
       address: at ?? { path: await this.socket() },
       user: this.config.user,
       password: await this.password(),
+      ...(tls && name && { tls: { ...(await clientTls({ ...tls, mode: "verify-full" }, name)), name } }),
     }));
   }
 
+  /** `at`: a site, or another address of this server. */
   async remote<T>(at: SiteId | HostPort, use: (session: Session) => Promise<T>): Promise<T> {
-    const session = this.session(typeof at === "string" ? addressOf(this.config, at) : at);
+    const session = typeof at === "string"
+        ? this.session(addressOf(this.config, at))
+        : this.session(at, addressOf(this.config, this.place.site).host);
     return use(session).finally(() => session.end());
   }
 
@@ -229,7 +236,7 @@ export class Server extends Service {
     };
     await poll(() => this.state(signal).then(() => true, waitOrFail), signal);
     const state = await this.state(signal);
-    if (isNew) await this.#refuseWrites(signal);
+    if (isNew) await this.refuseWrites(signal);
     if (!isNew || !state.isWritable) return state;
     await this.halt(0, signal);
     throw new DatabaseError(
@@ -249,7 +256,7 @@ export class Server extends Service {
       const { isWritable, upstream } = await this.state(soon);
       isReplica = !isWritable && (isReplica || upstream !== null);
       if (!isReplica) await this.closeClients(soon);
-      await this.#refuseWrites(soon);
+      await this.refuseWrites(soon);
       if (!isReplica) await this.closeClients(soon);
       return true;
     };
@@ -283,7 +290,7 @@ export class Server extends Service {
       });
   }
 
-  async #refuseWrites(signal: AbortSignal): Promise<void> {
+  async refuseWrites(signal: AbortSignal): Promise<void> {
     const { readOnly } = this.dialect;
     await this.sql.run(`SET GLOBAL ${readOnly} = ON`, signal);
     // An event has its definer's privileges, which may pass plain read_only.

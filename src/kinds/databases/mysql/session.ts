@@ -3,6 +3,8 @@ import type { Socket } from "node:net";
 import type { Connection, QueryError } from "mysql2";
 import { oneLine } from "../../../io/log/printable.js";
 import { type DialOptions, dial } from "../../../io/net/dial.js";
+import { type ClientTls } from "../tls.js";
+import { DATABASE_QUERY_MS_MAX, DATABASE_REPLY_BYTES_MAX } from "../../../io/limits/databases.js";
 
 const CONNECT_MS = 3000;
 
@@ -12,6 +14,8 @@ export interface Login {
   readonly address: DialOptions["to"];
   readonly user: string;
   readonly password: string;
+  /** Absent: TLS is used if the server offers it, and is not verified. */
+  readonly tls?: ClientTls & { readonly name: string };
 }
 
 /** With another `sql_mode`, a backslash might not escape. */
@@ -40,6 +44,8 @@ export class Session {
   #link: { readonly socket: Socket; readonly connection: Connection } | null = null;
   readonly #ended = new AbortController();
   #queue: Promise<unknown> = Promise.resolve();
+  /** What has arrived since the last query was sent. */
+  #replyBytes = 0;
 
   constructor(name: string, login: () => Promise<Login>) {
     this.#name = name;
@@ -51,7 +57,7 @@ export class Session {
   }
 
   /** The rows of each statement. A `timeoutMs` of 0 waits until the signal. */
-  run(sql: string, signal?: AbortSignal, timeoutMs = 5000): Promise<Row[][]> {
+  run(sql: string, signal?: AbortSignal, timeoutMs: number = DATABASE_QUERY_MS_MAX): Promise<Row[][]> {
     const answer = this.#queue.then(async () => {
       if (!this.isOpen) await this.#open(signal);
       return this.#ask(sql, signal, timeoutMs);
@@ -74,9 +80,8 @@ export class Session {
     setImmediate(() => this.#link?.socket.destroy());
   }
 
-  /** Uses TLS if the server offers it. */
   async #open(signal: AbortSignal | undefined, mayEncrypt = true): Promise<void> {
-    const [{ address, ...account }, mysql] = await Promise.all([this.#login(), import("mysql2")]);
+    const [{ address, tls, ...account }, mysql] = await Promise.all([this.#login(), import("mysql2")]);
     const socket = await this.#await<Socket>(signal, CONNECT_MS, (finish) =>
       dial({ to: address, timeoutMs: CONNECT_MS }, finish),
     );
@@ -84,22 +89,35 @@ export class Session {
     const connection = mysql.default.createConnection({
       ...account,
       ...("path" in address && { socketPath: address.path }),
-      ...(this.isEncrypted && { ssl: { rejectUnauthorized: false } }),
-      stream: socket,
+      ...(this.isEncrypted && { ssl: tls ? { ...tls, verifyIdentity: true } : { rejectUnauthorized: false } }),
+      // The library hands Node no IP address to verify, and Node then takes the name from the socket.
+      ...(tls && { host: tls.name }),
+      stream: Object.assign(socket, tls && { _host: tls.name }),
       connectTimeout: 0,
       multipleStatements: true,
       typeCast: (field) => field.string("utf8") ?? "",
     });
     connection.on("error", () => socket.destroy());
+    const count = ({ length }: Buffer): void => {
+      this.#replyBytes += length;
+      if (this.#replyBytes > DATABASE_REPLY_BYTES_MAX)
+        socket.destroy(new Error(`a reply is larger than ${DATABASE_REPLY_BYTES_MAX / 2 ** 20} MiB`));
+    };
+    socket.on("data", count);
+    connection.once("connect", () => {
+      // The library has replaced the socket, and its listeners, for TLS.
+      if (this.isEncrypted) (connection as Connection & { stream: Socket }).stream.on("data", count);
+    });
     this.connections += 1;
     this.#link = { socket, connection };
     await this.#ask(PREAMBLE, signal, CONNECT_MS).catch((error: Error) =>
-      codeOf(error) === "HANDSHAKE_NO_SSL_SUPPORT" ? this.#open(signal, false) : Promise.reject(error),
+      codeOf(error) === "HANDSHAKE_NO_SSL_SUPPORT" && !tls ? this.#open(signal, false) : Promise.reject(error),
     );
   }
 
   #ask(sql: string, signal: AbortSignal | undefined, timeoutMs: number): Promise<Row[][]> {
     const link = this.#link;
+    this.#replyBytes = 0;
     return this.#await(signal, timeoutMs, (finish) => {
       // With a second statement, the result is always a list of results.
       link?.connection.query(`${sql}; DO 0`, (error, results) => finish(error ?? (results as Row[][])));

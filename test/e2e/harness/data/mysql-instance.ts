@@ -19,7 +19,7 @@ export const PRODUCTS = {
     initialize: ["mysqld", "--initialize-insecure"],
     required:
       "super_read_only=ON gtid_mode=ON enforce_gtid_consistency=ON relay_log_recovery=ON replica_net_timeout=5 plugin_load_add=mysql_clone.so",
-    grants: "SELECT, REPLICATION SLAVE, REPLICATION CLIENT, BACKUP_ADMIN",
+    grants: "SELECT, EVENT, REPLICATION SLAVE, REPLICATION CLIENT, BACKUP_ADMIN",
     small:
       "innodb_redo_log_capacity=8M innodb_log_buffer_size=4M mysqlx=OFF performance_schema_digests_size=0 performance_schema_error_size=0 innodb_log_writer_threads=OFF",
   },

@@ -1,0 +1,113 @@
+/** Finds what works now, but would surprise clients after a move or a restart. Any of it may be intended. */
+import type { SiteId } from "../../../core/base/ids.js";
+import { differingSettings, listed } from "../differences.js";
+import { immovableEvents } from "./events.js";
+import { isOn, type Server } from "./server.js";
+import type { Row, Session } from "./session.js";
+
+/** The variables that change what a statement does, or whether it is accepted. Each product has only some. */
+const SETTINGS = `lower_case_table_names sql_mode old_mode time_zone character_set_server collation_server
+  character_set_collations transaction_isolation autocommit event_scheduler require_secure_transport have_ssl
+  max_connections max_user_connections max_allowed_packet max_prepared_stmt_count wait_timeout max_statement_time
+  max_execution_time innodb_lock_wait_timeout innodb_rollback_on_timeout innodb_strict_mode innodb_snapshot_isolation
+  innodb_page_size innodb_default_row_format innodb_autoinc_lock_mode auto_increment_increment default_storage_engine
+  explicit_defaults_for_timestamp sql_require_primary_key sql_generate_invisible_primary_key group_concat_max_len
+  div_precision_increment default_week_format lc_time_names block_encryption_mode max_sp_recursion_depth
+  innodb_ft_min_token_size innodb_ft_enable_stopword ft_min_word_len ngram_token_size local_infile secure_file_priv
+  log_bin_trust_function_creators skip_name_resolve partial_revokes mandatory_roles activate_all_roles_on_login
+  default_password_lifetime proxy_protocol_networks binlog_row_image binlog_row_metadata`.split(/\s+/);
+
+/** Queries for what a replica may lack, with the remedies. Accounts differ if they are older than replication. */
+const LISTS = [
+  [
+    "plugins",
+    "SELECT plugin_name FROM information_schema.plugins WHERE plugin_status = 'ACTIVE' AND plugin_type NOT IN ('INFORMATION SCHEMA', 'REPLICATION')",
+    "install or enable them here",
+  ],
+  [
+    "accounts",
+    "SELECT CONCAT(user, '@', host) FROM mysql.user WHERE BINARY host <> BINARY LOWER(@@hostname)",
+    "repeat their `CREATE USER IF NOT EXISTS` and `GRANT` on the primary",
+  ],
+  [
+    "time zone tables",
+    "SELECT 'mysql.time_zone_name' FROM mysql.time_zone_name LIMIT 1",
+    "load them again on the primary",
+  ],
+] as const;
+
+export async function readVariables(session: Session, signal: AbortSignal): Promise<Row> {
+  const [rows = []] = await session.run("SHOW GLOBAL VARIABLES", signal);
+  return Object.fromEntries(rows.map(Object.values));
+}
+
+function asClientsSee(variables: Row): Row {
+  const { time_zone, system_time_zone, tx_isolation, transaction_isolation = tx_isolation } = variables;
+  return { ...variables, transaction_isolation, time_zone: time_zone === "SYSTEM" ? system_time_zone : time_zone };
+}
+
+/** How this replica differs from its source at `site`. */
+export async function differences(
+  server: Server,
+  own: Session,
+  site: SiteId,
+  source: Session,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const found = await immovableEvents(server, own, source, signal);
+  const [ours, theirs] = await Promise.all([readVariables(own, signal), readVariables(source, signal)]);
+  // A promotion turns the scheduler on if the option file does.
+  const scheduler = isOn((await server.options())["event_scheduler"]) ? "ON" : ours["event_scheduler"];
+  const promoted = asClientsSee({ ...ours, event_scheduler: scheduler });
+  const settings = differingSettings(SETTINGS, promoted, asClientsSee(theirs), site);
+  // It is SQL, which may hold a secret.
+  if (ours["init_connect"] !== theirs["init_connect"]) settings.push("init_connect differs");
+  if (settings.length > 0)
+    found.push(
+      `clients would meet other settings after a move (${listed(settings)}): make the option files agree, and restart or use SET GLOBAL`,
+    );
+  for (const [what, query, remedy] of LISTS) {
+    const there = await source.column(query, signal);
+    const here = new Set(await own.column(query, signal));
+    const lacking = there.filter((name) => !here.has(name)).sort();
+    if (lacking.length > 0) found.push(`this server lacks ${what} of site ${site} (${listed(lacking)}): ${remedy}`);
+  }
+  return found;
+}
+
+/** A new primary has no replica at first. */
+export function semiSyncCautions(variables: Row): string[] {
+  const prefixes = { rpl_semi_sync_master: "slave", rpl_semi_sync_source: "replica" };
+  return Object.entries(prefixes).flatMap(([prefix, replica]) => {
+    const [waits, timeoutMs] = [`${prefix}_wait_no_${replica}`, Number(variables[`${prefix}_timeout`])];
+    if (!isOn(variables[`${prefix}_enabled`]) || !isOn(variables[waits]) || timeoutMs <= 1000) return [];
+    return `after a move to this site, commits would wait up to ${timeoutMs / 1000} s for a semi-synchronous replica: set \`${waits} = OFF\`, with SET GLOBAL and in the option file`;
+  });
+}
+
+/** SET GLOBAL and CHANGE REPLICATION FILTER leave no trace in the option file. */
+export function filterCautions(status: Row = {}): string[] {
+  const filters = Object.keys(status).filter((name) => name.startsWith("Replicate_") && status[name] !== "");
+  if (filters.length === 0) return [];
+  return [`this replica may lack data, because it has ${filters.join(", ")}: remove that, and rebuild the replica`];
+}
+
+/** The `required` variables that are right in the running server, but not for its next start. */
+export async function restartCautions(server: Server, required: Row, variables: Row): Promise<string[]> {
+  const options = await server.options();
+  const { kind } = server.config;
+  const defaults: Row = {
+    innodb_flush_log_at_trx_commit: "1",
+    ...(kind === "mysql" && { log_bin: "ON", sync_binlog: "1", log_replica_updates: options["log_slave_updates"] ?? "ON" }),
+  };
+  const lines = Object.entries(required).flatMap(([name, value]) => {
+    const next = (options[name] ?? defaults[name] ?? "OFF").toUpperCase();
+    const isKept = name === "log_bin" ? next !== "OFF" : next === value || (isOn(next) && isOn(value));
+    if (isKept || variables[name] !== value) return [];
+    return `\`${name} = ${name === "log_bin" ? variables["log_bin_basename"] : value}\``;
+  });
+  if (lines.length === 0) return [];
+  return [
+    `the server would lose settings in a restart: add ${lines.join(", ")} to its option file, and to any template that overwrites it`,
+  ];
+}

@@ -1,0 +1,58 @@
+/** Verified TLS between the sites: the options for replication and copies, and what would break them. */
+import { resolve } from "node:path";
+import type { SiteId } from "../../../core/base/ids.js";
+import { run } from "../programs.js";
+import { expiryProblem } from "../tls.js";
+import type { MysqlConfig, Server } from "./server.js";
+import { codeOf, quote, type Row } from "./session.js";
+
+/** By the last word of the options that name them. An empty path stands for no file. */
+function filesOf({ tls }: MysqlConfig): [string, string][] {
+  if (tls === undefined) return [];
+  return Object.entries({ ca: tls.caFile ?? "", cert: tls.certFile ?? "", key: tls.keyFile ?? "" });
+}
+
+/** For `Dialect.changeSource`. */
+export function streamOptions(config: MysqlConfig): string[] {
+  const files = filesOf(config).map(([word, path]) => `SSL_${word} = ${quote(path)}`);
+  return config.tls ? [...files, "SSL_VERIFY_SERVER_CERT = 1"] : [];
+}
+
+/** Whether SHOW REPLICA STATUS differs from those options. */
+export function lacksStreamOptions(config: MysqlConfig, status: Row): boolean {
+  const wanted = [...filesOf(config).map(([, path]) => path), "Yes", "Yes"];
+  const columns = ["CA_File", "Cert", "Key", "Allowed", "Verify_Server_Cert"];
+  return config.tls !== undefined && columns.some((name, at) => status[`Source_SSL_${name}`] !== wanted[at]);
+}
+
+/** The agent reads the files as root, so its own login does not show that the server can. */
+export async function unreadableFile(server: Server): Promise<string | null> {
+  const { name, prefix } = await server.owner();
+  for (const [word, path] of filesOf(server.config))
+    if (path !== "" && (await run("test", [...prefix, "test", "-r", path]).catch(() => null)) === null)
+      return `${name} cannot read ${path} (\`tls.${word}File\`): correct the path, or the owner and mode of the file and its directory`;
+  return null;
+}
+
+/** `status`: that of its replication, if any. */
+export async function tlsProblems(server: Server, variables: Row, status: Row = {}): Promise<string[]> {
+  const { tls } = server.config;
+  if (tls === undefined)
+    return status["Source_SSL_CA_File"] || status["Source_SSL_Cert"]
+      ? ["replication uses certificates, but would not after a switch: set the database's `tls` at every site"]
+      : [];
+  const reload = `run \`${server.config.kind === "mysql" ? "ALTER INSTANCE RELOAD TLS" : "FLUSH LOCAL SSL"}\``;
+  const expiries = [tls.caFile, tls.certFile, variables["ssl_cert"]].map((path) =>
+    path ? expiryProblem(resolve(server.path(), path), reload) : null,
+  );
+  return (await Promise.all([unreadableFile(server), ...expiries])).filter((problem) => problem !== null);
+}
+
+/** What to do if TLS is why a login at `site` has failed; null: it is not. */
+export function tlsRemedy(error: unknown, site: SiteId): string | null {
+  const code = codeOf(error);
+  if (code === "HANDSHAKE_NO_SSL_SUPPORT") return "set `ssl_cert` and `ssl_key` in its option file, and restart it";
+  if (code === "HANDSHAKE_SSL_ERROR")
+    return `it needs a current certificate from a CA in \`tls.caFile\`, for the name in \`hosts.${site}\``;
+  return code.startsWith("ERR_SSL_") ? "set `tls.certFile` to a current certificate from a CA in its `ssl_ca`" : null;
+}

@@ -1,0 +1,91 @@
+/** What replication does not carry, and settings that somebody else changes, against real servers. */
+import assert from "node:assert/strict";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../support/until.js";
+import { paired, type Site } from "./mysql.fixture.js";
+
+const EVENTS = `SELECT CONCAT_WS(' ', event_name, status, definer, sql_mode, time_zone, starts, on_completion,
+  character_set_client, collation_connection, event_comment) FROM information_schema.events ORDER BY 1`;
+const INSERT = "DO INSERT INTO shop.runs VALUES (@@server_id)";
+
+async function cautions(site: Site): Promise<string> {
+  const faults = await site.database.check(false);
+  assert.deepEqual(faults.filter(({ code }) => code !== "database_caution"), []);
+  return faults.map(({ message }) => message).join("\n");
+}
+
+paired("events move with the primary", async ({ a, b }) => {
+  for (const site of [a, b]) appendFileSync(site.keys.config, "event_scheduler = ON\n");
+  const create = (name: string, rest: string): string => `CREATE DEFINER = app EVENT shop.${name} ON SCHEDULE ${rest}`;
+  await a.sql(`SET GLOBAL event_scheduler = ON; CREATE TABLE shop.runs (server int); SET time_zone = '+03:00';
+    ${create("`it's ``fällig```", `EVERY 1 SECOND ON COMPLETION PRESERVE COMMENT 'mine' ${INSERT}`)};
+    ${create("retired", `EVERY 1 SECOND DISABLE ${INSERT}`)}; ${create("withdrawn", `EVERY 1 DAY ${INSERT}`)};
+    SET NAMES latin1; ${create("legacy", `AT NOW() + INTERVAL 1 DAY ${INSERT}`)}`);
+  await until("the replica has them", async () => (await b.sql(EVENTS)).length === 4);
+  if (a.isMysql) {
+    await a.sql("REVOKE EVENT ON *.* FROM pointsman@'%'");
+    assert.match(await cautions(b), /fällig.*would stop.*GRANT EVENT/);
+    await a.sql("GRANT EVENT ON *.* TO pointsman@'%'");
+  }
+  assert.match(await b.upkeep(), /which events/);
+  assert.equal(await cautions(b), "");
+
+  // The agent at b has not recorded this change.
+  await sleep(1000);
+  await a.sql("ALTER DEFINER = app EVENT shop.withdrawn DISABLE");
+  const before = await a.sql(EVENTS);
+  await a.must({ kind: "drain", to: b.id });
+  await b.lead();
+  assert.doesNotMatch(await b.upkeep(), /withdrawn/);
+  assert.match(await b.upkeep(), /withdrawn is disabled/);
+  assert.deepEqual(await b.sql(EVENTS), before);
+  const runsAt = async ({ port }: Site, site: Site): Promise<number> =>
+    Number(await site.sql(`SELECT COUNT(*) FROM shop.runs WHERE server = ${port}`));
+  await until("it runs at b", async () => (await runsAt(b, b)) > 0);
+  assert.match(await a.join(b), /follows site b$/);
+
+  await a.upkeep();
+  await b.kill();
+  await a.reopen();
+  const earlier = await runsAt(a, a);
+  await a.lead();
+  await a.upkeep();
+  assert.deepEqual(await a.sql(EVENTS), before);
+  await until("it runs at a", async () => (await runsAt(a, a)) > earlier);
+  assert.equal(await a.faults(), "");
+});
+
+paired("differences and changed settings are repaired or named", async ({ a, b }) => {
+  assert.deepEqual([await a.faults(), await b.faults()], ["", ""]);
+  const plugin = a.isMysql ? "auth_socket SONAME 'auth_socket.so'" : "ed25519 SONAME 'auth_ed25519'";
+  await a.sql(`SET GLOBAL sql_mode = CONCAT(@@global.sql_mode, ',ANSI_QUOTES'), GLOBAL time_zone = '+02:00',
+    GLOBAL init_connect = "SET @key = 'sesame'"; INSTALL PLUGIN ${plugin};
+    SET sql_log_bin = 0; CREATE USER early IDENTIFIED BY 'sesame'`);
+  const found = await cautions(b);
+  assert.match(found, /ANSI_QUOTES only at a; time_zone is \S+ here and \+02:00 at a; init_connect differs/);
+  assert.match(found, /lacks plugins of site a \((auth_socket|ed25519)\).*\n.*lacks accounts of site a \(early@%\)/);
+  assert.doesNotMatch(found, /sesame/);
+
+  const [name, wrong, right] = b.isMysql ? ["super_read_only", "OFF", "1"] : ["event_scheduler", "ON", "OFF"];
+  await b.sql(`SET GLOBAL ${name} = ${wrong}`);
+  await b.upkeep();
+  assert.deepEqual(await b.sql(`SELECT @@${name}`), [right]);
+
+  const filter = b.isMysql
+    ? "CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB = (x)"
+    : "SET GLOBAL replicate_ignore_db = 'x'";
+  await b.sql(`STOP REPLICA; ${filter}; START REPLICA`);
+  writeFileSync(b.keys.config, readFileSync(b.keys.config, "utf8").replace(/^gtid_.*/m, ""));
+  assert.match(await cautions(b), /in a restart: add `gtid_\w+ = ON` to.*\n.*Replicate_Ignore_DB/);
+
+  const prefix = `rpl_semi_sync_${b.isMysql ? "source" : "master"}`;
+  if (b.isMysql) await b.secretly(`INSTALL PLUGIN ${prefix} SONAME 'semisync_source.so'`);
+  await b.sql(`SET GLOBAL ${prefix}_timeout = 600000, GLOBAL ${prefix}_enabled = ON`);
+  const [, remedy] = /wait up to 600 s.*?`(.*?)`/.exec(await cautions(b)) ?? assert.fail("no caution");
+  await b.sql(`SET GLOBAL ${remedy}`);
+  assert.doesNotMatch(await cautions(b), /semi-sync/);
+  await a.kill();
+  await b.lead();
+  await b.must({ kind: "verify" });
+});
