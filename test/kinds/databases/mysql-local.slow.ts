@@ -56,6 +56,20 @@ paired("events move with the primary", async ({ a, b }) => {
   assert.equal(await a.faults(), "");
 });
 
+paired("a one-time event that came with a copy does not run again", async ({ a, b }) => {
+  appendFileSync(b.keys.config, "event_scheduler = ON\n");
+  await a.sql("CREATE TABLE shop.runs (server int)");
+  await b.equals(a);
+  const create = "CREATE DEFINER = app EVENT shop.once ON SCHEDULE AT NOW() + INTERVAL 3 SECOND";
+  await b.secretly(`${create} ON COMPLETION PRESERVE ${INSERT}`);
+  await sleep(4000);
+  await b.lead();
+  await sleep(2000);
+  assert.deepEqual(await b.sql("SELECT * FROM shop.runs"), []);
+  assert.deepEqual(await b.sql("SELECT @@event_scheduler"), ["ON"]);
+  assert.match(await b.faults(), /did not move.*shop.once/);
+});
+
 paired("differences and changed settings are repaired or named", async ({ a, b }) => {
   assert.deepEqual([await a.faults(), await b.faults()], ["", ""]);
   const plugin = a.isMysql ? "auth_socket SONAME 'auth_socket.so'" : "ed25519 SONAME 'auth_ed25519'";

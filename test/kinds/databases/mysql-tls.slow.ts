@@ -26,6 +26,7 @@ paired("replication and copies use verified TLS", async ({ a, b, c }) => {
 
   appendFileSync(a.keys.config, `ssl_ca=${top}/ca.crt\nssl_cert=${top}/server.crt\nssl_key=${top}/server.key\n`);
   await a.kill();
+  await verify(a);
   await a.lead();
   await exec(["chown", "root", tls.keyFile]);
   assert.match(await b.faults(), /mysql cannot read .*`tls.keyFile`/);
@@ -44,6 +45,7 @@ paired("replication and copies use verified TLS", async ({ a, b, c }) => {
   for (const [name, why] of [["misnamed", /does not match/], ["other-ca", /self.signed/]] as const) {
     await present(name);
     await until("the replica refuses it", async () => /Last_IO_Error":"[^"]*SSL/.test(await statusOf(b)));
+    await a.must({ kind: "verify" });
     await b.refuses(rejoinJob(a), why);
     assert.match(await b.faults(), /`tls.caFile`, for the name in `hosts.a`/);
   }

@@ -101,7 +101,23 @@ export async function eventsToResume(
 
 /** The statement is logged, which suspends the event at the old primary. */
 export async function resumeEvent(server: Server, event: Event, signal: AbortSignal): Promise<string> {
-  const { db, name, definer, status, charset, collation } = event;
+  const { db, name, status } = event;
+  await alter(server, event, status === "ENABLED" ? "ENABLE" : "DISABLE", signal);
+  return `event ${db}.${name} is ${status.toLowerCase()}, as at the old primary`;
+}
+
+/** A copy brings events that are enabled, and replication does not say when a one-time event has run. */
+export async function overdueEvents(server: Server, signal: AbortSignal): Promise<Event[]> {
+  const events = await readEvents(server.sql, signal);
+  return events.filter((event) => event.status === "ENABLED" && event.isPast === "1" && canAlter(event));
+}
+
+export function suspendEvent(server: Server, event: Event, signal: AbortSignal): Promise<void> {
+  return alter(server, event, `DISABLE ON ${server.config.kind === "mysql" ? "REPLICA" : "SLAVE"}`, signal);
+}
+
+async function alter(server: Server, event: Event, change: string, signal: AbortSignal): Promise<void> {
+  const { db, name, definer, charset, collation } = event;
   const at = definer.lastIndexOf("@");
   // A role has no host.
   const account = [definer.slice(0, at), definer.slice(at + 1)].filter(Boolean).map(quote).join("@");
@@ -109,11 +125,10 @@ export async function resumeEvent(server: Server, event: Event, signal: AbortSig
   const session = server.session();
   try {
     await session.run(`SET character_set_client = ${quote(charset)}, collation_connection = ${quote(collation)}`, signal);
-    await session.run(`ALTER DEFINER = ${account} EVENT ${target} ${status === "ENABLED" ? "ENABLE" : "DISABLE"}`, signal);
+    await session.run(`ALTER DEFINER = ${account} EVENT ${target} ${change}`, signal);
   } finally {
     session.end();
   }
-  return `event ${db}.${name} is ${status.toLowerCase()}, as at the old primary`;
 }
 
 function namesOf(events: readonly Event[]): string {

@@ -14,6 +14,8 @@ import { applyAll, requireOneChannel, stopReplica } from "./replica.js";
 import { isOn, type Server } from "./server.js";
 import { isRefusal } from "./session.js";
 import { isStreaming, readState, type State } from "./state.js";
+import { overdueEvents, suspendEvent } from "./events.js";
+import { tlsRemedy } from "./tls.js";
 
 const CATCH_UP_MS = 4000;
 /** It gets a GTID and is replicated, although there is no such view. */
@@ -92,11 +94,13 @@ export async function open(server: Server, signal: AbortSignal): Promise<string>
   const { name } = server.dialect;
   const { isWritable, upstream, logFile } = await server.state(signal);
   if (!isWritable) {
-    if ((await server.mark()).role !== "held" || upstream !== null)
-      throw new DatabaseError(`${name} has not been promoted`);
-    const events = isOn((await server.options())["event_scheduler"])
-      ? "; SET GLOBAL event_scheduler = ON"
-      : "";
+    const { role, source } = await server.mark();
+    if (role !== "held" || upstream !== null) throw new DatabaseError(`${name} has not been promoted`);
+    const [scheduler] = await server.sql.column("SELECT @@event_scheduler", signal);
+    const runsEvents = isOn(scheduler) || isOn((await server.options())["event_scheduler"]);
+    // A server that cannot list its events does not run them either.
+    const overdue = runsEvents && source ? await overdueEvents(server, signal).catch(() => []) : [];
+    if (overdue.length > 0) await server.sql.run("SET GLOBAL event_scheduler = OFF", signal);
     // The stop command may have come and gone while this was still a replica.
     await run(
       "allowing writes",
@@ -104,7 +108,10 @@ export async function open(server: Server, signal: AbortSignal): Promise<string>
       { signal },
     );
     // Without the signal, so that it cannot overtake the stop that cancels this job.
-    await server.sql.run(`SET GLOBAL read_only = OFF${events}`);
+    const events = "SET GLOBAL event_scheduler = ON";
+    await server.sql.run(`SET GLOBAL read_only = OFF${runsEvents && overdue.length === 0 ? `; ${events}` : ""}`);
+    for (const event of overdue) await suspendEvent(server, event, signal);
+    if (overdue.length > 0) await server.sql.run(events, signal);
   }
   await markPrimary(server, logFile);
   return `${name} is writable`;
@@ -121,8 +128,8 @@ export async function verify(server: Server, signal: AbortSignal): Promise<strin
   if (host === undefined) return "a test write was committed locally";
   const found = await server
     .remote({ ...addressOf(config, place.site), host }, (session) => readState(server, session, signal))
-    // The account need not be valid at that address.
-    .catch((error: Error) => (isRefusal(error) ? null : Promise.reject(error)));
+    // The account need not be valid at that address, and the check reports a bad certificate.
+    .catch((error: Error) => (isRefusal(error) || tlsRemedy(error, place.site) ? null : Promise.reject(error)));
   if (found !== null && found.origin !== origin) throw new DatabaseError(`another server answers at ${host}`);
   return `a test write was committed locally, and ${found === null ? "a" : "this"} server answers at ${host}`;
 }

@@ -39,7 +39,7 @@ export async function tlsProblems(server: Server, variables: Row, status: Row = 
   const { tls } = server.config;
   if (tls === undefined)
     return status["Source_SSL_CA_File"] || status["Source_SSL_Cert"]
-      ? ["replication uses certificates, but would not after a switch: set the database's `tls` at every site"]
+      ? ["replication uses certificates, but would not after a switch: set the database's `tls` at every site, or drop them with `STOP REPLICA; RESET REPLICA ALL`"]
       : [];
   const reload = `run \`${server.config.kind === "mysql" ? "ALTER INSTANCE RELOAD TLS" : "FLUSH LOCAL SSL"}\``;
   const expiries = [tls.caFile, tls.certFile, variables["ssl_cert"]].map((path) =>
