@@ -1,5 +1,5 @@
 /**
- * A database of 2 GB on disk, under load: a first copy, a planned move, a failover, and the old primary's return.
+ * A large database on disk, under load: a first copy, a planned move, a failover, and the old primary's return.
  * A kind supplies a `Workload`. POINTSMAN_E2E_MEGABYTES sets another size.
  */
 import assert from "node:assert/strict";
@@ -16,7 +16,6 @@ import type { Server } from "./kind.js";
 import { assertServesAll } from "./rows.js";
 import { type DataScene, dataAt, type Setup } from "./scene.js";
 
-const MEGABYTES = Number(process.env["POINTSMAN_E2E_MEGABYTES"] ?? 2048);
 /** Before each switch, so that the servers have changed pages to write. */
 const LOAD_MS = 20_000;
 const REBUILD_MS = 600_000;
@@ -24,6 +23,8 @@ const REBUILD_MS = 600_000;
 export interface Workload {
   /** The smallest loss that the kind can keep. */
   readonly setup: Setup;
+  /** Default: 2048. */
+  readonly megabytes?: number;
   /** What the old primary's agent must log when it has rejoined. */
   readonly rejoined: RegExp;
   /** Starts a primary of at least that size, with the guide's settings. */
@@ -38,6 +39,10 @@ interface Phase {
   readonly tookMs: number;
   /** The longest time without an acknowledged write. */
   readonly gapMs: number;
+}
+
+function megabytesOf({ megabytes = 2048 }: Workload): number {
+  return Number(process.env["POINTSMAN_E2E_MEGABYTES"] ?? megabytes);
 }
 
 async function timed({ writers }: DataScene, work: () => Promise<unknown>): Promise<Phase> {
@@ -72,6 +77,14 @@ async function firstCopy(scene: DataScene): Promise<void> {
   assert.ok(progress.filter((text) => text.startsWith("copying: ")).length > 1, `no progress: ${progress}`);
 }
 
+/**
+ * A cut always leaves log that only the old primary has. With asynchronous replication, its own clients have had those
+ * writes acknowledged, so it rightly waits for a person. A killed server has only what it had not yet sent.
+ */
+function faultOf({ setup }: DataScene): "site cut off" | "server killed" {
+  return setup.lossBytes === null ? "site cut off" : "server killed";
+}
+
 async function phases(scene: DataScene, { rejoined }: Workload): Promise<Record<string, Phase>> {
   const { on, writers } = scene;
   const copy = await timed(scene, () => firstCopy(scene));
@@ -82,15 +95,16 @@ async function phases(scene: DataScene, { rejoined }: Workload): Promise<Record<
   const follow = await timed(scene, () => rejoin(scene, "a"));
   await sleep(LOAD_MS);
   assert.equal(await scene.settle(), "b");
-  // Unlike a kill, a cut always leaves log that only the old primary has.
+  const log = (): string => readFileSync(on.agent("b").log, "utf8");
+  const { length } = log();
+  const isCut = faultOf(scene) === "site cut off";
   const failover = await timed(scene, () => {
-    cutOff(scene, "b", true);
+    if (isCut) cutOff(scene, "b", true);
+    else scene.servers.b.kill();
     return writers.served("a");
   });
   if (scene.setup.lossBytes === null) await assertServesAll(scene, "a");
-  const log = (): string => readFileSync(on.agent("b").log, "utf8");
-  const { length } = log();
-  cutOff(scene, "b", false);
+  if (isCut) cutOff(scene, "b", false);
   const rebuild = await timed(scene, () => rejoin(scene, "b"));
   assert.equal(await scene.settle(), "a");
   assert.match(log().slice(length), rejoined);
@@ -107,7 +121,13 @@ async function underLoad(scene: DataScene, workload: Workload): Promise<void> {
     phases(scene, workload).finally(() => load.abort()),
   ]);
   const perSecond = Math.round((1000 * transactions) / (clockMs() - fromMs));
-  scene.figures = { megabytes: MEGABYTES, transactions, perSecond, ...times };
+  scene.figures = {
+    megabytes: megabytesOf(workload),
+    fault: faultOf(scene),
+    transactions,
+    perSecond,
+    ...times,
+  };
   await scene.settle();
   const [a, b] = await Promise.all([workload.audit(servers.a), workload.audit(servers.b)]);
   assert.deepEqual(a, b);
@@ -126,7 +146,7 @@ export function largeDatabase(workload: Workload): Case[] {
     const type = execFileSync("findmnt", ["-fno", "FSTYPE", "-T", directory], { encoding: "utf8" }).trim();
     assert.notEqual(type, "tmpfs", `${directory} is in memory: set TMPDIR to a folder on a disk`);
     on.network.lab.widen();
-    await workload.create(a, MEGABYTES);
+    await workload.create(a, megabytesOf(workload));
   };
   return casesOn(
     "scale",
