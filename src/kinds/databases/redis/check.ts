@@ -1,16 +1,17 @@
 /** What is missing for a failover, each with its remedy. Changes nothing. */
-import { realpath, stat } from "node:fs/promises";
+import { readFile, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
-import { obstacles } from "./full-sync.js";
+import { bufferProblem, obstacles } from "./full-sync.js";
 import { readMarker } from "./marker.js";
-import { NO_TLS } from "./rejoin.js";
 import { readSeal } from "./seal.js";
 import type { Server } from "./server.js";
 import { isRefused, type Session } from "./session.js";
+import { expiring, NO_TLS, streamProblem } from "./tls.js";
+import { settingDifferences, userDifferences } from "./unreplicated.js";
 
 type Add = (message: string, blocks?: boolean) => void;
 
@@ -29,6 +30,11 @@ const COMMANDS = [
 export async function check(server: Server, signal: AbortSignal): Promise<HostFault[]> {
   const faults: HostFault[] = [];
   const add: Add = (message, blocks = false) => void faults.push({ code: "database_setup", message, blocks });
+  const cautions = new Set<string>();
+  const caution = async (what: string, finding: Promise<string | null>): Promise<void> => {
+    const message = await finding.catch((error: Error) => `${what} could not be checked: ${error.message}`);
+    if (message !== null) cautions.add(message);
+  };
   const addFailure = (error: Error, site: SiteId): void => {
     if (error instanceof DatabaseError && error.code === "database_setup")
       add(error.message, site === server.place.site);
@@ -53,11 +59,24 @@ export async function check(server: Server, signal: AbortSignal): Promise<HostFa
     const source = await server.connect(signal, server.address(site), 2000);
     // The failure of its own server is reported below.
     const ours = await own.then((session) => session.info()).catch(() => null);
-    if (ours !== null) for (const message of await obstacles(server, ours, source, site)) add(message);
+    if (ours === null) return;
+    for (const message of await obstacles(server, ours, source, site)) add(message);
+    const session = await own;
+    await caution("TLS", streamProblem(server, session, site, signal));
+    if (ours.isPrimary || !(await source.info()).isPrimary) return;
+    await caution("the settings", settingDifferences(session, source, site));
+    await caution("the users", userDifferences(server, session, source, site));
+  };
+  const checkOwn = async (session: Session): Promise<void> => {
+    await checkServer(server, session, add);
+    if (faults.some(({ blocks }) => blocks)) return;
+    await caution(config, restartProblem(server));
+    await caution("the certificates", expiring(server, session));
+    await caution("the buffer for replicas", bufferProblem(session));
   };
   await Promise.all([
     own
-      .then((session) => checkServer(server, session, add))
+      .then(checkOwn)
       .catch(async (error) => {
         if (!isRefused(error)) throw error;
         if (await listensElsewhere(server, signal))
@@ -69,7 +88,24 @@ export async function check(server: Server, signal: AbortSignal): Promise<HostFa
       .catch((error) => addFailure(error, server.place.site)),
     ...server.others.map((site) => checkSource(site).catch((error) => addFailure(error, site))),
   ]);
+  for (const message of [...cautions].sort())
+    faults.push({ code: "database_caution", message, blocks: false });
   return faults;
+}
+
+/** A rewritten file takes effect only at the next start. */
+async function restartProblem({ config: { config, user } }: Server): Promise<string | null> {
+  const lines = (await readFile(config, "utf8"))
+    .split("\n")
+    .map((line) => line.replace(/["']/g, "").trim().split(/\s+/));
+  const values = (name: string): string[] =>
+    lines.filter(([first]) => first?.toLowerCase() === name).map(([, value = ""]) => value);
+  // The lines may be in another file.
+  if (values("include").some((path) => path !== `${config}.pointsman`)) return null;
+  const missing = values("appendonly").at(-1)?.toLowerCase() === "yes" ? [] : ["`appendonly yes`"];
+  if (!["default", ...values("user")].includes(user) && !values("aclfile").at(-1))
+    missing.push(`the user ${user}`);
+  return missing.length === 0 ? null : `a restart would lose ${missing.join(" and ")}: add that to ${config}`;
 }
 
 /** A server that is starting or ending refuses connections only for a moment. */
@@ -106,8 +142,10 @@ async function checkServer(server: Server, session: Session, add: Add): Promise<
     );
   if (fields["aof_last_bgrewrite_status"] !== "ok")
     add("the append-only file could not be rewritten, as a full sync requires: see the server's log");
-  if (settings["tls-replication"] === "yes") add(NO_TLS, true);
-  if (/ name=sentinel-/.test(await session.call("CLIENT", "LIST", "TYPE", "pubsub")))
+  if (settings["tls-replication"] === "yes" && !server.config.tls) add(NO_TLS, true);
+  // A list of all subscribers could exceed the limit for a reply.
+  const [, sentinels] = await session.call<[string, number]>("PUBSUB", "NUMSUB", "__sentinel__:hello");
+  if (sentinels > 0)
     add(
       "Sentinel monitors this server, and would also fail it over: run `SENTINEL REMOVE` at every Sentinel",
       true,

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { z } from "zod";
 import { describe, optional } from "../../../schema/describe.js";
 import { filePath } from "../../../schema/values.js";
-import { type DatabaseKindConfig, hostsKey, name, unitKey } from "../config.js";
+import { type DatabaseKindConfig, hostsKey, name, TLS_MODE, tlsSchema, unitKey } from "../config.js";
 import type { RedisConfig } from "./server.js";
 
 function kindConfig(kind: RedisConfig["kind"], description: string): DatabaseKindConfig<RedisConfig> {
@@ -18,6 +18,13 @@ function kindConfig(kind: RedisConfig["kind"], description: string): DatabaseKin
       default: "default",
     }),
     secretFile: optional(filePath, "The file with that user's password.", { defaultText: "no password" }),
+    tls: optional(
+      tlsSchema,
+      "TLS for the stream and all the agent's connections. `hosts` then names each `tls-port`.",
+      {
+        defaultText: "no TLS",
+      },
+    ),
   });
   return {
     schema: describe(schema, description),
@@ -30,8 +37,19 @@ function kindConfig(kind: RedisConfig["kind"], description: string): DatabaseKin
         config = file,
         user = "default",
         secretFile = null,
+        tls,
       } = written;
-      return { kind, data: resolve(data), hosts, unit, bin, config: resolve(config), user, secretFile };
+      return {
+        kind,
+        data: resolve(data),
+        hosts,
+        unit,
+        bin,
+        config: resolve(config),
+        user,
+        secretFile,
+        ...(tls && { tls: { ...tls, mode: tls.mode ?? TLS_MODE } }),
+      };
     },
   };
 }

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
-import { abortAfter } from "../../../io/deadline.js";
+import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { check } from "./check.js";
@@ -12,9 +12,13 @@ import { historyOf, isEmpty, readMarker } from "./marker.js";
 import { drain, endHold, HOLD, inspect, MIN_REPLICAS, promote, release, verify } from "./primary.js";
 import { Rejoining } from "./rejoin.js";
 import { Replica } from "./replica.js";
-import { readSeal, stopCommand } from "./seal.js";
-import { NAMES, type RedisConfig, replicaUser, Server } from "./server.js";
-import { isRefused, type Session } from "./session.js";
+import { PROMOTED, readSeal, STANDBY, stopCommand, writeSeal } from "./seal.js";
+import { NAMES, type RedisConfig, Server } from "./server.js";
+import { type Info, isRefused, type Session } from "./session.js";
+
+const READ_ONLY = "replica-read-only";
+/** A slow disk must not cost a reading. */
+const SEAL_MS = 200;
 
 /** Gives `work` a signal that also fires at its end, which closes its sessions. */
 function scoped<T>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
@@ -68,9 +72,15 @@ export class Redis extends Driver implements Database {
 
   async #ask(session: Session): Promise<DataFacts> {
     const server = this.#server;
-    const [info, settings] = await Promise.all([
+    const link = server.linkSettings();
+    const [info, settings, seal] = await Promise.all([
       session.info(),
-      session.settings(MIN_REPLICAS, "masteruser"),
+      session.settings(MIN_REPLICAS, READ_ONLY, ...Object.keys(link)),
+      withDeadline(
+        readSeal(server.config.config).catch(() => null),
+        SEAL_MS,
+        null,
+      ),
     ]);
     const { timeline, position } = info;
     if (this.#heartbeat.isReplaced(info)) {
@@ -81,6 +91,8 @@ export class Redis extends Driver implements Database {
     if (info.isLoading) return silent(info.isPrimary ? "unknown" : "stopped", "it is loading its data");
     const marker = this.#heartbeat.last(info) ?? (await readMarker(session));
     const history = historyOf(marker);
+    const needsUpkeep =
+      this.#sealFor(info) !== null && (seal?.isIntact === false || settings[READ_ONLY] !== "yes");
     if (info.isPrimary) {
       const streams = await Promise.all(this.#replicas.map((replica) => replica.read(session, info)));
       const impostors = streams.flatMap(({ impostor }) => impostor ?? []);
@@ -94,14 +106,15 @@ export class Redis extends Driver implements Database {
         followers: streams.flatMap(({ follower }) => follower ?? []),
         ...(impostors.length > 0 && { impostors }),
         ...(holdsCommits && { holdsCommits }),
+        ...(needsUpkeep && { needsUpkeep }),
       };
     }
     if (isEmpty(info, marker)) return { ...silent("empty", "it has no data"), history };
     const reached = info.hasPosition ? info : (marker ?? info);
-    // An adopted replica needs one rejoin, which replaces its login.
+    // An adopted replica needs one rejoin, which replaces its login. So does one whose settings were changed.
     const isAdmitted =
-      settings["masteruser"] === replicaUser(server.place.site) ||
-      !(await readSeal(server.config.config)).isSealed;
+      Object.entries(link).every(([name, value]) => settings[name] === value) ||
+      !(seal ?? (await readSeal(server.config.config))).isSealed;
     const following = info.isLinked && isAdmitted ? server.upstream(info) : undefined;
     return {
       role: "standby",
@@ -109,8 +122,28 @@ export class Redis extends Driver implements Database {
       position: reached.position,
       history,
       ...(following && { following }),
+      ...(needsUpkeep && { needsUpkeep }),
       ...(info.isCopying && { problem: "it is in the middle of a full sync" }),
     };
+  }
+
+  /** Null: it is a primary that this agent has yet to promote or stop. */
+  #sealFor(info: Info): string | null {
+    if (!info.isPrimary) return STANDBY;
+    return this.#heartbeat.last(info) ? PROMOTED : null;
+  }
+
+  /** Undoes changes by others that would let the server take writes without a promotion. */
+  protected override upkeep(cancelled: AbortSignal): Promise<string> {
+    const { config } = this.#server.config;
+    return scoped(cancelled, async (signal) => {
+      const session = await this.#server.connect(signal);
+      await session.call("CONFIG", "SET", READ_ONLY, "yes");
+      const text = this.#sealFor(await session.info());
+      if (text === null || (await readSeal(config)).isIntact) return `${READ_ONLY} is on again`;
+      await writeSeal(config, text);
+      return `${config} ends with \`include "${config}.pointsman"\` again: add that line to any template of it`;
+    });
   }
 
   async whyNoWrites(): Promise<string | null> {

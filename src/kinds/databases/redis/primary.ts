@@ -110,7 +110,7 @@ export async function verify(server: Server, heartbeat: Heartbeat, signal: Abort
   const own = server.address();
   const host = server.place.addresses[0]?.split("/")[0] ?? own.host;
   try {
-    await heartbeat.write(await server.connect(signal, { ...own, host }));
+    await heartbeat.write(await server.connect(signal, { ...own, via: host }));
     return `a test write through ${host} was accepted`;
   } catch (error) {
     // The other site is just as full, and clients must get in to delete keys.
@@ -148,7 +148,7 @@ export async function drain(server: Server, to: SiteId, signal: AbortSignal): Pr
 
 /** The included file stays, because the server's own may name a role that it no longer has. */
 export async function release(server: Server, heartbeat: Heartbeat, signal: AbortSignal): Promise<string> {
-  const { config, user } = server.config;
+  const { config, user, tls } = server.config;
   const session = await server.connect(signal);
   const { isPrimary, fields } = await session.info();
   heartbeat.end();
@@ -156,9 +156,7 @@ export async function release(server: Server, heartbeat: Heartbeat, signal: Abor
   await session.call("CONFIG", "SET", "masteruser", user, "masterauth", await server.password());
   // A marker that stays behind does no harm.
   if (isPrimary) await session.call("FUNCTION", "DELETE", "pointsman").catch(() => {});
-  await writeSeal(
-    config,
-    `replicaof ${isPrimary ? "no one" : `${fields["master_host"]} ${fields["master_port"]}`}`,
-  );
+  const role = `replicaof ${isPrimary ? "no one" : `${fields["master_host"]} ${fields["master_port"]}`}`;
+  await writeSeal(config, tls ? `${role}\ntls-replication yes` : role);
   return `${server.product.name} starts as a ${isPrimary ? "primary" : "replica"}, as ${config}.pointsman says`;
 }

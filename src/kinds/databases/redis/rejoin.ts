@@ -7,22 +7,21 @@ import type { Rejoin } from "../contract.js";
 import { list } from "../directory.js";
 import type { Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
-import { type Kept, requireRoom, sizeText } from "../kept.js";
+import { type Kept, requireRoom } from "../kept.js";
 import { poll } from "../poll.js";
 import { bytesOf, commandsOf, logFiles, type Tail, tailAfter } from "./aof.js";
-import { obstacles } from "./full-sync.js";
+import { awaitStream } from "./full-sync.js";
 import { commonPoint, isEmpty, type Marker, type Point, readMarker } from "./marker.js";
 import { hasOwnWrites, wasPromotedAgain } from "./own-writes.js";
 import { endHold } from "./primary.js";
 import { NOWHERE } from "./seal.js";
 import { replicaUser, type Server } from "./server.js";
-import { covers, type Info, type Session } from "./session.js";
+import { covers, type Session } from "./session.js";
+import { NO_TLS } from "./tls.js";
 
-export const NO_TLS =
-  "`tls-replication` is on, but the agent does not support TLS: replicate through a tunnel";
 const AOF_FAILS = "the server cannot write its append-only file: see its log";
 const NOTHING: Tail = { transactions: 0, ranges: [] };
-const CONNECT_MS = 5000;
+const FLUSH_MS = 5000;
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
@@ -49,12 +48,13 @@ export class Rejoining {
     const theirs = await source.info();
     if (!theirs.isPrimary) throw new DatabaseError(`site ${from} does not answer as a primary`);
     const session = started ?? (await this.#startEmpty());
-    if ((await session.settings("tls-replication"))["tls-replication"] === "yes")
-      throw new DatabaseError(NO_TLS, "database_setup", false);
+    const usesTls = (await session.settings("tls-replication"))["tls-replication"] === "yes";
+    if (usesTls && !server.config.tls) throw new DatabaseError(NO_TLS, "database_setup", false);
     const ours = await session.info();
     // A replica in that state crashes at the first write that it receives.
     if (ours.fields["aof_last_write_status"] === "err") throw new DatabaseError(AOF_FAILS);
     const isAttached =
+      (usesTls || !server.config.tls) &&
       server.upstream(ours) === from &&
       (ours.isLinked || ours.isCopying) &&
       server.listed(theirs, server.place.site).length > 0;
@@ -70,7 +70,7 @@ export class Rejoining {
   async #follow(session: Session, source: Session, report: Report): Promise<void> {
     const [server, { from }] = [this.#server, this.#job];
     const [user, password] = [replicaUser(server.place.site), randomUUID()];
-    const [own, { host, port }] = [server.address(), server.address(from)];
+    const { host, port } = server.address(from);
     await source.call(
       "ACL",
       "SETUSER",
@@ -84,31 +84,15 @@ export class Rejoining {
       "+ping",
     );
     await endHold(session);
-    await session.call("CONFIG", "SET", "masteruser", user, "masterauth", password);
-    await session.call("CONFIG", "SET", "replica-announce-ip", own.host, "replica-announce-port", own.port);
+    await session.call(
+      "CONFIG",
+      "SET",
+      ...Object.entries(server.linkSettings()).flat(),
+      "masterauth",
+      password,
+    );
     await session.call("REPLICAOF", host, port);
-    const fail = async (what: string, info: Info): Promise<never> => {
-      const [why = "see the server's log"] = await obstacles(server, info, source, from);
-      throw new DatabaseError(`${what}: ${why}`);
-    };
-    let activeMs = performance.now();
-    await poll(async () => {
-      const info = await session.info();
-      const { isLinked, isCopying, fields } = info;
-      if (isLinked) return true;
-      if (await server.hasFailedSync(session)) {
-        await server.start(this.#signal);
-        return fail(
-          `the copy from site ${from} could not be loaded, so the server has its old data again`,
-          info,
-        );
-      }
-      if (isCopying) report(`copying: ${sizeText(Number(fields["master_sync_read_bytes"]))}`);
-      const listed = server.listed(await source.info(), server.place.site);
-      if (isCopying || listed.some(({ isOnline }) => !isOnline)) activeMs = performance.now();
-      if (performance.now() < activeMs + CONNECT_MS) return false;
-      return fail(`replication from site ${from} does not start`, info);
-    }, this.#signal);
+    await awaitStream(server, source, from, report, this.#signal);
   }
 
   async #keepOwn(session: Session, source: Session): Promise<void> {
@@ -121,7 +105,7 @@ export class Rejoining {
       throw new DatabaseError(`the agent at site ${this.#job.from} has not taken charge of its server yet`);
     const isFlushed = async (): Promise<boolean> =>
       !Number((await session.info()).fields["aof_buffer_length"]);
-    if (!(await poll(isFlushed, signal, CONNECT_MS))) throw new DatabaseError(AOF_FAILS);
+    if (!(await poll(isFlushed, signal, FLUSH_MS))) throw new DatabaseError(AOF_FAILS);
     const tail = marker && (await this.#ownTail(session, marker, theirs));
     if (tail === null) return this.#keepAll(session);
     const { transactions } = tail;

@@ -28,17 +28,30 @@ export async function writeSeal(config: string, text: string): Promise<void> {
   await run(`writing ${config}.pointsman`, writeCommand(config, text));
 }
 
-/** `isSealed`: the agent's setting is in force. `isStandby`: also, the agent has not promoted the running server. */
-export async function readSeal(
-  config: string,
-): Promise<Record<"isSealed" | "isStandby" | "startsWritable", boolean>> {
+interface Seal {
+  /** The agent's setting is included. */
+  readonly isSealed: boolean;
+  /** Also, no later line could override it. */
+  readonly isIntact: boolean;
+  /** It is sealed, and the agent has not promoted the running server. */
+  readonly isStandby: boolean;
+  readonly startsWritable: boolean;
+}
+
+export async function readSeal(config: string): Promise<Seal> {
   const own = await readFile(config, "utf8");
   const file = `${config}.pointsman`;
   const included = (await exists(file)) ? (await readFile(file, "utf8")).trim() : "";
   const whole = own.replaceAll(`\ninclude "${config}.pointsman"`, `\n${included}`);
   const isSealed = whole.includes(STANDBY);
   const last = whole.match(/^[ \t]*(replicaof|slaveof) .*/gim)?.at(-1) ?? "no one";
-  return { isSealed, isStandby: isSealed && included === STANDBY, startsWritable: /no one/i.test(last) };
+  const isLast = own.match(/^[ \t]*(include|replicaof|slaveof)\s.*/gim)?.at(-1) === `include "${file}"`;
+  return {
+    isSealed,
+    isIntact: isSealed && isLast,
+    isStandby: isSealed && included === STANDBY,
+    startsWritable: /no one/i.test(last),
+  };
 }
 
 /**

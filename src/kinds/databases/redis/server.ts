@@ -1,5 +1,6 @@
 /** This host's server, and the way to those of the other sites. */
 import type { SiteId } from "../../../core/base/ids.js";
+import { DATABASE_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import type { HostPort } from "../../../io/net/host-port.js";
 import { resolveSecret } from "../../../io/secrets/secret.js";
 import type { DatabasePlace, ServerConfig } from "../contract.js";
@@ -9,9 +10,10 @@ import { addressOf, otherSites } from "../hosts.js";
 import { poll } from "../poll.js";
 import { finder, killScript, run } from "../programs.js";
 import { Service } from "../service.js";
+import { clientTls, type DatabaseTls } from "../tls.js";
 import { isEmpty } from "./marker.js";
 import { asBoth, NOWHERE, PROCESSES, readSeal, STANDBY, writeSeal } from "./seal.js";
-import { INFO, type Info, isRefused, parseInfo, Session } from "./session.js";
+import { type Fields, INFO, type Info, isRefused, parseInfo, Session } from "./session.js";
 
 export interface RedisConfig extends ServerConfig {
   readonly kind: "redis" | "valkey";
@@ -19,6 +21,7 @@ export interface RedisConfig extends ServerConfig {
   readonly config: string;
   readonly user: string;
   readonly secretFile: string | null;
+  readonly tls?: DatabaseTls;
 }
 
 /** A replica as its primary lists it. */
@@ -58,8 +61,14 @@ export class Server extends Service {
       : (await resolveSecret({ kind: "file", path }, {}, "password")).bytes.toString();
   }
 
-  async connect(signal?: AbortSignal, address = this.address(), timeoutMs = 5000): Promise<Session> {
-    const session = await Session.open(address, timeoutMs, signal);
+  /** `via`: another address of that server, which its certificate need not name. */
+  async connect(
+    signal?: AbortSignal,
+    { host, port, via = host }: HostPort & { via?: string } = this.address(),
+    timeoutMs = DATABASE_QUERY_MS_MAX,
+  ): Promise<Session> {
+    const tls = this.config.tls && (await clientTls(this.config.tls, host));
+    const session = await Session.open({ host: via, port }, timeoutMs, signal, tls);
     try {
       await session.call("AUTH", this.config.user, await this.password());
       return session;
@@ -67,6 +76,17 @@ export class Server extends Service {
       session.end();
       throw error;
     }
+  }
+
+  /** What a rejoin sets, besides the password. */
+  linkSettings(): Fields {
+    const { host, port } = this.address();
+    return {
+      masteruser: replicaUser(this.place.site),
+      "replica-announce-ip": host,
+      "replica-announce-port": `${port}`,
+      ...(this.config.tls && { "tls-replication": "yes" }),
+    };
   }
 
   /** The site that a replica is told to follow. */

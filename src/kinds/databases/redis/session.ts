@@ -1,7 +1,10 @@
 /** One connection. It never reconnects, so all its answers come from the same process. */
 import type { Redis } from "ioredis";
+import { DATABASE_REPLY_BYTES_MAX } from "../../../io/limits/databases.js";
 import type { HostPort } from "../../../io/net/host-port.js";
 import { DatabaseError } from "../error.js";
+import { sizeText } from "../kept.js";
+import type { ClientTls } from "../tls.js";
 
 export type Command = readonly [string, ...(string | number)[]];
 export type Fields = Readonly<Record<string, string>>;
@@ -52,24 +55,41 @@ export class WritesRefused extends DatabaseError {
   }
 }
 
+/** By Node's code for a failed handshake. The first match counts. */
+const TLS_REMEDIES = [
+  [/ALTNAME/, "its certificate must name its address in `hosts`"],
+  [/ALERT/, "set `tls.certFile` and `tls.keyFile` to a valid client certificate from its `tls-ca-cert-file`"],
+  [/^ERR_OSSL/, "`tls.certFile` and `tls.keyFile` must be a pair, in PEM and without a passphrase"],
+  [/^ERR_SSL/, "`hosts` must name its `tls-port`"],
+  [/CERT|^UNABLE_TO|^INVALID_/, "give it a valid certificate, and put that server's CA in `tls.caFile`"],
+] as const;
+
 export class Session {
   readonly #client: Redis;
   readonly #where: string;
   /** Commands only say that the connection is closed. */
   #cause: Error | undefined;
+  /** Since the last whole reply. */
+  #receivedBytes = 0;
 
   private constructor(client: Redis, where: string) {
-    this.#client = client.on("error", (error: Error) => (this.#cause = error));
+    this.#client = client.on("error", (error: Error) => (this.#cause ??= error));
     this.#where = where;
   }
 
-  /** The session ends on `signal`. */
-  static async open({ host, port }: HostPort, timeoutMs: number, signal?: AbortSignal): Promise<Session> {
+  /** `timeoutMs` limits each command. The session ends on `signal`. */
+  static async open(
+    { host, port }: HostPort,
+    timeoutMs: number,
+    signal?: AbortSignal,
+    tls?: ClientTls,
+  ): Promise<Session> {
     const { Redis } = await import("ioredis");
     signal?.throwIfAborted();
     const client = new Redis({
       host,
       port,
+      ...(tls && { tls }),
       protocol: 2,
       lazyConnect: true,
       retryStrategy: null,
@@ -84,12 +104,23 @@ export class Session {
     signal?.addEventListener("abort", end);
     client.once("end", () => signal?.removeEventListener("abort", end));
     await client.connect().catch((error: Error) => session.#fail("connecting", error));
+    client.stream.on("data", (piece: Buffer) => session.#count(piece));
     return session;
+  }
+
+  #count({ length }: Buffer): void {
+    this.#receivedBytes += length;
+    if (this.#receivedBytes > DATABASE_REPLY_BYTES_MAX)
+      this.#client.stream.destroy(
+        new Error(`the reply is larger than ${sizeText(DATABASE_REPLY_BYTES_MAX)}`),
+      );
   }
 
   async call<T = string>(...[name, ...words]: Command): Promise<T> {
     try {
-      return (await this.#client.call(name, ...words)) as T;
+      const answer = await this.#client.call(name, ...words);
+      this.#receivedBytes = 0;
+      return answer as T;
     } catch (error) {
       if (!(error as Error).message.startsWith("MASTERDOWN")) this.#fail(name, error as Error);
       // The user's setting is lifted for this command alone.
@@ -102,9 +133,11 @@ export class Session {
   async atOnce(...commands: Command[]): Promise<unknown[]> {
     const pipeline = this.#client.pipeline();
     for (const [name, ...words] of commands) pipeline.call(name, ...words);
-    return ((await pipeline.exec()) ?? []).map(([error, answer], at) =>
+    const answers = ((await pipeline.exec()) ?? []).map(([error, answer], at) =>
       error === null ? answer : this.#fail(commands[at]?.[0] ?? "", error),
     );
+    this.#receivedBytes = 0;
+    return answers;
   }
 
   async settings(...names: string[]): Promise<Fields> {
@@ -114,8 +147,8 @@ export class Session {
     );
   }
 
-  async info(): Promise<Info> {
-    const info = parseInfo(await this.call(...INFO));
+  async info(...furtherSections: string[]): Promise<Info> {
+    const info = parseInfo(await this.call(...INFO, ...furtherSections));
     const mode = info.fields["redis_mode"] ?? info.fields["server_mode"];
     if (mode !== "standalone")
       throw new DatabaseError(
@@ -131,11 +164,20 @@ export class Session {
   }
 
   #fail(what: string, error: Error): never {
-    const { message, code } = (this.#cause ?? error) as NodeJS.ErrnoException;
+    const { message, code = "" } = (this.#cause ?? error) as NodeJS.ErrnoException;
+    const remedy = TLS_REMEDIES.find(([pattern]) => pattern.test(code))?.[1];
+    // OpenSSL's own text differs from one process to the next.
+    if (remedy)
+      throw new DatabaseError(`TLS with ${this.#where} failed (${code}): ${remedy}`, "database_setup");
     // The server repeats the arguments of a command that it does not know.
     const text = `${what} at ${this.#where} failed: ${message.replace(/, with args.*/s, "") || code}`;
     if (/^ERR (unknown command|Command .* not found)/.test(message))
       throw new DatabaseError(`${text}: remove its \`rename-command\``, "database_setup");
+    // Where only one end speaks TLS, the other hangs up or waits.
+    if (what === "AUTH" && /ECONNRESET|EPIPE/.test(code))
+      throw new DatabaseError(`${text}: if that is a \`tls-port\`, set \`tls\`, with a client certificate`);
+    if (code === "ETIMEDOUT" && this.#client.options.tls)
+      throw new DatabaseError(`${text}: if it is running, check that \`hosts\` names its \`tls-port\``);
     if (/^(MISCONF|NOREPLICAS) /.test(message)) throw new WritesRefused(text, message);
     if (!/^(NOAUTH|WRONGPASS|NOPERM|DENIED)/.test(message)) throw new DatabaseError(text);
     throw new DatabaseError(`${text.slice(0, 150)}: check \`user\` and \`secretFile\``, "database_setup");

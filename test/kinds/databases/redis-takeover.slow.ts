@@ -1,0 +1,263 @@
+/** What could keep a current replica of Redis or Valkey from taking over, each on real servers. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { dirname, join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { COPY_STALL_MS_MAX, DATABASE_REPLY_BYTES_MAX } from "../../../src/io/limits/databases.js";
+import { readSeal } from "../../../src/kinds/databases/redis/seal.js";
+import { Session } from "../../../src/kinds/databases/redis/session.js";
+import { PASSWORD } from "../../e2e/harness/data/redis-client.js";
+import { makeCertificates } from "../../support/database-certificates.js";
+import { freePort } from "../../support/ports.js";
+import { skipWithout } from "../../support/programs.js";
+import { until } from "../../support/until.js";
+import { BINS, PROMOTE, RESUME, rejoin, type Site, STOP, SYNC, startPair, VERIFY } from "./redis.fixture.js";
+
+const UPKEEP = { kind: "upkeep" } as const;
+
+async function told(site: Site): Promise<string> {
+  return (await site.database.check(false)).map(({ message }) => message).join("\n");
+}
+
+async function cautions(site: Site): Promise<string> {
+  const faults = await site.database.check(false);
+  for (const { code, message } of faults)
+    assert.ok(code === "database_caution" && message.length <= 400, message);
+  return faults.map(({ message }) => message).join("\n");
+}
+
+/** Gives both running servers a TLS port beside the plain one, and moves the agents to it. */
+async function turnOnTls(a: Site, b: Site) {
+  const directory = join(dirname(a.config.data), "tls");
+  const name = "IP:127.0.0.1";
+  const servers = {
+    server: name,
+    misnamed: "DNS:other.test",
+    "no-client": `${name} -addext extendedKeyUsage=serverAuth`,
+  };
+  makeCertificates(directory, servers, "redis");
+  const file = (name: string): string => join(directory, name);
+  const present = (site: Site, name: string): Promise<string> =>
+    site.call(`CONFIG SET tls-cert-file ${file(name)}.crt tls-key-file ${file(name)}.key`);
+  const hosts: Record<string, string> = {};
+  for (const site of [a, b]) {
+    const port = await freePort();
+    hosts[site.id] = `127.0.0.1:${port}`;
+    await present(site, "server");
+    await site.call(
+      `CONFIG SET tls-ca-cert-file ${file("ca.crt")}`,
+      `CONFIG SET tls-port ${port}`,
+      "CONFIG REWRITE",
+    );
+  }
+  const tls = {
+    mode: "verify-full",
+    caFile: file("ca.crt"),
+    certFile: file("pointsman.crt"),
+    keyFile: file("pointsman.key"),
+  } as const;
+  for (const site of [a, b]) await site.restartAgent({ hosts, tls });
+  await a.does(RESUME);
+  await b.does(rejoin(a));
+  return { hosts, tls, file, present };
+}
+
+async function empty(site: Site): Promise<void> {
+  await site.kill();
+  await site.shell('rm -r "$0"/*');
+}
+
+const CASES: Record<string, (a: Site, b: Site, t: TestContext) => Promise<void>> = {
+  "TLS is turned on without a copy, and servers that listen only with it are copied, moved and failed over":
+    async (a, b) => {
+      await turnOnTls(a, b);
+      assert.match(await a.call("INFO"), /sync_full:1\b/);
+      for (const site of [a, b]) await site.call("CONFIG SET port 0", "CONFIG REWRITE");
+      await assert.rejects(a.call("PING"));
+      await b.does(UPKEEP);
+      await empty(b);
+      await b.does(rejoin(a));
+      assert.deepEqual([await told(a), await told(b)], ["", ""]);
+      await a.does({ kind: "drain", to: b.id }, STOP);
+      await b.does(PROMOTE, SYNC, VERIFY);
+      await a.does(rejoin(b));
+      await until("the replica is listed", async () => (await b.database.read()).followers?.length === 1);
+      await b.kill();
+      await a.does(PROMOTE, SYNC, VERIFY);
+      await b.does(rejoin(a));
+      assert.equal((await b.database.read()).following, a.id);
+    },
+
+  "a wrong certificate is refused, with its remedy": async (a, b) => {
+    const { hosts, tls, file, present } = await turnOnTls(a, b);
+    await present(a, "other-ca");
+    await b.refuses(rejoin(a), /that server's CA/);
+    await present(a, "misnamed");
+    await b.refuses(rejoin(a), /must name its address/);
+    assert.match(await told(b), /must name its address/);
+    // The server itself does not mind the name.
+    await b.restartAgent({ hosts, tls: { ...tls, mode: "verify-ca" } });
+    await a.call("CLIENT KILL TYPE replica");
+    await b.does(rejoin(a));
+    await present(a, "no-client");
+    assert.match(await cautions(a), /valid for a client too/);
+    for (const [changes, remedy] of [
+      [{ hosts }, /set `tls`/],
+      [{}, /add `tls`/],
+      [{ tls }, /its `tls-port`/],
+      [{ hosts, tls: { mode: tls.mode, caFile: tls.caFile } }, /client certificate/],
+      [{ hosts, tls: { ...tls, keyFile: file("stranger.key") } }, /must be a pair/],
+      [{ hosts, tls: { ...tls, caFile: file("missing") } }, /cannot be read/],
+    ] as const) {
+      await b.restartAgent(changes);
+      assert.match(await told(b), remedy);
+    }
+  },
+
+  "a certificate is named before it expires, and can be renewed in place": async (a, b, t) => {
+    const { file } = await turnOnTls(a, b);
+    const laterMs = Date.now() + 360 * 86_400_000;
+    const clock = t.mock.method(Date, "now", () => laterMs);
+    assert.match(await cautions(b), /server.crt is valid only until/);
+    clock.mock.restore();
+    await b.shell(`cd ${file("")}; cp misnamed.crt server.crt; cp misnamed.key server.key`);
+    await b.call(`CONFIG SET tls-cert-file ${file("server.crt")}`);
+    assert.match(await told(b), /must name its address/);
+  },
+
+  "the standby names users and settings that differ, but no password": async (a, b) => {
+    const changes = [
+      "ACL SETUSER app reset on >first ~* +get +set",
+      "ACL SETUSER __proto__ on",
+      "CONFIG SET maxmemory-policy allkeys-lru notify-keyspace-events Ex",
+    ];
+    await a.call(...changes);
+    await b.call("ACL SETUSER app on >second ~* +get");
+    const text = await cautions(b);
+    assert.match(
+      text,
+      /maxmemory-policy is noeviction here and allkeys-lru at a; notify-keyspace-events is empty/,
+    );
+    assert.match(
+      text,
+      /__proto__ exists only at a; app has other passwords at a; app is .*\+get here.*\+set/,
+    );
+    for (const password of ["first", "second"])
+      assert.ok(!text.includes(createHash("sha256").update(password).digest("hex").slice(0, 8)), text);
+    assert.equal(await told(a), "");
+    await b.call(...changes);
+    assert.equal(await told(b), "");
+    await a.call("ACL SETUSER pointsman -acl|list");
+    assert.match(await cautions(b), /users could not be checked/);
+  },
+
+  "the standby names a module and databases that it lacks": async (a, b) => {
+    const source = `int RedisModule_OnLoad(int (**context)(const char *, void *)) {
+      void (*describe)(void *, const char *, int, int);
+      context[0]("RedisModule_SetModuleAttribs", &describe);
+      describe(context, "sample", 3, 1);
+      return 0;
+    }`;
+    await a.kill();
+    await a.shell(`echo '${source}' | cc -shared -fPIC -xc -o "$0.so" -
+      printf 'databases 32\nloadmodule %s\n' "$0.so" >> "$0.conf"`);
+    await a.does(RESUME);
+    assert.match(
+      await cautions(b),
+      /loadmodule is empty here and sample 3 at a; databases is 16 here and 32/,
+    );
+  },
+
+  "a seal that somebody has removed or overridden is repaired": async (a, b) => {
+    for (const site of [a, b])
+      for (const change of [
+        () => site.shell('sed -i /^include/d "$0.conf"'),
+        () => site.shell('rm "$0.conf.pointsman"'),
+        () => site.shell('echo replicaof no one >> "$0.conf"'),
+        () => site.call("CONFIG SET replica-read-only no"),
+      ]) {
+        await change();
+        await until("it is noticed", async () => (await site.database.read()).needsUpkeep === true);
+        await site.does(UPKEEP);
+        assert.equal((await site.database.read()).needsUpkeep, undefined);
+        assert.equal((await readSeal(site.config.config)).isStandby, site === b);
+      }
+    await assert.rejects(b.call("INCR n"), /READONLY/);
+    assert.equal(await a.call("INCR n", "WAIT 1 9000"), "1");
+    await a.kill();
+    await a.start();
+    await assert.rejects(a.call("INCR n"), /READONLY/);
+  },
+
+  "a changed login or address costs a rejoin, but no copy": async (a, b) => {
+    for (const change of [
+      () => b.call("CONFIG SET masteruser pointsman"),
+      () => b.call("CONFIG SET replica-announce-port 1"),
+      () => b.call("CONFIG SET masterauth other", "CLIENT KILL TYPE master"),
+      () => a.call("ACL DELUSER pointsman-replica-b"),
+    ]) {
+      await change();
+      await until("it is noticed", async () => (await b.database.read()).following === undefined);
+      await b.does(rejoin(a));
+      assert.equal((await b.database.read()).following, a.id);
+    }
+    assert.match(await a.call("INFO"), /sync_full:1\b/);
+  },
+
+  "the check names what a restart would lose": async (a) => {
+    await a.shell(`sed -i '/^user/d; s/^appendonly.*/appendonly no/' "$0.conf"`);
+    assert.match(await cautions(a), /would lose `appendonly yes` and the user pointsman/);
+  },
+
+  "each reply has a size limit, and each command a time limit": async (a, _b, t) => {
+    const login = async (timeoutMs: number): Promise<Session> => {
+      const session = await Session.open({ host: "127.0.0.1", port: a.port }, timeoutMs);
+      t.after(() => session.end());
+      await session.call("AUTH", PASSWORD);
+      return session;
+    };
+    const session = await login(30_000);
+    const reply = (share: number) =>
+      ["EVAL", "return string.rep('x', ARGV[1])", 0, share * DATABASE_REPLY_BYTES_MAX] as const;
+    await session.call(...reply(0.75));
+    await session.atOnce(reply(0.75));
+    await session.call(...reply(0.75));
+    await assert.rejects(session.call(...reply(1.25)), /larger than 16 MB/);
+    await assert.rejects((await login(1000)).atOnce(["BLPOP", "nothing", 0]), /timed out/);
+  },
+
+  "a full sync outlasts a silent server, and fails only without progress": async (a, b, t) => {
+    await empty(b);
+    await a.call("CONFIG SET rdb-key-save-delay 100000000");
+    const refused = b.refuses(rejoin(a), /makes no progress/);
+    await until("it copies", async () => /^copying: .+ of /.test((await b.database.read()).progress ?? ""));
+    await b.shell('kill -STOP $(cat "$0.pid"); sleep 5.5; kill -CONT $(cat "$0.pid")');
+    let nowMs = performance.now();
+    t.mock.method(performance, "now", () => (nowMs += COPY_STALL_MS_MAX));
+    await refused.finally(() => t.mock.restoreAll());
+  },
+
+  "a buffer that is too small is named beforehand, and when the full sync keeps starting over": async (
+    a,
+    b,
+  ) => {
+    await empty(b);
+    await a.kill();
+    await a.shell(
+      `printf 'client-output-buffer-limit replica 64kb 0 0\nrepl-backlog-size 16kb\n' >> "$0.conf"`,
+    );
+    await a.does(RESUME);
+    await a.call(`SET big ${"x".repeat(3 << 20)}`, "CONFIG SET rdb-key-save-delay 500000");
+    assert.match(await cautions(a), /raise both sizes/);
+    const load = setInterval(() => a.call(`PUBLISH nobody ${"x".repeat(200_000)}`).catch(() => {}), 50);
+    await b.refuses(rejoin(a), /keeps starting over.*buffer-limit/).finally(() => clearInterval(load));
+  },
+};
+
+const needsRoot = process.getuid?.() !== 0 && process.env["CI"] !== "true" && "needs root";
+
+for (const kind of ["redis", "valkey"] as const) {
+  const skip = skipWithout(`${BINS[kind]}/${kind}-server`) || needsRoot;
+  for (const [name, play] of Object.entries(CASES))
+    test(`${kind}: ${name}`, { skip }, async (t) => play(...(await startPair(t, kind)), t));
+}
