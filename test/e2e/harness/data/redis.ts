@@ -11,6 +11,8 @@ import { ASYNC, on } from "./cases.js";
 import type { Activity, Contents, Defect, Kind, Repair, Server, ServerPlace } from "./kind.js";
 import type { Act } from "./play.js";
 import { open, PASSWORD, PORT } from "./redis-client.js";
+import { LARGE_CASES } from "./redis-load.js";
+import { tlsCases } from "./redis-tls.js";
 
 const HOME = "/var/lib/redis";
 const DATA = `${HOME}/data`;
@@ -44,7 +46,7 @@ const SIGNS: Record<Activity, RegExp> = {
   copy: /Full resync from/,
 };
 
-class Redis implements Server {
+export class Redis implements Server {
   readonly settings: object;
   readonly log: string;
   readonly home = HOME;
@@ -66,13 +68,18 @@ class Redis implements Server {
     execFileSync("chown", ["-R", "redis:", host.outside(HOME)]);
   }
 
+  /** For its next start. */
+  configure(lines: string): void {
+    appendFileSync(this.#place.host.outside(CONFIG), `${lines}\n`);
+  }
+
   async create(): Promise<void> {
     await this.start();
     await this.fill(1);
   }
 
   async copy(from: HostName): Promise<void> {
-    appendFileSync(this.#place.host.outside(CONFIG), `replicaof ${this.#place.addresses[from]} ${PORT}\n`);
+    this.configure(`replicaof ${this.#place.addresses[from]} ${PORT}`);
     await this.start();
     await until("the replica streams", async () => /link_status:up/.test(await this.call("INFO")));
   }
@@ -249,10 +256,14 @@ function kindOf(name: string, versions: Kind["versions"]): Kind {
       "async/standby-slow": noReplay,
       "async/rejoin-killed-in-rewind": "there is no rewind, only the full sync of rejoin-killed-in-copy",
     },
-    cases: on("async", ASYNC, {
-      "restarted-empty": restartsEmpty(true),
-      "restarted-empty-without-agents": restartsEmpty(false),
-    }),
+    cases: [
+      ...on("async", ASYNC, {
+        "restarted-empty": restartsEmpty(true),
+        "restarted-empty-without-agents": restartsEmpty(false),
+      }),
+      ...tlsCases(name),
+      ...(name === "redis" ? LARGE_CASES : []),
+    ],
     server: (place) => new Redis(name, place),
   };
 }
