@@ -12,6 +12,8 @@ import type { Log } from "../io/log/log.js";
 import { failed } from "../io/outcome.js";
 import type { Database, JobOutcome } from "../kinds/databases/contract.js";
 import { diskWarnings } from "../kinds/databases/disks.js";
+import type { DatabaseConfig } from "../kinds/databases/drivers.js";
+import { passwordCautions } from "../kinds/databases/password.js";
 import { messageOf } from "../runtime/failure.js";
 import { DatabaseGuard, guardedGroups } from "./database-guard.js";
 import { WriteWatch } from "./database-writes.js";
@@ -62,6 +64,7 @@ export function forgetRemovedDatabases(config: AgentConfig): void {
 export class HostedDatabase {
   readonly database: Database;
   readonly #group: string;
+  readonly #config: DatabaseConfig | undefined;
   readonly #log: Pick<Log, "info" | "warn">;
   readonly #guard: DatabaseGuard;
   readonly #writes: WriteWatch;
@@ -79,6 +82,7 @@ export class HostedDatabase {
   constructor(config: AgentConfig, group: string, database: Database, log: Pick<Log, "info" | "warn">) {
     this.database = database;
     this.#group = group;
+    this.#config = config.groups.find((one) => one.group === group)?.database;
     this.#log = log;
     this.#guard = new DatabaseGuard(config, group);
     this.#writes = new WriteWatch(database);
@@ -149,6 +153,7 @@ export class HostedDatabase {
       ...(unguarded === null ? [] : [unguarded]),
       ...(await diskWarnings(await this.database.directories())),
       ...(await this.database.check(isSynchronous)),
+      ...(await passwordCautions(this.#config)),
     ];
   }
 

@@ -64,7 +64,7 @@ async function checkSecretFile(
   wanted: { readonly name: string; readonly algorithm: string } | null = null,
 ): Promise<Omit<SecretFinding, "path"> | null> {
   try {
-    const { warning, isForRootOnly, key } = await resolveSecret({ kind: "file", path }, {}, form);
+    const { warning, doubt, isForRootOnly, key } = await resolveSecret({ kind: "file", path }, {}, form);
     const isReadable = await canUserRead(user, path);
     if (isReadable === false) {
       const message = `secret file ${path} cannot be read by the user ${user}`;
@@ -79,6 +79,11 @@ async function checkSecretFile(
         const remedy = "Write `name` and `algorithm` as the name server has them.";
         return { code: "secret_malformed", message, remedy, isError: true };
       }
+    }
+    // An intended password would hide the other warning for ever.
+    if (doubt !== null && warning === null) {
+      const remedy = "If that really is the password, leave it.";
+      return { code: "secret_malformed", message: doubt, remedy, isError: false };
     }
     if (isForRootOnly && isReadable === null) {
       const message = `secret file ${path} can be read by root only`;

@@ -26,6 +26,7 @@ import { clientOnlyWarning, expiryWarning, isLoopback } from "../../io/tls/warni
 import { type BalancerConfig, openBalancer } from "../../kinds/balancers/drivers.js";
 import { isWarning } from "../../kinds/balancers/findings.js";
 import { diskWarnings } from "../../kinds/databases/disks.js";
+import { passwordCautions } from "../../kinds/databases/password.js";
 import { parseAddress } from "../../protocol/transport/address.js";
 import { openAgentTransport, type WitnessContact } from "../../protocol/transport/agent-transport.js";
 import { linkToAgent } from "../../protocol/transport/direct-path.js";
@@ -209,7 +210,11 @@ async function checkDatabases(config: AgentConfig): Promise<HostFinding[]> {
     const units = await unitFaults(resources, database.writablePaths).catch((thrown: unknown) => [
       { message: messageOf(thrown) },
     ]);
-    const faults = [...(await database.check(null)), ...(await diskWarnings(await database.directories()))];
+    const faults = [
+      ...(await database.check(null)),
+      ...(await passwordCautions(resources.database)),
+      ...(await diskWarnings(await database.directories())),
+    ];
     // Only a running agent learns the group's `loss`.
     const more = (await database.check(true)).filter(
       (one) => !faults.some(({ message }) => message === one.message),

@@ -71,3 +71,14 @@ export function tokenMistake(text: string): string | null {
     (QUOTED.test(text.trim()) ? "has quotes around it; write the secret without them" : null)
   );
 }
+
+const PASSWORD_MISTAKES: typeof MISTAKES = [
+  [/\uFFFD/, "is not UTF-8, so some of its characters are misread; save it as UTF-8"],
+  [/^[\s\p{Cf}]|[\s\p{Cf}]$/u, "begins or ends with a space or an invisible character; remove that"],
+  [/^(export\s)?\w*password\s*(=|:\s)/i, "begins with the name of a setting; write the password alone"],
+];
+
+/** The same for a password, which is never trimmed. */
+export function passwordMistake(password: string): string | null {
+  return tokenMistake(password) ?? PASSWORD_MISTAKES.find(([pattern]) => pattern.test(password))?.[1] ?? null;
+}

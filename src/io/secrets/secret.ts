@@ -15,7 +15,7 @@ import { DriverError } from "../driver-error.js";
 import { SECRET_FILE_BYTES_MAX } from "../limits/files.js";
 import { protectSecret } from "../log/redact.js";
 import { withoutSecrets } from "./detect.js";
-import { type PrintedKey, printedKey, secretMistake, tokenMistake } from "./secret-text.js";
+import { type PrintedKey, passwordMistake, printedKey, secretMistake, tokenMistake } from "./secret-text.js";
 
 export type SecretErrorCode = "secret_unreadable" | "secret_missing" | "secret_malformed";
 
@@ -29,7 +29,7 @@ export interface ResolvedSecret {
   readonly bytes: Buffer;
   /** A warning about a file that others can read, or null. */
   readonly warning: string | null;
-  /** A warning about a token that looks like a mistake and is used as it is, or null. */
+  /** A warning about a token or password that looks like a mistake and is used as it is, or null. */
   readonly doubt: string | null;
   /** It is a file that only root can read. */
   readonly isForRootOnly: boolean;
@@ -57,7 +57,7 @@ export function requireAllowed(ref: object): void {
  *
  * A token may be any word, even one that looks like a mistake, such as `NAME=token`. A "check" refuses such a token. A
  * caller that needs it at run time passes "start", and gets it unchanged, with a warning in `doubt`: the server may
- * well accept it.
+ * well accept it. People choose passwords freely, so those only ever get the warning.
  */
 export async function resolveSecret(
   ref: SecretRef,
@@ -72,7 +72,8 @@ export async function resolveSecret(
     const bytes = decode(text, where);
     const mistake = form === "text" ? tokenMistake(text) : null;
     if (mistake !== null && use === "check") throw new SecretError("secret_malformed", `${where} ${mistake}`);
-    return { bytes, doubt: mistake && `${where} is used as it is, although it ${mistake}` };
+    const doubt = form === "password" ? passwordMistake(bytes.toString()) : mistake;
+    return { bytes, doubt: doubt && `${where} is used as it is, although it ${doubt}` };
   };
   if (ref.kind === "env") {
     const value = env[ref.name];
@@ -177,14 +178,16 @@ function decodeUrl(text: string, where: string): Buffer {
   return Buffer.from(secret);
 }
 
-/** One line; unlike a token it may be short, and contain spaces. */
+/** One line, apart from blank ones; unlike a token it may be short, and contain spaces. */
 function decodePassword(text: string, where: string): Buffer {
-  const secret = text.replace(/^\uFEFF|\r?\n$/g, "");
-  if (!/^\P{Cc}+$/u.test(secret))
+  const secret = text.replace(/[\r\n]\s*$/, "").replace(/^\s*\n|^\uFEFF/, "");
+  if (!/^\P{Cc}+$/u.test(secret)) {
+    refuseMistake(text, where);
     throw new SecretError(
       "secret_malformed",
       `${where} does not hold one line; write the password and nothing else`,
     );
+  }
   return Buffer.from(secret);
 }
 

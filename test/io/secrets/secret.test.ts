@@ -7,6 +7,8 @@ import { chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { resolveSecret, SecretError } from "../../../src/io/secrets/secret.js";
+import { DATABASE_CONFIGS } from "../../../src/kinds/databases/configs.js";
+import { passwordCautions } from "../../../src/kinds/databases/password.js";
 import type { SecretRef } from "../../../src/kinds/spec.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 
@@ -41,6 +43,39 @@ describe("a secret", () => {
   test("a password keeps its spaces, but not what a Windows editor adds", async () => {
     const found = await resolveSecret(await inFile("\uFEFF open sesame \r\n"), {}, "password");
     assert.equal(found.bytes.toString(), " open sesame ");
+  });
+
+  test("blank lines around a password are ignored, but a second line and UTF-16 are refused", async () => {
+    const read = async (content: string | Buffer) => resolveSecret(await inFile(content), {}, "password");
+    for (const text of ["sä m=e\n\n", "sä m=e\r\n \r\n", "\uFEFF\nsä m=e\r"]) {
+      const { bytes, doubt } = await read(text);
+      assert.deepEqual([bytes.toString(), doubt], ["sä m=e", null]);
+    }
+    await assert.rejects(read("open\n\nsesame\n"), /one line/);
+    await assert.rejects(read("\n\n"), /one line/);
+    await assert.rejects(read(Buffer.from("sesame\n", "utf16le")), /UTF-16/);
+  });
+
+  test("a password that looks like a mistake keeps its value, and a database's caution does not show it", async () => {
+    const { schema, build } = DATABASE_CONFIGS.mariadb;
+    const hosts = { a: "127.0.0.1:1", b: "127.0.0.1:2" };
+    const config = build(schema.parse({ data: directory, hosts, secretFile: join(directory, "key") }));
+    for (const [text, reason] of [
+      ["sesame ", /a space/],
+      [" ", /a space/],
+      ['"sesame"', /quotes/],
+      ["DB_PASSWORD=sesame", /NAME=/],
+      ["password = sesame", /name of a setting/],
+      [`\${SESAME}`, /template/],
+      ["sesameä", /not UTF-8/],
+    ] as const) {
+      const found = await resolveSecret(await inFile(Buffer.from(`${text}\n`, "latin1")), {}, "password");
+      assert.equal(found.bytes.toString(), text.replace("ä", "\uFFFD"));
+      const [caution] = await passwordCautions(config);
+      assert.equal(caution?.code, "database_caution");
+      assert.match(caution.message, reason);
+      assert.doesNotMatch(caution.message, /sesame/i);
+    }
   });
 
   test("comes from a file, with or without a line end, and from the environment", async () => {
