@@ -2,9 +2,10 @@
 import { readFile } from "node:fs/promises";
 import { request as http, type IncomingMessage } from "node:http";
 import { request as https, type RequestOptions } from "node:https";
-import { text } from "node:stream/consumers";
 import { parse } from "yaml";
 import { abortAfter } from "../../../io/deadline.js";
+import { DATABASE_REPLY_BYTES_MAX } from "../../../io/limits/databases.js";
+import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
 import { DatabaseError } from "../error.js";
 import { run } from "../programs.js";
 import { ASKS, type Daemon, PRE_PROMOTE } from "./daemon.js";
@@ -88,10 +89,11 @@ export class Cluster {
       const answer = await new Promise<IncomingMessage>((resolve, reject) =>
         (certfile ? https : http)(url, options, resolve).on("error", reject).end(JSON.stringify(body)),
       );
-      const content = await text(answer);
+      const content = new BoundedBytes(DATABASE_REPLY_BYTES_MAX);
+      for await (const chunk of answer) if (!content.add(chunk)) throw new Error("the answer is too large");
       status = answer.statusCode;
       if (status !== 200) throw new Error(`status ${status}`);
-      return content;
+      return content.bytes.toString();
     } catch (error) {
       const message = `Patroni or its DCS does not answer ${method} ${url}: ${(error as Error).message}`;
       throw status === 401 || status === 403 ? new AccessDenied(message) : new DatabaseError(message);

@@ -12,6 +12,7 @@ import { writablePaths } from "../postgresql/driver.js";
 import { inspect } from "../postgresql/history.js";
 import { verify, WRITE } from "../postgresql/primary.js";
 import { stopCommand } from "../postgresql/processes.js";
+import { ProfileUpkeep } from "../postgresql/profile.js";
 import { pathsForCopy } from "../postgresql/proof.js";
 import { Reader } from "../postgresql/reading.js";
 import { unblock } from "../postgresql/replay.js";
@@ -35,6 +36,7 @@ export class Patroni extends Driver implements Database {
   readonly #member: Member;
   readonly #streams: Streams;
   readonly #reader: Reader;
+  readonly #profile: ProfileUpkeep;
   readonly #slots: SlotUpkeep;
   readonly #survey: Survey;
   readonly #reconnects: Reconnects;
@@ -47,9 +49,10 @@ export class Patroni extends Driver implements Database {
     this.stopCommand = stopCommand(config.data, `kill $(${findScript(config.config)}) 2>/dev/null; end`);
     this.#config = config;
     this.#member = new Member(config, readPatroniFile(config) ?? {}, place);
-    this.#streams = new Streams(this.#member, (site) => this.#member.membersAt(site));
+    this.#streams = new Streams(this.#member);
     this.#reader = new Reader(this.#member, this.#streams);
     this.#slots = new SlotUpkeep(this.#member, this.#reader.session);
+    this.#profile = new ProfileUpkeep(this.#member);
     this.#survey = new Survey(this.#member);
     this.#reconnects = new Reconnects(this.#member);
   }
@@ -64,7 +67,7 @@ export class Patroni extends Driver implements Database {
     const [{ following, startsWritable: _, ...facts }] = await Promise.all([
       this.#reader
         .read(isJobRunning)
-        .then((read) => this.#slots.onRead(read))
+        .then((read) => this.#profile.onRead(this.#slots.onRead(read)))
         .catch((error: Error) => silent("unknown", oneLine(error.message, 300))),
       this.#isFirstReading && withDeadline(asked, 500, null),
     ]);
@@ -95,8 +98,10 @@ export class Patroni extends Driver implements Database {
     };
   }
 
-  protected override upkeep(signal: AbortSignal): Promise<string> {
-    return this.#slots.run(signal);
+  protected override async upkeep(signal: AbortSignal): Promise<string> {
+    const lines = await this.#slots.run(signal);
+    await this.#profile.run();
+    return lines.join("; ") || "nothing was due";
   }
 
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
@@ -138,7 +143,7 @@ export class Patroni extends Driver implements Database {
       case "sync":
         await setHold(member, false, signal);
         // It returns once the checkpointer has released the commits.
-        await member.sql.run(WRITE, signal, 0);
+        await member.sql.runSlow(WRITE, signal);
         return "commits wait for no other site";
       case "verify":
         return verify(member, signal);

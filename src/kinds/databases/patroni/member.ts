@@ -55,7 +55,7 @@ export class Member extends Server {
     this.#hosts = config.hosts;
   }
 
-  membersAt(site: SiteId): HostPort[] {
+  override membersAt(site: SiteId): HostPort[] {
     return (this.#hosts[site] ?? []).map((address) => splitHostPort(address) as HostPort);
   }
 

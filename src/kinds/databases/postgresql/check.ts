@@ -12,6 +12,7 @@ import { checkDirections, checkTls, tlsRemedy } from "./check-tls.js";
 import { OLD } from "./old-data.js";
 import { OwnFiles } from "./own-files.js";
 import { readPidFile } from "./processes.js";
+import { differences } from "./profile.js";
 import { proveCopy } from "./proof.js";
 import { HAS_TARGET, recoveryProblems } from "./recovery.js";
 import type { Server } from "./server.js";
@@ -110,7 +111,11 @@ export async function check(
           `the login at site ${site} could not be checked, because ${server.config.hosts[site]} does not answer: if that server is running, correct \`hosts.${site}\` or the firewall`,
         );
     };
-    await Promise.all(server.others.map((site) => checkSite(site).catch(unchecked(`site ${site}`))));
+    const [cautions] = await Promise.all([
+      settings === null ? [] : differences(server, settings["in_hot_standby"] === "on"),
+      ...server.others.map((site) => checkSite(site).catch(unchecked(`site ${site}`))),
+    ]);
+    for (const caution of cautions) add(caution, "caution");
   } catch (error) {
     add((error as Error).message, true);
   }

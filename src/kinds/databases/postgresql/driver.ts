@@ -14,6 +14,7 @@ import { inspect } from "./history.js";
 import type { PostgresqlConfig } from "./installation.js";
 import { promote, release, sync, verify } from "./primary.js";
 import { stopCommand } from "./processes.js";
+import { ProfileUpkeep } from "./profile.js";
 import { pathsForCopy } from "./proof.js";
 import { Reader } from "./reading.js";
 import { rejoin } from "./rejoin.js";
@@ -30,6 +31,7 @@ export class Postgresql extends Driver implements Database {
   readonly #streams: Streams;
   readonly #reader: Reader;
   readonly #guard: GuardUpkeep;
+  readonly #profile: ProfileUpkeep;
   readonly #slots: SlotUpkeep;
 
   constructor(config: PostgresqlConfig, place: DatabasePlace) {
@@ -38,7 +40,8 @@ export class Postgresql extends Driver implements Database {
     this.#server = new Server(config, place);
     this.#streams = new Streams(this.#server);
     this.#reader = new Reader(this.#server, this.#streams);
-    this.#guard = new GuardUpkeep(this.#server);
+    this.#guard = new GuardUpkeep(this.#server, this.#reader.session);
+    this.#profile = new ProfileUpkeep(this.#server);
     this.#slots = new SlotUpkeep(this.#server, this.#reader.session);
   }
 
@@ -50,13 +53,14 @@ export class Postgresql extends Driver implements Database {
     return this.#reader
       .read(isJobRunning)
       .then((facts) => this.#slots.onRead(facts))
-      .then((facts) => this.#guard.onRead(facts));
+      .then((facts) => this.#profile.onRead(facts))
+      .then((facts) => this.#guard.onRead(facts, isJobRunning));
   }
 
   protected override async upkeep(signal: AbortSignal): Promise<string> {
-    const message = await this.#slots.run(signal);
-    await this.#guard.run(signal);
-    return message;
+    const lines = [...(await this.#slots.run(signal)), ...(await this.#guard.run(signal))];
+    await this.#profile.run();
+    return lines.join("; ") || "nothing was due";
   }
 
   whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
@@ -83,11 +87,14 @@ export class Postgresql extends Driver implements Database {
     return this.#server.staysReadOnly();
   }
 
-  protected carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
+  protected async carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
     const server = this.#server;
     switch (job.kind) {
-      case "promote":
-        return promote(server, job, signal);
+      case "promote": {
+        const message = await promote(server, job, signal);
+        this.#guard.isPromoted = true;
+        return message;
+      }
       case "sync":
         return sync(server, this.#streams, job, signal);
       case "verify":
@@ -103,6 +110,7 @@ export class Postgresql extends Driver implements Database {
           ({ how }) => `PostgreSQL follows site ${job.from}${how}`,
         );
       case "release":
+        this.#guard.isPromoted = false;
         return this.#slots.release(signal).then(() => release(server, signal));
     }
   }

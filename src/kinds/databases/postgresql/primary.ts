@@ -37,7 +37,7 @@ const PG_CTL_MS = 250;
  * two may have overtaken the reload's signal.
  */
 export async function proveWait(server: Server, signal: AbortSignal): Promise<void> {
-  await server.sql.run("CHECKPOINT; CHECKPOINT", signal, 0);
+  await server.sql.runSlow("CHECKPOINT; CHECKPOINT", signal);
 }
 
 /** If so, a running server is promoted in place. A restart closes its port, which could start a failover. */
@@ -162,11 +162,11 @@ export async function sync(
   const before = await sql.run(NAMES, signal);
   server.isWaitProven = names !== "" && (before === HOLD || (before !== "" && server.isWaitProven));
   // No commit can be released during the checkpoints below, so the long one comes before they begin to wait.
-  if (names !== "" && before === "") await sql.run("CHECKPOINT", signal, 0);
+  if (names !== "" && before === "") await sql.runSlow("CHECKPOINT", signal);
   await server.apply({ synchronous_standby_names: names }, signal);
   if (names === "") {
     // It returns once the checkpointer has released the commits.
-    await sql.run(WRITE, signal, 0);
+    await sql.runSlow(WRITE, signal);
     return "commits wait for no other site";
   }
   if (!server.isWaitProven) await proveWait(server, signal);

@@ -60,7 +60,7 @@ export async function proveCopy(
     );
   await server.program("pg_basebackup", version);
   await server.proveReplicationLogin(from, signal);
-  const sizes = await source.run(WALK, signal, 0).catch((error: Error) => {
+  const sizes = await source.runSlow(WALK, signal).catch((error: Error) => {
     if (!/could not (open|stat|read)/.test(error.message)) throw error;
     throw new DatabaseError(
       `site ${from} cannot be copied (${error.message}): move that entry out of its data directory, or \`chown\` it to the directory's owner`,

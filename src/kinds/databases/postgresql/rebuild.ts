@@ -73,7 +73,7 @@ export class Rebuild {
     await this.#awaitRelease();
     // pg_rewind takes the source's timeline from its last checkpoint.
     if (!(await session.holds(`timeline_id = ${timeline} FROM pg_control_checkpoint()`, signal)))
-      await session.run("CHECKPOINT", signal, 0);
+      await session.runSlow("CHECKPOINT", signal);
     // A missing grant must show before anything is changed.
     await session.run(
       "SELECT pg_ls_dir('pg_twophase', true, false), pg_stat_file('.', true), pg_read_binary_file('PG_VERSION')",
@@ -189,16 +189,10 @@ export class Rebuild {
     return !(await Promise.all(answers)).includes(false);
   }
 
-  /** First the source makes a whole backup and discards it, which also finds bad sectors and checksums. */
   async #makeRoom(): Promise<void> {
-    const [server, signal, { conninfo, version }] = [this.#server, this.#signal, this.#source];
+    const [server, signal] = [this.#server, this.#signal];
     await this.#awaitRelease();
-    await server.shell(
-      "a trial backup",
-      'exec "$1" -d "$2" -w -t blackhole -X fetch -c fast --no-manifest',
-      [await server.program("pg_basebackup", version), conninfo],
-      { signal },
-    );
+    await this.#stage.runTrial();
     await server.halt(0, signal);
     await this.#mark();
     await eraseData(server);

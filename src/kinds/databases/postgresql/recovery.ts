@@ -74,8 +74,8 @@ export async function guardArchive(files: Installation, guard: boolean | "standb
   return wanted !== stored;
 }
 
-export async function isStandbyGuarded(files: Installation): Promise<boolean> {
-  const { command, stored, wanted } = await readArchive(files, "standby");
+export async function isGuarded(files: Installation, guard: true | "standby"): Promise<boolean> {
+  const { command, stored, wanted } = await readArchive(files, guard);
   return stored === wanted && (command === "" || (await files.text(NO_ARCHIVE)) !== null);
 }
 
@@ -98,6 +98,11 @@ async function readArchive(
   return { command, stored, wanted: guard && command !== "" ? guarded : own };
 }
 
+/** For comparing values, because ALTER SYSTEM rewrites their escapes. */
+export function plain(value = ""): string {
+  return value.replaceAll(/['\\]/g, "");
+}
+
 /** What the agent could not put right, or has not yet, each with its remedy. */
 export async function recoveryProblems(files: Installation, needsGuard: boolean): Promise<string[]> {
   const { main, auto } = await readConfiguration(files);
@@ -111,8 +116,6 @@ export async function recoveryProblems(files: Installation, needsGuard: boolean)
     problems.push(
       "restore_command was set after this server's promotion, so after a crash it could replay another site's log over its last writes: reload the agent",
     );
-  // ALTER SYSTEM rewrites the escapes.
-  const plain = (value = ""): string => value.replaceAll(/['\\]/g, "");
   if (needsGuard && origin === "main" && plain(inner) !== plain(main.get("restore_command")?.value))
     problems.push("restore_command has changed, but the agent's copy of it still applies: reload the agent");
   return problems;

@@ -99,6 +99,10 @@ export class Server extends Installation {
     return addressOf(this.config, site);
   }
 
+  membersAt(site: SiteId): HostPort[] {
+    return [this.address(site)];
+  }
+
   /** The name by which the other sites know this server. */
   protected get ownHost(): string {
     return this.address(this.place.site).host;

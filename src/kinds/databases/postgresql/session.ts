@@ -1,7 +1,13 @@
 /** A connection that stays open, through a psql process. Any error ends it, and the next query connects again. */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { baseEnvironment } from "../../../io/exec/run-command.js";
+import {
+  DATABASE_REPLY_BYTES_MAX,
+  POSTGRESQL_QUERY_MS_MAX,
+  POSTGRESQL_SLOW_QUERY_MS_MAX,
+} from "../../../io/limits/databases.js";
 import { oneLine } from "../../../io/log/printable.js";
+import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
 import { DatabaseError } from "../error.js";
 import type { Installation } from "./installation.js";
 
@@ -36,11 +42,14 @@ export class Session {
     return this.#child !== null;
   }
 
-  /** A `timeoutMs` of 0 waits until the signal. */
-  run(sql: string, signal?: AbortSignal, timeoutMs = 10_000): Promise<string> {
+  run(sql: string, signal?: AbortSignal, timeoutMs: number = POSTGRESQL_QUERY_MS_MAX): Promise<string> {
     const answer = this.#queue.then(() => this.#ask(sql, signal, timeoutMs));
     this.#queue = answer.catch(() => {});
     return answer;
+  }
+
+  runSlow(sql: string, signal: AbortSignal): Promise<string> {
+    return this.run(sql, signal, POSTGRESQL_SLOW_QUERY_MS_MAX);
   }
 
   /** `select`: what follows SELECT. */
@@ -98,7 +107,8 @@ export class Session {
     const child = this.#child ?? (await this.#open());
     signal?.throwIfAborted();
     return new Promise((resolve, reject) => {
-      let [output, errors] = ["", ""];
+      const output = new BoundedBytes(DATABASE_REPLY_BYTES_MAX);
+      let errors = "";
       const finish = (): void => {
         clearTimeout(timer);
         signal?.removeEventListener("abort", fail);
@@ -111,18 +121,25 @@ export class Session {
         const why = errors.replace(/^psql: error: (connection to .*? failed: )?/, "").split("\n")[0];
         reject(new DatabaseError(`${this.#name}: ${oneLine(why || "no answer")}`));
       };
-      const timer = timeoutMs === 0 ? undefined : setTimeout(fail, timeoutMs);
+      const timer = setTimeout(fail, timeoutMs);
       signal?.addEventListener("abort", fail);
       child.on("close", fail);
       child.stderr.on("data", (chunk: Buffer) => {
         errors = `${errors}${chunk}`.slice(0, 4096);
       });
-      child.stdout.setEncoding("utf8").on("data", (chunk: string) => {
-        output += chunk;
-        if (output.length > 2 ** 22) return fail();
-        if (!output.endsWith(`${END}\n`)) return;
+      child.stdout.on("data", (chunk: Buffer) => {
+        if (!output.add(chunk)) {
+          errors = "the answer is too large";
+          return fail();
+        }
+        if (output.bytes.subarray(-END.length - 1).toString() !== `${END}\n`) return;
         finish();
-        resolve(output.slice(0, -END.length - 1).trim());
+        resolve(
+          output.bytes
+            .subarray(0, -END.length - 1)
+            .toString()
+            .trim(),
+        );
       });
       child.stdin.write(`${sql};\n\\echo ${END}\n`);
     });

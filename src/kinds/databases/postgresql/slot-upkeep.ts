@@ -56,11 +56,11 @@ export class SlotUpkeep {
     return look.isDue ? { ...facts, needsUpkeep: true } : facts;
   }
 
-  async run(signal: AbortSignal): Promise<string> {
+  async run(signal: AbortSignal): Promise<string[]> {
     const lines: string[] = [];
     for (const task of await this.#tasks(this.#server.sql, signal)) lines.push(await task(signal));
     this.#look = { isDue: false, nextAtMs: 0 };
-    return lines.join("; ") || "nothing was due";
+    return lines;
   }
 
   /** Without an agent, consumers would wait for a lost standby for ever. */
@@ -97,7 +97,7 @@ export class SlotUpkeep {
         await poll(async () => (await sql.run(end, signal)) === "", signal, 3000);
         // As one request, which the server finishes even if the job is cancelled.
         const replace = `SELECT pg_drop_replication_slot('${name}'), pg_create_physical_replication_slot('${name}') \\; CHECKPOINT`;
-        await sql.run(replace, signal, 0);
+        await sql.runSlow(replace, signal);
         return `slot ${name} has given up its log, because the disk was nearly full`;
       });
   }

@@ -1,5 +1,8 @@
 /** A copy on its way in. Each part arrives beside the data that it replaces, so that a rename puts it in place. */
+import { randomUUID } from "node:crypto";
 import { join } from "node:path";
+import { exists } from "../../../io/files.js";
+import { COPY_STALL_MS_MAX } from "../../../io/limits/databases.js";
 import { pause } from "../../../io/net/pause.js";
 import { list } from "../directory.js";
 import type { Report } from "../driver.js";
@@ -11,8 +14,6 @@ import { CopyCommand } from "./copy-command.js";
 import { SCRATCH, STAGE, tablespacePaths } from "./old-data.js";
 import type { CopyPlan } from "./proof.js";
 import type { Server } from "./server.js";
-
-const STALL_MINUTES = 10;
 
 export class Stage {
   readonly #server: Server;
@@ -31,10 +32,12 @@ export class Stage {
     const command = new CopyCommand(this.#server, this.#source);
     await this.#create(plan);
     await this.#watch(
+      "the `copy` command",
       (signal) => command.run(words, plan.tablespaces, signal),
       () => this.#reportSize(plan, ""),
     );
     await this.#watch(
+      "replaying the copy",
       (signal) => command.replay(signal),
       async () => {
         const segment = await command.segment();
@@ -50,7 +53,7 @@ export class Stage {
     const escaped = (path: string): string => path.replaceAll("=", "\\=");
     const command = [
       await server.program("pg_basebackup", version),
-      ...["-D", ".", "-d", conninfo, "-w", "-c", "fast", "--no-manifest"],
+      ...["-D", ".", "-d", conninfo, "-w", "-c", "fast", "--no-manifest", "--no-sync"],
       ...(slot ? ["-S", slot] : []),
       ...plan.tablespaces.map(
         ({ sourcePath, path }) => `-T${escaped(sourcePath)}=${escaped(join(path, STAGE))}`,
@@ -58,11 +61,33 @@ export class Stage {
     ];
     const script = `cd ${STAGE}; "$@" 2>../${SCRATCH}/log || { grep -v removing ../${SCRATCH}/log; exit 1; }`;
     await this.#create(plan);
-    // It has no time limit: its checkpoint may take long, and its connection notices a dead source.
     await this.#watch(
+      "pg_basebackup",
       (signal) => server.shell("pg_basebackup", script, command, { signal }),
-      () => this.#reportSize(plan, note),
-      Infinity,
+      async () => {
+        // The log arrives even if the files do not, so it counts only after the last of them.
+        const log = (await exists(server.path(STAGE, "global/pg_control")))
+          ? [server.path(STAGE, "pg_wal")]
+          : [];
+        return (await this.#reportSize(plan, note)) + (await usedBytes(log, this.#signal));
+      },
+    );
+    // This shows no progress, and may take long.
+    const paths = [STAGE, ...plan.tablespaces.map(({ path }) => path)];
+    await server.shell("writing the copy to disk", 'sync -f "$@"', paths, { signal: this.#signal });
+  }
+
+  /** The source makes a whole backup and discards it, which also finds bad sectors and checksums. */
+  async runTrial(): Promise<void> {
+    const [server, { version, conninfo, session }] = [this.#server, this.#source];
+    const name = `trial_${randomUUID()}`;
+    const args = [await server.program("pg_basebackup", version), `${conninfo} application_name=${name}`];
+    const script = 'exec "$1" -d "$2" -w -t blackhole -X fetch -c fast --no-manifest';
+    const done = `SELECT backup_streamed FROM pg_stat_progress_basebackup JOIN pg_stat_activity USING (pid) WHERE application_name = '${name}'`;
+    await this.#watch(
+      "a trial backup",
+      (signal) => server.shell("a trial backup", script, args, { signal }),
+      () => session.run(done, this.#signal).then(Number),
     );
   }
 
@@ -105,9 +130,9 @@ export class Stage {
 
   /** Ends the work when what `measure` returns has stopped growing. */
   async #watch<Mark extends number | string>(
+    what: string,
     work: (signal: AbortSignal) => Promise<unknown>,
     measure: () => Promise<Mark>,
-    stallMinutes = STALL_MINUTES,
   ): Promise<void> {
     const end = new AbortController();
     const working = work(AbortSignal.any([this.#signal, end.signal])).finally(() => end.abort());
@@ -116,13 +141,12 @@ export class Stage {
     for (let grewAtMs = performance.now(); !end.signal.aborted; ) {
       const startMs = performance.now();
       const mark = await measure().catch(() => null);
-      if (mark !== null && (highest === null || mark > highest)) [highest, grewAtMs] = [mark, startMs];
-      if (startMs - grewAtMs > stallMinutes * 60_000) {
+      if (mark !== null && (highest === null || mark > highest))
+        [highest, grewAtMs] = [mark, performance.now()];
+      if (startMs - grewAtMs > COPY_STALL_MS_MAX) {
         end.abort();
         await settled;
-        throw new DatabaseError(
-          `the \`copy\` command or its replay made no progress for ${stallMinutes} minutes`,
-        );
+        throw new DatabaseError(`${what} made no progress for ${COPY_STALL_MS_MAX / 60_000} minutes`);
       }
       // Measuring very many files must not slow the copy down.
       await pause(Math.min(10_000, 300 + 10 * (performance.now() - startMs)), end.signal);

@@ -70,14 +70,12 @@ export function isRefusal({ message }: Error): boolean {
 
 export class Streams {
   readonly #server: Server;
-  readonly #serversAt: (site: SiteId) => readonly HostPort[];
   readonly #inquiries = new Map<SiteId, Inquiry>();
   /** The addresses from which each site's standby has streamed. */
   readonly #addresses = new Map<SiteId, Set<string>>();
 
-  constructor(server: Server, serversAt = (site: SiteId): readonly HostPort[] => [server.address(site)]) {
+  constructor(server: Server) {
     this.#server = server;
-    this.#serversAt = serversAt;
   }
 
   /** As in a reading, on the connection of jobs. */
@@ -155,7 +153,7 @@ export class Streams {
     if (isSettled || performance.now() < inquiry.askAtMs) return;
     inquiry.askAtMs = Infinity;
     const answers = await Promise.all(
-      this.#serversAt(site).map(async (server) => {
+      this.#server.membersAt(site).map(async (server) => {
         const listed = await lookup(server.host, { all: true }).catch(() => []);
         inquiry.isFromListedHost ||= listed.some((one) => one.address === address);
         return this.#ask(server, site, position);

@@ -81,5 +81,5 @@ export async function unloggedCaution(
   if (isPatroni)
     return `${emptied}, change of leader, and restart other than \`patronictl restart\`: ${remedy}`;
   if (hasRestoreCommand) return `${emptied}, though not by a clean restart under a hold: ${remedy}`;
-  return `${emptied}: ${remedy}. A clean restart empties them too, unless the server has a restore_command: without an archive, run \`ALTER SYSTEM SET restore_command = 'false'\` and \`SELECT pg_reload_conf()\`, and reload the agent`;
+  return `${emptied}: ${remedy}. A clean restart empties them too, unless the server has a restore_command: without an archive, run \`ALTER SYSTEM SET restore_command = 'false'\` and \`SELECT pg_reload_conf()\``;
 }
