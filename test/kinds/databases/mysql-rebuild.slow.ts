@@ -91,7 +91,7 @@ paired(
       b,
       `echo '{"role":"rebuilding","hasOldFiles":true}' >.pointsman; mkdir ${OLD}; mv ibdata1 ${OLD}`,
     );
-    await impair(b, "mariadb-dump", "*--gtid");
+    await impair(b, "mariadb-dump", "*--routines*");
     for (let attempt = 0; attempt < 2; attempt++) await b.refuses(rejoinJob(a), /impaired/);
     assert.ok(files.every((name, at) => before[at]?.equals(readFileSync(b.file(`${OLD}/${name}`)))));
   },
@@ -124,7 +124,7 @@ paired(
       await b.refuses(rejoinJob(a), /make room/);
       await leave(90);
       assert.equal(await b.faults(), "");
-      await impair(b, "mariadb-dump", "*--all-databases");
+      await impair(b, "mariadb-dump", "*--routines*");
       await b.refuses(rejoinJob(a), /impaired/);
       assert.equal(await b.rows(), 3);
       await impair(b, "mariadb-dump", "never");

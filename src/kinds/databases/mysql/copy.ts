@@ -2,14 +2,14 @@
 import { randomUUID } from "node:crypto";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { Report } from "../driver.js";
-import { hasRoom, sizeText } from "../kept.js";
+import { hasRoom } from "../kept.js";
 import { run } from "../programs.js";
 import { copyAside, hasOld, moveAside, removeOld } from "./old-data.js";
+import { watcher } from "./progress.js";
 import { ownBytes, requireCopyable, requireSpace } from "./proof.js";
 import type { Server } from "./server.js";
 import { PREAMBLE, quote, type Session } from "./session.js";
 
-const WATCH_MS = 2000;
 /** The size of a copy is only an estimate. */
 const MARGIN = 1.2;
 
@@ -23,27 +23,16 @@ interface Order {
 
 export async function copy(server: Server, order: Order, signal: AbortSignal): Promise<void> {
   const { from, source, report } = order;
-  await prepare(server, order, signal);
-
-  // A copy would wait for hours for a source that has vanished.
-  const lost = new AbortController();
-  let size = "";
-  const watch = setInterval(() => {
-    report(`copying${size}`);
-    source.run("DO 0", signal, 30_000).catch((error: Error) => lost.abort(error));
-    ownBytes(server, signal).then(
-      (bytes) => (size = `: ${sizeText(bytes)} so far`),
-      () => {},
-    );
-  }, WATCH_MS);
+  await server.requireReadOnlyStart();
+  const bytes = await requireCopyable(server, from, source, signal);
+  await prepare(server, order, bytes, signal);
+  const watch = watcher(server, source, bytes, (sizes) => report(`copying: ${sizes}`), signal);
   try {
-    await server.dialect.copy(server, from, AbortSignal.any([signal, lost.signal]));
+    await server.dialect.copy(server, from, watch, signal);
   } catch (error) {
     // The server might go on by itself.
     await server.halt(0, signal);
-    throw lost.signal.reason ?? error;
-  } finally {
-    clearInterval(watch);
+    throw error;
   }
   await server.setMark({ role: "replica" });
 }
@@ -52,12 +41,10 @@ export async function copy(server: Server, order: Order, signal: AbortSignal): P
 async function prepare(
   server: Server,
   { from, source, report, keep }: Order,
+  bytes: number,
   signal: AbortSignal,
 ): Promise<void> {
   const { dialect } = server;
-  await server.requireReadOnlyStart();
-  const bytes = await requireCopyable(server, from, source, signal);
-  await dialect.requireExactCopy?.(server, from, source, signal);
   report("copying");
   const isWhole = (await server.contents()) === "database";
   if (isWhole) await removeOld(server);
@@ -74,7 +61,8 @@ async function prepare(
     (await hasRoom(server.path(), MARGIN * Math.max(bytes, await ownBytes(server, signal))));
   if (!isKept) {
     await requireSpace(server, bytes, signal);
-    await dialect.readAll?.(server, from, signal);
+    const watch = watcher(server, source, bytes, (sizes) => report(`trying the copy: ${sizes}`), signal);
+    await dialect.readAll?.(server, from, watch);
   }
   if (!dialect.copiesInPlace) await startEmpty(server, isKept ? () => moveAside(server) : undefined, signal);
   else if (isKept) await copyAside(server, signal);

@@ -12,6 +12,16 @@ export interface Surplus {
   readonly files: readonly string[];
 }
 
+/**
+ * Runs `work` for as long as it makes progress. `received` counts its bytes. `activity`: a query at the source, for a
+ * number that grows while the work goes on without any.
+ */
+export type Watch = (
+  work: (signal: AbortSignal) => Promise<unknown>,
+  received: () => Promise<number>,
+  activity?: string,
+) => Promise<void>;
+
 export interface Dialect extends Product {
   readonly program: string;
   /** The oldest supported version. */
@@ -47,16 +57,16 @@ export interface Dialect extends Product {
   initialize(server: Server, file: string): Promise<string[]>;
   /** The plugin that `copy` needs at both ends. */
   readonly plugin?: string;
+  /** The storage engines whose rows `copy` takes along. */
+  readonly engines: readonly string[];
   /** Whether `copy` also replaces existing data. It then marks the directory itself. */
   readonly copiesInPlace: boolean;
   /** Rejects unless the programs of `copy` can log in, and work with that server. */
   proveTools(server: Server, from: SiteId, source: Session, signal: AbortSignal): Promise<void>;
   /** Reads all that `copy` would, and stores nothing. */
-  readAll?(server: Server, from: SiteId, signal: AbortSignal): Promise<void>;
-  /** Rejects if `copy` would fail, or alter a value. It reads whole tables, which is too much for a check. */
-  requireExactCopy?(server: Server, from: SiteId, source: Session, signal: AbortSignal): Promise<void>;
+  readAll?(server: Server, from: SiteId, watch: Watch): Promise<void>;
   /** Fills the running server from that site. */
-  copy(server: Server, from: SiteId, signal: AbortSignal): Promise<void>;
+  copy(server: Server, from: SiteId, watch: Watch, signal: AbortSignal): Promise<void>;
   /** Takes the transactions back, or rejects. Marks the directory before it changes anything. */
   undo?(server: Server, surplus: Surplus, signal: AbortSignal): Promise<void>;
 }

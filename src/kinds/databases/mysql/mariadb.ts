@@ -1,13 +1,13 @@
-/** MariaDB's dialect. A copy is a dump, because mariadb-backup cannot reach another host's files. */
+/** MariaDB's dialect. A copy goes through SQL, because mariadb-backup cannot reach another host's files. */
 import { randomInt } from "node:crypto";
 import { basename } from "node:path";
-import type { SiteId } from "../../../core/base/ids.js";
-import { baseEnvironment } from "../../../io/exec/run-command.js";
+import { abortAfter } from "../../../io/deadline.js";
+import { COPY_STALL_MS_MAX, DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { DatabaseError } from "../error.js";
-import { addressOf } from "../hosts.js";
 import { usedBytes } from "../kept.js";
 import type { Dialect, Surplus } from "./dialect.js";
 import { count, latest } from "./gtids.js";
+import { DISCARD, dump, load, pipe, prove, proveLogin, transfer } from "./mariadb-programs.js";
 import { removeOld } from "./old-data.js";
 import type { Server } from "./server.js";
 import { quote } from "./session.js";
@@ -16,17 +16,9 @@ import { quote } from "./session.js";
 const PASSES_READ_ONLY = `SELECT CONCAT(user, '@', host) FROM mysql.global_priv WHERE (
   BINARY CONCAT("'", user, "'@'", host, "'") IN (SELECT BINARY grantee FROM information_schema.user_privileges WHERE privilege_type = 'READ_ONLY ADMIN')
   OR CAST(JSON_VALUE(priv, '$.access') AS UNSIGNED) & 1 << IF(JSON_VALUE(priv, '$.version_id') >= 100502, 33, 15))`;
-const DUMP =
-  "--single-transaction --flush-privileges --routines --events --hex-blob --default-character-set=utf8mb4 --dump-history --max-allowed-packet=1G --ignore-table=mysql.gtid_slave_pos";
-const ALL = "--all-databases";
-const DISCARD = ["wc", "-c"];
-/** A dump has six digits of a FLOAT, and text in UTF-8. With the binary character set it would damage ENUM and UUID. */
-const INEXACT = `SELECT table_schema, table_name, column_name, character_set_name FROM information_schema.columns
-  WHERE (data_type = 'float' AND numeric_scale IS NULL OR character_set_name NOT RLIKE '^(utf|latin1|binary)')
-  AND table_schema NOT IN ('sys', 'information_schema', 'performance_schema')`;
-/** Since 11.4, a client would otherwise refuse a server without TLS, even on its socket. */
-const CLIENT = ["--no-defaults", "--skip-ssl-verify-server-cert"];
-const SCAN_MS = 3_600_000;
+/** The server accepts no rows for such a history. */
+const VERSIONED_BY_ID = `SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.columns
+  WHERE generation_expression = 'ROW START' AND data_type = 'bigint' AND table_schema NOT IN ('sys', 'information_schema', 'performance_schema') LIMIT 1`;
 /** A flashback is built in memory. */
 const FLASHBACK_BYTES_MAX = 256 * 2 ** 20;
 
@@ -42,15 +34,6 @@ const SUMMARY = `function end() { if (width) seen[table " " width]; width = 0 }
   else if (word[1] !~ /^(Start|Stop|Rotate|Gtid|Binlog|Table_map|(Annotate|Write|Update|Delete)_rows)$/) seen[word[1] " events"]
 }
 END { print (begun == commits ? commits : -1); for (one in seen) print one }`;
-
-/** The tables whose row events show every change, in the form of SUMMARY. A cascade is not logged. */
-const REVERSIBLE = `SELECT CONCAT('\`', table_schema, '\`.\`', table_name, '\` ', COUNT(*)) FROM information_schema.columns
-  WHERE (table_schema, table_name) NOT IN (
-    SELECT table_schema, table_name FROM information_schema.tables WHERE engine <> 'InnoDB' OR table_type <> 'BASE TABLE'
-    UNION SELECT event_object_schema, event_object_table FROM information_schema.triggers
-    UNION SELECT unique_constraint_schema, referenced_table_name FROM information_schema.referential_constraints
-      WHERE CONCAT(update_rule, delete_rule) RLIKE 'CASCADE|SET')
-  GROUP BY table_schema, table_name`;
 
 export const MARIADB: Dialect = {
   name: "MariaDB",
@@ -87,6 +70,10 @@ export const MARIADB: Dialect = {
       `SELECT CONCAT(db, '.', name) FROM mysql.proc WHERE type <> 'FUNCTION' AND security_type = 'DEFINER' AND db NOT IN ('sys', 'mysql') AND definer IN (${PASSES_READ_ONLY})`,
       "some procedures let any caller write to a replica or an old primary: choose a definer without READ_ONLY ADMIN for",
     ],
+    [
+      "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE engine IN ('MyISAM', 'Aria') AND table_schema NOT IN ('mysql', 'sys', 'information_schema')",
+      "a copy fails if a table without snapshots is written meanwhile: run `ALTER TABLE ... ENGINE = InnoDB` for",
+    ],
   ],
   sql: {
     origin: "@@global.server_id",
@@ -113,6 +100,7 @@ export const MARIADB: Dialect = {
     "--skip-name-resolve",
     `--extra-file=${file}`,
   ],
+  engines: ["InnoDB", "MyISAM", "Aria"],
   copiesInPlace: false,
 
   async renewOrigin(server, signal) {
@@ -121,44 +109,30 @@ export const MARIADB: Dialect = {
     return { serverId: `${randomInt(2 ** 30, 2 ** 31)}` };
   },
 
-  async proveTools(server, from, _source, signal) {
+  async proveTools(server, from, source, signal) {
+    const [table] = await source.column(VERSIONED_BY_ID, signal, DATABASE_SLOW_QUERY_MS_MAX);
+    if (table !== undefined)
+      throw new DatabaseError(
+        `${table} is versioned by transaction: use timestamps, or build replicas with mariadb-backup`,
+      );
     await server.program("mariadb-install-db");
     if ((await server.contents()) !== "database") return;
-    await pipe(server, await dump(server, from, "--no-data", "mysql", "db"), DISCARD, signal);
+    await prove(server, [...(await dump(server, from)), "--no-data", "mysql", "db"], signal);
     if (await server.isRunning()) await proveLogin(server, signal);
   },
 
-  async readAll(server, from, signal) {
-    await pipe(server, await dump(server, from, ALL), DISCARD, signal);
-  },
+  readAll: (server, from, watch) => transfer(server, from, DISCARD, watch),
 
-  async requireExactCopy(server, from, source, signal) {
-    // An invalid view, for example, ends a dump.
-    await pipe(server, await dump(server, from, ALL, "--no-data"), DISCARD, signal);
-    const [columns = []] = await source.run(INEXACT, signal, SCAN_MS);
-    for (const row of columns) {
-      const [schema, table, column] = Object.values(row).map((name) => `\`${name?.replaceAll("`", "``")}\``);
-      const charset = row["character_set_name"];
-      const differs = charset
-        ? `HEX(${column}) <> HEX(CONVERT(CONVERT(${column} USING utf8mb4) USING ${charset}))`
-        : `${column} <> CAST(CONCAT(${column}) AS FLOAT)`;
-      const altered = `SELECT 1 FROM ${schema}.${table} WHERE ${differs} LIMIT 1`;
-      if ((await source.column(altered, signal, SCAN_MS)).length > 0)
-        throw new DatabaseError(
-          `a dump would alter values in ${schema}.${table}.${column}: make it ${charset ? "utf8mb4" : "DOUBLE"}, or build this replica with mariadb-backup`,
-          "database_setup",
-        );
-    }
-  },
-
-  async copy(server, from, signal) {
-    // The dump crashes if the source's current log has an event that exceeds max_allowed_packet.
-    await server.remote(from, (source) => source.run("FLUSH LOCAL BINARY LOGS", signal));
-    await server.sql.run("RESET MASTER", signal, 0);
-    await load(server, await dump(server, from, ALL, "--master-data", "--gtid"), signal);
+  async copy(server, from, watch, signal) {
+    // BINLOG_GTID_POS fails if the source's current log has an event that exceeds max_allowed_packet.
+    await server.remote(from, (source) =>
+      source.run("FLUSH LOCAL BINARY LOGS", signal, DATABASE_SLOW_QUERY_MS_MAX),
+    );
+    await server.sql.run("RESET MASTER", signal, DATABASE_SLOW_QUERY_MS_MAX);
+    await load(server, (client) => transfer(server, from, client, watch), signal);
     // Assigning one of these variables to the other deadlocks the server.
     const [gtids] = await server.sql.column("SELECT @@gtid_slave_pos", signal);
-    await server.sql.run(`SET GLOBAL gtid_binlog_state = '${gtids}'`, signal, 0);
+    await server.sql.run(`SET GLOBAL gtid_binlog_state = '${gtids}'`, signal, DATABASE_SLOW_QUERY_MS_MAX);
   },
 
   async undo(server, surplus, signal) {
@@ -168,17 +142,14 @@ export const MARIADB: Dialect = {
     await server.closeClients(signal);
     await removeOld(server);
     await server.setMark({ role: "rebuilding", hasOldFiles: true });
-    for (const [at, file] of [...surplus.files.entries()].reverse())
-      await load(server, [
-        ...binlog,
-        "--flashback",
-        ...(at === 0 ? [`--start-position=${offset}`] : []),
-        file,
-      ]);
+    for (const [at, file] of [...surplus.files.entries()].reverse()) {
+      const flashback = [...binlog, "--flashback", ...(at === 0 ? [`--start-position=${offset}`] : []), file];
+      await load(server, (client) => pipe(server, flashback, client, abortAfter(COPY_STALL_MS_MAX)));
+    }
     await server.sql.run(
       `RESET MASTER; SET GLOBAL gtid_slave_pos = '${fork}'; SET GLOBAL gtid_binlog_state = '${fork}'`,
       undefined,
-      0,
+      DATABASE_SLOW_QUERY_MS_MAX,
     );
   },
 };
@@ -186,55 +157,6 @@ export const MARIADB: Dialect = {
 function setPosition(executed: string): string {
   const gtids = latest(executed).map(({ stream, origin, last }) => `${stream}-${origin}-${last}`);
   return `SET GLOBAL gtid_slave_pos = '${gtids.join()}'`;
-}
-
-async function dump(server: Server, from: SiteId, ...options: string[]): Promise<string[]> {
-  const { host, port } = addressOf(server.config, from);
-  const login = [`--host=${host}`, `--port=${port}`, "--protocol=tcp", `--user=${server.config.user}`];
-  return [await server.program("mariadb-dump"), ...CLIENT, ...login, ...DUMP.split(" "), ...options];
-}
-
-/** Pipes one command into another, and fails if either does. */
-async function pipe(
-  server: Server,
-  from: readonly string[],
-  to: readonly string[],
-  signal?: AbortSignal,
-): Promise<string> {
-  const script = `"\${@:1:${from.length}}" | "\${@:${from.length + 1}}"`;
-  const env = baseEnvironment({ LC_ALL: "C", TMPDIR: server.path(), MYSQL_PWD: await server.password() });
-  return server.shell(
-    basename(from[0] ?? ""),
-    'exec bash -o pipefail -c "$@"',
-    [script, "bash", ...from, ...to],
-    { env, ...(signal && { signal }) },
-  );
-}
-
-async function client(server: Server): Promise<string[]> {
-  return [
-    ...[
-      await server.program("mariadb"),
-      ...CLIENT,
-      `--socket=${await server.socket()}`,
-      `--user=${server.config.user}`,
-    ],
-    ...["--binary-mode", "--comments", "--max-allowed-packet=1G", "--skip-print-query-on-error"],
-    "--init-command=SET sql_log_bin = 0, max_statement_time = 0, autocommit = 1",
-  ];
-}
-
-async function proveLogin(server: Server, signal: AbortSignal): Promise<void> {
-  await pipe(server, [...(await client(server)), "--execute=DO 0"], DISCARD, signal);
-}
-
-/** Runs the SQL that `command` prints, without logging it. */
-async function load(server: Server, command: readonly string[], signal?: AbortSignal): Promise<void> {
-  // A row is longer as SQL than the server may accept.
-  const [limit] = await server.sql.column("SELECT @@global.max_allowed_packet", signal);
-  await server.sql.run(`SET GLOBAL max_allowed_packet = ${2 ** 30}`, signal);
-  await pipe(server, command, await client(server), signal);
-  await server.sql.run(`SET GLOBAL max_allowed_packet = ${limit}`, signal);
 }
 
 /** Where the surplus begins, in its first file and as GTIDs. Rejects unless a flashback is certainly right. */
@@ -250,7 +172,7 @@ async function requireReversible(
   const [fork = ""] = await server.sql.column(
     `SELECT BINLOG_GTID_POS(${quote(basename(file))}, ${offset})`,
     signal,
-    0,
+    DATABASE_SLOW_QUERY_MS_MAX,
   );
   const domains = latest((await server.state(signal)).executed).length;
   if (ranges.length > 1 || offset === 0 || latest(fork).length !== domains)
@@ -265,9 +187,27 @@ async function requireReversible(
   );
   const [commits, ...changes] = summary.split("\n");
   if (Number(commits) !== count(ranges)) throw new Error("the log has more than plain transactions");
-  const reversible = await server.sql.column(REVERSIBLE, signal, 0);
-  const other = changes.find((one) => !reversible.includes(one));
-  if (other !== undefined)
-    throw new Error(`the log may not show every change of ${other.replace(/ \d+$/, "")}`);
+  for (const change of changes)
+    if (!(await showsAll(server, change, signal)))
+      throw new Error(`the log may not show every change of ${change.replace(/ \d+$/, "")}`);
   return { offset, fork };
+}
+
+/** Whether this line of SUMMARY is a table whose row events show every change. A cascade is not logged. */
+async function showsAll(server: Server, change: string, signal: AbortSignal): Promise<boolean> {
+  const match = /^`((?:[^`]|``)+)`\.`(.+)` (\d+)$/.exec(change);
+  if (match === null) return false;
+  const [schema, table] = match.slice(1, 3).map((name) => quote(name.replaceAll("``", "`")));
+  const isIt = `table_schema = ${schema} AND table_name = ${table}`;
+  // The catalogue has no indexes, so a join or a subquery can take hours.
+  const answers = await server.sql.run(
+    `SELECT COUNT(*) = ${match[3]} ok FROM information_schema.columns WHERE ${isIt};
+    SELECT COUNT(*) = 1 ok FROM information_schema.tables WHERE ${isIt} AND engine = 'InnoDB' AND table_type = 'BASE TABLE';
+    SELECT COUNT(*) = 0 ok FROM information_schema.triggers WHERE event_object_schema = ${schema} AND event_object_table = ${table};
+    SELECT COUNT(*) = 0 ok FROM information_schema.referential_constraints
+      WHERE unique_constraint_schema = ${schema} AND referenced_table_name = ${table} AND CONCAT(update_rule, delete_rule) RLIKE 'CASCADE|SET'`,
+    signal,
+    DATABASE_SLOW_QUERY_MS_MAX,
+  );
+  return answers.slice(0, 4).every(([row]) => row?.["ok"] === "1");
 }

@@ -1,4 +1,5 @@
 /** MySQL's dialect. It cannot take transactions back, so every rebuild is a clone. */
+import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { poll } from "../poll.js";
@@ -10,6 +11,7 @@ const SHUTDOWN_MS = 60_000;
 const PACKET_BYTES_MIN = 2 * 2 ** 20;
 const DROPPED =
   "SELECT begin_time FROM performance_schema.clone_progress WHERE stage = 'DROP DATA' AND state <> 'Not Started'";
+const RECEIVED = `SELECT SUM(data) FROM performance_schema.clone_progress HAVING MAX(state = 'In Progress')`;
 const COMPLETED = "SELECT end_time FROM performance_schema.clone_status WHERE state = 'Completed'";
 
 export const MYSQL: Dialect = {
@@ -50,6 +52,7 @@ export const MYSQL: Dialect = {
     "--skip-super-read-only",
   ],
   plugin: "mysql_clone.so",
+  engines: ["InnoDB"],
   copiesInPlace: true,
 
   async renewOrigin(server, signal) {
@@ -79,7 +82,7 @@ export const MYSQL: Dialect = {
       throw new DatabaseError(`its max_allowed_packet is ${packet}: raise it to 2M or more`);
   },
 
-  async copy(server, from, signal) {
+  async copy(server, from, watch, signal) {
     const { sql, config } = server;
     const { host, port } = addressOf(config, from);
     const [pid = 0] = await server.pids();
@@ -89,16 +92,22 @@ export const MYSQL: Dialect = {
     const earlier = await sql.column(`${DROPPED} UNION ${COMPLETED}`, signal);
     const hasNow = async (query: string): Promise<boolean> =>
       (await sql.column(query, signal)).some((time) => !earlier.includes(time));
+    await sql.run("STOP REPLICA", signal, DATABASE_SLOW_QUERY_MS_MAX);
     await server.setMark({ role: "rebuilding" });
-    const clone = `STOP REPLICA; SET GLOBAL clone_valid_donor_list = ${quote(`${host}:${port}`)}, GLOBAL super_read_only = OFF;
+    const clone = `SET GLOBAL clone_valid_donor_list = ${quote(`${host}:${port}`)}, GLOBAL super_read_only = OFF;
       CLONE INSTANCE FROM ${quote(config.user)}@${quote(host)}:${port} IDENTIFIED BY ${quote(await server.password())}`;
     // A clone ends with a shutdown. Only a supervised server comes back by itself.
-    await sql.run(clone, signal, 0).catch(async (error: Error) => {
+    const unlessShutDown = async (error: Error): Promise<void> => {
       if (!isRefusal(error) || /RESTART_SERVER_FAILED|SERVER_SHUTDOWN/.test(codeOf(error))) return;
       // The plugin checks both servers before it drops anything. The next attempt must not erase what it has spared.
       if (!(await hasNow(DROPPED).catch(() => true))) await server.setMark(mark);
       throw error;
-    });
+    };
+    const observer = server.session();
+    await watch(
+      (moving) => sql.run(clone, moving, 0).catch(unlessShutDown),
+      async () => Number(await observer.column(RECEIVED, signal)),
+    ).finally(() => observer.end());
     if (!(await poll(async () => !(await server.pids()).includes(pid), signal, SHUTDOWN_MS)))
       throw new DatabaseError("MySQL did not restart after the clone: see its error log");
     await server.boot(signal);

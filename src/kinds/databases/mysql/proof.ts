@@ -1,20 +1,20 @@
 /** Shows that a copy would work, both in the preflight check and before anything is erased. */
 import { resolve } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
+import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { DatabaseError } from "../error.js";
 import { hasRoom, requireRoom, usedBytes } from "../kept.js";
 import type { Server } from "./server.js";
-import type { Session } from "./session.js";
+import { quote, type Session } from "./session.js";
 
-const CATALOG_MS = 60_000;
 export const DIRECTORIES = [
   "innodb_data_home_dir",
   "innodb_log_group_home_dir",
   "innodb_undo_directory",
   "aria_log_dir_path",
 ];
-const NOT_INNODB = `SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE engine NOT IN ('InnoDB', 'MEMORY', 'BLACKHOLE')
-  AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') LIMIT 5`;
+const STORED = `SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE engine NOT IN ('MEMORY', 'BLACKHOLE')
+  AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
 /** The server lists a table that it cannot open without an engine, and with the error as its comment. */
 const CONTENTS = `SELECT COALESCE(SUM(data_length + index_length), 0) bytes,
   MIN(IF(engine IS NULL AND table_comment <> 'VIEW', CONCAT(table_schema, '.', table_name, ' (', LEFT(table_comment, 120), ')'), NULL)) broken
@@ -40,7 +40,7 @@ export async function requireCopyable(
   const refuse = (why: string): never => {
     throw new DatabaseError(`site ${from} cannot be copied, because ${why}`, "database_setup");
   };
-  const [options, { grants, plugin }] = [await server.options(), server.dialect];
+  const [options, { engines, grants, plugin }] = [await server.options(), server.dialect];
   const outside = DIRECTORIES.find((name) => resolve(server.path(), options[name] ?? "") !== server.path());
   if (outside !== undefined) refuse(`${outside} is not the data directory: build replicas yourself`);
   const missing = await missingGrants(source, grants, signal);
@@ -53,10 +53,11 @@ export async function requireCopyable(
     if (!loaded.includes(plugin) || !options["plugin_load_add"]?.includes(plugin))
       refuse(`a plugin is missing: add \`plugin_load_add = ${plugin}\` at every site, and restart`);
   }
-  const tables = await source.column(NOT_INNODB, signal, CATALOG_MS);
+  const others = `${STORED} AND engine NOT IN (${engines.map(quote).join()}) LIMIT 5`;
+  const tables = await source.column(others, signal, DATABASE_SLOW_QUERY_MS_MAX);
   if (tables.length > 0)
     refuse(`only InnoDB has snapshots: run \`ALTER TABLE ... ENGINE = InnoDB\` for ${tables.join(", ")}`);
-  const [[{ bytes, broken } = {}] = []] = await source.run(CONTENTS, signal, CATALOG_MS);
+  const [[{ bytes, broken } = {}] = []] = await source.run(CONTENTS, signal, DATABASE_SLOW_QUERY_MS_MAX);
   // The plugin copies files, whatever is in them.
   if (broken && plugin === undefined) refuse(`it cannot open ${broken}: repair or drop that`);
   await server.dialect.proveTools(server, from, source, signal).catch((error: Error) => {
