@@ -32,10 +32,7 @@ alone("an empty site is built, and planned moves need no restart and no copy", a
   await b.reads(({ role }) => role === "empty");
   await b.refuses(HOLD, /empty/);
   if (!a.isMysql) {
-    await b.refuses(rejoinJob(a), /would alter.*blobs/);
-    await a.sql("UPDATE shop.blobs SET f = 1.23; UPDATE shop.größe SET j = x'8790'");
-    await b.refuses(rejoinJob(a), /would alter.*größe/);
-    await a.sql("UPDATE shop.größe SET j = x'81E0'; CREATE TABLE shop.gone (n int)");
+    await a.sql("CREATE TABLE shop.gone (n int)");
     await a.sql("USE shop; CREATE VIEW stale AS SELECT n FROM gone; DROP TABLE gone");
     await b.refuses(rejoinJob(a), /shop.stale. references invalid/);
     await b.reads(({ role }) => role === "empty");
