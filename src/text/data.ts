@@ -202,14 +202,16 @@ function formatStandby(
   { following, applyMs, blockingReader }: DataFacts,
 ): string {
   const isRead = isPrimaryRunning(data);
+  const lag =
+    behindBytes === null
+      ? "lag unknown"
+      : `${formatBytes(behindBytes)} behind${isRead ? "" : " the last known position"}`;
   // A lag of 0 would only mean that commits are stuck, or that nobody has written yet.
   if (isRead && following === undefined)
-    return `standby, NOT STREAMING, ${behindBytes ? `${formatBytes(behindBytes)} behind` : "gets no new writes"}`;
+    return `standby, NOT STREAMING, ${behindBytes === 0 ? "gets no new writes" : lag}`;
   return [
     following === undefined ? "standby, not streaming" : `standby of ${following}`,
-    ...(behindBytes === null
-      ? []
-      : [`${formatBytes(behindBytes)} behind${isRead ? "" : " the last known position"}`]),
+    ...(data.source === null ? [] : [lag]),
     ...(applyMs === undefined ? [] : [`apply delay ${span(applyMs)}`]),
     ...(blockingReader === undefined ? [] : [`replay waits for ${blockingReader}`]),
   ].join(", ");

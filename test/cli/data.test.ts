@@ -166,6 +166,11 @@ test("a standby that does not stream from a running primary does not look up to 
     shortDataLines({ ...report, data: { ...data, sites } }, PLAIN).join("\n"),
     /b: standby, NOT STREAMING, gets no new writes, still counted as fit$/,
   );
+  const unmeasured = sites.map((one) => ({ ...one, behindBytes: null }));
+  assert.match(
+    shortDataLines({ ...report, data: { ...data, sites: unmeasured } }, PLAIN).join("\n"),
+    /b: standby, NOT STREAMING, lag unknown/,
+  );
 });
 
 test("a takeover does not let anybody rely on `loss: none`", async (context) => {

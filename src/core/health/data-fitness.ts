@@ -3,7 +3,7 @@
  * C5).
  */
 import type { SiteId } from "../base/ids.js";
-import { type DataClaim, type DataFacts, hasAllWrites } from "../model/data.js";
+import { type DataClaim, type DataFacts, hasAllWrites, LOG_FILE_BYTES } from "../model/data.js";
 import { shortfall } from "../model/data-history.js";
 import { describeBehind, describeNoSync, describeWaiting, formatBytes } from "../model/data-text.js";
 import { confirmedAt, type DataEvidence, type Fitness, heardAt } from "./data-evidence.js";
@@ -136,6 +136,8 @@ export function whyBeyondLoss(evidence: DataEvidence, site: SiteId): string | nu
   const { lossBytes } = evidence.limits;
   const behind = (evidence.reading?.position ?? 0) - receivedAt(evidence, site);
   if (lossBytes === null || behind <= lossBytes || heardAt(evidence, site) === undefined) return null;
+  if (isLagUnknown(evidence, site))
+    return "its lag is unknown, because it is not in the primary's last log file";
   return `it is further behind than \`data.loss\` (${formatBytes(lossBytes)}) allows`;
 }
 
@@ -144,7 +146,15 @@ export function behindBytes(evidence: DataEvidence, site: SiteId): number | null
   const { reading } = evidence;
   const facts = heardAt(evidence, site)?.claim.facts;
   if (reading === undefined || facts?.role !== "standby" || facts.timeline !== reading.timeline) return null;
-  return Math.max(0, reading.position - receivedAt(evidence, site));
+  return isLagUnknown(evidence, site) ? null : Math.max(0, reading.position - receivedAt(evidence, site));
+}
+
+/** Only the source can measure a distance between two log files. */
+function isLagUnknown(evidence: DataEvidence, site: SiteId): boolean {
+  const { position = 0 } = evidence.reading ?? {};
+  const facts = heardAt(evidence, site)?.claim.facts;
+  if (facts?.history?.isCounted !== true || receivedAt(evidence, site) !== facts.position) return false;
+  return facts.position < position - (position % LOG_FILE_BYTES);
 }
 
 /** The standby's own report trails what it has confirmed to the source, unless it is clearly the later of the two. */

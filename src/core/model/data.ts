@@ -21,6 +21,9 @@ export const DISCARD_MAX = 10;
 /** How long a host may take to stop its database after the lease has ended. Unit: ms. */
 export const DATA_STOP_MS = 250;
 
+/** Where the history is counted, each log file adds this much to a position: a standby does not know their sizes. */
+export const LOG_FILE_BYTES = 2 ** 32;
+
 export interface DataConfig {
   /** How far behind a standby may be and still take over. Null: `loss: none`. */
   readonly lossBytes: number | null;

@@ -1,13 +1,14 @@
 /** What a server, here or at another site, says about itself in one round trip. */
 import { dirname, join } from "node:path";
 import { type SiteId, siteId } from "../../../core/base/ids.js";
+import { LOG_FILE_BYTES } from "../../../core/model/data.js";
 import { addressOf } from "../hosts.js";
 import { withoutSkipped } from "./gtids.js";
 import type { Server } from "./server.js";
 import type { Row, Session } from "./session.js";
 
 /** Each binary log counts as this long, because a replica does not know the sizes of its source's files. */
-export const FILE_BYTES = 2 ** 32;
+export const FILE_BYTES = LOG_FILE_BYTES;
 
 export interface State {
   readonly id: string;
