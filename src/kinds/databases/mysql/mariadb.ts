@@ -92,6 +92,11 @@ export const MARIADB: Dialect = {
     const keep = `CHANGE MASTER TO MASTER_USE_GTID = no, RELAY_LOG_FILE = ${quote(Relay_Log_File)}, RELAY_LOG_POS = ${Relay_Log_Pos};`;
     return `${Replica_IO_Running === "No" ? keep : ""} START REPLICA SQL_THREAD`;
   },
+  // Root can write despite read_only. Unlike FLUSH TABLES WITH READ LOCK, this lock does not wait for readers.
+  resetLog: (logged, gtids) => `SET STATEMENT lock_wait_timeout = 2 FOR BACKUP STAGE START;
+    SET STATEMENT lock_wait_timeout = 2 FOR BACKUP STAGE BLOCK_COMMIT;
+    IF @@gtid_binlog_state = '${logged}' THEN RESET MASTER; SET GLOBAL gtid_binlog_state = '${gtids}'; END IF;
+    BACKUP STAGE END`,
   lister: (ranges) =>
     `mariadb-binlog -v --skip-gtid-strict-mode --start-position=${ranges.map(({ stream, origin, first }) => `${stream}-${origin}-${first - 1}`).join()}`,
   initialize: async (server, file) => [

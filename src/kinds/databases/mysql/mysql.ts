@@ -43,6 +43,9 @@ export const MYSQL: Dialect = {
   changeSource: (options) =>
     `CHANGE REPLICATION SOURCE TO SOURCE_${options.join(", SOURCE_")}, SOURCE_AUTO_POSITION = 1, SOURCE_RETRY_COUNT = 86400, GET_SOURCE_PUBLIC_KEY = 1`,
   resume: () => "START REPLICA SQL_THREAD",
+  // super_read_only keeps writes out, but not another FLUSH.
+  resetLog: (_logged, gtids) => `RESET BINARY LOGS AND GTIDS;
+    SET GLOBAL gtid_purged = CONCAT('+', GTID_SUBTRACT('${gtids}', @@global.gtid_executed))`,
   lister: (ranges) =>
     `mysqlbinlog -v --include-gtids=${ranges.map(({ stream, first, last }) => `${stream}:${first}-${last}`).join()}`,
   initialize: async (server, file) => [

@@ -48,6 +48,10 @@ export interface Mark {
   readonly openedIn?: string | null;
   /** Its GTIDs have been found not to describe its tables. Further starts or a purge could hide that again. */
   readonly isRewritten?: true;
+  /** What only it has logged was examined, and may have changed data. The evidence for that does not always last. */
+  readonly hasOwnChanges?: true;
+  /** An unfinished reset of the binary log: the GTIDs that it must keep, and whether the applier is to run again. */
+  readonly reset?: { readonly gtids: string; readonly resumes: boolean };
   /** The number of transactions before the last test write, and the activity until then. */
   readonly testWrite?: { readonly after: number; readonly activity: string };
   /** The accepted restore for which its origin was renewed. MariaDB cannot store a `server_id` itself. */
