@@ -65,6 +65,24 @@ export function surplus(ours: string, theirs: string): Range[] {
   return left;
 }
 
+/** The rest of `ours`, in the order in which MariaDB needs it: a later entry replaces an earlier one. */
+export function withoutSurplus(ours: string, theirs: string): string {
+  const extra = surplus(ours, theirs);
+  const earlier = parse(ours).filter((one) =>
+    extra.every(({ stream, first }) => stream !== one.stream || one.last < first),
+  );
+  return [...earlier, ...shared(ours, theirs)]
+    .sort((one, other) => one.last - other.last)
+    .map(({ stream, origin, first, last }) =>
+      ours.includes(":") ? `${stream}:${first}-${last}` : `${stream}-${origin}-${last}`,
+    )
+    .join();
+}
+
+export function writtenBy(gtids: string, server: string | undefined): string {
+  return entriesWhere(gtids, ({ origin }) => origin === server);
+}
+
 /** `except`: a server whose own transactions do not count. */
 export function isWithin(ours: string, theirs: string, except?: string): boolean {
   return surplus(ours, theirs).every(({ origin }) => origin === except);

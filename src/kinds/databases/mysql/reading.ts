@@ -6,6 +6,7 @@ import { withDeadline } from "../../../io/deadline.js";
 import { silent } from "../driver.js";
 import { addressOf } from "../hosts.js";
 import { fingerprintOf } from "./binary-log.js";
+import { needsExamining } from "./errant.js";
 import { isWithin } from "./gtids.js";
 import { activityOf, historyOf, lacksOwn } from "./history.js";
 import { hasOld } from "./old-data.js";
@@ -111,6 +112,7 @@ export class Reader {
       applyMs,
       ...(following && { following }),
       ...(problem && { problem }),
+      ...(needsExamining(state, mark) && { needsUpkeep: true }),
     };
   }
 
@@ -190,7 +192,8 @@ export class Reader {
   }
 }
 
-function problemOf({ upstream, executed }: State, { source }: Mark): string | null {
+function problemOf({ upstream, executed }: State, { source, reset }: Mark): string | null {
+  if (reset !== undefined) return "its errant transactions are being examined";
   if (source === undefined) return "its transactions have not been compared with the primary's";
   if (!isWithin(executed, source.executed, source.origin))
     return "it has errant transactions, which did not come from the primary";

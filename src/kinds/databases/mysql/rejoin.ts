@@ -11,6 +11,7 @@ import { filesBeyond, hasReusedGtids } from "./binary-log.js";
 import { requireDistinct } from "./check.js";
 import { copy } from "./copy.js";
 import type { Surplus } from "./dialect.js";
+import { FORGOTTEN, forget, forgetErrant } from "./errant.js";
 import { count, isComparable, isWithin, surplus } from "./gtids.js";
 import { lacksOwn } from "./history.js";
 import { removeOld } from "./old-data.js";
@@ -64,14 +65,16 @@ export class Rejoining {
       if (signal.aborted || error.code !== "database_failed" || (await server.isRunning())) throw error;
       return null;
     });
+    if (before !== null && (await forgetErrant(server, signal))) return this.#joinAfterReset();
     const theirs = await this.#readSource();
     if (before === null) return this.#replace(null);
     requireDistinct(before, theirs, from);
     requireOneChannel(before);
     await server.stop(0, signal);
-    const [{ upstream }, mark] = [await server.start(signal), await server.mark()];
-    const hasGap = mark.source?.site === from && lacksOwn(before, mark, theirs);
-    if (!hasGap && followedSite(before, mark) === from) return "";
+    const [readOnly, mark] = [await server.start(signal), await server.mark()];
+    const { upstream } = readOnly;
+    const hasGap = mark.source?.site === from && lacksOwn(readOnly, mark, theirs);
+    if (!hasGap && followedSite(readOnly, mark) === from) return "";
     // What it has received from an earlier source may exist nowhere else.
     if (upstream !== null && !isWithin(upstream.received, (await this.#readSource()).executed))
       await applyAll(server, signal);
@@ -93,6 +96,7 @@ export class Rejoining {
       if (outcome === "diverged") return this.#replace(executed);
       return outcome === "following" ? "" : this.#copy();
     }
+    if (isRelated && (await forget(server, { executed: known }, signal))) return this.#joinAfterReset();
     await stopReplica(server, true, signal);
     // An older copy has nothing of its own, but as a replica it would skip the transactions that it has forgotten.
     const isOlderCopy = hasReused === false && executed !== "" && isWithin(executed, known);
@@ -101,6 +105,10 @@ export class Rejoining {
     return files.length === 0
       ? this.#replace(executed)
       : this.#discard({ ranges: surplus(executed, known), files });
+  }
+
+  async #joinAfterReset(): Promise<string> {
+    return (await this.#join()) || `, after ${FORGOTTEN}`;
   }
 
   /** A read-only source may be a restored one that is about to be refused, so nothing is compared with it. */
