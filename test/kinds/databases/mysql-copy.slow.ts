@@ -146,6 +146,32 @@ alone(
   ["mariadb"],
 );
 
+alone(
+  "tables that are swapped during a copy do not pass",
+  async ({ a, b }, t) => {
+    await a.lead();
+    await a.sql(`USE shop; CREATE TABLE live SELECT 1 n; CREATE TABLE next SELECT 2 n;
+      CREATE TABLE first (n int) ENGINE = MyISAM SELECT seq n FROM seq_1_to_300000`);
+    const reader = spawn(`${a.keys.bin}/mariadb`, [
+      "--no-defaults",
+      "--quick",
+      `--socket=${a.file("../s")}`,
+      "mysql",
+    ]);
+    t.after(() => reader.kill("SIGKILL"));
+    reader.stdin.end(READ_ROWS);
+    const blocked =
+      "SELECT 1 FROM information_schema.processlist WHERE state = 'Writing to net' AND time > 0";
+    await until("the source waits for the reader", async () => (await a.sql(blocked)).length > 0);
+    await a.sql("USE shop; RENAME TABLE live TO old, next TO live, old TO next");
+    reader.stdout.resume();
+    assert.match((await reader.stderr.toArray()).join(""), /`(live|next)` was renamed or altered/);
+    await a.sql("DROP TABLE shop.first");
+    await b.join(a);
+  },
+  ["mariadb"],
+);
+
 alone("a copy that makes no progress ends", async ({ a, b }, t) => {
   await a.lead();
   const client = await a.connect();

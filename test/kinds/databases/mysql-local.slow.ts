@@ -11,13 +11,17 @@ const INSERT = "DO INSERT INTO shop.runs VALUES (@@server_id)";
 
 async function cautions(site: Site): Promise<string> {
   const faults = await site.database.check(false);
-  assert.deepEqual(faults.filter(({ code }) => code !== "database_caution"), []);
+  assert.deepEqual(
+    faults.filter(({ code }) => code !== "database_caution"),
+    [],
+  );
   return faults.map(({ message }) => message).join("\n");
 }
 
 paired("events move with the primary", async ({ a, b }) => {
   for (const site of [a, b]) appendFileSync(site.keys.config, "event_scheduler = ON\n");
-  const create = (name: string, rest: string): string => `CREATE DEFINER = app EVENT shop.${name} ON SCHEDULE ${rest}`;
+  const create = (name: string, rest: string): string =>
+    `CREATE DEFINER = app EVENT shop.${name} ON SCHEDULE ${rest}`;
   await a.sql(`SET GLOBAL event_scheduler = ON; CREATE TABLE shop.runs (server int); SET time_zone = '+03:00';
     ${create("`it's ``fällig```", `EVERY 1 SECOND ON COMPLETION PRESERVE COMMENT 'mine' ${INSERT}`)};
     ${create("retired", `EVERY 1 SECOND DISABLE ${INSERT}`)}; ${create("withdrawn", `EVERY 1 DAY ${INSERT}`)};
@@ -78,7 +82,10 @@ paired("differences and changed settings are repaired or named", async ({ a, b }
     SET sql_log_bin = 0; CREATE USER early IDENTIFIED BY 'sesame'`);
   const found = await cautions(b);
   assert.match(found, /ANSI_QUOTES only at a; time_zone is \S+ here and \+02:00 at a; init_connect differs/);
-  assert.match(found, /lacks plugins of site a \((auth_socket|ed25519)\).*\n.*lacks accounts of site a \(early@%\)/);
+  assert.match(
+    found,
+    /lacks plugins of site a \((auth_socket|ed25519)\).*\n.*lacks accounts of site a \(early@%\)/,
+  );
   assert.doesNotMatch(found, /sesame/);
 
   const [name, wrong, right] = b.isMysql ? ["super_read_only", "OFF", "1"] : ["event_scheduler", "ON", "OFF"];

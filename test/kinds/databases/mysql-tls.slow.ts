@@ -14,7 +14,11 @@ async function statusOf(site: Site): Promise<string> {
 
 paired("replication and copies use verified TLS", async ({ a, b, c }) => {
   const top = a.file("../../tls");
-  makeCertificates(top, { server: "IP:127.0.0.1", right: "IP:127.0.0.1", misnamed: "DNS:localhost" }, "mysql");
+  makeCertificates(
+    top,
+    { server: "IP:127.0.0.1", right: "IP:127.0.0.1", misnamed: "DNS:localhost" },
+    "mysql",
+  );
   const tls = { caFile: `${top}/ca.crt`, certFile: `${top}/pointsman.crt`, keyFile: `${top}/pointsman.key` };
   const verify = (site: Site): Promise<void> => {
     site.config = { ...site.config, tls };
@@ -24,7 +28,10 @@ paired("replication and copies use verified TLS", async ({ a, b, c }) => {
   assert.match(await b.faults(), a.isMysql ? /a CA in `tls.caFile`/ : /set `ssl_cert`/);
   assert.equal(await b.must({ kind: "upkeep" }), "nothing was due", "a working stream is left alone");
 
-  appendFileSync(a.keys.config, `ssl_ca=${top}/ca.crt\nssl_cert=${top}/server.crt\nssl_key=${top}/server.key\n`);
+  appendFileSync(
+    a.keys.config,
+    `ssl_ca=${top}/ca.crt\nssl_cert=${top}/server.crt\nssl_key=${top}/server.key\n`,
+  );
   await a.kill();
   await verify(a);
   await a.lead();
@@ -42,7 +49,10 @@ paired("replication and copies use verified TLS", async ({ a, b, c }) => {
     await a.sql(a.isMysql ? "ALTER INSTANCE RELOAD TLS" : "FLUSH LOCAL SSL");
     await b.sql("STOP REPLICA; START REPLICA");
   };
-  for (const [name, why] of [["misnamed", /does not match/], ["other-ca", /self.signed/]] as const) {
+  for (const [name, why] of [
+    ["misnamed", /does not match/],
+    ["other-ca", /self.signed/],
+  ] as const) {
     await present(name);
     await until("the replica refuses it", async () => /Last_IO_Error":"[^"]*SSL/.test(await statusOf(b)));
     await a.must({ kind: "verify" });
@@ -58,7 +68,8 @@ paired("replication and copies use verified TLS", async ({ a, b, c }) => {
     { address: { host: "127.0.0.1", port: a.port }, user: "reader", password: "sesame" },
   ]) {
     const session = new Session("a", async () => login);
-    const megabytes = (count: number) => session.run("SELECT REPEAT('x', 1048576);".repeat(count).slice(0, -1));
+    const megabytes = (count: number) =>
+      session.run("SELECT REPEAT('x', 1048576);".repeat(count).slice(0, -1));
     try {
       await assert.rejects(megabytes(20), /larger than 16 MiB/);
       for (const _ of [1, 2]) assert.equal((await megabytes(10)).length, 11);

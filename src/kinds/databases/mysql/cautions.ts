@@ -43,7 +43,11 @@ export async function readVariables(session: Session, signal: AbortSignal): Prom
 
 function asClientsSee(variables: Row): Row {
   const { time_zone, system_time_zone, tx_isolation, transaction_isolation = tx_isolation } = variables;
-  return { ...variables, transaction_isolation, time_zone: time_zone === "SYSTEM" ? system_time_zone : time_zone };
+  return {
+    ...variables,
+    transaction_isolation,
+    time_zone: time_zone === "SYSTEM" ? system_time_zone : time_zone,
+  };
 }
 
 /** How this replica differs from its source at `site`. */
@@ -70,7 +74,8 @@ export async function differences(
     const there = await source.column(query, signal);
     const here = new Set(await own.column(query, signal));
     const lacking = there.filter((name) => !here.has(name)).sort();
-    if (lacking.length > 0) found.push(`this server lacks ${what} of site ${site} (${listed(lacking)}): ${remedy}`);
+    if (lacking.length > 0)
+      found.push(`this server lacks ${what} of site ${site} (${listed(lacking)}): ${remedy}`);
   }
   return found;
 }
@@ -89,7 +94,9 @@ export function semiSyncCautions(variables: Row): string[] {
 export function filterCautions(status: Row = {}): string[] {
   const filters = Object.keys(status).filter((name) => name.startsWith("Replicate_") && status[name] !== "");
   if (filters.length === 0) return [];
-  return [`this replica may lack data, because it has ${filters.join(", ")}: remove that, and rebuild the replica`];
+  return [
+    `this replica may lack data, because it has ${filters.join(", ")}: remove that, and rebuild the replica`,
+  ];
 }
 
 /** The `required` variables that are right in the running server, but not for its next start. */
@@ -98,7 +105,11 @@ export async function restartCautions(server: Server, required: Row, variables: 
   const { kind } = server.config;
   const defaults: Row = {
     innodb_flush_log_at_trx_commit: "1",
-    ...(kind === "mysql" && { log_bin: "ON", sync_binlog: "1", log_replica_updates: options["log_slave_updates"] ?? "ON" }),
+    ...(kind === "mysql" && {
+      log_bin: "ON",
+      sync_binlog: "1",
+      log_replica_updates: options["log_slave_updates"] ?? "ON",
+    }),
   };
   const lines = Object.entries(required).flatMap(([name, value]) => {
     const next = (options[name] ?? defaults[name] ?? "OFF").toUpperCase();

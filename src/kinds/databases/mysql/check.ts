@@ -2,18 +2,18 @@
 import type { SiteId } from "../../../core/base/ids.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { abortAfter } from "../../../io/deadline.js";
+import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { isLogElsewhere } from "./binary-log.js";
+import { differences, filterCautions, readVariables, restartCautions, semiSyncCautions } from "./cautions.js";
+import { strandedEvents } from "./events.js";
 import { missingGrants, requireCopyable, requireSpace } from "./proof.js";
 import { requireOneChannel } from "./replica.js";
 import { isOn, type Server } from "./server.js";
 import { codeOf, isRefusal, type Row, type Session } from "./session.js";
 import { readState, type State } from "./state.js";
-import { differences, readVariables, restartCautions, filterCautions, semiSyncCautions } from "./cautions.js";
 import { tlsProblems, tlsRemedy } from "./tls.js";
-import { strandedEvents } from "./events.js";
-import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 
 /** Without the last two, a crash can leave the tables, the log and the replicas with different transactions. */
 const SETTINGS: Row = { log_bin: "ON", sync_binlog: "1", innodb_flush_log_at_trx_commit: "1" };
@@ -44,7 +44,12 @@ export function requireDistinct(ours: State, theirs: State, site: SiteId): void 
 
 export async function check(server: Server, reportsDown: boolean): Promise<HostFault[]> {
   const faults: HostFault[] = [];
-  const add: Add = (message, blocks = false) => void faults.push({ code: blocks === "caution" ? "database_caution" : "database_setup", message, blocks: blocks === true });
+  const add: Add = (message, blocks = false) =>
+    void faults.push({
+      code: blocks === "caution" ? "database_caution" : "database_setup",
+      message,
+      blocks: blocks === true,
+    });
   const { config, dialect } = server;
   const signal = abortAfter(CHECK_MS);
   /** Null: it did not finish. `isUp`: the server is known to run, even if it does not answer. */
@@ -169,6 +174,11 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
     ...semiSyncCautions(variables),
   ])
     add(caution, "caution");
+  if (!state.isWritable && state.upstream?.isReceiving && state.replicas.length > 0)
+    add(
+      "other servers replicate from this standby, and stop when a rejoin resets its binary log: point them at the address that moves",
+      "caution",
+    );
   if (state.isWritable && state.upstream !== null && state.upstream.site === undefined)
     add(
       "this primary replicates from a server that is not in `hosts`: end that with STOP REPLICA; RESET REPLICA ALL",

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { z } from "zod";
 import { describe, optional } from "../../../schema/describe.js";
 import { filePath } from "../../../schema/values.js";
-import { type DatabaseKindConfig, hostsKey, name, unitKey, tlsSchema } from "../config.js";
+import { type DatabaseKindConfig, hostsKey, name, tlsSchema, unitKey } from "../config.js";
 import type { MysqlConfig } from "./server.js";
 
 const USER = "pointsman";

@@ -10,6 +10,7 @@ import { Driver, type Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { killScript, ownersCommand } from "../programs.js";
 import { check } from "./check.js";
+import { FORGOTTEN, forgetErrant } from "./errant.js";
 import { MARIADB } from "./mariadb.js";
 import { MYSQL } from "./mysql.js";
 import { drain, inspect, open, promote, release, verify } from "./primary.js";
@@ -18,8 +19,8 @@ import { Reader } from "./reading.js";
 import { Rejoining } from "./rejoin.js";
 import { MARK, type MysqlConfig, Server } from "./server.js";
 import type { Row } from "./session.js";
-import { readFromLog } from "./writes.js";
 import { Upkeep } from "./upkeep.js";
+import { readFromLog } from "./writes.js";
 
 /** A check that takes longer is repeated less often, so that it does not keep a large schema busy. */
 const SLOW_CHECK_MS = 8000;
@@ -33,7 +34,10 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
   readonly #server: Server;
   readonly #reader: Reader;
   readonly #upkeep: Upkeep;
-  #passed: { readonly untilMs: number; readonly cautions: readonly HostFault[] } = { untilMs: 0, cautions: [] };
+  #passed: { readonly untilMs: number; readonly cautions: readonly HostFault[] } = {
+    untilMs: 0,
+    cautions: [],
+  };
   #isReadingLog = false;
   /** The last reading that showed its role. */
   #known: DataFacts | null = null;
@@ -80,7 +84,8 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     return this.#upkeep.onRead(facts, isJobRunning);
   }
 
-  protected override upkeep(signal: AbortSignal): Promise<string> {
+  protected override async upkeep(signal: AbortSignal): Promise<string> {
+    if (await forgetErrant(this.#server, signal)) return `it goes on after ${FORGOTTEN}`;
     return this.#upkeep.run(signal);
   }
 
@@ -133,7 +138,8 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     // The witnesses know from the readings which servers are down, but `agent check` has no readings.
     const faults = await check(this.#server, isSynchronous === null);
     const tookMs = performance.now() - startMs;
-    if (faults.every(isCaution) && tookMs > SLOW_CHECK_MS) this.#passed = { untilMs: startMs + 10 * tookMs, cautions: faults };
+    if (faults.every(isCaution) && tookMs > SLOW_CHECK_MS)
+      this.#passed = { untilMs: startMs + 10 * tookMs, cautions: faults };
     return faults;
   }
 

@@ -49,7 +49,7 @@ export async function forget(
     const serverIds = [state.id, mark.restore?.serverId].map(Number);
     const isProven = await areHarmless(found, serverIds, signal).catch(() => false);
     signal.throwIfAborted();
-    if (!isProven || mayRepeatStatement(state)) {
+    if (!isProven || mayRepeatStatement(state) || (await mayRepeatRows(server, state, signal))) {
       await server.setMark({ ...(await server.mark()), hasOwnChanges: true });
       return false;
     }
@@ -68,6 +68,14 @@ function mayRepeatStatement({ upstream }: State): boolean {
   // With the closing quote, a COMMIT does not pass: it ends changes to tables that have no rollback.
   const [, statement] = /Query: '(.*)/s.exec(upstream?.status["Last_SQL_Error"] ?? "") ?? [];
   return statement !== undefined && !isHarmless(statement);
+}
+
+/** The same holds for rows without transactions, and START REPLICA or a restart erases the error that shows it. */
+async function mayRepeatRows(server: Server, { upstream }: State, signal: AbortSignal): Promise<boolean> {
+  if (server.config.kind !== "mariadb" || upstream === null) return false;
+  const tables = `SELECT 1 FROM information_schema.tables WHERE engine IN ('MyISAM', 'Aria', 'MEMORY')
+    AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') LIMIT 1`;
+  return (await server.sql.column(tables, signal, DATABASE_SLOW_QUERY_MS_MAX)).length > 0;
 }
 
 async function reset(server: Server, { logFile, logged }: State, gtids: string): Promise<void> {

@@ -124,7 +124,10 @@ async function alter(server: Server, event: Event, change: string, signal: Abort
   const target = [db, name].map((part) => `\`${part.replaceAll("`", "``")}\``).join(".");
   const session = server.session();
   try {
-    await session.run(`SET character_set_client = ${quote(charset)}, collation_connection = ${quote(collation)}`, signal);
+    await session.run(
+      `SET character_set_client = ${quote(charset)}, collation_connection = ${quote(collation)}`,
+      signal,
+    );
     await session.run(`ALTER DEFINER = ${account} EVENT ${target} ${change}`, signal);
   } finally {
     session.end();
@@ -138,7 +141,9 @@ function namesOf(events: readonly Event[]): string {
 /** For a primary's check. */
 export async function strandedEvents(server: Server, own: Session, signal: AbortSignal): Promise<string[]> {
   const stored = await storedStatuses(server);
-  const events = (await readEvents(own, signal)).filter((one) => isSuspended(one) && !withStatus(one, stored));
+  const events = (await readEvents(own, signal)).filter(
+    (one) => isSuspended(one) && !withStatus(one, stored),
+  );
   if (events.length === 0) return [];
   return [
     `some events did not move with the primary: run \`ALTER DEFINER = ... EVENT ... ENABLE\` (or DISABLE) for ${namesOf(events)}`,
@@ -156,8 +161,12 @@ export async function immovableEvents(
   if (events.length === 0) return [];
   const stop = "would stop after a move to this site";
   if ((await missingGrants(source, ["EVENT"], signal)) !== "")
-    return [`events (${namesOf(events)}) ${stop}: on the primary, \`GRANT EVENT ON *.*\` to ${server.config.user}`];
+    return [
+      `events (${namesOf(events)}) ${stop}: on the primary, \`GRANT EVENT ON *.*\` to ${server.config.user}`,
+    ];
   const statuses = await statusesAt(source, signal);
   const odd = events.filter((event) => !canAlter(event) || statuses[keyOf(event)] === undefined);
-  return odd.length === 0 ? [] : [`events (${namesOf(odd)}) ${stop}: create them again on the primary, in UTF-8`];
+  return odd.length === 0
+    ? []
+    : [`events (${namesOf(odd)}) ${stop}: create them again on the primary, in UTF-8`];
 }

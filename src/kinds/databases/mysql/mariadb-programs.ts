@@ -8,6 +8,7 @@ import type { RunOptions } from "../programs.js";
 import type { Watch } from "./dialect.js";
 import { COUNTER, READ_ROWS, WRITE_ROWS } from "./mariadb-rows.js";
 import type { Server } from "./server.js";
+import { programOptions } from "./tls.js";
 
 type Command = readonly string[];
 
@@ -39,7 +40,7 @@ triggers=$(definitions --no-create-db --no-create-info)
 async function remote(server: Server, site: SiteId, program: string): Promise<Command> {
   const { host, port } = addressOf(server.config, site);
   const login = [`--host=${host}`, `--port=${port}`, "--protocol=tcp", `--user=${server.config.user}`];
-  return [await server.program(program), ...CLIENT, ...login, ...ANY_DATA];
+  return [await server.program(program), ...CLIENT, ...login, ...programOptions(server.config), ...ANY_DATA];
 }
 
 export async function dump(server: Server, from: SiteId): Promise<Command> {

@@ -8,7 +8,7 @@
 export const COUNTER = ".pointsman-copied";
 
 const TABLES = `SELECT table_schema db, table_name name, table_type = 'SYSTEM VERSIONED' has_history,
-    engine IN ('MyISAM', 'Aria') lacks_snapshot, CONCAT(${quoted("table_schema")}, '.', ${quoted("table_name")}) path
+    engine IN ('MyISAM', 'Aria', 'MEMORY') lacks_snapshot, CONCAT(${quoted("table_schema")}, '.', ${quoted("table_name")}) path
   FROM information_schema.tables WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')
     AND BINARY table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
 
@@ -45,6 +45,13 @@ const CHECKSUM = `IF t.lacks_snapshot THEN
   SELECT 'checksum'; EXECUTE IMMEDIATE CONCAT('CHECKSUM TABLE ', t.path); END IF`;
 
 /**
+ * A snapshot does not cover names, so tables that were swapped after it would be swapped again by replication.
+ * Any such statement sets `create_time`, which counts whole seconds: hence the pause before the snapshot.
+ */
+const SAME_TABLE = `IF (SELECT MAX(create_time) FROM information_schema.tables WHERE table_schema = t.db AND table_name = t.name) > @began
+  THEN SET @why = CONCAT(t.path, ' was renamed or altered during the copy'); SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = @why; END IF`;
+
+/**
  * A table without snapshots is read first, and must be the same afterwards as before the snapshot: a lock would let a
  * standby hold up the primary. The savepoint releases each table once it is read, so that DDL need not wait.
  */
@@ -53,11 +60,13 @@ SET sql_mode = '', time_zone = '+00:00', character_set_results = NULL, group_con
   max_statement_time = 0, net_write_timeout = 86400, query_cache_type = OFF, sql_big_selects = 1, sql_select_limit = ~0 //
 SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ //
 BEGIN NOT ATOMIC FOR t IN (${TABLES}) DO ${CHECKSUM}; END FOR; END //
+SET @began = NOW() //
+DO SLEEP(1.1) //
 START TRANSACTION WITH CONSISTENT SNAPSHOT //
 SAVEPOINT unlocked //
 SELECT 'snapshot', BINLOG_GTID_POS(${status("binlog_snapshot_file")}, ${status("binlog_snapshot_position")}) //
 BEGIN NOT ATOMIC
-  FOR t IN (${TABLES} ORDER BY lacks_snapshot DESC) DO ${READ_TABLE}; ${CHECKSUM}; ROLLBACK TO unlocked; END FOR;
+  FOR t IN (${TABLES} ORDER BY lacks_snapshot DESC) DO ${READ_TABLE}; ${CHECKSUM}; ${SAME_TABLE}; ROLLBACK TO unlocked; END FOR;
   SELECT 'end';
 END //`;
 

@@ -6,6 +6,7 @@ import { poll } from "../poll.js";
 import { run } from "../programs.js";
 import type { Dialect } from "./dialect.js";
 import { codeOf, isRefusal, quote } from "./session.js";
+import { cloneSettings } from "./tls.js";
 
 const SHUTDOWN_MS = 60_000;
 const PACKET_BYTES_MIN = 2 * 2 ** 20;
@@ -97,8 +98,8 @@ export const MYSQL: Dialect = {
       (await sql.column(query, signal)).some((time) => !earlier.includes(time));
     await sql.run("STOP REPLICA", signal, DATABASE_SLOW_QUERY_MS_MAX);
     await server.setMark({ role: "rebuilding" });
-    const clone = `SET GLOBAL clone_valid_donor_list = ${quote(`${host}:${port}`)}, GLOBAL super_read_only = OFF;
-      CLONE INSTANCE FROM ${quote(config.user)}@${quote(host)}:${port} IDENTIFIED BY ${quote(await server.password())}`;
+    const clone = `${cloneSettings(config)}SET GLOBAL clone_valid_donor_list = ${quote(`${host}:${port}`)}, GLOBAL super_read_only = OFF;
+      CLONE INSTANCE FROM ${quote(config.user)}@${quote(host)}:${port} IDENTIFIED BY ${quote(await server.password())}${config.tls ? " REQUIRE SSL" : ""}`;
     // A clone ends with a shutdown. Only a supervised server comes back by itself.
     const unlessShutDown = async (error: Error): Promise<void> => {
       if (!isRefusal(error) || /RESTART_SERVER_FAILED|SERVER_SHUTDOWN/.test(codeOf(error))) return;

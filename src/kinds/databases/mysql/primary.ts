@@ -8,13 +8,13 @@ import { addressOf } from "../hosts.js";
 import { poll } from "../poll.js";
 import { run } from "../programs.js";
 import { fileId, isRewritten } from "./binary-log.js";
+import { overdueEvents, suspendEvent } from "./events.js";
 import { isWithin } from "./gtids.js";
 import { beforeTestWrite, historyOf } from "./history.js";
 import { applyAll, requireOneChannel, stopReplica } from "./replica.js";
 import { isOn, type Server } from "./server.js";
 import { isRefusal } from "./session.js";
 import { isStreaming, readState, type State } from "./state.js";
-import { overdueEvents, suspendEvent } from "./events.js";
 import { tlsRemedy } from "./tls.js";
 
 const CATCH_UP_MS = 4000;
@@ -109,7 +109,9 @@ export async function open(server: Server, signal: AbortSignal): Promise<string>
     );
     // Without the signal, so that it cannot overtake the stop that cancels this job.
     const events = "SET GLOBAL event_scheduler = ON";
-    await server.sql.run(`SET GLOBAL read_only = OFF${runsEvents && overdue.length === 0 ? `; ${events}` : ""}`);
+    await server.sql.run(
+      `SET GLOBAL read_only = OFF${runsEvents && overdue.length === 0 ? `; ${events}` : ""}`,
+    );
     for (const event of overdue) await suspendEvent(server, event, signal);
     if (overdue.length > 0) await server.sql.run(events, signal);
   }
@@ -129,7 +131,9 @@ export async function verify(server: Server, signal: AbortSignal): Promise<strin
   const found = await server
     .remote({ ...addressOf(config, place.site), host }, (session) => readState(server, session, signal))
     // The account need not be valid at that address, and the check reports a bad certificate.
-    .catch((error: Error) => (isRefusal(error) || tlsRemedy(error, place.site) ? null : Promise.reject(error)));
+    .catch((error: Error) =>
+      isRefusal(error) || tlsRemedy(error, place.site) ? null : Promise.reject(error),
+    );
   if (found !== null && found.origin !== origin) throw new DatabaseError(`another server answers at ${host}`);
   return `a test write was committed locally, and ${found === null ? "a" : "this"} server answers at ${host}`;
 }

@@ -1,5 +1,6 @@
 /** Starts and ends replication. */
 import type { SiteId } from "../../../core/base/ids.js";
+import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
@@ -8,7 +9,6 @@ import { isWithin } from "./gtids.js";
 import type { Mark, Server } from "./server.js";
 import { isRefusal, quote } from "./session.js";
 import { FILE_BYTES, type State } from "./state.js";
-import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { streamOptions } from "./tls.js";
 
 const CONNECT_MS = 8000;
@@ -98,7 +98,11 @@ export async function follow(
   const mark: Mark = { role: "replica", source: { site, origin: source.origin, executed: source.executed } };
   await server.setMark(mark);
   const change = server.dialect.changeSource(options, state.executed);
-  await server.sql.run(`RESET REPLICA; ${change}; START REPLICA ${isPaused ? "IO_THREAD" : ""}`, signal, DATABASE_SLOW_QUERY_MS_MAX);
+  await server.sql.run(
+    `RESET REPLICA; ${change}; START REPLICA ${isPaused ? "IO_THREAD" : ""}`,
+    signal,
+    DATABASE_SLOW_QUERY_MS_MAX,
+  );
   const failure = (): string => state.upstream?.status["Last_IO_Error"] ?? "";
   const hasOutcome = async (): Promise<boolean> => {
     state = await server.state(signal);

@@ -14,10 +14,10 @@ import { addressOf, otherSites } from "../hosts.js";
 import { poll } from "../poll.js";
 import { run } from "../programs.js";
 import { Service } from "../service.js";
+import { clientTls, type DatabaseTls } from "../tls.js";
 import type { Dialect } from "./dialect.js";
 import { codeOf, isRefusal, quote, type Row, Session } from "./session.js";
 import { readState, type State } from "./state.js";
-import { clientTls, type DatabaseTls } from "../tls.js";
 
 export interface MysqlConfig<Kind = string> extends ServerConfig {
   readonly kind: Kind;
@@ -111,7 +111,8 @@ export class Server extends Service {
 
   /** `at`: a site, or another address of this server. */
   async remote<T>(at: SiteId | HostPort, use: (session: Session) => Promise<T>): Promise<T> {
-    const session = typeof at === "string"
+    const session =
+      typeof at === "string"
         ? this.session(addressOf(this.config, at))
         : this.session(at, addressOf(this.config, this.place.site).host);
     return use(session).finally(() => session.end());

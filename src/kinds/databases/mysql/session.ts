@@ -1,10 +1,10 @@
 /** A connection that stays open. Any error ends it, and the next query connects again. */
 import type { Socket } from "node:net";
 import type { Connection, QueryError } from "mysql2";
+import { DATABASE_QUERY_MS_MAX, DATABASE_REPLY_BYTES_MAX } from "../../../io/limits/databases.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { type DialOptions, dial } from "../../../io/net/dial.js";
-import { type ClientTls } from "../tls.js";
-import { DATABASE_QUERY_MS_MAX, DATABASE_REPLY_BYTES_MAX } from "../../../io/limits/databases.js";
+import type { ClientTls } from "../tls.js";
 
 const CONNECT_MS = 3000;
 
@@ -89,7 +89,9 @@ export class Session {
     const connection = mysql.default.createConnection({
       ...account,
       ...("path" in address && { socketPath: address.path }),
-      ...(this.isEncrypted && { ssl: tls ? { ...tls, verifyIdentity: true } : { rejectUnauthorized: false } }),
+      ...(this.isEncrypted && {
+        ssl: tls ? { ...tls, verifyIdentity: true } : { rejectUnauthorized: false },
+      }),
       // The library hands Node no IP address to verify, and Node then takes the name from the socket.
       ...(tls && { host: tls.name }),
       stream: Object.assign(socket, tls && { _host: tls.name }),
@@ -111,7 +113,9 @@ export class Session {
     this.connections += 1;
     this.#link = { socket, connection };
     await this.#ask(PREAMBLE, signal, CONNECT_MS).catch((error: Error) =>
-      codeOf(error) === "HANDSHAKE_NO_SSL_SUPPORT" && !tls ? this.#open(signal, false) : Promise.reject(error),
+      codeOf(error) === "HANDSHAKE_NO_SSL_SUPPORT" && !tls
+        ? this.#open(signal, false)
+        : Promise.reject(error),
     );
   }
 

@@ -25,6 +25,19 @@ export function lacksStreamOptions(config: MysqlConfig, status: Row): boolean {
   return config.tls !== undefined && columns.some((name, at) => status[`Source_SSL_${name}`] !== wanted[at]);
 }
 
+/** For MariaDB's client programs. */
+export function programOptions(config: MysqlConfig): string[] {
+  const files = filesOf(config).flatMap(([word, path]) => (path === "" ? [] : `--ssl-${word}=${path}`));
+  return config.tls ? [...files, "--ssl-verify-server-cert"] : [];
+}
+
+/** The statements that go before MySQL's CLONE. */
+export function cloneSettings(config: MysqlConfig): string {
+  return filesOf(config)
+    .map(([word, path]) => `SET GLOBAL clone_ssl_${word} = ${path === "" ? "DEFAULT" : quote(path)}; `)
+    .join("");
+}
+
 /** The agent reads the files as root, so its own login does not show that the server can. */
 export async function unreadableFile(server: Server): Promise<string | null> {
   const { name, prefix } = await server.owner();
@@ -39,7 +52,9 @@ export async function tlsProblems(server: Server, variables: Row, status: Row = 
   const { tls } = server.config;
   if (tls === undefined)
     return status["Source_SSL_CA_File"] || status["Source_SSL_Cert"]
-      ? ["replication uses certificates, but would not after a switch: set the database's `tls` at every site, or drop them with `STOP REPLICA; RESET REPLICA ALL`"]
+      ? [
+          "replication uses certificates, but would not after a switch: set the database's `tls` at every site, or drop them with `STOP REPLICA; RESET REPLICA ALL`",
+        ]
       : [];
   const reload = `run \`${server.config.kind === "mysql" ? "ALTER INSTANCE RELOAD TLS" : "FLUSH LOCAL SSL"}\``;
   const expiries = [tls.caFile, tls.certFile, variables["ssl_cert"]].map((path) =>
@@ -51,8 +66,11 @@ export async function tlsProblems(server: Server, variables: Row, status: Row = 
 /** What to do if TLS is why a login at `site` has failed; null: it is not. */
 export function tlsRemedy(error: unknown, site: SiteId): string | null {
   const code = codeOf(error);
-  if (code === "HANDSHAKE_NO_SSL_SUPPORT") return "set `ssl_cert` and `ssl_key` in its option file, and restart it";
+  if (code === "HANDSHAKE_NO_SSL_SUPPORT")
+    return "set `ssl_cert` and `ssl_key` in its option file, and restart it";
   if (code === "HANDSHAKE_SSL_ERROR")
     return `it needs a current certificate from a CA in \`tls.caFile\`, for the name in \`hosts.${site}\``;
-  return code.startsWith("ERR_SSL_") ? "set `tls.certFile` to a current certificate from a CA in its `ssl_ca`" : null;
+  return code.startsWith("ERR_SSL_")
+    ? "set `tls.certFile` to a current certificate from a CA in its `ssl_ca`"
+    : null;
 }

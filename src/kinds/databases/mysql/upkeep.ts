@@ -3,12 +3,12 @@ import type { SiteId } from "../../../core/base/ids.js";
 import type { DataFacts } from "../../../core/model/data.js";
 import { abortAfter } from "../../../io/deadline.js";
 import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
+import { listed } from "../differences.js";
 import { changedStatuses, eventsToResume, resumeEvent, storeStatuses } from "./events.js";
 import { followedSite } from "./replica.js";
 import { isOn, type Server } from "./server.js";
 import type { Session } from "./session.js";
 import { lacksStreamOptions, unreadableFile } from "./tls.js";
-import { listed } from "../differences.js";
 
 const LOOK_EVERY_MS = 3000;
 
@@ -67,7 +67,8 @@ export class Upkeep {
     const server = this.#server;
     const [state, mark] = [await server.state(signal, session), await server.mark()];
     if (state.isWritable) {
-      const events = mark.role === "primary" ? await eventsToResume(server, session, this.#source, signal) : [];
+      const events =
+        mark.role === "primary" ? await eventsToResume(server, session, this.#source, signal) : [];
       return events.map((event) => () => resumeEvent(server, event, signal));
     }
     if (mark.role !== "replica") return [];
@@ -78,13 +79,18 @@ export class Upkeep {
       signal,
     );
     if (readOnly === "read_only" ? isOn(scheduler) : !isOn(guard))
-      tasks.push(() => server.refuseWrites(signal).then(() => "it refuses the writes of events and clients again"));
+      tasks.push(() =>
+        server.refuseWrites(signal).then(() => "it refuses the writes of events and clients again"),
+      );
     const source = followedSite(state, mark);
     if (source === undefined) return tasks;
     // The check reports a source that does not answer or cannot be verified.
     const statuses = await changedStatuses(server, session, source, signal).catch(() => null);
     if (statuses !== null) tasks.push(() => storeStatuses(server, statuses));
-    if (lacksStreamOptions(server.config, state.upstream?.status ?? {}) && (await this.#canVerify(source, signal)))
+    if (
+      lacksStreamOptions(server.config, state.upstream?.status ?? {}) &&
+      (await this.#canVerify(source, signal))
+    )
       tasks.push(async () => {
         // A rejoin follows, as after any lost stream.
         await session.run("STOP REPLICA IO_THREAD", signal);

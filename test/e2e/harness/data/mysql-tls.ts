@@ -23,7 +23,9 @@ function at(servers: Servers, site: HostName): Server & Instance {
 }
 
 function useCertificate(on: Deployment, site: HostName, name: string): Promise<void> {
-  return on.host(site).run(["sh", "-ec", `cd ${TLS}; cp -p $0.crt server.crt; cp -p $0.key server.key`, name]);
+  return on
+    .host(site)
+    .run(["sh", "-ec", `cd ${TLS}; cp -p $0.crt server.crt; cp -p $0.key server.key`, name]);
 }
 
 /** Site b is empty, so its copy needs the certificates too. */
@@ -39,7 +41,10 @@ async function databases(servers: Servers, on: Deployment): Promise<void> {
     if (site === "a") makeCertificates(host.outside(TLS), names, "mysql");
     else execFileSync("cp", ["-a", on.host("a").outside(TLS), host.outside(TLS)]);
     await useCertificate(on, site, site);
-    appendFileSync(host.outside(keys.config), `ssl_ca=${TLS}/ca.crt\nssl_cert=${TLS}/server.crt\nssl_key=${TLS}/server.key\n`);
+    appendFileSync(
+      host.outside(keys.config),
+      `ssl_ca=${TLS}/ca.crt\nssl_cert=${TLS}/server.crt\nssl_key=${TLS}/server.key\n`,
+    );
   }
   await servers.a.create();
   await at(servers, "a").sql("ALTER USER pointsman@'%' REQUIRE X509");
@@ -55,8 +60,13 @@ const wrongCertificate: Act = async (scene, { primary, standby }) => {
   await present(standby);
   assert.match(await scene.checkAgents(), /does not match.*for the name in `hosts/);
   await source.dropStandby();
-  await until("the replica refuses the primary", () => readFileSync(replica.log).includes("SSL connection error"));
-  assert.deepEqual(await source.sql("SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog%'"), []);
+  await until("the replica refuses the primary", () =>
+    readFileSync(replica.log).includes("SSL connection error"),
+  );
+  assert.deepEqual(
+    await source.sql("SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog%'"),
+    [],
+  );
   await present(primary);
 };
 
