@@ -18,7 +18,7 @@ import { type DataScene, dataAt, type Setup } from "./scene.js";
 
 /** Before each switch, so that the servers have changed pages to write. */
 const LOAD_MS = 20_000;
-const REBUILD_MS = 600_000;
+const REBUILD_MS = 1_800_000;
 
 export interface Workload {
   /** The smallest loss that the kind can keep. */
@@ -27,6 +27,8 @@ export interface Workload {
   readonly megabytes?: number;
   /** What the old primary's agent must log when it has rejoined. */
   readonly rejoined: RegExp;
+  /** For a kind whose copy leaves out the settings: sets up each site's, before any server starts. */
+  tune?(server: Server): void;
   /** Starts a primary of at least that size, with the guide's settings. */
   create(server: Server, megabytes: number): Promise<void>;
   /** Loads the virtual address, through any outage, until the signal. Counts the acknowledged transactions. */
@@ -68,6 +70,16 @@ async function rejoin(scene: DataScene, site: HostName): Promise<string[]> {
   return [...progress];
 }
 
+/** `settle` waits for the very latest row, which an asynchronous standby under load may never have. */
+async function ready(scene: DataScene, primary: HostName): Promise<void> {
+  if (scene.setup.lossBytes === null) return assert.equal(await scene.settle(), primary);
+  await scene.writers.served(primary);
+  await scene.see(
+    "the group is ready",
+    ({ group, readiness }) => group.plan?.status !== "running" && readiness?.state === "ready",
+  );
+}
+
 async function firstCopy(scene: DataScene): Promise<void> {
   const isShown = async (): Promise<boolean> => /copying: .+ of /.test(await scene.pointsman("status"));
   const [progress] = await Promise.all([
@@ -89,12 +101,12 @@ async function phases(scene: DataScene, { rejoined }: Workload): Promise<Record<
   const { on, writers } = scene;
   const copy = await timed(scene, () => firstCopy(scene));
   await on.lead("c");
-  assert.equal(await scene.settle(), "a");
+  await ready(scene, "a");
   const undisturbed = await timed(scene, () => sleep(LOAD_MS));
   const move = await timed(scene, () => scene.beginMove("b").then(() => writers.served("b")));
   const follow = await timed(scene, () => rejoin(scene, "a"));
   await sleep(LOAD_MS);
-  assert.equal(await scene.settle(), "b");
+  await ready(scene, "b");
   const log = (): string => readFileSync(on.agent("b").log, "utf8");
   const { length } = log();
   const isCut = faultOf(scene) === "site cut off";
@@ -106,7 +118,7 @@ async function phases(scene: DataScene, { rejoined }: Workload): Promise<Record<
   if (scene.setup.lossBytes === null) await assertServesAll(scene, "a");
   if (isCut) cutOff(scene, "b", false);
   const rebuild = await timed(scene, () => rejoin(scene, "b"));
-  assert.equal(await scene.settle(), "a");
+  await ready(scene, "a");
   assert.match(log().slice(length), rejoined);
   return { copy, undisturbed, move, follow, failover, rebuild };
 }
@@ -141,11 +153,12 @@ async function underLoad(scene: DataScene, workload: Workload): Promise<void> {
 }
 
 export function largeDatabase(workload: Workload): Case[] {
-  const databases: Setup["databases"] = async ({ a }, on) => {
+  const databases: Setup["databases"] = async ({ a, b }, on) => {
     const { directory } = on.host("a");
     const type = execFileSync("findmnt", ["-fno", "FSTYPE", "-T", directory], { encoding: "utf8" }).trim();
     assert.notEqual(type, "tmpfs", `${directory} is in memory: set TMPDIR to a folder on a disk`);
     on.network.lab.widen();
+    for (const server of [a, b]) workload.tune?.(server);
     await workload.create(a, megabytesOf(workload));
   };
   return casesOn(

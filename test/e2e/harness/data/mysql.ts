@@ -5,7 +5,9 @@ import { basename } from "node:path";
 import { until } from "../../../support/until.js";
 import type { HostName } from "../tickets/network.js";
 import type { Activity, Contents, Defect, Kind, Repair, Server, ServerPlace } from "./kind.js";
+import { largeDatabase } from "./large-database.js";
 import { MARIADB_HAZARDS } from "./mariadb-hazards.js";
+import { BOOKINGS } from "./mariadb-load.js";
 import { PORT } from "./mysql-client.js";
 import { Instance, PASSWORD, PRODUCTS, type ProductName } from "./mysql-instance.js";
 
@@ -163,4 +165,7 @@ function kindOf(name: ProductName, rowBytes: number): Kind {
 
 // The events for the GTID, the BEGIN or the statement, the table, the row and the commit.
 export const MYSQL = kindOf("mysql", 77 + 68 + 53 + 44 + 31);
-export const MARIADB: Kind = { ...kindOf("mariadb", 42 + 58 + 50 + 42 + 31), cases: MARIADB_HAZARDS };
+export const MARIADB: Kind = {
+  ...kindOf("mariadb", 42 + 58 + 50 + 42 + 31),
+  cases: [...MARIADB_HAZARDS, ...largeDatabase(BOOKINGS)],
+};
