@@ -10,6 +10,7 @@ import { MARIADB_HAZARDS } from "./mariadb-hazards.js";
 import { BOOKINGS } from "./mariadb-load.js";
 import { PORT } from "./mysql-client.js";
 import { Instance, PASSWORD, PRODUCTS, type ProductName } from "./mysql-instance.js";
+import { MYSQL_TLS_CASES } from "./mysql-tls.js";
 
 const HOME = "/var/lib/mysql";
 
@@ -164,8 +165,8 @@ function kindOf(name: ProductName, rowBytes: number): Kind {
 }
 
 // The events for the GTID, the BEGIN or the statement, the table, the row and the commit.
-export const MYSQL = kindOf("mysql", 77 + 68 + 53 + 44 + 31);
+export const MYSQL: Kind = { ...kindOf("mysql", 77 + 68 + 53 + 44 + 31), cases: MYSQL_TLS_CASES };
 export const MARIADB: Kind = {
   ...kindOf("mariadb", 42 + 58 + 50 + 42 + 31),
-  cases: [...MARIADB_HAZARDS, ...largeDatabase(BOOKINGS)],
+  cases: [...MARIADB_HAZARDS, ...MYSQL_TLS_CASES, ...largeDatabase(BOOKINGS)],
 };
