@@ -46,7 +46,7 @@ export interface Dialect extends Product {
   changeSource(options: readonly string[], executed: string): string;
   /** The statements that start a stopped applier without losing the relay log. */
   resume(status: Row): string;
-  /** The statements that empty the binary log and leave it with `gtids`. They hide no write that came after `logged`. */
+  /** The statements that empty the binary log and leave it with `gtids`. They hide no write after `logged`. */
   resetLog(logged: string, gtids: string): string;
   /**
    * Gives a restored, read-only server a new name in GTIDs, so that it uses none twice and refuses a replica that is

@@ -81,11 +81,11 @@ async function mayRepeatRows(server: Server, { upstream }: State, signal: AbortS
 async function reset(server: Server, { logFile, logged }: State, gtids: string): Promise<void> {
   // A backup of the logs would overwrite a file whose name is used again. The server counts on from the highest number
   // in the directory. MariaDB's `RESET MASTER TO` does not help, because setting its GTIDs is a second reset.
-  const placeholder = logFile.replace(/\d+$/, "0$&");
-  await server.shell("reserving a number", 'touch "$1" || :', [placeholder]);
+  const reserved = logFile.replace(/\d+$/, "0$&");
+  await server.shell("reserving a number", 'touch "$1" || :', [reserved]);
   await server.sql
     .run(server.dialect.resetLog(logged, gtids), undefined, DATABASE_SLOW_QUERY_MS_MAX)
-    .finally(() => server.shell("releasing a number", 'rm -f "$1" || :', [placeholder]));
+    .finally(() => server.shell("releasing a number", 'rm -f "$1" || :', [reserved]));
 }
 
 /** It takes no signal, because a cancelled job must not leave the server without its GTIDs or its applier. */
