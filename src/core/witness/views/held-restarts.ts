@@ -31,6 +31,8 @@ export class HeldRestarts {
   readonly #context: WitnessContext;
   readonly #data: DataWatch;
   readonly #restarts = new Map<string, Restart>();
+  /** By group: when it was last on hold. */
+  readonly #heldAtMs = new Map<string, number>();
 
   constructor(context: WitnessContext, data: DataWatch) {
     this.#context = context;
@@ -52,10 +54,14 @@ export class HeldRestarts {
     // A hold that has needed a reminder may have been forgotten.
     const isHeld = mode === "hold" && hold?.remindedAtMs === undefined;
     const known = this.#restarts.get(group.id);
-    const claim = isHeld || known ? this.#data.currentClaimAt(group, source.site) : undefined;
+    if (isHeld) this.#heldAtMs.set(group.id, monoMs);
+    const wasJustHeld = monoMs - (this.#heldAtMs.get(group.id) ?? Number.NEGATIVE_INFINITY) <= REPORT_MS;
+    const claim = wasJustHeld || known ? this.#data.currentClaimAt(group, source.site) : undefined;
     if (claim === undefined) return false;
     const { role, disk } = claim.facts;
     if (known === undefined && role === "primary" && !isFailing) return false;
+    // The first sign of a quick restart may be its read-only start, reported after the `resume`.
+    if (known === undefined && !isHeld && role !== "standby") return false;
 
     const restart = known ?? { sinceMs: monoMs, heldMs: monoMs, unwritableMs: monoMs, failingMs: monoMs };
     if (isHeld) restart.heldMs = monoMs;
