@@ -12,7 +12,7 @@ import { listed } from "../differences.js";
 import { nullIfMissing } from "../directory.js";
 import { missingGrants } from "./proof.js";
 import type { Server } from "./server.js";
-import { quote, type Row, type Session } from "./session.js";
+import { codeOf, quote, type Row, type Session } from "./session.js";
 
 const FILE = "events.json";
 const EVENTS = `SET time_zone = '+00:00'; SELECT event_schema db, event_name name, definer definer, status status,
@@ -108,7 +108,11 @@ export async function resumeEvent(server: Server, event: Event, signal: AbortSig
 
 /** A copy brings events that are enabled, and replication does not say when a one-time event has run. */
 export async function overdueEvents(server: Server, signal: AbortSignal): Promise<Event[]> {
-  const events = await readEvents(server.sql, signal);
+  // A server whose table of events is damaged runs none.
+  const events = await readEvents(server.sql, signal).catch((error: Error): Event[] => {
+    if (codeOf(error) === "ER_EVENTS_DB_ERROR") return [];
+    throw error;
+  });
   return events.filter((event) => event.status === "ENABLED" && event.isPast === "1" && canAlter(event));
 }
 

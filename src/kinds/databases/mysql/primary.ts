@@ -98,8 +98,7 @@ export async function open(server: Server, signal: AbortSignal): Promise<string>
     if (role !== "held" || upstream !== null) throw new DatabaseError(`${name} has not been promoted`);
     const [scheduler] = await server.sql.column("SELECT @@event_scheduler", signal);
     const runsEvents = isOn(scheduler) || isOn((await server.options())["event_scheduler"]);
-    // A server that cannot list its events does not run them either.
-    const overdue = runsEvents && source ? await overdueEvents(server, signal).catch(() => []) : [];
+    const overdue = runsEvents && source ? await overdueEvents(server, signal) : [];
     if (overdue.length > 0) await server.sql.run("SET GLOBAL event_scheduler = OFF", signal);
     // The stop command may have come and gone while this was still a replica.
     await run(
@@ -107,8 +106,8 @@ export async function open(server: Server, signal: AbortSignal): Promise<string>
       ["sh", "-c", `if ${server.place.hasLease}; then exit; fi; echo "the lease has ended"; exit 1`],
       { signal },
     );
-    // Without the signal, so that it cannot overtake the stop that cancels this job.
     const events = "SET GLOBAL event_scheduler = ON";
+    // Without the signal, so that it cannot overtake the stop that cancels this job.
     await server.sql.run(
       `SET GLOBAL read_only = OFF${runsEvents && overdue.length === 0 ? `; ${events}` : ""}`,
     );
