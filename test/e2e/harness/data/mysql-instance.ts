@@ -24,7 +24,7 @@ export const PRODUCTS = {
       "innodb_redo_log_capacity=8M innodb_log_buffer_size=4M mysqlx=OFF performance_schema_digests_size=0 performance_schema_error_size=0 innodb_log_writer_threads=OFF",
   },
   mariadb: {
-    versions: { debian: "/usr/bin" },
+    versions: { debian: "/usr/bin", "11.8": "/opt/pointsman-mariadb/bin" },
     server: "../sbin/mariadbd",
     initialize: [
       "mariadb-install-db",
