@@ -18,8 +18,8 @@ const COMMANDS = ["acl setuser a", "psync ? -1", "replconf"];
 const CONNECT_MS = 5000;
 const RESTARTS_MAX = 2;
 export const BUFFER_LIMIT = "client-output-buffer-limit";
-/** A rule of thumb: a copy runs at 32 MB/s while clients write 1 MB/s. */
-const DATA_PER_BUFFER = 32;
+/** A rule of thumb: a copy runs at 8 MB/s while clients write 1 MB/s. */
+const DATA_PER_BUFFER = 8;
 
 /** An estimate, which compression may undercut. `info` has the section `memory`. */
 function snapshotBytes({ fields }: Info): number {
