@@ -50,6 +50,7 @@ alone(
     const types = Object.keys(VALUES);
     const rows = [0, 1, 2].map((at) => `(${Object.values(VALUES).map((pair) => pair[at] ?? "NULL")})`);
     const engines = ["InnoDB", "MyISAM", "Aria"];
+    await a.sql("CREATE TABLE shop.memory ENGINE = MEMORY SELECT 7 n");
     for (const engine of engines)
       await a.sql(`SET sql_mode = 'ALLOW_INVALID_DATES'; CREATE TABLE shop.${engine} (${types.map((type, at) => `c${at} ${type}`)}) ENGINE = ${engine};
       INSERT INTO shop.${engine} VALUES ${rows}`);
@@ -79,6 +80,7 @@ alone(
     );
     for (const [columns, table] of [
       ...engines.flatMap((engine) => exact.map((column) => [column, `shop.${engine}`])),
+      ["n", "shop.memory"],
       [ODD, `more.${ODD}`],
       ["id, g.n, v, s, i, d, other, w.n", "more.g, more.G, more.w"],
       ["n, row_start, row_end", "more.h FOR SYSTEM_TIME ALL"],
@@ -89,6 +91,25 @@ alone(
     ])
       await assertSame(a, b, `SELECT CONCAT_WS(' ', ${columns}) FROM ${table} ORDER BY 1`);
     await b.equals(a);
+  },
+  ["mariadb"],
+);
+
+alone(
+  "generated columns keep the values of the time zone that they were written in",
+  async ({ a, b }) => {
+    await a.lead();
+    await a.sql("SET GLOBAL time_zone = '+05:00'; CREATE DATABASE more");
+    appendFileSync(b.keys.config, "default_time_zone = +05:00\n");
+    const zones = { utc: "+00:00", [ODD]: "+05:00", other: "-08:00" };
+    for (const [table, zone] of Object.entries(zones))
+      await a.sql(`SET time_zone = '${zone}'; CREATE TABLE more.${table} (at timestamp, ${ODD} int AS (HOUR(at)) STORED);
+        INSERT INTO more.${table} (at) VALUES ('2020-01-01 02:00')`);
+    await b.refuses(rejoinJob(a), /run ALTER TABLE `more`.`other` FORCE, ALGORITHM = COPY/);
+    await a.sql("SET time_zone = DEFAULT; ALTER TABLE more.other FORCE, ALGORITHM = COPY");
+    await b.join(a);
+    for (const table of Object.keys(zones))
+      await assertSame(a, b, `SELECT CONCAT(UNIX_TIMESTAMP(at), ' ', ${ODD}) FROM more.${table}`);
   },
   ["mariadb"],
 );
@@ -109,8 +130,10 @@ alone(
     await a.sql(`CREATE TABLE shop.t (n int, s bigint unsigned AS ROW START, e bigint unsigned AS ROW END,
     PERIOD FOR SYSTEM_TIME (s, e)) WITH SYSTEM VERSIONING`);
     assert.match(await b.faults(), /shop.t is versioned by transaction/);
+    await a.sql("DROP TABLE shop.t; CREATE TABLE sys.t (n int)");
+    assert.match(await b.faults(), /sys.t would be left out/);
     await a.sql(
-      "USE shop; DROP TABLE t; CREATE TABLE hits (n int) ENGINE = MyISAM SELECT seq n FROM seq_1_to_20000",
+      "USE shop; DROP TABLE sys.t; CREATE TABLE hits (n int) ENGINE = MyISAM SELECT seq n FROM seq_1_to_20000",
     );
     assert.match(await a.faults(), /written meanwhile.*shop.hits/);
     let isCopying = true;

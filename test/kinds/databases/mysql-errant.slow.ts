@@ -120,11 +120,24 @@ paired(
   ["mariadb"],
 );
 
+paired(
+  "a log is not reset where rows without transactions could be applied twice",
+  async ({ a, b }) => {
+    await a.sql("CREATE TABLE shop.hits (n int) ENGINE = MyISAM; INSERT INTO shop.hits VALUES (1)");
+    await b.equals(a);
+    await b.sql("FLUSH PRIVILEGES");
+    assert.doesNotMatch(await upkeep(b), RESET);
+    assert.match(await b.join(a), /after a copy/);
+  },
+  ["mariadb"],
+);
+
 paired("a replica of the standby does not go on as if nothing had been reset", async ({ a, b, c }) => {
   await c.install();
   await c.replicate("127.0.0.1", b.port);
   await asRoot(b, "FLUSH PRIVILEGES");
   await until("it has the statement", async () => (await c.branches()).length === 2);
+  assert.match(await b.faults(), /other servers replicate from this standby/);
   assert.match(await upkeep(b), RESET);
   await a.insert(2);
   await b.equals(a);

@@ -2,8 +2,10 @@
 import assert from "node:assert/strict";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../src/io/limits/databases.js";
+import { Session } from "../../../src/kinds/databases/mysql/session.js";
 import { until } from "../../support/until.js";
-import { paired, type Site } from "./mysql.fixture.js";
+import { alone, paired, type Site } from "./mysql.fixture.js";
 
 const EVENTS = `SELECT CONCAT_WS(' ', event_name, status, definer, sql_mode, time_zone, starts, on_completion,
   character_set_client, collation_connection, event_comment) FROM information_schema.events ORDER BY 1`;
@@ -72,6 +74,18 @@ paired("a one-time event that came with a copy does not run again", async ({ a, 
   assert.deepEqual(await b.sql("SELECT * FROM shop.runs"), []);
   assert.deepEqual(await b.sql("SELECT @@event_scheduler"), ["ON"]);
   assert.match(await b.faults(), /did not move.*shop.once/);
+  await b.sql("SET GLOBAL event_scheduler = OFF");
+  assert.match(await b.faults(), /runs no events/);
+});
+
+alone("the server has a time limit of its own for the agent's queries", async ({ a }, t) => {
+  const login = { address: { path: a.file("../s") }, user: "root", password: "" };
+  const session = new Session("the server", async () => login);
+  t.after(() => session.end());
+  const [limit] = await session.column(
+    `SELECT ${a.isMysql ? "@@max_execution_time" : "1000 * @@max_statement_time"}`,
+  );
+  assert.equal(Number(limit), DATABASE_SLOW_QUERY_MS_MAX);
 });
 
 paired("differences and changed settings are repaired or named", async ({ a, b }) => {

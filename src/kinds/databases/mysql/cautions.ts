@@ -80,6 +80,14 @@ export async function differences(
   return found;
 }
 
+/** A promotion turns the scheduler on last, and may have been interrupted. */
+export async function schedulerCautions(server: Server, variables: Row): Promise<string[]> {
+  if (isOn(variables["event_scheduler"]) || !isOn((await server.options())["event_scheduler"])) return [];
+  return [
+    "this primary runs no events, although its option file enables them: run `SET GLOBAL event_scheduler = ON`",
+  ];
+}
+
 /** A new primary has no replica at first. */
 export function semiSyncCautions(variables: Row): string[] {
   const prefixes = { rpl_semi_sync_master: "slave", rpl_semi_sync_source: "replica" };

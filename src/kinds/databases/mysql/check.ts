@@ -6,7 +6,14 @@ import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../io/limits/databases.js";
 import { DatabaseError } from "../error.js";
 import { addressOf } from "../hosts.js";
 import { isLogElsewhere } from "./binary-log.js";
-import { differences, filterCautions, readVariables, restartCautions, semiSyncCautions } from "./cautions.js";
+import {
+  differences,
+  filterCautions,
+  readVariables,
+  restartCautions,
+  schedulerCautions,
+  semiSyncCautions,
+} from "./cautions.js";
 import { strandedEvents } from "./events.js";
 import { missingGrants, requireCopyable, requireSpace } from "./proof.js";
 import { requireOneChannel } from "./replica.js";
@@ -172,6 +179,7 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
     ...(await restartCautions(server, required, variables)),
     ...(filter === undefined ? filterCautions(status) : []),
     ...semiSyncCautions(variables),
+    ...(state.isWritable ? await schedulerCautions(server, variables) : []),
   ])
     add(caution, "caution");
   if (!state.isWritable && state.upstream?.isReceiving && state.replicas.length > 0)

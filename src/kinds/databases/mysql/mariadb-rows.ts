@@ -41,6 +41,23 @@ const READ_TABLE = `SELECT GROUP_CONCAT(${COLUMN} ORDER BY ${AT}), GROUP_CONCAT(
   EXECUTE IMMEDIATE IF(t.lacks_snapshot,
     CONCAT('BEGIN NOT ATOMIC FOR r IN (', @query, ') DO SELECT ', @fetched, '; END FOR; END'), @query)`;
 
+/**
+ * A server accepts no values for generated columns, and those that it computes may depend on the writer's time zone.
+ * Rows are loaded in UTC. This statement for the replica tries its default zone too, and fails if neither gives the same.
+ */
+const SAME_GENERATED = `SELECT GROUP_CONCAT('SUM(CRC32(', ${COLUMN}, '))') INTO @sums FROM information_schema.columns
+    WHERE table_schema = t.db AND table_name = t.name AND extra LIKE 'STORED%' AND generation_expression NOT LIKE 'ROW %';
+  IF @sums IS NOT NULL THEN
+    SET @query = CONCAT('(SELECT CONCAT_WS(" ", ', @sums, ') FROM ', t.path, ')');
+    EXECUTE IMMEDIATE CONCAT('SELECT ', @query, ' INTO @sum');
+    SET @differs = CONCAT(@query, ' <> "', @sum, '"');
+    SELECT 'statement', HEX(CONCAT('IF ', @differs, ' THEN SET time_zone = DEFAULT, system_versioning_alter_history = KEEP;',
+      'ALTER TABLE ', t.path, ' FORCE, ALGORITHM = COPY; SET time_zone = "+00:00"; IF ', @differs,
+      ' THEN SIGNAL SQLSTATE "45000" SET MESSAGE_TEXT = ',
+      QUOTE(CONCAT('generated columns would change: on the primary, run ALTER TABLE ', t.path, ' FORCE, ALGORITHM = COPY')),
+      '; END IF; END IF'));
+  END IF`;
+
 const CHECKSUM = `IF t.lacks_snapshot THEN
   SELECT 'checksum'; EXECUTE IMMEDIATE CONCAT('CHECKSUM TABLE ', t.path); END IF`;
 
@@ -66,7 +83,9 @@ START TRANSACTION WITH CONSISTENT SNAPSHOT //
 SAVEPOINT unlocked //
 SELECT 'snapshot', BINLOG_GTID_POS(${status("binlog_snapshot_file")}, ${status("binlog_snapshot_position")}) //
 BEGIN NOT ATOMIC
-  FOR t IN (${TABLES} ORDER BY lacks_snapshot DESC) DO ${READ_TABLE}; ${CHECKSUM}; ${SAME_TABLE}; ROLLBACK TO unlocked; END FOR;
+  FOR t IN (${TABLES} ORDER BY lacks_snapshot DESC) DO
+    ${READ_TABLE}; ${SAME_GENERATED}; ${CHECKSUM}; ${SAME_TABLE}; ROLLBACK TO unlocked;
+  END FOR;
   SELECT 'end';
 END //`;
 
@@ -90,6 +109,7 @@ BEGIN {
 }
 { flush() }
 $1 == "snapshot" { print "SET GLOBAL gtid_slave_pos = '" $2 "';"; hasBegun = 1 }
+$1 == "statement" { print "EXECUTE IMMEDIATE _utf8mb4 x'" $2 "';" }
 $1 == "table" {
   table = $2
   gsub(/\\\\/, "\377", table); gsub(/\\t/, "\t", table); gsub(/\\n/, "\n", table); gsub("\377", "\\", table)

@@ -16,9 +16,17 @@ import { quote } from "./session.js";
 const PASSES_READ_ONLY = `SELECT CONCAT(user, '@', host) FROM mysql.global_priv WHERE (
   BINARY CONCAT("'", user, "'@'", host, "'") IN (SELECT BINARY grantee FROM information_schema.user_privileges WHERE privilege_type = 'READ_ONLY ADMIN')
   OR CAST(JSON_VALUE(priv, '$.access') AS UNSIGNED) & 1 << IF(JSON_VALUE(priv, '$.version_id') >= 100502, 33, 15))`;
-/** The server accepts no rows for such a history. */
-const VERSIONED_BY_ID = `SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.columns
-  WHERE generation_expression = 'ROW START' AND data_type = 'bigint' AND table_schema NOT IN ('sys', 'information_schema', 'performance_schema') LIMIT 1`;
+/** Finds tables that a copy cannot carry. The server accepts no rows for such a history, and `sys` is its own. */
+const UNCOPYABLE = [
+  [
+    "columns WHERE generation_expression = 'ROW START' AND data_type = 'bigint' AND table_schema NOT IN ('sys', 'information_schema', 'performance_schema')",
+    "is versioned by transaction: use timestamps, or build replicas with mariadb-backup",
+  ],
+  [
+    "tables WHERE table_schema = 'sys' AND table_type <> 'VIEW' AND table_name <> 'sys_config'",
+    "would be left out: move it to another database with RENAME TABLE",
+  ],
+] as const;
 /** A flashback is built in memory. */
 const FLASHBACK_BYTES_MAX = 256 * 2 ** 20;
 
@@ -115,11 +123,11 @@ export const MARIADB: Dialect = {
   },
 
   async proveTools(server, from, source, signal) {
-    const [table] = await source.column(VERSIONED_BY_ID, signal, DATABASE_SLOW_QUERY_MS_MAX);
-    if (table !== undefined)
-      throw new DatabaseError(
-        `${table} is versioned by transaction: use timestamps, or build replicas with mariadb-backup`,
-      );
+    for (const [rows, why] of UNCOPYABLE) {
+      const query = `SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.${rows} LIMIT 1`;
+      const [table] = await source.column(query, signal, DATABASE_SLOW_QUERY_MS_MAX);
+      if (table !== undefined) throw new DatabaseError(`${table} ${why}`);
+    }
     await server.program("mariadb-install-db");
     if ((await server.contents()) !== "database") return;
     await prove(server, [...(await dump(server, from)), "--no-data", "mysql", "db"], signal);

@@ -1,7 +1,11 @@
 /** A connection that stays open. Any error ends it, and the next query connects again. */
 import type { Socket } from "node:net";
 import type { Connection, QueryError } from "mysql2";
-import { DATABASE_QUERY_MS_MAX, DATABASE_REPLY_BYTES_MAX } from "../../../io/limits/databases.js";
+import {
+  DATABASE_QUERY_MS_MAX,
+  DATABASE_REPLY_BYTES_MAX,
+  DATABASE_SLOW_QUERY_MS_MAX,
+} from "../../../io/limits/databases.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { type DialOptions, dial } from "../../../io/net/dial.js";
 import type { ClientTls } from "../tls.js";
@@ -20,6 +24,9 @@ export interface Login {
 
 /** With another `sql_mode`, a backslash might not escape. */
 export const PREAMBLE = "SET sql_mode = '', autocommit = 1, wait_timeout = 2000000";
+
+/** A server goes on with a query whose client has left. Each product reads one of these comments. */
+const SERVER_LIMIT = `/*M! , max_statement_time = ${DATABASE_SLOW_QUERY_MS_MAX / 1000} */ /*!80000 , max_execution_time = ${DATABASE_SLOW_QUERY_MS_MAX} */`;
 
 export function quote(text: string): string {
   return `'${text.replace(/['\\]/g, "$&$&")}'`;
@@ -112,7 +119,7 @@ export class Session {
     });
     this.connections += 1;
     this.#link = { socket, connection };
-    await this.#ask(PREAMBLE, signal, CONNECT_MS).catch((error: Error) =>
+    await this.#ask(`${PREAMBLE} ${SERVER_LIMIT}`, signal, CONNECT_MS).catch((error: Error) =>
       codeOf(error) === "HANDSHAKE_NO_SSL_SUPPORT" && !tls
         ? this.#open(signal, false)
         : Promise.reject(error),
