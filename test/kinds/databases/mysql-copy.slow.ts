@@ -209,6 +209,24 @@ alone("a copy that makes no progress ends", async ({ a, b }, t) => {
 });
 
 paired(
+  "a replica that has just received an old backlog is not taken for a current one",
+  async ({ a, b }, t) => {
+    await b.sql("STOP REPLICA IO_THREAD");
+    await b.reads(({ following }) => following === undefined);
+    await a.sql(
+      "SET timestamp = UNIX_TIMESTAMP() - 3600; INSERT INTO shop.filling (text) VALUES (''); INSERT INTO shop.numbers VALUES (1)",
+    );
+    const reader = await b.connect();
+    t.after(() => reader.destroy());
+    await reader.query("LOCK TABLES shop.numbers READ");
+    await b.sql("START REPLICA IO_THREAD");
+    await b.reads(({ applyMs = 0 }) => applyMs > 3_000_000);
+    await reader.query("UNLOCK TABLES");
+    await b.equals(a);
+  },
+);
+
+paired(
   "a flashback is judged by the tables that it changes",
   async ({ a, b }) => {
     await a.sql(

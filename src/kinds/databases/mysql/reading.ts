@@ -19,6 +19,8 @@ import { Writes } from "./writes.js";
 /** A later answer of a replica is used by the next reading. */
 const ASK_MS = 100;
 const BACKLOG_MAX = 3000;
+/** What a new stream brings within this time has already waited at the source, as it does during a copy. */
+const FIRST_BURST_MS = 5000;
 
 /** A source gets no acknowledgements, so the agent asks each replica how far it is. */
 interface Peer {
@@ -40,6 +42,7 @@ export class Reader {
   readonly #peers: readonly Peer[];
   /** The earlier readings whose transactions are not all applied yet. */
   readonly #backlog: { readonly atMs: number; readonly received: string }[] = [];
+  #receivingSinceMs: number | null = null;
   /** The last reading while it was receiving. `link` changes with each rejoin. */
   #applied = { link: "", executed: "", position: 0 };
 
@@ -62,6 +65,7 @@ export class Reader {
     const server = this.#server;
     const mark = await server.mark();
     if (mark.role === "rebuilding") {
+      this.#receivingSinceMs = null;
       const isKept = !mark.hasOldFiles && (await hasOld(server));
       const where = isKept ? `; the old database is in ${server.path(OLD)}` : "";
       return silent("stopped", `a flashback or copy has not finished${where}`);
@@ -163,13 +167,18 @@ export class Reader {
   /** For how long the oldest unapplied transaction has waited. Seconds_Behind_Source is unknown without a source. */
   #applyMs({ upstream, executed }: State): number {
     const [backlog, atMs] = [this.#backlog, performance.now()];
+    this.#receivingSinceMs = upstream?.isReceiving ? (this.#receivingSinceMs ?? atMs) : null;
     if (upstream === null || isWithin(upstream.received, executed)) {
       backlog.length = 0;
       return 0;
     }
     if (backlog.length < BACKLOG_MAX) backlog.push({ atMs, received: upstream.received });
     while (backlog[0] !== undefined && isWithin(backlog[0].received, executed)) backlog.shift();
-    return Math.round(Math.max(atMs - (backlog[0]?.atMs ?? 0), 1000 * Number(upstream.status["SQL_Delay"])));
+    const oldestMs = backlog[0]?.atMs ?? 0;
+    const { SQL_Delay, Seconds_Behind_Source } = upstream.status;
+    const isFromBefore = oldestMs < (this.#receivingSinceMs ?? 0) + FIRST_BURST_MS;
+    const seconds = Math.max(Number(SQL_Delay), (isFromBefore && Number(Seconds_Behind_Source)) || 0);
+    return Math.round(Math.max(atMs - oldestMs, 1000 * seconds));
   }
 
   async #withoutAnswer(error: Error, { role }: Mark): Promise<DataFacts> {
