@@ -204,9 +204,12 @@ export class Server extends Service {
   }
 
   async contents(): Promise<"database" | "empty" | "half rebuilt"> {
-    if ((await this.mark()).role === "rebuilding") return "half rebuilt";
+    const isRebuilding = async (): Promise<boolean> => (await this.mark()).role === "rebuilding";
+    if (await isRebuilding()) return "half rebuilt";
     if ((await this.#entries()).includes("mysql")) return "database";
     if ((await this.dataFiles()).length === 0) return "empty";
+    // A copy may have begun while a check was listing the files.
+    if (await isRebuilding()) return "half rebuilt";
     throw new DatabaseError(
       `\`data\` is ${this.path()}, which has files but no database: correct it, or empty it`,
       "database_setup",
