@@ -44,6 +44,8 @@ export interface ServerPlace {
   readonly addresses: Readonly<Record<HostName, string>>;
   /** Where the test reaches this host, whatever is cut. */
   readonly managementAddress: string;
+  /** Its disk will be filled. */
+  readonly hasSmallDisk?: boolean;
 }
 
 export type Repair = () => Promise<unknown>;

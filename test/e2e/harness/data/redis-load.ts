@@ -14,8 +14,9 @@ import type { DataScene, Setup } from "./scene.js";
 const CLIENTS = 4;
 const KEYS_PER_WRITE = 8;
 const KEYS_PER_MEGABYTE = 1024;
-/** The guide's backlog and buffer, and copies at full speed. */
-const SETTINGS = "repl-backlog-size 64mb\nclient-output-buffer-limit replica 1gb 0 0\nrdb-key-save-delay 0";
+/** The guide's backlog and buffer, copies at full speed, and the default durability. */
+const SETTINGS =
+  "repl-backlog-size 64mb\nclient-output-buffer-limit replica 1gb 0 0\nrdb-key-save-delay 0\nappendfsync everysec";
 
 /** A value begins with the number of times that it was rewritten. */
 const FILL = `for _ = 1, ${KEYS_PER_MEGABYTE} do redis.call('SET', 'k' .. redis.call('INCR', 'size'), '00000000' .. ARGV[1]) end`;

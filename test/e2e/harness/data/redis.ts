@@ -65,6 +65,8 @@ export class Redis implements Server {
     writeFileSync(this.log, "");
     writeFileSync(host.outside(secretFile), PASSWORD, { mode: 0o600 });
     writeFileSync(host.outside(CONFIG), `${REQUIRED}${OWN}syslog-ident ${site}\n`);
+    // By default a server acknowledges writes that a kill would lose. With this, a full disk would simply end it.
+    if (!place.hasSmallDisk) this.configure("appendfsync always");
     execFileSync("chown", ["-R", "redis:", host.outside(HOME)]);
   }
 

@@ -83,8 +83,9 @@ export class DataScene {
       for (const site of sites) addresses[site] = lab.address(PLACE[site]);
       for (const site of sites) {
         const [host, managementAddress] = [on.host(site), lab.managementAddress(PLACE[site])];
-        if (setup.hasSmallDisks) await new Disk(host, kind.home).create();
-        servers[site] = kind.server({ site, host, bin, addresses, managementAddress });
+        const hasSmallDisk = setup.hasSmallDisks === true;
+        if (hasSmallDisk) await new Disk(host, kind.home).create();
+        servers[site] = kind.server({ site, host, bin, addresses, managementAddress, hasSmallDisk });
         on.otherLogs.set(`database-${site}`, servers[site].log);
         if (servers[site].otherLog) on.otherLogs.set(`manager-${site}`, servers[site].otherLog);
         const file = host.outside("/etc/pointsman/agent.yaml");
