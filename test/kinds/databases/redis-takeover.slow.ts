@@ -237,6 +237,16 @@ const CASES: Record<string, (a: Site, b: Site, t: TestContext) => Promise<void>>
     await refused.finally(() => t.mock.restoreAll());
   },
 
+  "the silence with which a busy script begins is no lasting failure": async (a) => {
+    const why = (): Promise<string | null> => a.database.whyNoWrites(false);
+    await a.call("CONFIG SET busy-reply-threshold 7000");
+    const script = a.call("EVAL while(1)do\tend 0").catch(() => {});
+    await until("it is silent", async () => (await why())?.includes("no answer"), { timeoutMs: 20_000 });
+    await until("it says that it is busy", async () => (await why()) === null, { timeoutMs: 20_000 });
+    await a.call("SCRIPT KILL");
+    await script;
+  },
+
   "a buffer that is too small is named beforehand, and when the full sync keeps starting over": async (
     a,
     b,

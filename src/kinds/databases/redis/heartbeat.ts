@@ -3,11 +3,21 @@ import { abortAfter } from "../../../io/deadline.js";
 import { DatabaseError } from "../error.js";
 import { type Marker, markCommand } from "./marker.js";
 import type { Server } from "./server.js";
-import { type Command, INFO, type Info, isFull, parseInfo, type Session, WritesRefused } from "./session.js";
+import {
+  type Command,
+  INFO,
+  type Info,
+  isBusy,
+  isFull,
+  parseInfo,
+  type Session,
+  WritesRefused,
+} from "./session.js";
 
 const EVERY_MS = 1000;
 /** A server that is merely under load answers sooner. */
 const ANSWER_MS = 4000;
+const NO_ANSWER = "a test write gets no answer";
 const PING_BYTES = "*1\r\n$4\r\nping\r\n".length;
 
 interface Progress {
@@ -60,7 +70,9 @@ export class Heartbeat {
     } catch (error) {
       if (error instanceof WritesRefused) this.#failure = error.reply;
       else if (isFull(error)) this.#failure = null;
-      else this.#failure = signal.aborted ? "a test write gets no answer" : undefined;
+      // A server is silent for a script's first seconds. That silence is no failure once it is explained.
+      else if (isBusy(error) && (this.#failure === NO_ANSWER || this.#failure === null)) this.#failure = null;
+      else this.#failure = signal.aborted ? NO_ANSWER : undefined;
     }
     this.#isBeating = false;
   }

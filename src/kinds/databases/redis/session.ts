@@ -193,6 +193,11 @@ export function isFull(error: unknown): boolean {
   return (error as Error).message.includes(": OOM ");
 }
 
+/** Whether the server has refused a command because a script has been running for long. */
+export function isBusy(error: unknown): boolean {
+  return (error as Error).message.includes(": BUSY ");
+}
+
 /** Whether the replication offsets prove that one server has all the writes of another. */
 export function covers(one: Info, { hasPosition, timeline, position }: Info): boolean {
   if (!hasPosition || !one.hasPosition) return false;
