@@ -5,18 +5,18 @@ import { Session } from "../../../src/kinds/databases/mysql/session.js";
 import { exec, PASSWORD } from "../../e2e/harness/data/mysql-instance.js";
 import { makeCertificates } from "../../support/database-certificates.js";
 import { until } from "../../support/until.js";
-import { paired, rejoinJob, type Site } from "./mysql.fixture.js";
+import { type Play, paired, rejoinJob, type Site } from "./mysql.fixture.js";
 
 async function statusOf(site: Site): Promise<string> {
   const connection = await site.connect();
   return JSON.stringify((await connection.query("SHOW REPLICA STATUS").finally(() => connection.end()))[0]);
 }
 
-paired("replication and copies use verified TLS", async ({ a, b, c }) => {
+const verifies: Play = async ({ a, b, c }) => {
   const top = a.file("../../tls");
   makeCertificates(
     top,
-    { server: "IP:127.0.0.1", right: "IP:127.0.0.1", misnamed: "DNS:localhost" },
+    { server: `IP:${a.host}`, right: `IP:${a.host}`, misnamed: "DNS:localhost" },
     "mysql",
   );
   const tls = { caFile: `${top}/ca.crt`, certFile: `${top}/pointsman.crt`, keyFile: `${top}/pointsman.key` };
@@ -25,7 +25,9 @@ paired("replication and copies use verified TLS", async ({ a, b, c }) => {
     return site.reopen();
   };
   await verify(b);
-  assert.match(await b.faults(), a.isMysql ? /a CA in `tls.caFile`/ : /set `ssl_cert`/);
+  // MySQL, and MariaDB since 11.4, make a certificate of their own.
+  const hasOwn = a.isMysql || `${await a.sql("SELECT @@have_ssl")}` === "YES";
+  assert.match(await b.faults(), hasOwn ? /a CA in `tls.caFile`/ : /set `ssl_cert`/);
   assert.equal(await b.must({ kind: "upkeep" }), "nothing was due", "a working stream is left alone");
 
   appendFileSync(
@@ -65,7 +67,7 @@ paired("replication and copies use verified TLS", async ({ a, b, c }) => {
   await a.sql(`CREATE USER reader IDENTIFIED BY 'sesame'`);
   for (const login of [
     { address: { path: a.file("../s") }, user: "pointsman", password: PASSWORD },
-    { address: { host: "127.0.0.1", port: a.port }, user: "reader", password: "sesame" },
+    { address: { host: a.host, port: a.port }, user: "reader", password: "sesame" },
   ]) {
     const session = new Session("a", async () => login);
     const megabytes = (count: number) =>
@@ -80,4 +82,7 @@ paired("replication and copies use verified TLS", async ({ a, b, c }) => {
 
   await verify(c);
   assert.match(await c.join(a), /after a copy/);
-});
+};
+
+// Since 11.4, MariaDB does not check the name of a server at 127.0.0.1.
+paired("replication and copies use verified TLS", verifies, undefined, "127.0.0.2");

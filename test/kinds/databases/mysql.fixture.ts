@@ -22,23 +22,26 @@ type Hosts = Readonly<Record<string, string>>;
 
 export class Site extends Instance {
   readonly id: SiteId;
+  readonly host: string;
   readonly port: number;
   config: DatabaseKinds[ProductName];
   database: Database;
 
   constructor(kind: ProductName, bin: string, top: string, id: string, hosts: Hosts) {
-    const [home, port] = [join(top, id), Number(hosts[id]?.split(":")[1])];
+    const home = join(top, id);
+    const [host = "", port] = hosts[id]?.split(":") ?? [];
     super({
       kind,
       bin,
       home,
       outside: home,
-      options: `server_id=${port} port=${port} bind_address=127.0.0.1`,
+      options: `server_id=${port} port=${port} bind_address=${host}`,
       run: exec,
     });
     const { schema, build } = DATABASE_CONFIGS[kind];
     this.id = siteId(id);
-    this.port = port;
+    this.host = host;
+    this.port = Number(port);
     this.config = build(schema.parse({ ...this.keys, hosts }));
     this.database = this.#open(hosts, "true");
   }
@@ -48,7 +51,7 @@ export class Site extends Instance {
       group: "shop",
       site: this.id,
       stateDir: this.file("../state"),
-      addresses: ["127.0.0.1"],
+      addresses: [this.host],
       hasLease,
     };
     return openDatabase({ ...this.config, hosts }, place);
@@ -172,10 +175,15 @@ export function rejoinJob(source: Site, discard: string | null = null): DataJob 
   return { kind: "rejoin", from: source.id, epoch: 1 as Epoch, discard };
 }
 
-type Play = (sites: Record<"a" | "b" | "c", Site>, t: TestContext) => Promise<void>;
+export type Play = (sites: Record<"a" | "b" | "c", Site>, t: TestContext) => Promise<void>;
 
 /** A test for each version. Site a is a running primary that no job has touched, and the others are empty. */
-export function alone(name: string, play: Play, kinds: readonly ProductName[] = ["mariadb", "mysql"]): void {
+export function alone(
+  name: string,
+  play: Play,
+  kinds: readonly ProductName[] = ["mariadb", "mysql"],
+  host = "127.0.0.1",
+): void {
   for (const kind of kinds)
     for (const [version, bin] of Object.entries(PRODUCTS[kind].versions)) {
       const skip =
@@ -185,7 +193,7 @@ export function alone(name: string, play: Play, kinds: readonly ProductName[] = 
         const top = temporaryDirectory("mysql");
         chmodSync(top, 0o755);
         const hosts: Record<string, string> = {};
-        for (const id of "abc") hosts[id] = `127.0.0.1:${await freePort()}`;
+        for (const id of "abc") hosts[id] = `${host}:${await freePort()}`;
         const site = (id: string): Site => new Site(kind, bin, top, id, hosts);
         const sites = { a: site("a"), b: site("b"), c: site("c") };
         t.after(async () => {
@@ -199,14 +207,14 @@ export function alone(name: string, play: Play, kinds: readonly ProductName[] = 
 }
 
 /** Site b follows site a. The pair was set up by hand, and then adopted. */
-export function paired(name: string, play: Play, kinds?: readonly ProductName[]): void {
+export function paired(name: string, play: Play, kinds?: readonly ProductName[], host?: string): void {
   const adopt: Play = async (sites, t) => {
     const { a, b } = sites;
     await b.install();
-    await b.replicate("127.0.0.1", a.port);
+    await b.replicate(a.host, a.port);
     await a.lead();
     assert.match(await b.join(a), /follows site a$/);
     await play(sites, t);
   };
-  alone(name, adopt, kinds);
+  alone(name, adopt, kinds, host);
 }
