@@ -43,7 +43,7 @@ const READ_TABLE = `SELECT GROUP_CONCAT(${COLUMN} ORDER BY ${AT}), GROUP_CONCAT(
 
 /**
  * A server accepts no values for generated columns, and those that it computes may depend on the writer's time zone.
- * Rows are loaded in UTC. This statement for the replica tries its default zone too, and fails if neither gives the same.
+ * Rows are loaded in UTC. The replica then tries its default zone too, and fails if neither gives the same values.
  */
 const SAME_GENERATED = `SELECT GROUP_CONCAT('SUM(CRC32(', ${COLUMN}, '))') INTO @sums FROM information_schema.columns
     WHERE table_schema = t.db AND table_name = t.name AND extra LIKE 'STORED%' AND generation_expression NOT LIKE 'ROW %';
@@ -54,7 +54,7 @@ const SAME_GENERATED = `SELECT GROUP_CONCAT('SUM(CRC32(', ${COLUMN}, '))') INTO 
     SELECT 'statement', HEX(CONCAT('IF ', @differs, ' THEN SET time_zone = DEFAULT, system_versioning_alter_history = KEEP;',
       'ALTER TABLE ', t.path, ' FORCE, ALGORITHM = COPY; SET time_zone = "+00:00"; IF ', @differs,
       ' THEN SIGNAL SQLSTATE "45000" SET MESSAGE_TEXT = ',
-      QUOTE(CONCAT('generated columns would change: on the primary, run ALTER TABLE ', t.path, ' FORCE, ALGORITHM = COPY')),
+      QUOTE(CONCAT('generated columns would change: to accept new values, on the primary run ALTER TABLE ', t.path, ' FORCE, ALGORITHM = COPY')),
       '; END IF; END IF'));
   END IF`;
 
