@@ -18,7 +18,7 @@ import { type DataScene, dataAt, type Setup } from "./scene.js";
 
 /** Before each switch, so that the servers have changed pages to write. */
 const LOAD_MS = 20_000;
-const REBUILD_MS = 1_200_000;
+const REBUILD_MS = 600_000;
 
 export interface Workload {
   /** The smallest loss that the kind can keep. */

@@ -65,7 +65,7 @@ export class Redis implements Server {
     writeFileSync(this.log, "");
     writeFileSync(host.outside(secretFile), PASSWORD, { mode: 0o600 });
     writeFileSync(host.outside(CONFIG), `${REQUIRED}${OWN}syslog-ident ${site}\n`);
-    // By default a server acknowledges writes that a kill would lose. With this, a full disk would simply end it.
+    // With `everysec`, a kill can lose acknowledged writes. With `always`, a full disk makes the server exit.
     if (!place.hasSmallDisk) this.configure("appendfsync always");
     execFileSync("chown", ["-R", "redis:", host.outside(HOME)]);
   }
