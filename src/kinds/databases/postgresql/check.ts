@@ -15,27 +15,13 @@ import { readPidFile } from "./processes.js";
 import { differences } from "./profile.js";
 import { proveCopy } from "./proof.js";
 import { HAS_TARGET, recoveryProblems } from "./recovery.js";
+import { LIMITS, SETTINGS, unmetGrants, unmetSettings } from "./requirements.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
 import { type Settings, slotOf } from "./settings.js";
 import { checkSlots } from "./slot-check.js";
 import { unloggedCaution } from "./unlogged.js";
 
-const FUNCTIONS = [
-  "pg_ls_dir(text,boolean,boolean)",
-  "pg_stat_file(text,boolean)",
-  "pg_read_binary_file(text)",
-  "pg_read_binary_file(text,bigint,bigint,boolean)",
-];
-/** A standby stops if it has less of one of these than its primary. */
-const LIMITS = [
-  "max_connections",
-  "max_worker_processes",
-  "max_wal_senders",
-  "max_prepared_transactions",
-  "max_locks_per_transaction",
-];
-const SETTINGS = "SELECT json_object_agg(name, setting) FROM pg_settings";
 const PROOF_MS = 60_000;
 const SLOW_PROOF_MS = 3000;
 /** A copy has had time to start and follow by then. */
@@ -166,71 +152,10 @@ async function checkEntries(server: Server, add: Add, signal: AbortSignal): Prom
 }
 
 function checkSettings(server: Server, settings: Settings, isSynchronous: boolean, add: Add): void {
-  const need = (
-    name: string,
-    isFine: (value: string) => boolean,
-    wanted: string | number,
-    harm: string,
-    then = "restart",
-  ): void => {
-    const value = settings[name] ?? "";
-    if (!isFine(value))
-      add(`${name} is ${value || "empty"}, so ${harm}: ${server.howToSet(name, wanted)}, and ${then}`);
-  };
-  const isOn = (value: string): boolean => value === "on";
-  const sites = server.others.length;
-  const own = server.config.hosts[server.place.site] ?? "";
-  const listens = (value: string): boolean => {
-    const hosts = value.split(/\s*,\s*/);
-    const isLocal = (host: string): boolean => /^(localhost|127\.|\[?::1\b|$)/.test(host);
-    // It cannot bind a virtual address that arrives after its start.
-    return (
-      hosts.some((host) => ["*", "0.0.0.0", "::"].includes(host)) ||
-      (server.place.addresses.every((one) => hosts.includes(one.split("/")[0] ?? "")) &&
-        (isLocal(own) || !hosts.every(isLocal)))
+  for (const { name, wanted, harm, takes } of unmetSettings(server, settings, isSynchronous))
+    add(
+      `${name} is ${settings[name] || "empty"}, so ${harm}: ${server.howToSet(name, wanted)}, and ${takes}`,
     );
-  };
-  need("listen_addresses", listens, "'*'", "other sites or clients cannot connect");
-  need("wal_level", (value) => value !== "minimal", "replica", "no standby can follow");
-  need("hot_standby", isOn, "on", "the agent cannot read a standby");
-  need(
-    "max_wal_senders",
-    (value) => Number(value) >= 2 * sites,
-    10 + sites,
-    "other sites cannot copy or stream",
-  );
-  need("max_replication_slots", (value) => Number(value) >= sites, 10 + sites, "other sites get no slot");
-  need("recovery_target_timeline", (value) => value === "latest", "latest", "it cannot follow a new primary");
-  need(
-    "wal_log_hints",
-    (value) => isOn(value) || settings["data_checksums"] === "on",
-    "on",
-    "a former primary needs a full copy",
-  );
-  need(
-    "recovery_min_apply_delay",
-    (value) => value === "0",
-    0,
-    "a switchover to this site may fail",
-    "reload",
-  );
-  need("full_page_writes", isOn, "on", "a former primary needs a full copy", "reload");
-  need(
-    "max_slot_wal_keep_size",
-    (value) => value !== "-1",
-    "10GB",
-    "a dead standby fills the primary's disk",
-    "reload",
-  );
-  if (!isSynchronous) return;
-  need(
-    "synchronous_commit",
-    (value) => isOn(value) || value === "remote_apply",
-    "on",
-    "`loss: none` cannot be kept",
-    "reload",
-  );
-  need("fsync", isOn, "on", "`loss: none` cannot be kept", "reload");
 }
 
 async function checkCatalog(server: Server, sql: Session, isSynchronous: boolean, add: Add): Promise<void> {
@@ -268,22 +193,8 @@ async function checkCatalog(server: Server, sql: Session, isSynchronous: boolean
 }
 
 async function checkRole(user: string, session: Session, add: Add): Promise<void> {
-  const [role] = await session.rows<Record<"replicates" | "checkpoints" | "reads", boolean>>(
-    `rolcanlogin AND (rolreplication OR rolsuper) AS replicates, pg_has_role(oid, 'pg_checkpoint', 'USAGE') AS checkpoints,
-    ${FUNCTIONS.map((name) => `has_function_privilege(oid, '${name}', 'EXECUTE')`).join(" AND ")} AS reads FROM pg_roles WHERE rolname = '${user}'`,
-  );
-  const lacks = (what: string, sql: string): void =>
+  for (const { what, sql } of await unmetGrants(user, session, "..."))
     add(`role ${user} ${what}: on the primary, in database postgres, run \`${sql}\``);
-  if (role === undefined)
-    lacks("does not exist", `CREATE ROLE ${user} LOGIN REPLICATION PASSWORD '...' IN ROLE pg_checkpoint`);
-  if (role?.replicates === false) lacks("may not replicate", `ALTER ROLE ${user} LOGIN REPLICATION`);
-  if (role?.checkpoints === false)
-    lacks("may not request the checkpoint for a rewind", `GRANT pg_checkpoint TO ${user}`);
-  if (!role?.reads)
-    lacks(
-      "may not read the log for a rejoin",
-      `GRANT EXECUTE ON FUNCTION ${FUNCTIONS.join(", ")} TO ${user}`,
-    );
 }
 
 async function checkLogin(

@@ -1,0 +1,57 @@
+/** What the guided setup needs of each family of databases. Only the lines that it returns change a server. */
+import type { DatabasePlace } from "../../kinds/databases/contract.js";
+import type { Password } from "./password.js";
+
+/** How a server was started, or would be. */
+export interface Start {
+  readonly unit: string | null;
+  /** Null: it is not running. */
+  readonly pid: number | null;
+  /** The program's path, and its arguments. */
+  readonly argv: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** A server on this host. */
+export interface Instance extends Pick<Start, "unit" | "pid"> {
+  readonly kind: "postgresql" | "mysql" | "mariadb" | "redis" | "valkey";
+  readonly name: string;
+  readonly data: string;
+  /** Null: it has no configuration yet. */
+  readonly port: number | null;
+  /** Null: the agent finds its programs without being told. */
+  readonly bin: string | null;
+  /** Null: it reads the usual files. */
+  readonly config: string | null;
+}
+
+export interface Task {
+  readonly instance: Instance;
+  readonly place: DatabasePlace;
+  /** By site: `host:port`. */
+  readonly hosts: Readonly<Record<string, string>>;
+  /** The site that has the data. */
+  readonly serving: DatabasePlace["site"];
+  readonly isSynchronous: boolean;
+  readonly password: Password;
+}
+
+export interface Needs {
+  /** For the agent's file, besides `data`, `unit`, `bin` and `hosts`. */
+  readonly keys: object;
+  /** Shell commands for root, which add what is missing. */
+  readonly lines: readonly string[];
+  /** What those do to a running server, or to its data, as a sentence. */
+  readonly harm?: string | undefined;
+}
+
+export interface Product {
+  /** Matches the names of its processes and units. */
+  readonly names: RegExp;
+  /** Servers that may have no unit, or one that systemd does not list while it is stopped. */
+  installed(): Promise<readonly Start[]>;
+  /** Null: that starts no such server. */
+  locate(start: Start): Promise<Instance | null>;
+  /** Throws `CliError` or `DatabaseError` for what no lines can repair. */
+  needs(task: Task): Promise<Needs>;
+}

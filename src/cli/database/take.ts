@@ -1,0 +1,95 @@
+/**
+ * Prepares this host's database for its agent, and finds the `database` block of the agent's file.
+ *
+ * It writes only passwords. Whatever the server lacks is printed as a script, which runs only if a person at a terminal
+ * agrees.
+ */
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { siteId } from "../../core/base/ids.js";
+import { SecretError } from "../../io/secrets/secret.js";
+import { DatabaseError } from "../../kinds/databases/error.js";
+import { addressOf } from "../../kinds/databases/hosts.js";
+import { type Cli, printable } from "../../text/terminal.js";
+import { notReady } from "../join/codes.js";
+import type { Machine } from "../setup/machine.js";
+import { type Prompter, refuse } from "../setup/prompt.js";
+import { findDatabase } from "./find.js";
+import { Password } from "./password.js";
+import type { Needs } from "./product.js";
+
+export interface WantedDatabase {
+  readonly group: string;
+  readonly site: string;
+  /** By site: `host:port`. */
+  readonly hosts: Readonly<Record<string, string>>;
+  /** The site that has the data. */
+  readonly serving: string;
+  /** The virtual address, with or without a prefix. */
+  readonly address: string | null;
+  readonly loss: string;
+}
+
+interface Talk {
+  readonly machine: Machine;
+  readonly prompter: Prompter;
+  readonly cli: Cli;
+  readonly secretFile: string | undefined;
+}
+
+/** Can be repeated. Throws `CliError`. */
+export async function takeDatabase(wanted: WantedDatabase, talk: Talk): Promise<object> {
+  try {
+    return await prepare(wanted, talk);
+  } catch (error) {
+    const isOfHost =
+      error instanceof DatabaseError || error instanceof SecretError || "syscall" in Object(error);
+    throw isOfHost ? notReady(printable((error as Error).message)) : error;
+  }
+}
+
+async function prepare(wanted: WantedDatabase, talk: Talk): Promise<object> {
+  const { group, hosts, address, loss } = wanted;
+  const [site, serving] = [siteId(wanted.site), siteId(wanted.serving)];
+  const { etc } = talk.machine.paths;
+  const password = new Password(join(etc, `${group}.secret`), serving, talk);
+  const addresses = address === null ? [] : [address];
+  const place = { group, site, addresses, stateDir: join(etc, "none"), hasLease: "false" };
+  let done: readonly string[] = [];
+  for (;;) {
+    const { product, instance } = await findDatabase(addressOf({ data: "", unit: null, hosts }, site));
+    const { kind, name, data, unit, bin, pid } = instance;
+    if (done.length === 0)
+      talk.cli.note(printable(`Found ${name} in ${data}${unit === null ? "" : `, with the unit ${unit}`}.`));
+    if (pid === null && site === serving) throw notReady(`${name} is not running: start it`);
+    const needs = await product.needs({
+      instance,
+      place,
+      hosts,
+      serving,
+      password,
+      isSynchronous: loss === "none",
+    });
+    if (needs.lines.length === 0)
+      return { [kind]: { data, ...(unit && { unit }), ...(bin && { bin }), ...needs.keys, hosts } };
+    if (needs.lines.every((line) => done.includes(line)))
+      throw notReady(`${name} still lacks this, so another file or its unit overrides it:`, ...needs.lines);
+    await offer(name, needs, talk);
+    done = [...done, ...needs.lines];
+  }
+}
+
+/** Resolves once the lines have run. */
+async function offer(name: string, { lines, harm }: Needs, { prompter, cli }: Talk): Promise<void> {
+  const shell = `${cli.env["SUDO_USER"] === undefined ? "" : "sudo "}sh -e`;
+  cli.note(`These lines add what ${name} lacks:\n\n${[`${shell} <<'EOF'`, ...lines, "EOF"].join("\n")}\n`);
+  cli.note(harm ?? "They restart nothing, and change no data.");
+  const parse = (text: string): boolean =>
+    /^(y|yes|n|no)$/i.test(text) ? /^y/i.test(text) : refuse("Answer yes or no.");
+  // A line from a pipe was not written for this question.
+  const agrees =
+    process.stdin.isTTY && (await prompter.ask({ flag: "an answer", text: "Run them now?", parse }, "no"));
+  if (!agrees) throw notReady(`${name} is unchanged: run the lines above when it suits you`);
+  const { status } = spawnSync("sh", ["-e"], { input: `${lines.join("\n")}\n`, stdio: ["pipe", 2, 2] });
+  if (status !== 0) throw notReady("one of the lines failed, and those after it were not run");
+}
