@@ -14,11 +14,12 @@ const EVERYDAY: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "Set up": {
     demo: "try a failover on this machine",
     init: "start a new cluster for a DNS name or an address",
-    invite: "print the command that adds a witness or an agent",
-    join: "add this machine to a cluster, with an invitation",
+    invite: "print the `join` line that adds a witness or an agent",
+    add: "add another service, or a database",
     notify: "add and test receivers of notifications",
     enable: "stop observing, and let a group fail over",
     config: "check, show and change the configuration",
+    leave: "take a service out of Pointsman's hands",
   },
   Inspect: {
     status: "show which site serves each group, and what is wrong",
@@ -29,8 +30,7 @@ const EVERYDAY: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     switchover: "move a group to another site",
     drill: "move a group away and back, and time both moves",
     approve: "carry out a proposed switch",
-    hold: "pause automatic switches of a group",
-    resume: "allow them again",
+    hold: "pause automatic switches of a group, until `resume`",
     takeover: "carry on when most witnesses are lost",
   },
 };
@@ -86,6 +86,7 @@ const COMMANDS: Record<string, Record<string, () => Promise<CommandEntry["regist
   },
   "Prepare and try out:": {
     init: async () => (await import("./commands/init.js")).registerInit,
+    add: async () => (await import("./commands/add.js")).registerAdd,
     import: async () => (await import("./commands/import.js")).registerImport,
     config: async () => (await import("./commands/config.js")).registerConfig,
     notify: async () => (await import("./commands/notify.js")).registerNotify,

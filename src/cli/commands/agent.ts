@@ -49,18 +49,8 @@ function registerUnits(agent: Command, file: () => string, cli: Cli): void {
       "set up systemd: tie the file's `services` to the lease, and give the agent access to its `database`",
     )
     .action(async () => {
-      const { installUnits } = await import("../../agent/host/install-units.js");
-      const { HostError } = await import("../../agent/host/host-error.js");
-      const config = await loadFile(file(), cli);
-      const { openDatabases } = await import("../../agent/databases.js");
-      const paths = new Set<string>();
-      for (const one of (await openDatabases(config)).values())
-        for (const path of [...one.writablePaths, ...((await one.pathsForCopy?.()) ?? [])]) paths.add(path);
-      await installUnits(config, [...paths], (change) => cli.out(change)).catch((error: Error) => {
-        if (error instanceof HostError) throw new CliError(EXIT.unavailable, error.code, error.message);
-        if (!("syscall" in error)) throw error;
-        throw new CliError(EXIT.unavailable, "hands_data_unwritable", `${error.message}: run this as root`);
-      });
+      const { setUpUnits } = await import("../setup/agent-units.js");
+      await setUpUnits(await loadFile(file(), cli), (change) => cli.out(change));
       cli.out("The units are up to date. If the agent is running: systemctl reload pointsman-agent");
     });
 }

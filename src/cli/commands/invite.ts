@@ -49,7 +49,7 @@ export function registerInvite(program: Command, cli: Cli, user: string): void {
   });
 }
 
-function withInvitation(command: Command, user: string): Command {
+export function withInvitation(command: Command, user: string): Command {
   command
     .addOption(
       new Option("--expires <duration>", "how long the line works")

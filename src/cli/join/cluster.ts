@@ -35,6 +35,8 @@ export interface Newcomer {
   readonly keepsKey: boolean;
   /** No other key will do. */
   readonly needsFormerKey: boolean;
+  /** It gets the folder's certificate again, and not a new one. */
+  readonly keepsCertificate?: boolean;
   /** Said before the line. */
   readonly intro: readonly string[];
   /** What is left behind if `admit` is not undone. */
@@ -80,7 +82,7 @@ export async function viewOf(client: AdminClient): Promise<View> {
     } catch (error) {
       if (!(error instanceof AdminError) || error.kind !== "unreachable") throw error;
       if (performance.now() < endMs) continue;
-      error.message += ". An invitation needs a majority of the witnesses";
+      error.message += ". This command needs a majority of the witnesses";
       throw error;
     }
   }

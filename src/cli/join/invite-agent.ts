@@ -1,31 +1,25 @@
 /** The cluster's side of an agent's join: what it will guard, and the change of the configuration that lists it. */
-import { isIP } from "node:net";
 import { isMap } from "yaml";
-import { singleProbes } from "../../config/single-probes.js";
 import { type SiteId, siteId } from "../../core/base/ids.js";
 import { type StatusReport, unknownGroupText } from "../../core/model/admin.js";
-import { findGroup, type GroupConfig, isRequiredOfPrimary, type ProbeSpec } from "../../core/model/config.js";
+import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { agentsAt, allAgents, needsOneAgent, siteOfAgent } from "../../core/model/lease.js";
 import type { Ticket } from "../../core/model/state.js";
-import { type HostPort, hostPortOf } from "../../io/net/host-port.js";
-import { checkSpecOf } from "../../kinds/checks/specs.js";
 import { editedConfig } from "../config/edit.js";
 import { CliError, EXIT, usageError } from "../exit-codes.js";
 import { type Cluster, type InviteOptions, type Newcomer, type View, viewOf, votersIn } from "./cluster.js";
 import { joinError } from "./codes.js";
-import type { Guarded } from "./messages.js";
+import { describeGuarded, guardedOf, type Wishes } from "./guarded.js";
 
-export interface AgentOptions extends InviteOptions {
+export interface AgentOptions extends InviteOptions, Wishes {
   readonly group?: string;
-  readonly virtualAddress?: string;
-  readonly ports?: readonly number[];
   readonly despiteTrial: boolean;
+  /** `add` invites the other agents itself, and says what comes next. */
+  readonly isPartOfAdd?: boolean;
 }
 
 /** A running agent reports several times within this time. Unit: ms. */
 const HEARD_MS = 3000;
-/** Fencing it would lock the operator out of the standby. */
-const SSH_PORT = 22;
 
 export async function planAgent(cluster: Cluster, options: AgentOptions): Promise<Newcomer> {
   const { client, config, status, ca } = cluster;
@@ -55,7 +49,10 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
       `${group.id} has no primary, so an agent would block its traffic`,
       `first make the serving site primary, with \`pointsman switchover ${group.id} --to SITE\``,
     );
-  const guarded = groups.map((one) => guardedOf(one, site, one === group ? options : {}));
+  const guarded = groups.map((one) =>
+    guardedOf(one, site, { ...(one === group && options), serving: servingSiteOf(status, one.id) }),
+  );
+  const isFurther = isRunning && !isHeard(status, name, group.id);
   await listAgent(cluster, { name, site, group }, options, true);
   let undo: Undo | null = null;
   return {
@@ -64,19 +61,22 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
     replaces: options.replace !== undefined,
     keepsKey: isRunning,
     needsFormerKey: isRunning,
+    keepsCertificate: isFurther,
     intro: isHeard(status, name, group.id)
       ? [
           `Agent ${name} is running (for a further host, give --name). To update the witnesses in its file, run this on its host:`,
         ]
       : [
-          ...guarded.map((one) => describe(one, site)),
+          ...guarded.slice(0, isFurther ? 1 : undefined).map((one) => describeGuarded(one, site)),
           ...(mode === "observe"
             ? [`Nothing is blocked or moved before \`pointsman enable ${group.id}\`.`]
             : []),
           ...(group.fence.kind === "none"
             ? [`Once it joins, ${group.id} cannot fail over until every site has its agent.`]
             : []),
-          `Run this on the service's host at site ${site}, which becomes agent ${name}:`,
+          isFurther
+            ? `Run this on the host of agent ${name}, at site ${site}:`
+            : `Run this on the service's host at site ${site}, which becomes agent ${name}:`,
         ],
     unfinished: isHeard(status, name, group.id)
       ? `agent ${name} may still need a reload`
@@ -99,6 +99,7 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
         tlsMode,
         groups: guarded,
         isRunning,
+        keepsCertificate: isFurther,
         isStandby,
       };
     },
@@ -126,8 +127,8 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
         ? null
         : `${status.witness} has not heard from agent ${name}`,
     summary: async (host) => [
-      `Agent ${name} ${isRunning ? "is updated" : "has joined"} at ${host}.`,
-      ...nextSteps(await viewOf(client), group.id, options),
+      `Agent ${name} ${isFurther ? `has taken ${group.id}` : isRunning ? "is updated" : "has joined"} at ${host}.`,
+      ...(options.isPartOfAdd ? [] : nextSteps(await viewOf(client), group.id, options)),
     ],
   };
 }
@@ -184,13 +185,18 @@ function chooseGroup(
   throw usageError(`name the group, as in: pointsman invite agent ${ids[0]} --site ${site}`);
 }
 
-function isHeard({ agents }: StatusReport, name: string, group?: string): boolean {
+export function isHeard({ agents }: StatusReport, name: string, group?: string): boolean {
   const heard = agents.find(({ agent, ageMs }) => agent === name && ageMs < HEARD_MS);
   return heard !== undefined && (group === undefined || heard.groups.some((one) => one.group === group));
 }
 
 function ticketOf({ groups }: StatusReport, id: string): Ticket | undefined {
   return groups.find(({ group }) => group.id === id)?.group.ticket;
+}
+
+function servingSiteOf({ groups }: StatusReport, id: string): string | undefined {
+  const { ticket, observed } = groups.find(({ group }) => group.id === id)?.group ?? {};
+  return ticket?.site ?? observed?.site ?? undefined;
 }
 
 function mayBeServing(ticket: Ticket | undefined, name: string): boolean {
@@ -245,50 +251,6 @@ async function listAgent(
   if (isDryRun) return null;
   await client.applyConfig(proposal);
   return { document: before, baseVersion: config.version + 1 };
-}
-
-function endpointsOf(check: ProbeSpec | undefined): (HostPort & { readonly usesUdp?: boolean })[] {
-  return (check === undefined ? [] : singleProbes(check)).flatMap(({ probe }) => {
-    const { monitor, usesUdp = false } = checkSpecOf(probe);
-    if ("port" in probe) return { ...probe, usesUdp };
-    return "url" in probe && monitor === undefined ? hostPortOf(new URL(probe.url)) : [];
-  });
-}
-
-function guardedOf(
-  group: GroupConfig,
-  site: SiteId,
-  { virtualAddress, ports }: Partial<AgentOptions>,
-): Guarded {
-  const targets = group.sites.find((at) => at.site === site)?.targets ?? [];
-  const checks = targets.filter(isRequiredOfPrimary).flatMap(({ probe }) => endpointsOf(probe));
-  const nothing = { group: group.id, address: null, tcp: [], udp: [], hosts: checks.map(({ host }) => host) };
-  const { fence, data, client, route } = group;
-  const hasWork = fence.kind === "agent" && (fence.drainMs ?? fence.promoteMs ?? fence.stopMs) !== undefined;
-  if (data !== undefined || hasWork) return nothing;
-  if (virtualAddress !== undefined || ports !== undefined)
-    return { ...nothing, address: virtualAddress ?? null, tcp: ports ?? [] };
-  const clients = endpointsOf(client?.probe);
-  // With a route, the address that clients use belongs to a balancer or a provider.
-  const virtual = clients.find(({ host }) => route.length === 0 && isIP(host) !== 0);
-  if (virtual !== undefined) return { ...nothing, address: virtual.host };
-  const isDirect = group.sites.some(({ records }) => records.length > 0);
-  const used = [...checks, ...(isDirect ? clients : [])].filter(({ port }) => port !== SSH_PORT);
-  const portsOf = (all: typeof used): number[] => [...new Set(all.map(({ port }) => port))];
-  return { ...nothing, tcp: portsOf(used), udp: portsOf(used.filter(({ usesUdp }) => usesUdp)) };
-}
-
-function describe({ group, address, tcp }: Guarded, site: SiteId): string {
-  const when = `only while site ${site} is primary`;
-  const parts = [
-    ...(address === null ? [] : [`The host will have the address ${address} ${when}.`]),
-    ...(tcp.length === 0
-      ? []
-      : [
-          `Port ${tcp.join(" and ")} will answer clients ${when}, and witnesses always. Other ports stay open (see --ports).`,
-        ]),
-  ];
-  return `${group}: ${parts.join(" ") || "First write the group into /etc/pointsman/agent.yaml on the host (docs/guides/agents.md)."}`;
 }
 
 function nextSteps(

@@ -194,11 +194,11 @@ class Inviter {
       this.#key = keyHash(key);
       if (this.#issued?.host !== host) {
         await this.#record("used", host);
-        const certificate = await issueFor(
-          this.#options.dir,
-          { ...newcomer, hosts: newcomer.hostsAt(host) },
-          key,
-        );
+        const { dir } = this.#options;
+        const subject = { ...newcomer, hosts: newcomer.hostsAt(host) };
+        const certificate = await (newcomer.keepsCertificate
+          ? certificateOf(dir, subject)
+          : issueFor(dir, subject, key));
         this.#issued = { host, certificate };
         this.#cli.note(`${newcomer.kind} ${newcomer.name} is joining from ${host}.`);
       }

@@ -1,12 +1,10 @@
 /** Makes this host an agent. The cluster starts to depend on it only after the host has passed its checks. */
 import { mkdir } from "node:fs/promises";
-import { BlockList, isIP, isIPv6 } from "node:net";
-import { networkInterfaces } from "node:os";
+import { isIP } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Document, isMap, parseDocument } from "yaml";
 import { foreignFaults } from "../../agent/host/checks.js";
-import { canReset } from "../../agent/host/gate-features.js";
 import { type AgentConfig, parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
 import { WITNESSES } from "../../config/agent-witnesses.js";
@@ -17,10 +15,13 @@ import { type Cli, printable } from "../../text/terminal.js";
 import { checkAgent } from "../check/agent.js";
 import { checkHost } from "../check/agent-host.js";
 import { renderAgentCheck } from "../render/agent-check.js";
+import { setUpUnits } from "../setup/agent-units.js";
+import { Prompter } from "../setup/prompt.js";
 import { addressesOf, hostOf, ownHosts, unreachableWitnesses } from "./addresses.js";
+import { entryFor } from "./agent-entry.js";
 import { notReady, occupied } from "./codes.js";
 import { type Joiner, type JoinOptions, textOf } from "./joiner.js";
-import type { AgentOffer, Guarded } from "./messages.js";
+import type { AgentOffer } from "./messages.js";
 
 export async function joinAgent(
   joiner: Joiner,
@@ -32,7 +33,10 @@ export async function joinAgent(
   const { agent: file, tls } = machine.paths;
   const checked = await ownHosts(offer.groups.flatMap(({ hosts }) => hosts).filter((one) => isIP(one) !== 0));
   const host = options.host ?? checked[0] ?? joiner.route.localAddress;
-  const { text, config } = await agentFile(joiner, offer, { ...options, host }, cli);
+  const prompter = new Prompter();
+  const { text, config } = await agentFile(joiner, offer, { ...options, host }, prompter, cli).finally(() =>
+    prompter.close(),
+  );
   const directory = config.tls?.directory ?? tls;
   await joiner.checkCertificates(directory, offer);
   // The data directory is checked, and with --out it is in this folder.
@@ -48,6 +52,8 @@ export async function joinAgent(
   await joiner.certify(directory, offer);
   if (text !== null) await machine.install(file, text, "everyone");
   await joiner.ask("admit");
+  if (machine.hasSystemd && offer.groups.some(({ managed }) => managed !== undefined))
+    await setUpUnits(config, () => undefined);
   let check = await checkAgent(file);
   // The other witnesses apply the configuration a moment later.
   for (let tries = 0; !check.ok && tries < 2; tries++) check = await sleep(1000).then(() => checkAgent(file));
@@ -85,6 +91,7 @@ async function agentFile(
   { machine }: Joiner,
   offer: AgentOffer,
   options: JoinOptions & { readonly host: string },
+  prompter: Prompter,
   cli: Cli,
 ): Promise<{ readonly text: string | null; readonly config: AgentConfig }> {
   const { agent: file, tls, etc } = machine.paths;
@@ -116,9 +123,12 @@ async function agentFile(
     Object.fromEntries(offer.witnesses.map(({ id, peers }) => [id, peers.length === 1 ? peers[0] : peers])),
   );
   for (const one of offer.groups) {
-    if (yaml.hasIn(["groups", one.group]))
+    const path = ["groups", one.group];
+    if (!yaml.hasIn(path))
+      yaml.setIn(path, await entryFor(one, { site, sources, machine, prompter, options, cli }));
+    // The first group is the one that the invitation is about.
+    else if (one === offer.groups[0])
       cli.note(`${one.group} keeps the addresses and ports that ${file} gives it.`);
-    else yaml.setIn(["groups", one.group], await resourcesOf(one, { site, sources, file }, options, cli));
   }
   const text = yaml.toString({ lineWidth: 0 });
   const read = parseAgentConfig(text, file);
@@ -139,63 +149,4 @@ function allowWitnesses(yaml: Document, { groups }: AgentConfig, sources: readon
     if (ports !== null && isMap(yaml.getIn(path)))
       yaml.setIn([...path, "allow"], [...new Set([...sources, ...ports.allow])]);
   }
-}
-
-async function resourcesOf(
-  { group, address, tcp, udp, hosts }: Guarded,
-  {
-    site,
-    sources,
-    file,
-  }: { readonly site: string; readonly sources: readonly string[]; readonly file: string },
-  options: JoinOptions,
-  cli: Cli,
-): Promise<object> {
-  if (address === null && tcp.length === 0)
-    throw notReady(
-      `the configuration does not say what this host holds for ${group}: write groups.${group} into ${file} (docs/guides/agents.md); the other keys are added for you`,
-    );
-  // A fence on the wrong host would protect nothing, and look fine.
-  if (hosts.length > 0 && (await ownHosts(hosts)).length === 0 && !options.despiteChecks)
-    throw notReady(
-      `the checks of ${group} at site ${site} go to ${hosts[0]}, which is not this host: run the line there. If this host serves behind NAT or a balancer, add --despite-checks`,
-    );
-  return {
-    ...(address !== null && { addresses: placeOf(address, options.interface) }),
-    ...(tcp.length > 0 && {
-      ports: { tcp, ...(udp.length > 0 && { udp }), allow: [...sources], refuse: await refusalHere(cli) },
-    }),
-  };
-}
-
-/** A client that is refused tries again at once, whereas one whose packets are dropped waits for its timeout. */
-async function refusalHere(cli: Cli): Promise<"reset" | "drop"> {
-  if (await canReset()) return "reset";
-  cli.note(
-    "warning: this host cannot reject connections, which needs nftables and Linux 5.9, so clients will hang while it is a standby",
-  );
-  return "drop";
-}
-
-/** The interface whose network has the address, which also supplies a missing prefix. */
-function placeOf(written: string, named: string | undefined): object {
-  const [address = "", prefix] = written.split("/");
-  const family = isIPv6(address) ? "ipv6" : "ipv4";
-  const near = Object.entries(networkInterfaces()).flatMap(([label, all = []]) =>
-    all.flatMap((own) => {
-      const [device] = label.split(":");
-      if (own.cidr === null || own.family.toLowerCase() !== family || (named ?? device) !== device) return [];
-      const bits = Number(own.cidr.split("/")[1]);
-      const network = new BlockList();
-      network.addSubnet(own.address, bits, family);
-      return network.check(address, family) ? { device, bits } : [];
-    }),
-  );
-  const devices = new Set(near.map(({ device }) => device));
-  if (named === undefined && devices.size !== 1)
-    throw notReady(
-      `${devices.size === 0 ? "no" : "more than one"} interface of this host is in the network of ${address}: give --interface`,
-    );
-  const bits = prefix ?? Math.min(family === "ipv6" ? 128 : 32, ...near.map((one) => one.bits));
-  return { address: `${address}/${bits}`, interface: named ?? near[0]?.device };
 }

@@ -129,8 +129,10 @@ export class Joiner {
   }
 
   /** Uses up the invitation, and installs key and certificates. Resolves with whether the certificate is new. */
-  async certify(directory: string, { kind, ca }: Offer): Promise<boolean> {
+  async certify(directory: string, offer: Offer): Promise<boolean> {
     const { machine } = this;
+    const { kind, ca } = offer;
+    if (offer.kind === "agent" && offer.keepsCertificate) return this.ask("certify").then(() => false);
     const paths = pathsIn(directory, kind);
     await machine.install(this.#keyFile, this.#key, "root");
     const { certificate } = await this.ask("certify");

@@ -60,19 +60,37 @@ export interface AgentOffer extends CommonOffer {
   readonly groups: readonly Guarded[];
   /** It gets a further group, or the current witnesses. */
   readonly isRunning: boolean;
+  /** It only gets a further group, which needs no new certificate. */
+  readonly keepsCertificate?: boolean;
   /** Agents guard all its groups at other sites, so its gate can be shut before it starts. */
   readonly isStandby: boolean;
 }
 
-/** What an agent guards for a group, unless its file has the group already. Without any of it, the file must. */
-export interface Guarded {
-  readonly group: string;
+export interface Traffic {
   /** With or without a prefix. */
   readonly address: string | null;
   readonly tcp: readonly number[];
   readonly udp: readonly number[];
+}
+
+/** What an agent guards for a group, unless its file has the group already. Without any of it, the file must. */
+export interface Guarded extends Traffic {
+  readonly group: string;
   /** The hosts that the site's checks ask. */
   readonly hosts: readonly string[];
+  /** Takes the place of the traffic above, which is then empty: an older `join` must refuse, and not guard a part. */
+  readonly managed?: Managed;
+}
+
+export interface Managed extends Traffic {
+  /** Empty: the group has some, and `join` asks for them. */
+  readonly units?: readonly string[];
+  readonly database?: {
+    /** `host:port` by site. */
+    readonly hosts: Readonly<Record<string, string>>;
+    readonly serving: string;
+    readonly loss: string;
+  };
 }
 
 export type Offer = WitnessOffer | AgentOffer;

@@ -1,50 +1,58 @@
-/** The dialogue of the guided `init`. It looks before it asks, tries each answer at once, and writes no file. */
+/** The dialogue of `init` and `add`. It looks before it asks, tries each answer at once, and writes no file. */
 
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { createServer, isIP, isIPv6, SocketAddress } from "node:net";
-import { homedir, networkInterfaces } from "node:os";
+import { isIP, SocketAddress } from "node:net";
+import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { parseConfig } from "../../config/config.js";
 import { namesEpochRecord } from "../../core/model/legacy-text.js";
 import type { TsigKey } from "../../io/dns/tsig.js";
-import { formatHostPort } from "../../io/net/host-port.js";
 import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import { dnsName } from "../../schema/values.js";
 import { listed } from "../../text/words.js";
 import { checkUnappliedConfig } from "../../witness/preflight/preflight.js";
 import { type CliError, usageError } from "../exit-codes.js";
+import { askDatabase, databasePortAt } from "./ask-database.js";
+import { askWitness } from "./ask-witness.js";
 import { clientOf } from "./first-files.js";
-import { guidedFile, type KeyFile, PORTS, type Setup, type Site } from "./guided-file.js";
+import { guidedFile, type KeyFile, type Service, type Setup, type Site } from "./guided-file.js";
 import { refusal } from "./init.js";
 import { findPrimary, isFromWildcard, type Records, readRecords, type Zone, zoneAt } from "./look-dns.js";
 import { type Check, checksFor, failureOf, firstPassing, targetOf } from "./look-service.js";
 import { parseHost } from "./options.js";
 import { type Prompter, reasonOf, refuse } from "./prompt.js";
-import {
-  EMBEDDED,
-  GUIDED,
-  type GuidedOptions,
-  needsTieBreaker,
-  QUESTIONS,
-  requireCounts,
-} from "./questions.js";
+import { EMBEDDED, GUIDED, QUESTIONS, requireCounts, type ServiceOptions } from "./questions.js";
 
-interface Talk {
+export interface Talk {
   readonly move: string;
-  readonly options: GuidedOptions;
+  readonly options: ServiceOptions;
   readonly prompter: Prompter;
   readonly say: (text: string) => void;
-  /** Where the DNS key will be installed. */
+  /** Where the witnesses have the DNS key, or will have it. */
   readonly keyPath: string;
+  /** Absent for `init`. */
+  readonly known?: Known;
 }
+
+/** What a running cluster adds to the dialogue. */
+export interface Known {
+  /** The sites of the service, the serving one first. `current`: what the name points to now. */
+  askOrder(current: readonly string[]): Promise<readonly [string, ...string[]]>;
+  /** Rejects with `refuse` if the service cannot have these hosts at that site. */
+  tryHosts(site: string, hosts: readonly string[]): void;
+  /** The name under which the cluster uses the key in that file. */
+  keyNameIn(file: string): string | undefined;
+}
+
+type Found = Pick<Service, "sites" | "client" | "data">;
 
 /** A key that the name server knows, and the records that it shows to that key. */
 interface Signed {
   readonly key: KeyFile;
   readonly records: Records;
 }
+
+export const NAME_QUESTION = "Name of the service in commands and messages?";
 
 const USUAL_SITES = ["a", "b"] as const;
 const ALGORITHMS: readonly TsigKey["algorithm"][] = ["hmac-sha256", "hmac-sha512"];
@@ -53,18 +61,25 @@ const ALGORITHMS: readonly TsigKey["algorithm"][] = ["hmac-sha256", "hmac-sha512
 export async function askSetup(talk: Talk): Promise<Setup> {
   const { move, options, prompter } = talk;
   requireCounts(options, options.sites ?? USUAL_SITES);
-  const isAddress = move.includes("/");
-  const service = await (isAddress ? askSites(talk, []) : askName(talk));
-  const label = isAddress ? undefined : /^(?:www\.)?([a-z][a-z\d-]{0,49})\./.exec(move)?.[1];
+  const service = await askService(talk);
   const cluster = await prompter.ask(
-    { ...QUESTIONS.cluster, text: "Name of the service in commands and messages?" },
-    label ?? "service",
+    { ...QUESTIONS.cluster, text: NAME_QUESTION },
+    labelOf(move) ?? "service",
     options.cluster,
   );
-  return { ...service, move, cluster, ...(await askWitness(talk, service.sites)) };
+  return { ...service, cluster, ...(await askWitness(talk, service.sites)) };
 }
 
-async function askName(talk: Talk): Promise<Pick<Setup, "sites" | "client" | "route">> {
+export async function askService(talk: Talk): Promise<Service> {
+  return { ...(await (talk.move.includes("/") ? askSites(talk, []) : askName(talk))), move: talk.move };
+}
+
+/** A name for the service that its DNS name suggests. */
+export function labelOf(move: string): string | undefined {
+  return move.includes("/") ? undefined : /^(?:www\.)?([a-z][a-z\d-]{0,49})\./.exec(move)?.[1];
+}
+
+async function askName(talk: Talk): Promise<Found & Pick<Service, "route">> {
   const { move, options, say } = talk;
   const zone = await askZone(talk);
   // A server may show the key another view of the zone, or answer nobody else.
@@ -77,7 +92,7 @@ async function askName(talk: Talk): Promise<Pick<Setup, "sites" | "client" | "ro
   const given = "key" in early ? { keyFile: early.key.secretFile, keyName: early.key.name } : {};
   const { key } = await askKey({ ...talk, options: { ...options, ...given } }, zone, async (signed) => {
     if (signed.records.values.join() !== values.join())
-      throw usage(`${zone.server} shows this key other records: run init again with --key-file`);
+      throw usage(`${zone.server} shows this key other records: repeat this command with --key-file`);
     await preflight(talk, service.sites, { ...zone, key: signed.key });
   });
   return { ...service, route: { ...zone, key } };
@@ -102,26 +117,29 @@ async function askZone({ move, options, prompter, say }: Talk): Promise<Zone> {
 }
 
 /** `current`: what the name points to now. */
-async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Setup, "sites" | "client">> {
-  const { move, options, prompter, say } = talk;
-  const { sites: [a, ...standbys] = USUAL_SITES, services, despiteChecks } = options;
+async function askSites(talk: Talk, current: readonly string[]): Promise<Found> {
+  const { move, options, prompter, say, known } = talk;
+  const { services, despiteChecks } = options;
+  const [a, ...standbys] = (await known?.askOrder(current)) ?? options.sites ?? USUAL_SITES;
   const [name = move] = move.split("/");
   const given = options.addresses ?? services?.map(({ host }) => host);
-  const read = (text: string): readonly string[] => {
+  const read = (site: string, text: string): readonly string[] => {
     const hosts = parseHosts(text);
     if (hosts.includes(name)) refuse(`${name} is what moves: give the site's own address.`);
+    known?.tryHosts(site, hosts);
     return hosts.every((host) => current.includes(host)) ? current : hosts;
   };
   const first = await prompter.ask(
     {
       ...GUIDED.serving,
       text: `Address of the service at site ${a}, which serves now${name === move ? "" : ` (its host's own, not ${name})`}?`,
-      parse: read,
+      parse: (text) => read(a, text),
     },
     undefined,
     options.serving ?? given?.[0] ?? (current.join() || undefined),
   );
   const check = services === undefined ? await askCheck(talk, name, first) : services;
+  const data = await askDatabase(talk, first, typeof check === "number" ? check : null);
   const sites: Site[] = [];
   const nextSite = async (id: string, hosts: readonly string[]): Promise<Site> => {
     const service = services?.[sites.length];
@@ -129,6 +147,11 @@ async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Se
       ? targetOf(check, hosts)
       : { ...(service && { [service.kind]: service.target }) };
     const failure = await failureOf(target);
+    // The agent builds a standby's database.
+    if (failure !== null && data !== undefined && id !== a) {
+      say(`Site ${id} (${hosts.join(", ")}) has no database that answers yet.`);
+      return { id, hosts, target };
+    }
     if (failure !== null && !despiteChecks)
       refuse(`Site ${id} fails the check: ${failure}. If you expect that, add --despite-checks.`);
     say(
@@ -140,7 +163,7 @@ async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Se
   const both = new Set(first.map(isIP)).size > 1 ? " (IPv4 and IPv6)" : "";
   for (const id of standbys) {
     const parse = (text: string): Promise<Site> => {
-      const hosts = read(text);
+      const hosts = read(id, text);
       const owner = sites.find((site) => hosts.some((host) => site.hosts.includes(host)));
       if (owner !== undefined)
         refuse(
@@ -162,10 +185,10 @@ async function askSites(talk: Talk, current: readonly string[]): Promise<Pick<Se
   const client = isCheck(check) ? targetOf(check, [name]) : clientOf({ services: check, move });
   // A name without records cannot pass before the group is enabled.
   const failure = current.length > 0 || name !== move ? await failureOf(client) : null;
-  if (failure === null) return { sites, client };
+  if (failure === null) return { sites, client, data };
   const isKept = name !== move || despiteChecks;
   say(`${name} itself fails from here${isKept ? "" : ", so the group gets no `client` check"}: ${failure}.`);
-  return isKept ? { sites, client } : { sites };
+  return isKept ? { sites, client, data } : { sites, data };
 }
 
 async function askCheck(talk: Talk, name: string, hosts: readonly string[]): Promise<Check> {
@@ -174,8 +197,8 @@ async function askCheck(talk: Talk, name: string, hosts: readonly string[]): Pro
   if (options.check === undefined) {
     const pages = ["/health", "/healthz", "/"].flatMap((path) => checksFor(path, name));
     const found = await firstPassing(pages, hosts);
-    if (typeof found === "string") say(`Found no health page at ${listed(hosts)}:${found}`);
-    else usual = String(found);
+    usual = typeof found === "string" ? await databasePortAt(talk, hosts) : String(found);
+    if (usual === undefined) say(`Found no health page at ${listed(hosts)}:${found}`);
   }
   const parse = async (text: string): Promise<Check> => {
     const checks = checksFor(text, name);
@@ -190,7 +213,7 @@ async function askCheck(talk: Talk, name: string, hosts: readonly string[]): Pro
 
 /** Asks until the server knows the key and `accept` does not refuse it. */
 async function askKey(talk: Talk, zone: Zone, accept: (signed: Signed) => Promise<void>): Promise<Signed> {
-  const { move, options, prompter, keyPath } = talk;
+  const { move, options, prompter, keyPath, known } = talk;
   const parse = async (typed: string): Promise<Signed> => {
     const secretFile = resolve(typed.replace(/^~(?=\/)/, homedir()));
     if (typed === "" || !existsSync(secretFile))
@@ -206,7 +229,7 @@ async function askKey(talk: Talk, zone: Zone, accept: (signed: Signed) => Promis
         parse: (text) => (dnsName.safeParse(text).success ? text : refuse("Give a name such as pointsman.")),
       },
       "pointsman",
-      options.keyName ?? printed?.name,
+      options.keyName ?? printed?.name ?? known?.keyNameIn(secretFile),
     );
     let problem: string | undefined;
     for (const algorithm of ALGORITHMS.filter((one) => one === (printed?.algorithm ?? one))) {
@@ -251,34 +274,6 @@ async function preflight({ move, say }: Talk, sites: readonly Site[], route: Set
   for (const { message } of faults) say(`warning: a move could not be verified: ${message}.`);
 }
 
-async function askWitness(talk: Talk, sites: readonly Site[]): Promise<Pick<Setup, "host" | "site">> {
-  const { move, options, prompter } = talk;
-  const isFixed = (host: string): boolean => ![move.replace(/\/.*/, ""), "0.0.0.0", "::"].includes(host);
-  const own = (await ownAddresses(sites[1]?.hosts[0] ?? "")).filter(isFixed);
-  const ids = sites.map(({ id }) => id);
-  const mayBreakTies = needsTieBreaker(ids);
-  const choice = mayBreakTies ? `${ids.join(", ")}, or none for the tie-breaker` : `one of ${ids.join(", ")}`;
-  const site = await prompter.ask(
-    {
-      ...GUIDED.site,
-      text: `Site of this machine: ${choice}?`,
-      parse: (text) =>
-        ids.includes(text) ? text : text === "none" && mayBreakTies ? undefined : refuse(`Give ${choice}.`),
-    },
-    sites.find(({ hosts }) => hosts.some((host) => own.includes(host)))?.id ?? ids[0],
-    options.site,
-  );
-  const parse = async (text: string): Promise<string> => {
-    const host = parseHost(text);
-    if (!isFixed(host)) refuse("Give a fixed address at which the other witnesses reach this machine.");
-    await requireFreePorts(host);
-    return host;
-  };
-  const text = `Address of this machine for the other witnesses? It has ${listed(own) || "none"}.`;
-  const given = options.host ?? (own.length === 1 ? own[0] : undefined);
-  return { site, host: await prompter.ask({ ...GUIDED.host, text, parse }, own[0], given) };
-}
-
 function parseHosts(text: string): readonly string[] {
   const hosts = text
     .trim()
@@ -297,34 +292,4 @@ function isCheck(check: unknown): check is Check {
 
 function usage(message: string): CliError {
   return usageError(`${message}; nothing was written`);
-}
-
-/** This machine's address on the way to `host`, followed by its others of that family. Sends nothing. */
-async function ownAddresses(host: string): Promise<string[]> {
-  const socket = createSocket(isIPv6(host) ? "udp6" : "udp4");
-  socket.connect(PORTS.peer, host);
-  const routed = await once(socket, "connect").then(
-    () => [socket.address().address],
-    () => [],
-  );
-  socket.close();
-  const others = Object.values(networkInterfaces())
-    .flatMap((all) => all ?? [])
-    .filter((one) => !one.internal && !one.scopeid && isIPv6(one.address) === isIPv6(host));
-  return [...new Set([...routed, ...others.map(({ address }) => address)])];
-}
-
-/** Fails with `refuse` unless a witness could listen there. */
-async function requireFreePorts(host: string): Promise<void> {
-  for (const port of Object.values(PORTS)) {
-    const server = createServer().listen(port, host);
-    await once(server, "listening").catch(({ code }: NodeJS.ErrnoException) =>
-      refuse(
-        code === "EADDRINUSE"
-          ? `${formatHostPort({ host, port })} is in use: stop what listens there, or give another address.`
-          : `${host} is not an address of this machine (${code}).`,
-      ),
-    );
-    await once(server.close(), "close");
-  }
 }

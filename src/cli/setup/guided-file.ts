@@ -1,4 +1,4 @@
-/** The configuration that the guided `init` writes: one witness, and one group that only observes. Pure. */
+/** What the guided `init` and `add` write: a group that only observes, and for `init` one witness. Pure. */
 import { isIP } from "node:net";
 import { isMap, parseDocument } from "yaml";
 import { formatHostPort } from "../../io/net/host-port.js";
@@ -11,6 +11,8 @@ export const PORTS = { peer: 7400, admin: 7401, metrics: 7402, dashboard: 7403 }
 
 /** Outlasts the restart of a web server. */
 export const CONFIRM = "3s";
+
+export const PROBES = { confirm: CONFIRM, timeout: formatDuration(CHECK_TIMEOUT_MS) } as const;
 
 export interface KeyFile {
   readonly name: string;
@@ -25,14 +27,19 @@ export interface Site {
   readonly target: object;
 }
 
-export interface Setup {
+export interface Service {
   /** The DNS name, or the virtual address with its prefix. */
   readonly move: string;
-  readonly cluster: string;
   readonly sites: readonly Site[];
   readonly client?: object | undefined;
   /** Absent for a virtual address. */
   readonly route?: (Zone & { readonly key: KeyFile }) | undefined;
+  /** The group's `data`, if agents manage its database. */
+  readonly data?: object | undefined;
+}
+
+export interface Setup extends Service {
+  readonly cluster: string;
   /** Of the witness; a tie-breaker has no site. */
   readonly host: string;
   readonly site?: string | undefined;
@@ -43,14 +50,36 @@ export function movedIn(text: string): string | undefined {
   return /^# Created by `pointsman init (\S+)`/.exec(text)?.[1];
 }
 
-export function guidedFile({ move, cluster, sites, client, route, host, site }: Setup): string {
+/** Only agents can move an address, or manage a database. */
+export function needsAgents({ route, data }: Service): boolean {
+  return route === undefined || data !== undefined;
+}
+
+/** The group's section. `agents`: by site; without them, a site's agent has the site's name. */
+export function groupSection(
+  { move, sites, client, route, data }: Service,
+  fence: string | object,
+  agents?: ReadonlyMap<string, string>,
+): object {
+  const entries = sites.map(({ id, hosts, target }) => [
+    id,
+    { agents: agents?.get(id), targets: { service: target }, records: route && { [move]: recordsOf(hosts) } },
+  ]);
+  return {
+    mode: "observe",
+    fence,
+    data,
+    sites: Object.fromEntries(entries),
+    client,
+    route: route && [{ rfc2136: route }],
+  };
+}
+
+export function guidedFile(setup: Setup): string {
+  const { move, cluster, sites, host, site } = setup;
   const ids = sites.map(({ id }) => id);
   const addresses = Object.entries(PORTS).map(([key, port]) => [key, formatHostPort({ host, port })]);
   const witness = witnessName(site, ids);
-  const entries = sites.map(({ id, hosts, target }) => [
-    id,
-    { targets: { service: target }, records: route && { [move]: recordsOf(hosts) } },
-  ]);
   const yaml = parseDocument(
     toYaml(
       `Created by \`pointsman init ${move}\`. The cluster stores its configuration itself:\n print it with \`pointsman config show\`, and change it with \`pointsman config apply\`.`,
@@ -60,16 +89,8 @@ export function guidedFile({ move, cluster, sites, client, route, host, site }: 
         tls: {},
         witnesses: { [witness]: { site, ...Object.fromEntries(addresses) } },
         sites: ids,
-        probes: { confirm: CONFIRM, timeout: formatDuration(CHECK_TIMEOUT_MS) },
-        groups: {
-          [cluster]: {
-            mode: "observe",
-            fence: route ? "none" : "agent",
-            sites: Object.fromEntries(entries),
-            client,
-            route: route && [{ rfc2136: route }],
-          },
-        },
+        probes: PROBES,
+        groups: { [cluster]: groupSection(setup, needsAgents(setup) ? "agent" : "none") },
       },
     ),
   );

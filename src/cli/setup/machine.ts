@@ -145,6 +145,10 @@ export class Machine {
     };
   }
 
+  async hasUnit(name: string): Promise<boolean> {
+    return (await tool("systemctl", "show", "--property=LoadState", "--", name)).text === "LoadState=loaded";
+  }
+
   /** Does nothing without systemd. */
   async systemctl(...words: readonly string[]): Promise<void> {
     if (!this.hasSystemd) return;

@@ -15,6 +15,10 @@ export function refuse(remedy: string): never {
   throw new InvalidArgumentError(remedy);
 }
 
+export function parseYesOrNo(text: string): boolean {
+  return /^y(es)?$/i.test(text) || (/^no?$/i.test(text) ? false : refuse("Give yes or no."));
+}
+
 /** The text that was given to `refuse`; throws any other error again. */
 export function reasonOf(error: unknown): string {
   if (error instanceof InvalidArgumentError) return error.message;

@@ -114,7 +114,7 @@ export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Ke
   },
 };
 
-/** The flags that only the guided `init` has. */
+/** The flags of the guided `init`. `add` has those that are about the service. */
 export const GUIDED = {
   check: { flag: "--check <how>", text: "health check: a URL, a path or a port" },
   serving: {
@@ -124,15 +124,29 @@ export const GUIDED = {
   standby: { flag: "--standby <addresses>", text: "the service at the second site, or a name for a CNAME" },
   keyFile: { flag: "--key-file <file>", text: "the DNS key, as tsig-keygen prints it" },
   keyName: { flag: "--key-name <name>", text: "its name, if the file holds only the secret" },
+  loss: {
+    flag: "--loss <amount>",
+    text: "let agents manage the database at the checked port; a failover may lose this: none, or a size such as 16MB",
+  },
   site: { flag: "--site <name>", text: "site of this machine, or none for the tie-breaker" },
   host: { flag: "--host <address>", text: "address of this machine for the other witnesses" },
   despiteChecks: { flag: "--despite-checks", text: "go on even if a site fails the health check" },
 } as const;
 
-export interface GuidedOptions
+/** The flags that only `add` has. */
+export const ADDING = {
+  name: { flag: "--name <group>", text: "name of the service in commands and messages" },
+  units: { flag: "--units <units>", text: "systemd units that may run only at the primary, or none" },
+  agents: { flag: "--agents <a,b>", text: "the agent at each site; default: that of the service's host" },
+} as const;
+
+export interface ServiceOptions
   extends Partial<Answers>,
     Partial<Record<Exclude<keyof typeof GUIDED, "despiteChecks">, string>> {
   readonly despiteChecks?: boolean;
+}
+
+export interface GuidedOptions extends ServiceOptions {
   readonly admin: string;
   readonly out?: string | undefined;
   readonly json: boolean;

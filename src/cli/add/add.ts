@@ -1,0 +1,128 @@
+/**
+ * `pointsman add`: asks about a further service, adds its group, and invites the agent of each of its hosts.
+ *
+ * The group only observes, and `enable` refuses while an agent is missing, so an interruption at any point leaves the
+ * service as it was. A repeated run finds the group, and only does what is left.
+ */
+import type { AdminClient } from "../../client/admin-client.js";
+import { findGroup } from "../../core/model/config.js";
+import { agentsAt } from "../../core/model/lease.js";
+import { formatDuration } from "../../schema/values.js";
+import type { Cli } from "../../text/terminal.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { type InviteOptions, inspectCluster, viewOf } from "../join/cluster.js";
+import { invite } from "../join/invite.js";
+import { isHeard, planAgent } from "../join/invite-agent.js";
+import { withClient } from "../request/ask.js";
+import { Prompter } from "../setup/prompt.js";
+import { QUESTIONS } from "../setup/questions.js";
+import { parseUnits } from "../setup/unit-list.js";
+import { applyGroup, stopMsFor } from "./apply-group.js";
+import { askGroup, type GroupOptions } from "./ask-group.js";
+import { groupMoving } from "./neighbours.js";
+
+export type AddOptions = GroupOptions & Omit<InviteOptions, "site" | "name" | "replace">;
+
+interface Added {
+  readonly id: string;
+  readonly move: string;
+  readonly changed: boolean;
+  /** Empty if unknown; `join` then asks. */
+  readonly units: readonly string[];
+}
+
+/** `wanted`: the name or address, if the command line has it. Throws `CliError`. */
+export async function add(wanted: string | undefined, options: AddOptions, cli: Cli): Promise<void> {
+  await withClient(options, cli.note, async (client) => {
+    const added = await findOrAdd(client, wanted, options, cli);
+    const { id, changed } = added;
+    const { config, status } = await viewOf(client);
+    const group = findGroup(config, id);
+    const isObserved = status.groups.some((one) => one.group.id === id && one.group.mode === "observe");
+    // An agent of an enabled group may be silent for other reasons, which `invite` knows how to ask about.
+    const missing = (isObserved ? (group?.sites ?? []) : []).flatMap(({ site }) =>
+      agentsAt(group as NonNullable<typeof group>, site)
+        .filter((name) => !isHeard(status, name, id))
+        .map((name) => ({ site, name })),
+    );
+    for (const agent of missing) await inviteAgent(agent, added, options, cli);
+    const next = isObserved ? ["pointsman status", `pointsman enable ${id}`] : ["pointsman status"];
+    if (options.json) cli.json({ group: id, changed: changed || missing.length > 0, commands: next });
+    else
+      cli.out(
+        `${id} is set up${isObserved ? ", and only observed" : " already"}.\nNext: ${next.join(", then ")}`,
+      );
+  });
+}
+
+async function findOrAdd(
+  client: AdminClient,
+  wanted: string | undefined,
+  options: AddOptions,
+  cli: Cli,
+): Promise<Added> {
+  const { config } = await viewOf(client);
+  if ((await client.getConfig()).source === "files")
+    throw new CliError(
+      EXIT.refused,
+      "config_in_files",
+      "this cluster takes its configuration from files: write the group there, or run `pointsman config adopt` and repeat this command",
+    );
+  const prompter = new Prompter();
+  try {
+    const text = "DNS name that clients use, or a virtual address such as 10.0.0.10/24?";
+    const move = await prompter.ask({ ...QUESTIONS.move, flag: "the name", text }, undefined, wanted);
+    const begun = groupMoving(config, move);
+    if (begun !== undefined) {
+      cli.note(`Group ${begun.id} has ${move} already; change its settings with \`pointsman config apply\`.`);
+      const units = await prompter.ask(
+        { flag: "--units", text, parse: parseUnits },
+        "",
+        options.units ?? "none",
+      );
+      return { id: begun.id, move, changed: false, units };
+    }
+    // Before the questions, where it is certain that invitations are needed.
+    if (move.includes("/")) await inspectCluster(client, options);
+    const group = await askGroup(move, { config, options, prompter }, cli);
+    const { id, agents, units } = group;
+    if (agents !== undefined) await inspectCluster(client, options);
+    await applyGroup(client, group, options, cli);
+    cli.note(`Added ${id}. It is only observed: nothing changes until you enable it.`);
+    if (agents === undefined)
+      cli.note(
+        "There is no fence: without agents, a site that is cut off keeps serving the clients that reach it.",
+      );
+    if (units.length > 0)
+      cli.note(
+        `A failover from a silent site will wait ${formatDuration(stopMsFor(units))} for its units to stop.`,
+      );
+    return { id, move, changed: true, units };
+  } finally {
+    prompter.close();
+  }
+}
+
+async function inviteAgent(
+  agent: { readonly site: string; readonly name: string },
+  { id, move, units }: Added,
+  options: AddOptions,
+  cli: Cli,
+): Promise<void> {
+  const address = move.includes("/") && { virtualAddress: move };
+  const inviting = {
+    ...options,
+    ...agent,
+    ...address,
+    group: id,
+    units,
+    despiteTrial: false,
+    isPartOfAdd: true,
+  };
+  await invite(inviting, cli, (cluster) => planAgent(cluster, inviting)).catch((error: unknown) => {
+    cli.note(
+      `${id} is only observed, and site ${agent.site} lacks its agent. To continue: pointsman add ${move}`,
+    );
+    throw error;
+  });
+}

@@ -1,0 +1,150 @@
+/** The dialogue of `add`: `init`'s questions about the service, and those that only a running cluster raises. */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { type ClusterConfig, findGroup } from "../../core/model/config.js";
+import { printableLine } from "../../io/log/printable.js";
+import type { TsigKeyRef } from "../../kinds/routes/rfc2136/spec.js";
+import type { Cli } from "../../text/terminal.js";
+import { listed } from "../../text/words.js";
+import { usageError } from "../exit-codes.js";
+import { askService, type Known, labelOf, NAME_QUESTION } from "../setup/dialogue.js";
+import { needsAgents, type Service } from "../setup/guided-file.js";
+import { ETC } from "../setup/options.js";
+import { type Prompter, reasonOf, refuse } from "../setup/prompt.js";
+import { ADDING, QUESTIONS, requireCounts, type ServiceOptions } from "../setup/questions.js";
+import { parseUnits, UNITS_QUESTION } from "../setup/unit-list.js";
+import { agentsOf, siteOfHost } from "./neighbours.js";
+
+export interface GroupOptions extends ServiceOptions {
+  readonly name?: string;
+  readonly units?: string;
+  readonly agents?: string;
+}
+
+export interface NewGroup extends Service {
+  readonly id: string;
+  readonly units: readonly string[];
+  /** By site; absent: the group is unfenced. */
+  readonly agents?: ReadonlyMap<string, string> | undefined;
+}
+
+interface Asking {
+  readonly config: ClusterConfig;
+  readonly options: GroupOptions;
+  readonly prompter: Prompter;
+}
+
+/** Throws `CliError`. */
+export async function askGroup(move: string, asking: Asking, cli: Cli): Promise<NewGroup> {
+  const { config, options, prompter } = asking;
+  const say = (lines: string): void => cli.note(lines.split("\n").map(printableLine).join("\n"));
+  const keys = keysOf(config);
+  const keyPath = keys.keys().next().value ?? join(ETC, "tsig.key");
+  const known: Known = {
+    askOrder: (current) => askOrder(asking, current),
+    keyNameIn: (file) => keys.get(file)?.name,
+    tryHosts(site, hosts) {
+      for (const host of hosts) {
+        const actual = siteOfHost(config, host) ?? site;
+        if (actual !== site)
+          refuse(
+            `${host} is at site ${actual}, not ${site}. The first of --sites must be the one that serves.`,
+          );
+      }
+    },
+  };
+  const service = await askService({ move, options, prompter, say, keyPath, known }).catch(reasonOf);
+  if (typeof service === "string") throw usageError(service);
+  const id = await askId(asking, move);
+  const units = await prompter.ask(
+    { ...ADDING.units, text: UNITS_QUESTION, parse: parseUnits },
+    "none",
+    options.units ?? (service.data === undefined ? undefined : "none"),
+  );
+  const hasAgents = service.sites.every((site) => agentsOf(config, site.id, site.hosts).length === 1);
+  const isFenced = needsAgents(service) || units.length > 0 || hasAgents || options.agents !== undefined;
+  const agents = isFenced ? await askAgents(asking, id, service) : undefined;
+  const { route } = service;
+  if (route === undefined) return { ...service, id, units, agents };
+  const secretFile = await placeOfKey(route.key.secretFile, [...keys.keys()], id);
+  return { ...service, id, units, agents, route: { ...route, key: { ...route.key, secretFile } } };
+}
+
+function askOrder(
+  { config, options, prompter }: Asking,
+  current: readonly string[],
+): Promise<readonly [string, ...string[]]> {
+  const ids: readonly string[] = config.sites.map(({ id }) => id);
+  const serving = siteOfHost(config, options.serving ?? current[0] ?? "");
+  const usual = ids.toSorted((one, other) => Number(other === serving) - Number(one === serving));
+  const parse = (text: string): readonly [string, ...string[]] => {
+    const sites = QUESTIONS.sites.parse(text);
+    const unknown = sites.find((site) => !ids.includes(site));
+    if (unknown !== undefined) refuse(`The cluster has no site ${unknown}, only ${listed(ids)}.`);
+    requireCounts({ services: options.services, addresses: options.addresses }, sites);
+    return sites;
+  };
+  const text = "Sites of the service, the one that serves now first?";
+  return prompter.ask({ ...QUESTIONS.sites, text, parse }, usual.join(), options.sites?.join());
+}
+
+function askId({ config, options, prompter }: Asking, move: string): Promise<string> {
+  const isFree = (id: string): boolean => findGroup(config, id) === undefined;
+  const parse = (text: string): string => {
+    const id = QUESTIONS.cluster.parse(text);
+    return isFree(id) ? id : refuse(`The cluster has a service ${id} already: give another name.`);
+  };
+  const label = labelOf(move);
+  const usual = label !== undefined && isFree(label) ? label : undefined;
+  return prompter.ask({ ...ADDING.name, text: NAME_QUESTION, parse }, usual, options.name);
+}
+
+/** Asks only where the configuration does not tell whether the host has an agent. */
+async function askAgents(
+  { config, options, prompter }: Asking,
+  group: string,
+  { sites }: Service,
+): Promise<ReadonlyMap<string, string>> {
+  const given = options.agents?.split(",").map((name) => name.trim());
+  requireCounts(
+    { agents: given },
+    sites.map(({ id }) => id),
+  );
+  const agents = new Map<string, string>();
+  for (const [at, { id, hosts }] of sites.entries()) {
+    const [here, atSite] = [agentsOf(config, id, hosts), agentsOf(config, id)];
+    const parse = (text: string): string => {
+      const name = QUESTIONS.cluster.parse(text);
+      const isElsewhere = config.sites.some(
+        (site) => site.id !== id && agentsOf(config, site.id).includes(name),
+      );
+      return isElsewhere || [...agents.values()].includes(name)
+        ? refuse(`Agent ${name} is at another site.`)
+        : name;
+    };
+    const text = `Agent on ${listed(hosts)}: ${atSite.join(", ")}, or a name for a new one?`;
+    const certain = atSite.length === 0 ? id : here.length === 1 ? here[0] : undefined;
+    agents.set(
+      id,
+      await prompter.ask({ ...ADDING.agents, text, parse }, `${group}-${id}`, given?.[at] ?? certain),
+    );
+  }
+  return agents;
+}
+
+/** The DNS keys that the witnesses have, by path. */
+function keysOf({ groups }: ClusterConfig): ReadonlyMap<string, TsigKeyRef> {
+  const keys = groups.flatMap(({ route }) =>
+    route.flatMap((one) => (one.kind === "rfc2136" && one.key) || []),
+  );
+  return new Map(
+    keys.flatMap((key) => (key.secret.kind === "file" ? [[key.secret.path, key] as const] : [])),
+  );
+}
+
+/** Where the witnesses have that key, or should get it. */
+async function placeOfKey(file: string, installed: readonly string[], group: string): Promise<string> {
+  const key = await readFile(file, "utf8");
+  for (const path of installed) if ((await readFile(path, "utf8").catch(() => null)) === key) return path;
+  return file.startsWith(`${ETC}/`) ? file : join(ETC, `${group}.tsig.key`);
+}
