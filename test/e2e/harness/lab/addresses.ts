@@ -13,6 +13,8 @@ export const MACHINES = {
   d: ["10.4.0.5"],
   "web-a": ["10.1.0.10", "10.50.0.1"],
   "web-b": ["10.2.0.10", "10.50.0.2"],
+  "db-a": ["10.1.0.20", "10.50.0.3"],
+  "db-b": ["10.2.0.20", "10.50.0.4"],
 } as const;
 export type MachineName = keyof typeof MACHINES;
 

@@ -29,8 +29,9 @@ import {
   VIP,
   ZONE,
 } from "./addresses.js";
+import { Customer, linesOf } from "./customer.js";
 import { Machine, ROUTER } from "./machine.js";
-import type { Visit } from "./outside.js";
+import type { Visit } from "./visitor.js";
 
 export interface LabOptions {
   /** What the customer asks; at first, it leads to web-a. */
@@ -39,11 +40,15 @@ export interface LabOptions {
   readonly machines: readonly MachineName[];
   /** Of the name's record, in seconds. Default 30. */
   readonly ttl?: number;
+  /** How often a customer asks. Default 50. */
+  readonly everyMs?: number;
 }
 
 /** Where each machine has the output of tsig-keygen. */
 export const KEY_FILE = "/root/tsig.key";
 const NAMES = Object.keys(MACHINES);
+/** Besides the shop's. */
+const CUSTOMERS_MAX = 2;
 const TRUSTED = "/etc/ssl/certs/ca-certificates.crt";
 
 const shop = (site: string): string => `pid /run/nginx.pid;
@@ -85,14 +90,16 @@ export class Lab {
   /** Has terminal.log, client.log, mail.log, and each machine's journal as NAME/units.log. */
   readonly directory = mkdtempSync(join(process.env["LAB_LOGS"] ?? tmpdir(), "pointsman-lab-"));
   readonly machines = new Map<string, Machine>();
-  readonly #net = NetLab.create({ sites: ROUTER + NAMES.length, carriers: 0 });
+  readonly #net = NetLab.create({ sites: ROUTER + NAMES.length + CUSTOMERS_MAX, carriers: 0 });
   readonly #key = execFileSync("tsig-keygen", ["-a", "hmac-sha256", "pointsman"], {
     encoding: "utf8",
   });
   /** The key's secret, in base64. */
   readonly secret = /secret "(.*)"/.exec(this.#key)?.[1] ?? "";
-  /** The visits before this one have been checked or excused. */
-  #judged = 0;
+  /** Of the shop. */
+  readonly customer = new Customer(join(this.directory, "client.log"));
+  #customers = 0;
+  #everyMs = 0;
 
   /** Runs `body` in a new lab, and removes that. */
   static async with(options: LabOptions, body: (lab: Lab) => Promise<void>): Promise<void> {
@@ -138,9 +145,9 @@ export class Lab {
     return records;
   }
 
-  /** Changes the name's record, as a person would. */
-  point(address: string): void {
-    const input = `server ${NAME_SERVER}\nzone ${ZONE}\ndel ${NAME} A\nadd ${NAME} 30 A ${address}\nsend\n`;
+  /** Changes a name's record, as a person would. */
+  point(address: string, name = NAME): void {
+    const input = `server ${NAME_SERVER}\nzone ${ZONE}\ndel ${name} A\nadd ${name} 30 A ${address}\nsend\n`;
     this.#net.run(ROUTER, "nsupdate", ["-y", `hmac-sha256:pointsman:${this.secret}`], { input });
   }
 
@@ -148,40 +155,38 @@ export class Lab {
     return this.#lines("mail.log").map((line) => JSON.parse(line));
   }
 
-  /** Waits until that site serves the customer steadily, and returns the visits since the last call. */
-  async servedBy(site: string): Promise<readonly Visit[]> {
-    const known = this.#lines("client.log").length;
-    const look = (): readonly Visit[] | false => {
-      const visits: Visit[] = this.#lines("client.log")
-        .slice(this.#judged)
-        .map((line) => JSON.parse(line));
-      const latest = visits.slice(known - this.#judged).slice(-30);
-      const isSteady = latest.length === 30 && latest.every((visit) => visit.site === site);
-      return (
-        isSteady && latest.some(({ connection, waiting }) => connection === "kept" && waiting === 0) && visits
-      );
-    };
-    const visits = await until(`${site} serves the customer`, look, { everyMs: 500 });
-    this.#judged += visits.length;
-    return visits;
+  servedBy(site: string): Promise<readonly Visit[]> {
+    return this.customer.servedBy(site);
   }
 
-  /** Since the last call of this or of `servedBy`, that site must have answered every request. */
-  async undisturbed(site: string): Promise<void> {
-    const others = (await this.servedBy(site)).filter((visit) => visit.site !== site);
-    assert.equal(
-      others.length,
-      0,
-      `${others.length} bad visits: ${JSON.stringify([others[0], others.at(-1)])}`,
-    );
+  undisturbed(site: string): Promise<void> {
+    return this.customer.undisturbed(site);
+  }
+
+  /** Starts the customer of another service, which logs to NAME.log. `url`: as in visitor.ts. */
+  addCustomer(name: string, url: string): Customer {
+    const number = ROUTER + NAMES.length + ++this.#customers;
+    const [own, router] = [`10.9.${number}.1`, `10.9.${number}.254`];
+    const peer = `peer eth0 netns ${this.#net.namespace(number)}`;
+    const ip = (at: number, input: string): unknown => this.#net.run(at, "ip", ["-batch", "-"], { input });
+    ip(ROUTER, `link add c${number} up type veth ${peer}\naddr add ${router}/24 dev c${number}\n`);
+    ip(number, `addr add ${own}/24 dev eth0\nlink set eth0 up\nroute add default via ${router}\n`);
+    const log = join(this.directory, `${name}.log`);
+    this.#spawn(number, "visitor", [log, url, String(this.#everyMs)]);
+    return new Customer(log);
+  }
+
+  #spawn(number: number, program: string, words: readonly string[]): void {
+    const path = fileURLToPath(new URL(`./${program}.js`, import.meta.url));
+    this.#net.spawn(number, process.execPath, [path, ...words], { stdio: ["ignore", "ignore", "inherit"] });
   }
 
   #lines(file: string): string[] {
-    const path = join(this.directory, file);
-    return existsSync(path) ? readFileSync(path, "utf8").split("\n").slice(0, -1) : [];
+    return linesOf(join(this.directory, file));
   }
 
-  async #start({ service, machines, ttl = 30 }: LabOptions): Promise<void> {
+  async #start({ service, machines, ttl = 30, everyMs = 50 }: LabOptions): Promise<void> {
+    this.#everyMs = everyMs;
     const net = this.#net;
     const { directory } = this;
     const routers = new Set(Object.values(MACHINES).flat().map(routerOf));
@@ -204,11 +209,10 @@ export class Lab {
       records: [`www ${ttl} A ${MACHINES["web-a"][0]}`, `mail A ${MAIL_SERVER.host}`],
       argvPrefix: ["ip", "netns", "exec", net.namespace(ROUTER)],
     });
-    const outside = fileURLToPath(new URL("./outside.js", import.meta.url));
-    net.spawn(ROUTER, process.execPath, [outside, directory, service], {
-      stdio: ["ignore", "ignore", "inherit"],
-    });
+    this.#spawn(ROUTER, "mail", [directory]);
+    this.#spawn(ROUTER, "visitor", [join(directory, "client.log"), `http://${service}`, String(everyMs)]);
     await until("the customer asks", () => this.#lines("client.log").length > 0);
+    await until("the mail server has its CA", () => this.#lines("mail-ca.crt").length > 0);
     for (const site of ["a", "b"] as const) {
       const machine = await this.add(`web-${site}`);
       machine.write("/etc/nginx/nginx.conf", shop(site));

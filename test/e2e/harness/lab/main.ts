@@ -14,9 +14,9 @@ const ORDERS: Readonly<Record<string, (machine: Machine) => unknown>> = {
 const USAGE = `Type ${Object.keys(ORDERS).join("|")} MACHINE here. Ctrl-D removes the lab.`;
 const service = process.argv.includes("--address") ? VIP : NAME;
 
-await Lab.with({ service, machines: ["a", "b", "c", "d"] }, async (lab) => {
-  for (const [name, addresses] of Object.entries(MACHINES))
-    console.log(`${lab.directory}/${name}/shell\t${addresses.join(" ")}`);
+await Lab.with({ service, machines: ["a", "b", "c", "d", "db-a", "db-b"] }, async (lab) => {
+  for (const { name } of lab.machines.values())
+    console.log(`${lab.directory}/${name}/shell\t${MACHINES[name].join(" ")}`);
   console.log(
     `nginx serves http://${service}/health. The DNS key is ${KEY_FILE}; ${MAIL_SERVER.name} takes mail.`,
   );

@@ -1,7 +1,7 @@
 /**
  * Plays a transcript in the lab. `MACHINE# COMMAND` is typed; a line with `>` answers the question above it;
  * other lines are expected output, where `…` stands for anything and durations may differ. `[y/N]` is answered with y.
- * A `join` line stands for the one that the `invite` before it prints.
+ * A `join` line stands for the next one that the `invite` or `add` before it prints.
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -44,10 +44,10 @@ function start(lab: Lab, { machine, line, shown }: Command): Terminal {
   });
 }
 
-/** Waits for the line that a running `invite` prints. */
-export async function invitationOf(invite: Terminal): Promise<string> {
+/** Waits for the line that a running `invite` prints; `add` prints several. */
+export async function invitationOf(invite: Terminal, at = 0): Promise<string> {
   for (;;) {
-    const line = /^(sudo pointsman join .*)\n/m.exec(invite.output)?.[1];
+    const line = [...invite.output.matchAll(/^(sudo pointsman join .*)\n/gm)][at]?.[1];
     if (line !== undefined) return line;
     if ((await Promise.race([invite.ended, sleep(100)])) !== undefined) assert.fail(invite.output);
   }
@@ -56,14 +56,18 @@ export async function invitationOf(invite: Terminal): Promise<string> {
 /** Every command must succeed. Resolves with the lines that the transcript shows but nothing printed. */
 export async function play(lab: Lab, commands: readonly Command[]): Promise<readonly string[]> {
   const terminals: Terminal[] = [];
-  let invitation: string | null = null;
-  for (const command of commands) {
-    const line: string = invitation ?? command.line;
+  const isJoin = (at: number): boolean => commands[at]?.line.startsWith("sudo pointsman join") === true;
+  let inviter = 0;
+  for (const [at, command] of commands.entries()) {
+    if (!isJoin(at)) inviter = at;
+    const line = isJoin(at)
+      ? await invitationOf(terminals[inviter] as Terminal, at - inviter - 1)
+      : command.line;
     assert.ok(matches(line, command.line), `${line} is not ${command.line}`);
     const terminal = start(lab, { ...command, line });
     terminals.push(terminal);
-    invitation = line.startsWith("pointsman invite") ? await invitationOf(terminal) : null;
-    if (invitation === null) await Promise.all(terminals.map((one) => one.succeeds()));
+    if (isJoin(at)) await terminal.succeeds();
+    if (!isJoin(at + 1)) await Promise.all(terminals.map((one) => one.succeeds()));
   }
   return commands.flatMap(({ shown }, at) =>
     shown.filter((one) => !matches(terminals[at]?.output ?? "", one)),
