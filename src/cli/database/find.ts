@@ -6,10 +6,12 @@ import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { run } from "../../kinds/databases/programs.js";
 import { addressesOf } from "../join/addresses.js";
 import { notReady } from "../join/codes.js";
+import { MYSQL_FAMILY } from "./mysql.js";
 import { POSTGRESQL } from "./postgresql.js";
 import type { Instance, Product, Start } from "./product.js";
+import { REDIS_FAMILY } from "./redis.js";
 
-const PRODUCTS: readonly Product[] = [POSTGRESQL];
+const PRODUCTS: readonly Product[] = [POSTGRESQL, MYSQL_FAMILY, REDIS_FAMILY];
 const BY_HAND = "write `database` into the agent's file yourself (docs/guides/databases.md)";
 
 export interface Found {

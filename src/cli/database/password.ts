@@ -29,7 +29,8 @@ export class Password {
 
   /** At the serving site. `existing`: one that the server has already. */
   async make(existing?: string): Promise<string> {
-    return this.#store(existing ?? (await this.#known()) ?? randomBytes(16).toString("hex"));
+    // MySQL replicates with at most 32 bytes, and its policy may want each class of characters.
+    return this.#store(existing ?? (await this.#known()) ?? `${randomBytes(14).toString("hex")}_Pm1`);
   }
 
   /** At a standby. `isAccepted` tries the stored password at the serving site; a wrong one is not kept. */

@@ -1,6 +1,5 @@
 /** PostgreSQL in the guided setup. */
 import { readFile, readlink } from "node:fs/promises";
-import { isIP } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { hasSystemd } from "../../agent/host/systemctl.js";
 import { abortAfter } from "../../io/deadline.js";
@@ -16,9 +15,9 @@ import {
 import { Server, SIGNAL } from "../../kinds/databases/postgresql/server.js";
 import { SETTINGS_FILE, type Settings } from "../../kinds/databases/postgresql/settings.js";
 import { run } from "../../kinds/databases/programs.js";
-import { addressesOf } from "../join/addresses.js";
 import { notReady } from "../join/codes.js";
 import { shellWord } from "../setup/copy-lines.js";
+import { sitesAddresses } from "./addresses.js";
 import { hbaLines } from "./hba.js";
 import { appendTo, restartHarm, restartLine, setAside, withInput } from "./lines.js";
 import { storePassword, verifierOf } from "./postgresql-login.js";
@@ -190,7 +189,7 @@ async function reconfigure(
     })),
   ];
   const next: Record<string, string> = { data_checksums: `${(running ?? theirs)["data_checksums"]}` };
-  // Without settings, every requirement is listed.
+  // An empty value fails every requirement but two.
   for (const name of new Set([
     ...unmetIn({}).map((one) => one.name),
     "wal_level",
@@ -226,10 +225,8 @@ async function reconfigure(
 
 /** This host's own address is for the site that copies its configuration. The one that moves is for the test write. */
 async function accessLines(server: Server, file: string): Promise<string[]> {
-  const hosts = [server.place.site, ...server.others].map((site) => server.address(site).host);
-  const fixed = await Promise.all(hosts.map((host) => (isIP(host) === 0 ? addressesOf(host) : [host])));
   return hbaLines(file, await readFile(file, "utf8"), [
-    ...[...new Set(fixed.flat())].map((address) => ({
+    ...(await sitesAddresses(server.config.hosts)).map((address) => ({
       user: USER,
       address,
       databases: ["postgres", "replication"],

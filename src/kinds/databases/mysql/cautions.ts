@@ -107,8 +107,8 @@ export function filterCautions(status: Row = {}): string[] {
   ];
 }
 
-/** The `required` variables that are right in the running server, but not for its next start. */
-export async function restartCautions(server: Server, required: Row, variables: Row): Promise<string[]> {
+/** The `required` variables that would be wrong after the next start. */
+export async function unmetOptions(server: Server, required: Row): Promise<string[]> {
   const options = await server.options();
   const { kind } = server.config;
   const defaults: Row = {
@@ -119,12 +119,18 @@ export async function restartCautions(server: Server, required: Row, variables: 
       log_replica_updates: options["log_slave_updates"] ?? "ON",
     }),
   };
-  const lines = Object.entries(required).flatMap(([name, value]) => {
+  return Object.entries(required).flatMap(([name, value = ""]) => {
     const next = (options[name] ?? defaults[name] ?? "OFF").toUpperCase();
     const isKept = name === "log_bin" ? next !== "OFF" : next === value || (isOn(next) && isOn(value));
-    if (isKept || variables[name] !== value) return [];
-    return `\`${name} = ${name === "log_bin" ? variables["log_bin_basename"] : value}\``;
+    return isKept ? [] : name;
   });
+}
+
+/** The `required` variables that are right in the running server, but not for its next start. */
+export async function restartCautions(server: Server, required: Row, variables: Row): Promise<string[]> {
+  const lines = (await unmetOptions(server, required))
+    .filter((name) => variables[name] === required[name])
+    .map((name) => `\`${name} = ${name === "log_bin" ? variables["log_bin_basename"] : required[name]}\``);
   if (lines.length === 0) return [];
   return [
     `the server would lose settings in a restart: add ${lines.join(", ")} to its option file, and to any template that overwrites it`,

@@ -23,7 +23,7 @@ import { readState, type State } from "./state.js";
 import { tlsProblems, tlsRemedy } from "./tls.js";
 
 /** Without the last two, a crash can leave the tables, the log and the replicas with different transactions. */
-const SETTINGS: Row = { log_bin: "ON", sync_binlog: "1", innodb_flush_log_at_trx_commit: "1" };
+export const SETTINGS: Row = { log_bin: "ON", sync_binlog: "1", innodb_flush_log_at_trx_commit: "1" };
 const HAZARDS = [
   [
     "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE engine = 'MEMORY' AND table_type = 'BASE TABLE'",
@@ -36,6 +36,11 @@ const PASSWORD_BYTES_MAX = 32;
 const CHECK_MS = DATABASE_SLOW_QUERY_MS_MAX;
 
 type Add = (message: string, blocks?: boolean | "caution") => void;
+
+/** It counts a tcp check as a failed connection. */
+export function blocksHosts({ skip_name_resolve, max_connect_errors = "100" }: Row): boolean {
+  return !isOn(skip_name_resolve) && Number(max_connect_errors) < 1e9;
+}
 
 export function requireDistinct(ours: State, theirs: State, site: SiteId): void {
   if (ours.id !== theirs.id && ours.origin !== theirs.origin) return;
@@ -96,7 +101,8 @@ export async function check(server: Server, reportsDown: boolean): Promise<HostF
       add(
         `the password in ${config.secretFile} may be too long for replication: use at most ${PASSWORD_BYTES_MAX} bytes`,
       );
-    await server.requireReadOnlyStart().catch((error: Error) => add(error.message, true));
+    if (!(await server.lacksSeal()))
+      await server.requireReadOnlyStart().catch((error: Error) => add(error.message, true));
     const hasDatabase = (await server.contents()) === "database";
     const ours = hasDatabase
       ? await attempt(server.place.site, false, (session) => checkOwn(server, session, add, signal))
@@ -135,7 +141,7 @@ export async function check(server: Server, reportsDown: boolean): Promise<HostF
 async function checkOwn(server: Server, session: Session, add: Add, signal: AbortSignal): Promise<State> {
   const { dialect } = server;
   const variables = await readVariables(session, signal);
-  const { version = "", skip_name_resolve, max_connect_errors } = variables;
+  const { version = "" } = variables;
   if (
     version.includes("MariaDB") !== (dialect.name === "MariaDB") ||
     version.localeCompare(dialect.since, "en", { numeric: true }) < 0
@@ -153,7 +159,7 @@ async function checkOwn(server: Server, session: Session, add: Add, signal: Abor
       `a switch could lose data: add ${lines.join(", ")} to the server's option file, and restart it`,
       /log_bin|gtid_mode/.test(lines.join()),
     );
-  if (!isOn(skip_name_resolve) && Number(max_connect_errors) < 1e9)
+  if (blocksHosts(variables))
     add(
       "the server will block hosts that run tcp checks: set `skip_name_resolve = ON` or `max_connect_errors = 4294967295`",
     );

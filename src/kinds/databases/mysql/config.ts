@@ -22,6 +22,11 @@ function configOf<Kind extends string>(kind: Kind, text: string): DatabaseKindCo
     config: optional(filePath, "The server's option file, as in `--defaults-file`.", {
       defaultText: "the server's usual files",
     }),
+    readOnlyFile: optional(
+      filePath,
+      "An option file that the server's own includes last. The agent writes it while it manages the server, so that every start is read-only.",
+      { defaultText: "none: your own option file must do that" },
+    ),
     bin: optional(filePath, "The directory of the server's programs.", { defaultText: "found in `PATH`" }),
     user: optional(
       name(/^\w{1,32}$/, "a user such as replicator"),

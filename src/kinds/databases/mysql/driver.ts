@@ -47,11 +47,15 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     super(dialect.name, place);
     this.#server = new Server(dialect, config, place);
     this.whyAsynchronous = dialect.whyAsynchronous;
-    this.stopCommand = ownersCommand(
+    const kill = ownersCommand(
       config.data,
       `if grep -qs '"role":"replica"' ${MARK}; then exit 0; fi; ${killScript(dialect.processes, "KILL", this.#server.product.orElse)}`,
     );
-    this.writablePaths = [config.data];
+    const { readOnlyFile } = config;
+    // systemd may restart the killed server before the first job has written that file.
+    const sealFirst = ['"$1" "$2" "$3" "$4" "$5"; shift 5; exec "$@"', "sh", ...this.#server.sealCommand];
+    this.stopCommand = readOnlyFile === undefined ? kill : ["/bin/sh", "-c", ...sealFirst, ...kill];
+    this.writablePaths = [config.data, ...(readOnlyFile === undefined ? [] : [dirname(readOnlyFile)])];
     this.#reader = new Reader(this.#server);
     this.#upkeep = new Upkeep(this.#server);
   }
@@ -110,8 +114,10 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     return (await this.#server.mark()).role === "replica";
   }
 
-  protected carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
+  protected async carryOut(job: Change, signal: AbortSignal, report: Report): Promise<string> {
     const server = this.#server;
+    // A failure must stop neither a fence nor a running primary. The upkeep reports it, and a start insists on it.
+    if (job.kind !== "release") await server.seal().catch(() => {});
     switch (job.kind) {
       case "promote":
         return promote(server, job, signal);

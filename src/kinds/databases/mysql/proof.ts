@@ -24,8 +24,9 @@ export async function missingGrants(
   session: Session,
   needed: readonly string[],
   signal: AbortSignal,
+  account?: string,
 ): Promise<string> {
-  const lines = await session.column("SHOW GRANTS", signal);
+  const lines = await session.column(`SHOW GRANTS${account === undefined ? "" : ` FOR ${account}`}`, signal);
   const granted = lines.flatMap((line) => /^GRANT (.*?) ON \*\.\*/.exec(line)?.[1]?.split(/, ?/) ?? []);
   return granted.includes("ALL PRIVILEGES") ? "" : needed.filter((one) => !granted.includes(one)).join(", ");
 }

@@ -1,5 +1,5 @@
 /** This host's server: its files and connections, and how it is started and kept from writing. */
-import { realpath } from "node:fs/promises";
+import { realpath, rm } from "node:fs/promises";
 import { relative, resolve } from "node:path";
 import type { SiteId } from "../../../core/base/ids.js";
 import type { Branch } from "../../../core/model/data-history.js";
@@ -23,6 +23,7 @@ export interface MysqlConfig<Kind = string> extends ServerConfig {
   readonly kind: Kind;
   readonly secretFile: string;
   readonly config: string | null;
+  readonly readOnlyFile?: string;
   readonly bin: string | null;
   readonly user: string;
   readonly tls?: Omit<DatabaseTls, "mode">;
@@ -70,6 +71,19 @@ const HOLDS_LOCK = `stat -Lc '%d %i' ibdata1 aria_log_control | while read -r d 
 
 export function isOn(value = ""): boolean {
   return /^(1|on|true)$/i.test(value);
+}
+
+/** Reads what `--print-defaults` prints. */
+export function parseOptions(printed: string): Record<string, string> {
+  const values: Record<string, string> = {};
+  for (const option of printed.split(/\s--(?:loose[-_])?/).slice(1)) {
+    const [, negation, name = "", value = "ON"] =
+      /^(skip[-_]|disable[-_])?([\w-]*)(?:=(.*))?/.exec(option) ?? [];
+    const key = name.replaceAll("-", "_");
+    if (key === "plugin_load_add") values[key] = `${values[key] ?? ""};${value}`;
+    else values[key] = negation ? "OFF" : value;
+  }
+  return values;
 }
 
 export class Server extends Service {
@@ -139,14 +153,7 @@ export class Server extends Service {
       return this.#options.values;
     const command = [...(await this.owner()).prefix, ...(await this.command()), "--print-defaults"];
     const printed = await run("reading the server's options", command, { timeoutMs: 5000 });
-    const values: Record<string, string> = {};
-    for (const option of printed.split(/\s--(?:loose[-_])?/).slice(1)) {
-      const [, negation, name = "", value = "ON"] =
-        /^(skip[-_]|disable[-_])?([\w-]*)(?:=(.*))?/.exec(option) ?? [];
-      const key = name.replaceAll("-", "_");
-      if (key === "plugin_load_add") values[key] = `${values[key] ?? ""};${value}`;
-      else values[key] = negation ? "OFF" : value;
-    }
+    const values = parseOptions(printed);
     JSON.parse((await this.text("mysqld-auto.cnf")) || "{}", (name, entry) => {
       if (typeof entry?.Value === "string") values[name] = entry.Value;
       return entry;
@@ -169,11 +176,38 @@ export class Server extends Service {
     return isOn(options[this.dialect.readOnly]) && isOn(options["read_only"] ?? "ON");
   }
 
+  /** A command that writes `readOnlyFile`, unless that is there. */
+  get sealCommand(): string[] {
+    const script = `[ -z "$0" ] || [ -s "$0" ] || { umask 022; printf '[mysqld]\\n%s = ON\\n' "$1" > "$0.$$" && sync "$0.$$" && mv "$0.$$" "$0" && sync "\${0%/*}"; }`;
+    return ["/bin/sh", "-c", script, this.config.readOnlyFile ?? "", this.dialect.readOnly];
+  }
+
+  /** Whether `readOnlyFile` has yet to be written, as it has while the group is only observed. */
+  async lacksSeal(): Promise<boolean> {
+    const { readOnlyFile } = this.config;
+    return readOnlyFile !== undefined && !(await exists(readOnlyFile));
+  }
+
+  async seal(): Promise<void> {
+    if (!(await this.lacksSeal())) return;
+    await run(`writing ${this.config.readOnlyFile}`, this.sealCommand);
+    this.#options = null;
+  }
+
+  /** The operator's own option file may still make it start read-only. */
+  async allowWritableStart(): Promise<void> {
+    const { readOnlyFile } = this.config;
+    if (readOnlyFile !== undefined) await rm(readOnlyFile, { force: true });
+    this.#options = null;
+  }
+
   async requireReadOnlyStart(): Promise<void> {
     const { name, readOnly } = this.dialect;
+    const { readOnlyFile } = this.config;
+    const line = readOnlyFile === undefined ? `${readOnly} = ON` : `!include ${readOnlyFile}`;
     if (!(await this.startsReadOnly(0)))
       throw new DatabaseError(
-        `${name} would start writable: add \`${readOnly} = ON\` to its option file, and remove any setting that turns read-only off`,
+        `${name} would start writable: add \`${line}\` to its option file, and remove any setting that turns read-only off`,
         "database_setup",
       );
   }
@@ -228,6 +262,7 @@ export class Server extends Service {
   async boot(signal: AbortSignal): Promise<State> {
     const isNew = !(await this.isRunning());
     if (isNew) {
+      await this.seal();
       await this.requireReadOnlyStart();
       await this.#markReadOnly();
       // MySQL does not start while the pid in this file exists, even as a zombie.

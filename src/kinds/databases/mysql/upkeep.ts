@@ -66,6 +66,8 @@ export class Upkeep {
   async #tasks(session: Session, signal: AbortSignal): Promise<Task[]> {
     const server = this.#server;
     const [state, mark] = [await server.state(signal, session), await server.mark()];
+    if (mark.role !== undefined && (await server.lacksSeal()))
+      return [() => server.seal().then(() => "it starts read-only again")];
     if (state.isWritable) {
       const events =
         mark.role === "primary" ? await eventsToResume(server, session, this.#source, signal) : [];

@@ -9,7 +9,7 @@ import { bufferProblem, obstacles } from "./full-sync.js";
 import { readMarker } from "./marker.js";
 import { readSeal } from "./seal.js";
 import type { Server } from "./server.js";
-import { isRefused, type Session } from "./session.js";
+import { type Fields, isRefused, type Session } from "./session.js";
 import { expiring, NO_TLS, streamProblem } from "./tls.js";
 import { settingDifferences, userDifferences } from "./unreplicated.js";
 
@@ -26,6 +26,20 @@ const COMMANDS = [
   "client unpause",
   "bgsave",
 ];
+
+/** The accepted values, of which the first is recommended. */
+const REQUIRED = {
+  appendonly: ["yes"],
+  appendfsync: ["everysec", "always"],
+  "replica-read-only": ["yes"],
+  loglevel: ["notice", "verbose", "debug"],
+};
+
+export function unmetSettings(settings: Fields): (readonly [name: string, wanted: string])[] {
+  return Object.entries(REQUIRED)
+    .filter(([name, values]) => !values.includes(settings[name] ?? ""))
+    .map(([name, [wanted = ""]]) => [name, wanted]);
+}
 
 export async function check(server: Server, signal: AbortSignal): Promise<HostFault[]> {
   const faults: HostFault[] = [];
@@ -126,16 +140,8 @@ async function checkServer(server: Server, session: Session, add: Add): Promise<
   for (const [key, written, used = ""] of paths)
     if ((await realpath(written).catch(() => written)) !== (await realpath(used).catch(() => used)))
       add(`\`${key}\` is ${written}, but the server uses ${used || "none"}: correct it`, true);
-  const expect = (name: string, ...values: string[]): void => {
-    if (values.includes(settings[name] ?? "")) return;
-    add(
-      `${name} is ${settings[name]}: run \`CONFIG SET ${name} ${values[0]}\`, and then set it in ${config}`,
-    );
-  };
-  expect("appendonly", "yes");
-  expect("appendfsync", "everysec", "always");
-  expect("replica-read-only", "yes");
-  expect("loglevel", "notice", "verbose", "debug");
+  for (const [name, wanted] of unmetSettings(settings))
+    add(`${name} is ${settings[name]}: run \`CONFIG SET ${name} ${wanted}\`, and then set it in ${config}`);
   if (!settings["logfile"])
     add(
       `without a log, a restarted replica may need \`rejoin --discard\`: set \`logfile\` in ${config}, and restart`,
