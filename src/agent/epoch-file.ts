@@ -7,7 +7,7 @@
  * need a majority. An unreadable file is therefore reported and ignored, and does not keep a site from serving.
  */
 
-import { stat } from "node:fs/promises";
+import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { mayStartBypassed } from "../core/agent/bypass.js";
 import type { GroupMemory, Memory } from "../core/agent/contract.js";
@@ -50,6 +50,18 @@ export async function newGroups(
     const own = ownValue(memory, name);
     return own === undefined ? !isInDoubt : own.ungated === true;
   });
+}
+
+/** Erases these groups. An empty file would count as damaged, so it is removed. */
+export async function forgetEpochs(
+  directory: string,
+  owner: Owner,
+  groups: readonly string[],
+): Promise<void> {
+  const { file, memory } = await EpochFile.read(directory, owner);
+  const kept = Object.entries(memory).filter(([group]) => !groups.includes(group));
+  if (kept.length === Object.keys(memory).length) return;
+  await (kept.length === 0 ? rm(epochPath(directory)) : file.replace(Object.fromEntries(kept)));
 }
 
 export interface OpenedEpochs {
@@ -95,8 +107,12 @@ export class EpochFile {
   }
 
   /** Makes them durable; one call at a time. Rejects with a StorageError. */
-  async write(memory: Memory): Promise<void> {
-    const all = { ...this.#known, ...memory };
+  write(memory: Memory): Promise<void> {
+    return this.replace({ ...this.#known, ...memory });
+  }
+
+  /** The same, but any other group is forgotten. */
+  async replace(all: Memory): Promise<void> {
     const each = (of: "seen" | "own"): Content["epochs"] =>
       Object.fromEntries(Object.entries(all).map(([group, epochs]) => [group, epochs[of]]));
     const marks = Object.entries(all).flatMap(([group, { ungated }]) =>

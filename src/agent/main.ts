@@ -37,6 +37,8 @@ import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
 import { watchProcess } from "./host/watch-process.js";
+import { Departures } from "./leave/departures.js";
+import { forgetPastEpochs, freedGroups, withoutLeft } from "./leave/record.js";
 import { Links } from "./links.js";
 import { loadMembers, saveMembers } from "./members-file.js";
 import { AgentRuntime } from "./runtime.js";
@@ -102,10 +104,11 @@ export function keepAgent(config: AgentConfig, log: Log): () => Promise<void> {
  * `relieve`: ends a running agent of this name. It is called as late as possible, when little is left that can fail.
  */
 export async function startAgent(
-  config: AgentConfig,
+  written: AgentConfig,
   log: Log,
   relieve?: () => Promise<void>,
 ): Promise<RunningAgent> {
+  const config = withoutLeft(written, (message) => log.warn({}, message));
   const { cluster, agent, site, groups, dataDir, warnings = [] } = config;
   for (const problem of warnings) log.warn({ code: problem.code }, formatProblem(problem));
   warnOfCommands(groups.flatMap(commandsOfAgent), log);
@@ -136,12 +139,13 @@ export async function startAgent(
     release ??= await claimName(`${cluster}/${agent}`, NAME_MS);
     isHostTaken = true;
     forgetRemovedDatabases(config);
+    await forgetPastEpochs({ cluster, agent, dataDir });
     const fresh = await newGroups(
       dataDir,
       config,
       groups.map(({ group }) => group),
     );
-    const { turn, openGates, bypassed = [] } = await host.start(fresh);
+    const { turn, openGates, bypassed = [] } = await host.start([...fresh, ...freedGroups(config)]);
     const deadlines: Record<string, number> = {};
     for (const [group, services] of host.services) deadlines[group] = await services.adopt();
     const saved = loadHandover(config, turn);
@@ -214,6 +218,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     watches,
     services: Object.fromEntries([...host.services].map(([group, { needMs }]) => [group, needMs])),
   });
+  new Departures(config, host, databases, log);
   const ending = new AbortController();
   let end: (code: number) => void = () => undefined;
   const ended = new Promise<number>((resolve) => {

@@ -5,6 +5,7 @@
  * ends, and follows it instead of restarting the unit.
  */
 import { renameSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig, AgentConfigResult } from "../config/agent-file.js";
 import { storageError } from "../format/storage-error.js";
@@ -18,6 +19,8 @@ import { type RunningAgent, startAgent } from "./main.js";
 import { type ReloadCommand, reloadCommand } from "./reload.js";
 
 export interface AgentOptions {
+  /** The path of the agent's file. */
+  readonly file?: string;
   readonly pidFile?: string;
   readonly logLevel?: LogLevel;
   readonly logFormat?: LogFormat;
@@ -36,7 +39,7 @@ export async function runAgent(loaded: AgentConfigResult, options: AgentOptions)
     command?.finish(EXIT_CONFIG);
     return EXIT_CONFIG;
   }
-  const { config } = loaded;
+  const config = { ...loaded.config, ...(options.file !== undefined && { file: resolve(options.file) }) };
   const own = log.child({ agent: config.agent });
   const signals = new Signals(own);
   try {

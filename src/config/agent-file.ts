@@ -58,6 +58,8 @@ import { buildHook } from "./step-schema.js";
 export interface AgentConfig extends HostConfig {
   /** Set by the witness in whose process the agent runs; no key of the file. */
   readonly inWitness?: true;
+  /** The path of the file, set by the process that runs the agent; no key of the file. */
+  readonly file?: string;
   readonly site: SiteId;
   /** Problems that `agent check` rejects but startup tolerates. Absent: none. */
   readonly warnings?: readonly ConfigProblem[];

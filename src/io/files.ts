@@ -3,7 +3,7 @@
  * only when its directory has been synced too (etcd #6378 lost a file that way).
  */
 import { constants } from "node:fs";
-import { mkdir, open, rename, stat } from "node:fs/promises";
+import { mkdir, open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { StorageError, storageError } from "../format/storage-error.js";
 
@@ -26,6 +26,24 @@ export async function replaceFile(path: string, content: string): Promise<void> 
   const handle = await open(draft, "w", 0o600);
   try {
     await handle.writeFile(content);
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+  await rename(draft, path);
+  await syncDirectory(dirname(path));
+}
+
+/** The same for somebody else's file, which keeps its owner and mode. Its folder may be another user's. */
+export async function rewriteFile(path: string, content: string): Promise<void> {
+  const { uid, gid, mode } = await stat(path);
+  const draft = `${path}.pointsman-new`;
+  await rm(draft, { force: true });
+  const handle = await open(draft, "wx", 0o600);
+  try {
+    await handle.writeFile(content);
+    await handle.chown(uid, gid);
+    await handle.chmod(mode & 0o777);
     await handle.sync();
   } finally {
     await handle.close();

@@ -6,7 +6,7 @@
  */
 
 import { randomInt } from "node:crypto";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { AgentConfig } from "../config/agent-file.js";
 import { commandsOfCluster } from "../config/commands.js";
 import { witnessCost } from "../config/cost.js";
@@ -160,7 +160,7 @@ async function load(
   const loaded = { identity: { cluster, witness }, localFile, local, own: own ?? null };
   if (agentFile === undefined) return { ...loaded, agent: null };
   const agent = await loadInChild("agent", agentFile);
-  if (agent.kind === "accepted") return { ...loaded, agent: agent.config };
+  if (agent.kind === "accepted") return { ...loaded, agent: { ...agent.config, file: resolve(agentFile) } };
   return refuseFile(agent.errors, log);
 }
 

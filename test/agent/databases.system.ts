@@ -47,6 +47,8 @@ function stage(t: TestContext, overrides: Partial<Database> = {}) {
     check: async () => [],
     whyNoWrites: async () => null,
     directories: async () => [],
+    describeLeave: async () => ({}),
+    leave: async () => {},
     close: async () => {},
     stopCommand: ["rm", "-f", file],
     writablePaths: [],

@@ -22,7 +22,8 @@ export function prefixOn({ address, prefix, interface: device }: VirtualAddress)
 }
 
 /** Adds it, or extends its lifetime. Unit: s. */
-export function addCommands(one: VirtualAddress, lifetime: number): string[] {
+export function addCommands(one: VirtualAddress, seconds: number): string[] {
+  const lifetime = Number.isFinite(seconds) ? seconds : "forever";
   const { address, prefix, interface: device } = one;
   const own = prefixOn(one);
   const place = `${address}/${own} dev ${device}`;

@@ -32,6 +32,10 @@ export class BirdRoute implements Route {
     this.#enabledAt = now;
   }
 
+  keep(): Promise<void> {
+    return this.#send("enable");
+  }
+
   async withdraw(): Promise<void> {
     this.#enabledAt = null;
     await this.#send("disable");

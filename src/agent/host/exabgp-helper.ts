@@ -22,6 +22,7 @@ import {
 } from "../../io/limits/host.js";
 import { IGNORED_SIGNALS, ignoreStraySignals } from "../../io/signals.js";
 import {
+  CAN_KEEP,
   type ExabgpOrder,
   formatSavedRoute,
   parseSavedRoute,
@@ -121,9 +122,13 @@ function withdraw(route: string): void {
   if (announced.delete(route)) saveRoutes();
 }
 
-function execute({ prefix, nextHop, epoch, untilMs }: ExabgpOrder): void {
+function execute({ prefix, nextHop, epoch, untilMs, isKept }: ExabgpOrder): void {
   const route = `${prefix} next-hop ${nextHop}`;
   if (!keep({ route, untilMs: untilMs ?? 0 })) return;
+  if (isKept) {
+    clearTimeout(announced.get(route)?.timer);
+    announced.delete(route);
+  }
   saveRoutes();
   // ExaBGP ignores duplicates. The newest epoch has the lowest metric.
   process.stdout.write(`announce route ${route} med ${Math.max(0, 2 ** 31 - epoch)}\n`);
@@ -137,7 +142,8 @@ function listen(socket: Socket): void {
   socket.on("data", (text: string) => {
     const lines = (rest + text).split("\n");
     rest = lines.pop() ?? "";
-    const orders = lines.map(readOrder);
+    if (lines.includes(CAN_KEEP)) socket.write("ok\n");
+    const orders = lines.filter((line) => line !== CAN_KEEP).map(readOrder);
     if (orders.includes(null) || rest.length > EXABGP_ORDER_BYTES_MAX) {
       warn("an order could not be read; its connection is closed");
       socket.destroy();

@@ -14,7 +14,12 @@ export interface ExabgpOrder {
   readonly epoch: number;
   /** On the host's monotonic clock, ms; null: withdraw now. */
   readonly untilMs: number | null;
+  /** The group leaves: the route is announced, and never withdrawn. */
+  readonly isKept?: true;
 }
+
+/** A line that is answered like an order, by a helper that knows `isKept`. */
+export const CAN_KEEP = "can keep";
 
 /** Parses an order; null if the line is invalid. */
 export function readOrder(line: string): ExabgpOrder | null {
@@ -25,11 +30,11 @@ export function readOrder(line: string): ExabgpOrder | null {
   } catch {
     return null;
   }
-  const { prefix, nextHop, epoch, untilMs } = value ?? {};
+  const { prefix, nextHop, epoch, untilMs, isKept } = value ?? {};
   if (typeof prefix !== "string" || typeof nextHop !== "string") return null;
   if (!isRoute(prefix, nextHop) || !isCount(epoch)) return null;
   if (untilMs !== null && !Number.isFinite(untilMs)) return null;
-  return { prefix, nextHop, epoch, untilMs: untilMs as number | null };
+  return { prefix, nextHop, epoch, untilMs: untilMs as number | null, ...(isKept === true && { isKept }) };
 }
 
 /** An announced route, as saved in the helper's file: one per line. */

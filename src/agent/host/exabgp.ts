@@ -4,10 +4,10 @@
  * The connection stays open as long as the agent lives, because a helper of release 0.2.0 withdraws when it ends.
  */
 import { createConnection, type Socket } from "node:net";
-import { ROUTE_ANSWER_MS_MAX } from "../../io/limits/host.js";
-import type { ExabgpOrder } from "./exabgp-order.js";
+import { EXABGP_ROUTE_MS_MAX, ROUTE_ANSWER_MS_MAX } from "../../io/limits/host.js";
+import { CAN_KEEP, type ExabgpOrder } from "./exabgp-order.js";
 import { HostError } from "./host-error.js";
-import type { Route, RouteLease } from "./route.js";
+import { hostMs, type Route, type RouteLease } from "./route.js";
 
 export class ExabgpRoute implements Route {
   readonly #path: string;
@@ -25,6 +25,10 @@ export class ExabgpRoute implements Route {
     return this.#sendOrder(epoch, untilMs);
   }
 
+  keep(epoch: number): Promise<void> {
+    return this.#sendOrder(epoch, hostMs() + EXABGP_ROUTE_MS_MAX, true);
+  }
+
   withdraw(): Promise<void> {
     return this.#sendOrder(0, null);
   }
@@ -34,8 +38,14 @@ export class ExabgpRoute implements Route {
     this.#socket = null;
   }
 
-  async #sendOrder(epoch: number, untilMs: number | null): Promise<void> {
-    const order: ExabgpOrder = { prefix: this.#prefix, nextHop: this.#nextHop, epoch, untilMs };
+  async #sendOrder(epoch: number, untilMs: number | null, isKept = false): Promise<void> {
+    const order: ExabgpOrder = {
+      prefix: this.#prefix,
+      nextHop: this.#nextHop,
+      epoch,
+      untilMs,
+      ...(isKept && { isKept }),
+    };
     try {
       await this.#ask(`${JSON.stringify(order)}\n`);
     } catch (error) {
@@ -77,6 +87,19 @@ export class ExabgpRoute implements Route {
       socket.write(line);
     });
   }
+}
+
+/** Whether the helper answers, and knows `isKept`. An older one hangs up. It changes no route. */
+export function canKeepRoutes(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = createConnection(path).setTimeout(ROUTE_ANSWER_MS_MAX);
+    const end = (answer: boolean) => (): void => {
+      socket.destroy();
+      resolve(answer);
+    };
+    socket.on("data", end(true)).on("error", end(false)).on("close", end(false)).on("timeout", end(false));
+    socket.write(`${CAN_KEEP}\n`);
+  });
 }
 
 /**

@@ -23,17 +23,19 @@ const FEED_MS = 1000;
 
 export class LinuxHost implements Host {
   /** By group, for those that have any. */
-  readonly services: ReadonlyMap<string, HostedServices>;
+  readonly services: Map<string, HostedServices>;
   readonly #config: HostConfig;
   readonly #onProblem: OnProblem;
   readonly #gate: Gate;
-  readonly #groups: ReadonlyMap<string, HostedGroup>;
+  readonly #groups: Map<string, HostedGroup>;
+  /** The groups that are leaving. They are in neither map above, so nothing else touches them. */
+  readonly #leaving = new Map<string, { work: HostedGroup; services: HostedServices | undefined }>();
   readonly #watchdog: Watchdog | null;
   #feeding: NodeJS.Timeout | null = null;
 
   constructor(config: HostConfig, onProblem: OnProblem) {
     this.#config = config;
-    this.services = servicesOf(config);
+    this.services = new Map(servicesOf(config));
     this.#onProblem = onProblem;
     const { cluster, agent, groups } = config;
     this.#gate = new Gate({
@@ -126,6 +128,32 @@ export class LinuxHost implements Host {
     return this.#gate.updateAllowed(groups);
   }
 
+  /** The first step of `pointsman leave`: from now on, the core's effects for the group are ignored. */
+  letGo(group: string): void {
+    const work = this.#groups.get(group);
+    if (work === undefined) return;
+    this.#leaving.set(group, { work, services: this.services.get(group) });
+    this.#groups.delete(group);
+    this.services.delete(group);
+  }
+
+  /** After `letGo`: a primary serves without a time limit, and a standby's gate is shut. Rejects with the reason. */
+  async release(group: string, role: "primary" | "standby" | "observed"): Promise<void> {
+    const { work, services } = this.#leaving.get(group) ?? {};
+    if (role === "primary") {
+      services?.deadline.write(Number.POSITIVE_INFINITY);
+      await work?.keep();
+    } else if (role === "standby") {
+      await Promise.all([work?.close(), services?.stop()]);
+      await work?.idle();
+    }
+  }
+
+  /** The last step: all traffic of the group passes, until the next process leaves its rules out. */
+  async removeGate(group: string): Promise<void> {
+    await this.#leaving.get(group)?.work.bypass();
+  }
+
   isBypassed(group: string): boolean {
     return this.#gate.isBypassed(group);
   }
@@ -165,12 +193,14 @@ export class LinuxHost implements Host {
   }
 
   async stop(): Promise<void> {
-    if (this.#groups.size === 0) return;
+    if (this.#config.groups.length === 0) return;
+    for (const { work } of this.#leaving.values()) work.leave();
     const groups = [...this.#groups.values()];
     const gated = [...this.#groups].filter(([name]) => !this.isBypassed(name));
     await Promise.all(gated.map(([, group]) => group.close().catch(() => {})));
     const isTidy = (await Promise.all(groups.map((group) => group.end()))).every((one) => one);
-    await this.#gate.stop(isTidy);
+    // A standby whose departure is incomplete may still have an address to guard.
+    await this.#gate.stop(isTidy && [...this.#leaving.keys()].every((name) => this.isBypassed(name)));
     // Without a watchdog they are left to their deadline, so that an agent that is back in time has restarted nothing.
     if (this.#feeding !== null)
       await Promise.allSettled([...this.services.values()].map((one) => one.stop()));
@@ -183,8 +213,9 @@ export class LinuxHost implements Host {
   }
 
   async leave(): Promise<HostHandover | null> {
-    if (this.#groups.size === 0) return null;
+    if (this.#config.groups.length === 0) return null;
     const groups = [...this.#groups.values()];
+    for (const { work } of this.#leaving.values()) work.leave();
     const turn = await this.#gate.leave();
     for (const group of groups) group.leave();
     if (this.#feeding !== null) clearInterval(this.#feeding);
@@ -201,6 +232,7 @@ export class LinuxHost implements Host {
 
   #bird(): HostHandover["bird"] {
     return this.#config.groups
+      .filter(({ group }) => !this.#leaving.has(group))
       .flatMap(({ routes }) => routes)
       .flatMap((route) =>
         route.kind === "bird" ? [{ socket: route.socket, protocol: route.protocol }] : [],
@@ -213,6 +245,7 @@ export class LinuxHost implements Host {
 
   async #carryOut(name: string, work: (group: HostedGroup) => Promise<void>): Promise<string | null> {
     const group = this.#groups.get(name);
+    if (this.#leaving.has(name)) return null;
     if (group === undefined) return `the agent's file has no group ${name}`;
     try {
       await work(group);

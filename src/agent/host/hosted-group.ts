@@ -177,6 +177,25 @@ export class HostedGroup {
     return this.#enqueue(() => this.#gate.bypass(this.#group));
   }
 
+  /** Serves from now on without a lease: the gate is bypassed, and addresses and routes have no time limit. */
+  keep(): Promise<void> {
+    return this.#enqueue(async () => {
+      const epoch = this.#lease?.epoch ?? 0;
+      const wasServing = this.#isServing;
+      await this.#gate.bypass(this.#group);
+      this.#lease = null;
+      // The last renewal must not put a time limit back.
+      await this.#behind;
+      await this.#addresses.adopt();
+      const [refused] = await Promise.all([
+        this.#addresses.take(Number.POSITIVE_INFINITY),
+        ...this.#routes.map((route) => route.keep(epoch)),
+      ]);
+      if (!wasServing) this.#announcer.announce(this.#addresses.held);
+      throwAll(refused.filter(isBlocking));
+    });
+  }
+
   /** A link has recovered. */
   announce(): void {
     this.#announcer.again();
@@ -204,10 +223,7 @@ export class HostedGroup {
     // A renewal does not wait for this, and may have been overtaken by a `close`.
     if (this.#isServing && (isNew || this.#addresses.held.length !== this.#announcer.count))
       this.#announcer.announce(this.#addresses.held);
-    // An address added by an operator also serves, guarded by the gate; it is only reported.
-    const blocking = errors.filter(
-      ({ code }) => code !== "hands_address_foreign" && code !== "hands_address_doubtful",
-    );
+    const blocking = errors.filter(isBlocking);
     this.#report(isNew ? errors.filter((error) => !blocking.includes(error)) : errors);
     return blocking;
   }
@@ -240,6 +256,11 @@ function routeOf(route: RouteAnnouncement): Route {
   return route.kind === "bird"
     ? new BirdRoute(route.socket, route.protocol)
     : new ExabgpRoute(route.socket, route.prefix, route.nextHop);
+}
+
+/** An address added by an operator also serves, guarded by the gate; it is only reported. */
+function isBlocking({ code }: HostError): boolean {
+  return code !== "hands_address_foreign" && code !== "hands_address_doubtful";
 }
 
 /** Throws one error that combines them all. */

@@ -32,6 +32,13 @@ export class KeepalivedLease implements Route {
     ]);
   }
 
+  keep(): Promise<void> {
+    return this.#write(async () => [
+      "# The group has left Pointsman, with this host as its primary.",
+      "exit 0",
+    ]);
+  }
+
   withdraw(): Promise<void> {
     return this.#write(async () => ["# This host has no lease.", "exit 1"]);
   }

@@ -16,6 +16,8 @@ export interface RouteLease {
 export interface Route {
   /** Announces, or keeps announcing. Rejects with `hands_route_failed`. */
   announce(lease: RouteLease): Promise<void>;
+  /** Announces without a time limit, for a group that leaves. Rejects with `hands_route_failed`. */
+  keep(epoch: number): Promise<void>;
   /** Withdraws, including what a previous process announced. Rejects with `hands_route_failed`. */
   withdraw(): Promise<void>;
   close(): void;

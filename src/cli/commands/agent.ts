@@ -33,7 +33,7 @@ export function registerAgent(program: Command, cli: Cli): void {
     const { loadAgentFile } = await import("../../agent/checked-file.js");
     const loading = loadAgentFile(config, options.pidFile);
     const { runAgent } = await import("../../agent/process.js");
-    cli.finish(await runAgent(await loading, options));
+    cli.finish(await runAgent(await loading, { ...options, file: config }));
   });
   const file = (): string => agent.opts<AgentOptions>().config;
   registerCheck(agent, file, cli);
@@ -125,11 +125,13 @@ async function installRules(config: AgentConfig): Promise<string> {
   const { HostError } = await import("../../agent/host/host-error.js");
   const table = tableName(config.cluster, config.agent);
   const { ungatedGroups } = await import("../../agent/epoch-file.js");
+  const { freedGroups } = await import("../../agent/leave/record.js");
+  if (config.groups.length === 0) return "no group needs rules";
   const bypassed = await ungatedGroups(config.dataDir, config);
   const except =
     bypassed.length === 0 ? "" : `, except that of ${bypassed.join(", ")} (only observed so far)`;
   try {
-    return (await installShutGate(config, bypassed))
+    return (await installShutGate(config, [...bypassed, ...freedGroups(config)]))
       ? `table inet ${table} is installed and blocks the traffic${except}; an agent opens it`
       : `table inet ${table} already exists and was not changed`;
   } catch (error) {
@@ -146,5 +148,6 @@ async function loadFile(path: string, cli: Cli): Promise<AgentConfig> {
   if (loaded.kind === "refused")
     throw new CliError(EXIT.config, "config", loaded.errors.map(formatProblem).join("\n"));
   for (const problem of loaded.config.warnings ?? []) cli.note(`warning  ${formatProblem(problem)}`);
-  return loaded.config;
+  const { withoutLeft } = await import("../../agent/leave/record.js");
+  return withoutLeft(loaded.config, (message) => cli.note(`warning  ${message}`));
 }

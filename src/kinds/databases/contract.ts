@@ -37,7 +37,10 @@ export interface DatabasePlace {
   readonly hasLease: string;
 }
 
-/** Opening one changes nothing, and neither do `read` and `check`. Only `whyNoWrites` rejects. */
+/** What `pointsman leave` tells the operator beforehand. An obstacle includes its remedy. */
+export type LeaveNotes = Partial<Record<"steps" | "warnings" | "obstacles", readonly string[]>>;
+
+/** Opening one changes nothing, and neither do `read` and `check`. Only `whyNoWrites` and the two calls for leaving reject. */
 export interface Database {
   /** Called several times a second, also during a job. Answers within a second. */
   read(): Promise<DataFacts>;
@@ -60,6 +63,10 @@ export interface Database {
   readonly writablePaths: readonly string[];
   /** Further such paths, which a copy would need, as far as the other sites answer. Never rejects. */
   pathsForCopy?(): Promise<readonly string[]>;
+  /** What `leave` would do. Changes nothing. */
+  describeLeave(isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes>;
+  /** After the `release` job, outside the agent's sandbox: what else it needs to keep its role without an agent. */
+  leave(isPrimary: boolean, signal: AbortSignal): Promise<void>;
   /** Closes its connections, and leaves the server as it is. */
   close(): Promise<void>;
 }

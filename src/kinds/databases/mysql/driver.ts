@@ -4,13 +4,14 @@ import type { DataFacts } from "../../../core/model/data.js";
 import type { Branch, DataHistory } from "../../../core/model/data-history.js";
 import { type HostFault, isCaution } from "../../../core/model/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
-import type { Change, Database, DatabasePlace } from "../contract.js";
+import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { diskProblem } from "../disks.js";
 import { Driver, type Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { killScript, ownersCommand } from "../programs.js";
 import { check } from "./check.js";
 import { FORGOTTEN, forgetErrant } from "./errant.js";
+import { describeLeave, leave } from "./leave.js";
 import { MARIADB } from "./mariadb.js";
 import { MYSQL } from "./mysql.js";
 import { drain, inspect, open, promote, release, verify } from "./primary.js";
@@ -147,6 +148,14 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     if (faults.every(isCaution) && tookMs > SLOW_CHECK_MS)
       this.#passed = { untilMs: startMs + 10 * tookMs, cautions: faults };
     return faults;
+  }
+
+  describeLeave(isPrimary: boolean): Promise<LeaveNotes> {
+    return describeLeave(this.#server, isPrimary);
+  }
+
+  leave(isPrimary: boolean, signal: AbortSignal): Promise<void> {
+    return leave(this.#server, isPrimary, signal);
   }
 
   async close(): Promise<void> {

@@ -5,11 +5,12 @@ import type { Branch, DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import { oneLine } from "../../../io/log/printable.js";
-import type { Change, Database, DatabasePlace } from "../contract.js";
+import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { writablePaths } from "../postgresql/driver.js";
 import { inspect } from "../postgresql/history.js";
+import { abandonedSlots, describeSlots } from "../postgresql/leave.js";
 import { verify, WRITE } from "../postgresql/primary.js";
 import { stopCommand } from "../postgresql/processes.js";
 import { ProfileUpkeep } from "../postgresql/profile.js";
@@ -166,6 +167,17 @@ export class Patroni extends Driver implements Database {
 
   check(): Promise<readonly HostFault[]> {
     return check(this.#member, this.#config, this.#reader.session);
+  }
+
+  describeLeave(_isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes> {
+    return describeSlots(this.#member, signal);
+  }
+
+  /** Patroni drops a slot that its configuration no longer names, and would create any other again. */
+  async leave(_isPrimary: boolean, signal: AbortSignal): Promise<void> {
+    if ((await this.#member.role(signal)) !== "primary") return;
+    const slots = (await abandonedSlots(this.#member, signal)).map((name) => [name, null]);
+    if (slots.length > 0) await this.#member.cluster.patch({ slots: Object.fromEntries(slots) }, signal);
   }
 
   async close(): Promise<void> {

@@ -5,13 +5,14 @@ import { dirname, join } from "node:path";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { Branch, DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
-import type { Change, Database, DatabasePlace } from "../contract.js";
+import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report } from "../driver.js";
 import { check } from "./check.js";
 import { drain } from "./drain.js";
 import { GuardUpkeep } from "./guard-upkeep.js";
 import { inspect } from "./history.js";
 import type { PostgresqlConfig } from "./installation.js";
+import { abandonedSlots, describeSlots } from "./leave.js";
 import { promote, release, sync, verify } from "./primary.js";
 import { stopCommand } from "./processes.js";
 import { ProfileUpkeep } from "./profile.js";
@@ -21,6 +22,7 @@ import { rejoin } from "./rejoin.js";
 import { unblock } from "./replay.js";
 import { Server } from "./server.js";
 import { SlotUpkeep } from "./slot-upkeep.js";
+import { dropIdleSlots } from "./slots.js";
 import { Streams } from "./streams.js";
 import { directories } from "./writes.js";
 
@@ -117,6 +119,14 @@ export class Postgresql extends Driver implements Database {
 
   check(isSynchronous: boolean | null): Promise<readonly HostFault[]> {
     return check(this.#server, this.#reader.session, isSynchronous);
+  }
+
+  describeLeave(_isPrimary: boolean, signal: AbortSignal): Promise<LeaveNotes> {
+    return describeSlots(this.#server, signal);
+  }
+
+  async leave(_isPrimary: boolean, signal: AbortSignal): Promise<void> {
+    if ((await abandonedSlots(this.#server, signal)).length > 0) await dropIdleSlots(this.#server, signal);
   }
 
   async close(): Promise<void> {

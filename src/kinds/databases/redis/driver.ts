@@ -4,7 +4,7 @@ import type { DataFacts } from "../../../core/model/data.js";
 import type { DataHistory } from "../../../core/model/data-history.js";
 import type { HostFault } from "../../../core/model/readiness.js";
 import { abortAfter, withDeadline } from "../../../io/deadline.js";
-import type { Change, Database, DatabasePlace } from "../contract.js";
+import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
 import { check } from "./check.js";
 import { Heartbeat } from "./heartbeat.js";
@@ -191,6 +191,18 @@ export class Redis extends Driver implements Database {
   check(): Promise<readonly HostFault[]> {
     return scoped(abortAfter(5000), (signal) => check(this.#server, signal));
   }
+
+  async describeLeave(): Promise<LeaveNotes> {
+    const { config } = this.#server.config;
+    return {
+      warnings: [
+        `keep the line \`include "${config}.pointsman"\` in ${config}: it gives the server its role`,
+      ],
+    };
+  }
+
+  /** The `release` job has stored the role. */
+  async leave(): Promise<void> {}
 
   async close(): Promise<void> {
     this.#heartbeat.end();

@@ -1,0 +1,125 @@
+/**
+ * Takes groups out of a running agent's hands. Every step can be repeated, after a kill or a reboot.
+ *
+ * A primary first loses every time limit, which takes milliseconds and needs nothing outside the agent's sandbox. Only
+ * then comes the slow work that lasts beyond a reboot. A standby goes the other way round: its gate stays shut until
+ * nothing is left behind it that could serve.
+ */
+import type { AgentConfig } from "../../config/agent-file.js";
+import type { Log } from "../../io/log/log.js";
+import { messageOf } from "../../runtime/failure.js";
+import type { HostedDatabase } from "../databases.js";
+import { tryDisk } from "../handover-file.js";
+import type { LinuxHost } from "../host/host.js";
+import { mustSucceed } from "../host/systemctl.js";
+import { asRoot, isAgentUnit } from "./as-root.js";
+import { type Departure, groupsOf, joinPlans, type LeavePlan, type Leaving } from "./contract.js";
+import { leftGroups, recordLeft, withoutLeft } from "./record.js";
+
+export class Departures {
+  readonly #config: AgentConfig;
+  readonly #host: LinuxHost;
+  readonly #databases: ReadonlyMap<string, HostedDatabase>;
+  readonly #log: Pick<Log, "info" | "warn">;
+  /** By group: the release that is under way. */
+  readonly #running = new Map<string, Promise<string | null>>();
+
+  /** Resumes a primary's interrupted departure, so call it before the core's first effect. */
+  constructor(
+    config: AgentConfig,
+    host: LinuxHost,
+    databases: ReadonlyMap<string, HostedDatabase>,
+    log: Pick<Log, "info" | "warn">,
+  ) {
+    this.#config = config;
+    this.#host = host;
+    this.#databases = databases;
+    this.#log = log;
+    for (const [group, { role, isDone }] of leftGroups(config)) {
+      if (isDone) continue;
+      this.#letGo(group);
+      // A standby is safe as it is, and its release depends on what else leaves.
+      if (role !== "standby") void this.release(group, [{ group, role }]);
+    }
+  }
+
+  /** `together`: all groups that leave this host, including this one. Changes nothing, and never rejects. */
+  async describe(group: string, together: readonly Departure[]): Promise<LeavePlan> {
+    try {
+      const leaving = this.#leaving(group, together);
+      if (!groupsOf(leaving.config).includes(group)) return joinPlans([]);
+      tryDisk(this.#config);
+      return await asRoot("describe", { ...leaving, isAgentUnit: isAgentUnit() });
+    } catch (thrown) {
+      return joinPlans([{ obstacles: [messageOf(thrown)] }]);
+    }
+  }
+
+  /** From this call on, the core's effects for the group are ignored. Null: it is done, and on the disk. */
+  release(group: string, together: readonly Departure[]): Promise<string | null> {
+    const running =
+      this.#running.get(group) ??
+      this.#attempt(`${group} has not left yet`, () => this.#release(this.#leaving(group, together))).finally(
+        () => this.#running.delete(group),
+      );
+    this.#running.set(group, running);
+    return running;
+  }
+
+  /** Call it once the witnesses know of the releases, because it may end this process. Null, or what went wrong. */
+  finish(): Promise<string | null> {
+    return this.#attempt("the agent could not finish leaving", async () => {
+      const isLast = groupsOf(withoutLeft(this.#config)).length === 0;
+      const isUnit = isAgentUnit();
+      if (isLast) await this.#host.stop();
+      for (const warning of await asRoot("finish", { config: this.#config, isAgentUnit: isUnit }))
+        this.#log.warn({}, warning);
+      if (isUnit) await mustSucceed([isLast ? "stop" : "reload", "--no-block", "pointsman-agent.service"]);
+      else if (isLast) this.#log.info({}, "the last group has left: this agent can be stopped");
+    });
+  }
+
+  async #release(leaving: Leaving): Promise<void> {
+    const { group, role, config } = leaving;
+    const known = leftGroups(config).get(group);
+    if (known !== undefined && known.role !== role && (known.isDone || known.role === "standby"))
+      throw new Error(`this host has already left ${group} as ${known.role}, not as ${role}`);
+    if (!groupsOf(this.#config).includes(group)) return;
+    if (known?.isDone !== true) {
+      this.#letGo(group);
+      const database = this.#databases.get(group);
+      // A slow or full disk must not let the lease run out.
+      const results = await Promise.allSettled([
+        this.#host.release(group, role),
+        database?.release(role),
+        recordLeft(config, group, { role, isDone: false }),
+      ]);
+      for (const result of results) if (result.status === "rejected") throw result.reason;
+      await asRoot("release", leaving);
+      await recordLeft(config, group, { role, isDone: true });
+      this.#log.info({ event: "left", group }, `${group}: this host has left Pointsman's hands as ${role}`);
+    }
+    await this.#host.removeGate(group);
+  }
+
+  #letGo(group: string): void {
+    this.#host.letGo(group);
+    this.#databases.get(group)?.letGo();
+  }
+
+  #leaving(group: string, together: readonly Departure[]): Leaving {
+    const own = together.find((one) => one.group === group);
+    if (own === undefined) throw new Error(`${group} is not among the groups that leave`);
+    return { ...own, together, config: withoutLeft(this.#config) };
+  }
+
+  async #attempt(what: string, work: () => Promise<void>): Promise<string | null> {
+    try {
+      await work();
+      return null;
+    } catch (thrown) {
+      this.#log.warn({}, `${what}: ${messageOf(thrown)}`);
+      return messageOf(thrown);
+    }
+  }
+}

@@ -1,0 +1,84 @@
+/** The parts of a departure that need root's view of the host. They run in a process of their own (as-root.ts). */
+import type { AgentConfig } from "../../config/agent-file.js";
+import type { GroupResources } from "../../config/host-config.js";
+import { groupsOf, joinPlans, type LeavePlan, type Leaving } from "./contract.js";
+import { describeDatabase, releaseDatabase } from "./database.js";
+import { removeEntries } from "./file-entry.js";
+import { describeNetwork, requireNoAddress } from "./network.js";
+import { describePrograms, stopPrograms } from "./programs.js";
+import { leftGroups, withoutLeft } from "./record.js";
+import { describeRetirement, retire } from "./retire.js";
+import { describeServices, releaseServices } from "./services.js";
+
+interface Supervised {
+  /** The supplied unit runs this agent. */
+  readonly isAgentUnit: boolean;
+}
+
+function resourcesOf({ config, group }: Leaving): GroupResources | undefined {
+  return config.groups.find((one) => one.group === group);
+}
+
+async function describe(leaving: Leaving & Supervised): Promise<LeavePlan> {
+  const { config, group, together } = leaving;
+  const resources = resourcesOf(leaving);
+  const parts = [describeNetwork, describePrograms, describeServices, describeDatabase, describeHooks];
+  const isLast = groupsOf(config).every((name) => together.some((one) => one.group === name));
+  return joinPlans([
+    ...(resources === undefined ? [] : await Promise.all(parts.map((part) => part(leaving, resources)))),
+    describeBalancer(leaving),
+    { steps: [`remove ${group} from ${config.file ?? "the agent's file"}`] },
+    isLast ? await describeRetirement(leaving.isAgentUnit) : {},
+  ]);
+}
+
+function describeHooks({ role }: Leaving, { hooks }: GroupResources): Partial<LeavePlan> {
+  if (hooks.promote === null || role === "observed") return {};
+  const warning =
+    role === "primary"
+      ? "the `promote` hook will not run again: make sure that what it sets up also comes back after a reboot"
+      : "Pointsman cannot see what the hooks start: make sure that none of it runs here, or starts at boot";
+  return { warnings: [warning] };
+}
+
+function describeBalancer({ config, group }: Leaving): Partial<LeavePlan> {
+  const balancer = config.balancers?.find((one) => one.group === group);
+  if (balancer === undefined) return {};
+  if (balancer.kind === "nginx") return { steps: [`leave ${balancer.file} as it is`] };
+  return {
+    steps: [`leave the weights of IPVS service ${balancer.service[1]} as they are`],
+    warnings: [
+      "a reboot resets the weights of IPVS: wherever its servers are set up, give the standby's the weight 0 (`ipvsadm-save -n` prints the present rules)",
+    ],
+  };
+}
+
+async function release(leaving: Leaving): Promise<void> {
+  const resources = resourcesOf(leaving);
+  if (resources === undefined) return;
+  await releaseServices(leaving, resources);
+  await releaseDatabase(leaving, resources);
+  if (leaving.role !== "standby") return;
+  await stopPrograms(leaving, resources);
+  await requireNoAddress(resources);
+}
+
+/** Resolves with warnings. The units go first, because they cannot start with a file that has no group. */
+async function finish({
+  config,
+  isAgentUnit,
+}: { readonly config: AgentConfig } & Supervised): Promise<string[]> {
+  if (groupsOf(withoutLeft(config)).length === 0) await retire(config, isAgentUnit);
+  const gone = [...leftGroups(config)].flatMap(([group, { isDone }]) => (isDone ? group : []));
+  if (config.file === undefined) return [];
+  return removeEntries(config.file, gone).then(
+    () => [],
+    (error: Error) => [`remove ${gone.join(", ")} from ${config.file} yourself: ${error.message}`],
+  );
+}
+
+export const ROOT_TASKS: {
+  readonly describe: typeof describe;
+  readonly release: typeof release;
+  readonly finish: typeof finish;
+} = { describe, release, finish };
