@@ -67,5 +67,9 @@ async function withDatabase<T>(
 ): Promise<T> {
   const opened = await openDatabases({ ...config, groups: [resources] });
   const database = opened.get(resources.group) as Database;
-  return work(database, AbortSignal.timeout(DATABASE_MS)).finally(() => database.close());
+  try {
+    return await work(database, AbortSignal.timeout(DATABASE_MS));
+  } finally {
+    await database.close();
+  }
 }
