@@ -42,6 +42,7 @@ class ServicesWatch {
   dueSinceMs: number | null = null;
   readonly #group: string;
   readonly #manager: ServiceManager;
+  #unboundSinceMs: number | null = null;
   #monoMs = 0;
   #incarnation: number | null = null;
   #index = 0;
@@ -109,6 +110,11 @@ class ServicesWatch {
       const earlyMs = owed.untilMonoMs - host.clock.monoMs(nowMs);
       if (earlyMs > 2) throw new Violation("S11 NoNeedlessStop", `${what} are stopped ${earlyMs} ms early`);
     }
+    const isUnbound = host.isResponsive && this.#manager.runsWithoutLease && isUp;
+    const isBypassOver = this.#manager.isEnabled && host.memory[this.#group]?.ungated !== true;
+    this.#unboundSinceMs = isUnbound && isBypassOver ? (this.#unboundSinceMs ?? nowMs) : null;
+    if (nowMs - (this.#unboundSinceMs ?? nowMs) > STARTED_WITHIN_MS)
+      throw new Violation("S1 BypassEnds", `${what} run without a lease after the end of the bypass`);
     const canStart = host.isResponsive && !failing.has("start") && this.#graceMs >= 0;
     const isDue = !isUp && canStart && host.passes(this.#group) && this.#reply?.serve === true;
     this.dueSinceMs = isDue ? (this.dueSinceMs ?? nowMs) : null;

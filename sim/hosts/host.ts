@@ -4,6 +4,7 @@
  * The agent's orders take time and run one after the other. A SIGSTOP may fall between any two of them; the rest run
  * when the process resumes. A killed agent's pending orders may or may not run. The kernel keeps running in any case.
  */
+
 import { Agent } from "../../src/core/agent/agent.js";
 import { mayStartBypassed } from "../../src/core/agent/bypass.js";
 import type { AgentEffect, AgentInput, Memory } from "../../src/core/agent/contract.js";
@@ -11,6 +12,7 @@ import type { HandoverState } from "../../src/core/agent/handover-state.js";
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { AgentReport } from "../../src/core/model/agent.js";
 import type { FailsafeMessage } from "../../src/core/model/failsafe.js";
+import { SERVICES_FOUND } from "../../src/core/model/legacy-text.js";
 import { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import { MachineClock } from "../world/clock.js";
@@ -263,6 +265,9 @@ export class Host {
   /** Starts the agent on what its disk holds. */
   start(): void {
     if (this.isKeptOff || this.isScrapped) return;
+    if (!this.isPowered)
+      for (const [group, manager] of this.services)
+        if (this.memory[group]?.ungated === true) manager.bootBypassed();
     this.isPowered = true;
     if (this.#holder !== null) {
       if (this.#ending !== null) this.#ending.again = true;
@@ -270,7 +275,7 @@ export class Host {
     }
     this.#incarnation++;
     const incarnation = this.#incarnation;
-    const unleased = [...this.services].filter(([, one]) => one.untilMonoMs === Number.POSITIVE_INFINITY);
+    const unleased = [...this.services].filter(([, one]) => one.runsWithoutLease);
     this.incarnation = this.#dice.between(1, 1e9);
     this.#holder = new Agent({
       agent: this.agent,
@@ -278,7 +283,7 @@ export class Host {
       incarnation: this.incarnation,
       host: this.id,
       groups: this.groups,
-      found: Object.fromEntries(unleased.map(([group]) => [group, "the worker runs"])),
+      found: Object.fromEntries(unleased.map(([group]) => [group, SERVICES_FOUND])),
       services: Object.fromEntries([...this.services].map(([group, { needMs }]) => [group, needMs])),
       watches: Object.fromEntries(
         [...this.gates.keys()].map((group) => [

@@ -33,6 +33,8 @@ export class ServiceManager {
   /** Resets the host when a stop has failed; null: it has no watchdog. */
   watchdog: (() => void) | null = null;
   hasFailedStart = false;
+  /** They start at boot, unless the deadline forbids it. */
+  isEnabled = false;
   boots = 0;
   readonly #machine: Machine;
   #untilUptimeMs = PAST;
@@ -60,6 +62,10 @@ export class ServiceManager {
   /** Something runs, and neither a sleep nor a failed stop would excuse it for outlasting the lease. */
   get runsUnderLease(): boolean {
     return (this.state === "partial" || this.state === "started") && !this.hasSlept;
+  }
+
+  get runsWithoutLease(): boolean {
+    return this.state !== "stopped" && this.#untilUptimeMs === Number.POSITIVE_INFINITY;
   }
 
   /** The deadline, as a new process reads it. */
@@ -102,6 +108,13 @@ export class ServiceManager {
     this.#untilUptimeMs = PAST;
     this.hasFailedStart = false;
     this.#beginStop().push(done);
+  }
+
+  /** The host boots from a disk that says that the group's gate is bypassed. */
+  bootBypassed(): void {
+    if (!this.isEnabled) return;
+    this.setDeadline(Number.POSITIVE_INFINITY);
+    this.state = "started";
   }
 
   onSleep(): void {

@@ -18,12 +18,11 @@ import { isObject } from "../core/model/shape.js";
 import { StorageError, storageError } from "../format/storage-error.js";
 import { ensureDirectory, exists, readBytes, replaceFile } from "../io/files.js";
 import { EPOCHS_BYTES_MAX } from "../io/limits/host.js";
-
-const NAME = "epochs.json";
+import { EPOCH_FILE_NAME } from "./host/service-deadline.js";
 
 /** Where an agent with this data directory keeps its epochs. */
 export function epochPath(directory: string): string {
-  return join(directory, NAME);
+  return join(directory, EPOCH_FILE_NAME);
 }
 
 /** The groups whose gates the leader has let this host bypass. Writes nothing; none if the file cannot be read. */
@@ -123,6 +122,7 @@ export class EpochFile {
       ...this.#owner,
       epochs: each("seen"),
       own: each("own"),
+      // The lease's unit searches for these at boot (host/service-deadline.ts).
       ...(marks.length > 0 && { ungated: Object.fromEntries(marks) }),
       ...(peers.length > 0 && { peers: Object.fromEntries(peers) }),
     };

@@ -32,7 +32,7 @@ import { EpochFile, epochPath, newGroups, type OpenedEpochs } from "./epoch-file
 import { loadHandover, saveHandover, tryDisk } from "./handover-file.js";
 import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
-import { addressesFound, followAddresses } from "./host/found-addresses.js";
+import { addressesFound, followFound, withServices } from "./host/found-addresses.js";
 import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
@@ -148,6 +148,7 @@ export async function startAgent(
     const { turn, openGates, bypassed = [] } = await host.start([...fresh, ...freedGroups(config)]);
     const deadlines: Record<string, number> = {};
     for (const [group, services] of host.services) deadlines[group] = await services.adopt();
+    const serving = await withServices(found, host.services);
     const saved = loadHandover(config, turn);
     if (saved !== null) host.inherit(saved.host);
     // The writer of handover state has made its epochs durable.
@@ -170,7 +171,7 @@ export async function startAgent(
       [...opened].map(([group, one]) => [group, new HostedDatabase(config, group, one, log)]),
     );
     const parts = { host, databases, balancers, epochs, release, found, tls, pins, links, incarnation };
-    return run(config, log, { ...parts, openGates, bypassed, deadlines, note: saved?.note });
+    return run(config, log, { ...parts, serving, openGates, bypassed, deadlines, note: saved?.note });
   } catch (thrown) {
     links?.transport.close();
     // Until then the host may be another process's.
@@ -190,8 +191,10 @@ interface Parts {
   readonly pins: TlsPins;
   readonly links: Links;
   readonly incarnation: number;
-  /** What served the groups here until now. */
+  /** The addresses that served the groups here until now. */
   readonly found: Readonly<Record<string, string>>;
+  /** The same, with the services that run without a lease. */
+  readonly serving: Readonly<Record<string, string>>;
   readonly openGates: HostStart["openGates"];
   readonly bypassed: readonly string[];
   readonly deadlines: Readonly<Record<string, number>>;
@@ -200,12 +203,10 @@ interface Parts {
 
 function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const { host, databases, balancers, epochs, release, tls, pins, links } = parts;
-  const { found, incarnation, openGates, deadlines, note } = parts;
+  const { found, serving, incarnation, openGates, deadlines, note } = parts;
   const { agent, site, groups } = config;
   const { transport } = links;
   const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
-  const unleased = Object.keys(deadlines).filter((group) => deadlines[group] === Number.POSITIVE_INFINITY);
-  const running = Object.fromEntries(unleased.map((group) => [group, "runs the group's services"]));
   const id = hostId();
   const holder = new Agent({
     agent,
@@ -214,7 +215,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     ...(id !== null && { host: id }),
     groups: groups.map(({ group }) => group),
     ...(config.listen === undefined ? {} : { address: config.listen }),
-    found: { ...running, ...found },
+    found: serving,
     watches,
     services: Object.fromEntries([...host.services].map(([group, { needMs }]) => [group, needMs])),
   });
@@ -337,13 +338,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
       runtime.post({ kind: "data_read", group, facts });
     }, ending.signal);
   }
-  void followAddresses(
-    groups,
-    (group) => host.isBypassed(group),
-    found,
-    (now) => runtime.post({ kind: "found", found: { ...running, ...now } }),
-    ending.signal,
-  );
+  void followFound(groups, host, found, (now) => runtime.post({ kind: "found", found: now }), ending.signal);
   const headStart = setTimeout(
     () => {
       preflight.start();

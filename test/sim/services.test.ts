@@ -4,8 +4,9 @@
 import assert from "node:assert/strict";
 import { withStop } from "../../sim/config-edits.js";
 import type { ClusterShape } from "../../sim/document.js";
+import { beforeEnabling } from "../../sim/enable-rounds.js";
 import type { ServiceManager } from "../../sim/hosts/service-manager.js";
-import { epoch } from "../../src/core/base/ids.js";
+import { epoch, siteId } from "../../src/core/base/ids.js";
 import { type Edit, LEASE_MS, Scene, scenario, withGroups } from "./failsafe-fixture.js";
 
 const STOP_MS = 6000;
@@ -269,4 +270,56 @@ scenario("services keep running at a primary whose group does not use its agents
   scene.apply(() => scene.whole);
   keepsRunning(scene, 2 * LEASE_MS);
   runsAt(scene, "a");
+});
+
+/** The group only observes. Clients are sent to b, and the services are enabled and running at `sites`. */
+function observed(seed: number, sites: readonly string[]): Scene {
+  const shape = { stopMs: STOP_MS, tickMs: 50, failsafe: "always" } as const;
+  const scene = new Scene(seed, shape, (config) => beforeEnabling(config, "observe"));
+  scene.world.outside.serve("shop", siteId("b"));
+  for (const host of scene.hosts.all) host.removeAgent();
+  for (const site of sites) {
+    at(scene, site).setDeadline(Number.POSITIVE_INFINITY);
+    at(scene, site).state = "started";
+  }
+  for (const host of scene.hosts.all) host.start();
+  scene.world.run(4 * LEASE_MS);
+  for (const site of sites) at(scene, site).isEnabled = true;
+  return scene;
+}
+
+scenario("an observed group starts nothing at a standby, and lets a person do so", (seed) => {
+  const scene = observed(seed, ["b"]);
+  assert.equal(at(scene, "a").state, "stopped");
+  assert.equal(at(scene, "a").untilMonoMs, Number.POSITIVE_INFINITY);
+});
+
+scenario("enabling binds the services where clients are sent, and stops them elsewhere", (seed) => {
+  const scene = observed(seed, ["a", "b"]);
+  // They have overlapped all along, and no switch waits for services without a lease.
+  scene.hosts.onChange = () => undefined;
+  scene.apply(() => scene.whole);
+  assert.ok(!scene.world.runUntil(() => !at(scene, "b").isUp, 6 * LEASE_MS), "the services were stopped");
+  runsAt(scene, "b");
+  assert.ok(!at(scene, "b").runsWithoutLease);
+  assert.equal(at(scene, "a").state, "stopped");
+});
+
+scenario("services that a restored disk has started stop without a leader", (seed) => {
+  const scene = observed(seed, ["b"]);
+  const standby = scene.host("a-1");
+  const backup = standby.memory;
+  scene.apply(() => scene.whole);
+  runsAt(scene, "b");
+  scene.world.run(3 * LEASE_MS);
+  scene.hosts.onChange = () => undefined;
+  standby.powerOff();
+  standby.memory = backup;
+  standby.powerOff();
+  at(scene, "a").isEnabled = true;
+  for (const process of scene.world.processes) scene.world.crash(process);
+  standby.start();
+  assert.ok(at(scene, "a").isUp);
+  scene.world.run(10_000);
+  assert.equal(at(scene, "a").state, "stopped");
 });

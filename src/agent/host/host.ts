@@ -202,8 +202,8 @@ export class LinuxHost implements Host {
     // A standby whose departure is incomplete may still have an address to guard.
     await this.#gate.stop(isTidy && [...this.#leaving.keys()].every((name) => this.isBypassed(name)));
     // Without a watchdog they are left to their deadline, so that an agent that is back in time has restarted nothing.
-    if (this.#feeding !== null)
-      await Promise.allSettled([...this.services.values()].map((one) => one.stop()));
+    const leased = [...this.services.values()].filter(({ isOpenEnded }) => !isOpenEnded);
+    if (this.#feeding !== null) await Promise.allSettled(leased.map((one) => one.stop()));
     if (this.#feeding !== null) clearInterval(this.#feeding);
     if (!groups.some((group) => group.isOverdue) && !this.#mayServicesRun) this.#watchdog?.stop();
   }

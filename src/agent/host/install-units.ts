@@ -5,7 +5,7 @@ import type { HostConfig } from "../../config/host-config.js";
 import { AGENT_UNIT, FENCE_UNIT, sandboxLines } from "./database-units.js";
 import { HostError } from "./host-error.js";
 import { type Binding, dropInOf, unfitFaults } from "./service-bindings.js";
-import { LEASE_TEMPLATE, leaseDropIn } from "./service-deadline.js";
+import { bypassDropIn, LEASE_TEMPLATE, leaseDropIn } from "./service-deadline.js";
 import { servicesOf } from "./services.js";
 import { isStopped, mustSucceed, namesIn } from "./systemctl.js";
 
@@ -18,12 +18,13 @@ const AGENT_STOP_MS = 15_000;
 
 /** Calls `tell` with each change. Rejects with a `HostError`, or with the file system's error. */
 export async function installUnits(
-  config: HostConfig,
+  config: HostConfig & { readonly dataDir: string },
   databasePaths: readonly string[],
   tell: (change: string) => void,
 ): Promise<void> {
   const groups = await Promise.all(
-    [...servicesOf(config).values()].map(async (services) => ({
+    [...servicesOf(config)].map(async ([group, services]) => ({
+      group,
       services,
       bindings: await services.bindings(),
     })),
@@ -41,10 +42,12 @@ export async function installUnits(
 
   if (groups.length > 0 && write(join(UNITS, LEASE_TEMPLATE.name), LEASE_TEMPLATE.text, tell))
     await mustSucceed(["daemon-reload"], RELOAD_MS);
-  for (const { services, bindings } of groups) {
+  for (const { group, services, bindings } of groups) {
     const { deadline } = services;
     for (const binding of bindings) add(binding.unit.Id, dropInOf(binding, deadline.unit));
-    add(deadline.unit, leaseDropIn(bindings.map(({ unit }) => unit.Id).reverse(), services.stopMs));
+    const stopOrder = bindings.map(({ unit }) => unit.Id).reverse();
+    const atBoot = bypassDropIn(group, config.dataDir);
+    add(deadline.unit, atBoot + leaseDropIn(stopOrder, services.stopMs));
     if (bindings.every(({ unit }) => isStopped(unit))) continue;
     // systemd stops a unit at once if it is bound to one that is inactive.
     const hasTime = (): boolean => (deadline.read() ?? 0) > performance.now();

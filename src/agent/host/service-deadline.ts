@@ -8,6 +8,8 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { uptime } from "node:os";
 
 export const LEASE_DIRECTORY = "/run/pointsman-lease";
+/** In the agent's data directory. */
+export const EPOCH_FILE_NAME = "epochs.json";
 /** Later than any uptime. */
 const OPEN_END = 10 ** 15;
 
@@ -18,6 +20,7 @@ export function hasTimeLeft(file: string): string {
 
 /** systemd needs `$` and `%` doubled, except in its own `%i`. */
 const HAS_TIME_LEFT = hasTimeLeft(`${LEASE_DIRECTORY}/%i`).replace(/\$|%(?!i)/g, "$&$&");
+const REQUIRE_TIME = `ExecStartPre=/bin/sh -c '${HAS_TIME_LEFT} || { echo "This host has no lease: see pointsman status"; exit 1; }'`;
 
 export const LEASE_TEMPLATE = {
   name: "pointsman-lease@.service",
@@ -31,7 +34,7 @@ IgnoreOnIsolate=yes
 StartLimitIntervalSec=0
 
 [Service]
-ExecStartPre=/bin/sh -c '${HAS_TIME_LEFT} || { echo "This host has no lease: see pointsman status"; exit 1; }'
+${REQUIRE_TIME}
 ExecStart=/bin/sh -c 'while ${HAS_TIME_LEFT}; do if [ $$left -gt 100 ]; then sleep 1; else sleep 0.1; fi; done'
 Nice=-10
 OOMScoreAdjust=-1000
@@ -46,6 +49,21 @@ export function leaseDropIn(units: readonly string[], stopMs: number): string {
   const script = `for unit; do ${HAS_TIME_LEFT} || systemctl stop --job-mode=ignore-dependencies "$$unit"; done`;
   const names = units.join(" ").replaceAll("\\", "\\\\");
   return `[Service]\nExecStop=-/bin/sh -c '${script}' sh ${names}\nTimeoutStopSec=${stopMs}ms\n`;
+}
+
+/**
+ * The lines with which a lease opens its deadline after a reboot, if the agent's epoch file says that the group's gate
+ * is bypassed. Enabled units then start as they did without Pointsman, whether or not the agent does.
+ */
+export function bypassDropIn(group: string, dataDir: string): string {
+  const epochFile = `${dataDir}/${EPOCH_FILE_NAME}`;
+  const deadline = `${LEASE_DIRECTORY}/%i`;
+  const bypassed = `"ungated":\\{([^}]*,)?"${group.replaceAll(".", "[.]")}":true`;
+  // With `set -C`, a deadline that the agent has written meanwhile is kept.
+  const script = `[ ! -e ${deadline} ] && grep -Eqs "$$1" "$$2" && mkdir -p ${LEASE_DIRECTORY} && set -C && echo ${OPEN_END} > ${deadline}; exit 0`;
+  const word = (text: string): string => JSON.stringify(text).replaceAll("%", "%%");
+  const words = [bypassed, epochFile].map((text) => word(text).replaceAll("$", () => "$$"));
+  return `[Unit]\nRequiresMountsFor=${word(epochFile)}\n[Service]\nExecStartPre=\nExecStartPre=/bin/sh -c '${script}' sh ${words.join(" ")}\n${REQUIRE_TIME}\n`;
 }
 
 export class DeadlineFile {

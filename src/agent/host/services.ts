@@ -46,8 +46,21 @@ export class HostedServices {
     this.needMs = this.stopMs + resetMs;
   }
 
+  /** They may be running under a lease. */
   get mayRun(): boolean {
-    return this.#untilMonoMs !== null;
+    return this.#untilMonoMs !== null && !this.isOpenEnded;
+  }
+
+  /** They have never had a lease, and are left alone. */
+  get isOpenEnded(): boolean {
+    return this.#untilMonoMs === Number.POSITIVE_INFINITY;
+  }
+
+  /** Whether any of them runs without ever having had a lease. If systemd does not answer, one might. */
+  async runWithoutLease(): Promise<boolean> {
+    if (!this.isOpenEnded) return false;
+    const bindings = await this.bindings().catch(() => null);
+    return bindings?.some(({ unit }) => !isStopped(unit)) ?? true;
   }
 
   /** They should have stopped by now, and only a reset is certain to stop them. */
@@ -71,7 +84,7 @@ export class HostedServices {
   /** The deadline that a new process begins with. Units that ran before there was one keep running. */
   async adopt(): Promise<number> {
     const written = this.deadline.read();
-    const areRunning = written === null && (await this.bindings()).some(({ unit }) => isActive(unit));
+    const areRunning = written === null && (await this.bindings()).some(({ unit }) => !isStopped(unit));
     this.#untilMonoMs = written ?? (areRunning ? Number.POSITIVE_INFINITY : 0);
     return this.#untilMonoMs;
   }

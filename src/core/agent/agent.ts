@@ -144,7 +144,8 @@ export class Agent {
     // The incarnation is random, so it also serves as a new token.
     const promises = new Promises(id, this.#options.incarnation, this.#monoMs, note);
     const needMs = lookup(this.#options.services ?? {}, id);
-    const services = needMs === undefined ? undefined : new Services(id, needMs, untilMonoMs, this.#context);
+    const before = { untilMonoMs, wasBypassed: memory.ungated === true };
+    const services = needMs === undefined ? undefined : new Services(id, needMs, before, this.#context);
     const gaps = new Gaps(gate, incarnation, this.#context);
     return {
       id,
@@ -389,6 +390,8 @@ export class Agent {
       stopMs: reply === null ? null : (reply.stopMs ?? 0),
       // A deposed leader may not know of this host's epoch. In doubt the deadline decides, if there is one.
       isOver: isElsewhere && (reply.over >= memory.own || services.isOpenEnded),
+      isBypassed: memory.ungated === true,
+      isBeforeEpoch: memory.seen === NONE,
       mayServe: reply?.serve === true && database?.blocksClients !== true,
       promotion: orders.promotion,
     });
@@ -545,7 +548,7 @@ export class Agent {
       ...(found === undefined ? {} : { found }),
       ...(faults.length === 0 ? {} : { faults }),
       ...gaps.claim,
-      ...services?.claim,
+      ...services?.claim(found !== undefined),
       ...database?.claim(this.#monoMs),
       group: id,
       seen,

@@ -6,7 +6,8 @@
  *
  * Invariants, which docs/internals/protocol.md builds on:
  * - the deadline leaves the services enough time to stop within the ticket's `stop` after the lease's end;
- * - they count as stopped only when the host has confirmed it, and no deadline has been set since.
+ * - they count as stopped only when the host has confirmed it, and no deadline has been set since;
+ * - a deadline that is open because the gate is bypassed ends with that bypass, at the latest.
  */
 import type { AgentGroupReport, OrderOutcome } from "../model/agent.js";
 import { SERVICES_RETRY_MS, shortStopFault } from "../model/lease.js";
@@ -21,6 +22,10 @@ export interface LeaseState {
   readonly stopMs: number | null;
   /** The leader has said that this host will not serve under any epoch that it has had. */
   readonly isOver: boolean;
+  /** The leader has let this host bypass its gate. */
+  readonly isBypassed: boolean;
+  /** This host has seen no epoch of the group. */
+  readonly isBeforeEpoch: boolean;
   /** The site has been promoted. */
   readonly mayServe: boolean;
   /** The order to promote, once its hook has succeeded. */
@@ -50,8 +55,16 @@ export class Services {
   } | null = null;
   /** Why they must not be started here. */
   #fault: HostFault | null = null;
+  #wasBypassed: boolean;
 
-  constructor(group: string, needMs: number, untilMonoMs: number, context: AgentContext) {
+  /** `wasBypassed`: the disk says so, and the host may therefore have started them at boot. */
+  constructor(
+    group: string,
+    needMs: number,
+    { untilMonoMs, wasBypassed }: { readonly untilMonoMs: number; readonly wasBypassed: boolean },
+    context: AgentContext,
+  ) {
+    this.#wasBypassed = wasBypassed;
     this.#group = group;
     this.#needMs = needMs;
     this.#untilMonoMs = untilMonoMs;
@@ -71,7 +84,7 @@ export class Services {
     return this.#untilMonoMs > PAST;
   }
 
-  /** They were found running, and have never had a lease. */
+  /** They have never had a lease, and are left alone: they were found running, or the group only observes. */
   get isOpenEnded(): boolean {
     return this.#untilMonoMs === Number.POSITIVE_INFINITY;
   }
@@ -89,8 +102,9 @@ export class Services {
     return fault === null ? stuck : [fault, ...stuck];
   }
 
-  get claim(): Pick<AgentGroupReport, "running" | "stopFailure"> {
-    if (this.isStopped) return { running: false };
+  /** `isFound`: the host has found something that serves the group without a lease. */
+  claim(isFound: boolean): Pick<AgentGroupReport, "running" | "stopFailure"> {
+    if (this.isStopped || (this.isOpenEnded && !isFound)) return { running: false };
     return { running: true, ...(this.#failure?.verb === "stop" ? { stopFailure: this.#failure.text } : {}) };
   }
 
@@ -117,11 +131,16 @@ export class Services {
   }
 
   /** Does what is due after every input. */
-  update(monoMs: number, { leaseEndMonoMs, stopMs, isOver, mayServe, promotion }: LeaseState): void {
+  update(monoMs: number, state: LeaseState): void {
+    const { leaseEndMonoMs, stopMs, isOver, isBypassed, mayServe, promotion } = state;
+    const hasBypassEnded = this.#wasBypassed && !isBypassed;
+    this.#wasBypassed = isBypassed;
     this.#fault = stopMs === null ? null : shortStopFault(this.#needMs, stopMs);
     if (this.#stage === "stopping") return;
     if (this.mayRun && (isOver || monoMs >= this.#untilMonoMs)) return this.#stop();
     if (leaseEndMonoMs === null) {
+      if (isBypassed && state.isBeforeEpoch) return this.#setDeadline(Number.POSITIVE_INFINITY);
+      if (hasBypassEnded && this.isOpenEnded) return this.#stop();
       if (!this.mayRun && !this.isStopped && this.#mayRepeat("stop", monoMs)) this.#stop();
       return;
     }

@@ -230,3 +230,16 @@ export function isAboutSecret(result: string, place: string): boolean {
 export function namedLocalFile(result: string): string | undefined {
   return /under allow\.secrets in (.+?)(?:\. That file|(?<!…)$)/.exec(result)?.[1];
 }
+
+/** What an agent reports as `found` if its host runs the group's services. Any addresses follow it. */
+export const SERVICES_FOUND = "runs the group's services";
+
+/** Whether a sign of serving says only that the services run. */
+export function isSignOfServices(text: string): boolean {
+  return text.endsWith(SERVICES_FOUND);
+}
+
+/** Whether a sign of serving says that the services run, and perhaps more. */
+export function mentionsServices(text: string): boolean {
+  return text.includes(SERVICES_FOUND);
+}

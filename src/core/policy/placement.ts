@@ -8,6 +8,7 @@ import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
 import { DATA_TARGET } from "../model/data.js";
 import { agentTarget } from "../model/lease.js";
+import { isSignOfServices, mentionsServices } from "../model/legacy-text.js";
 import type { Discovery, Opinion } from "../model/observation.js";
 import { type HeardView, type PolicyInput, verdictOn } from "./candidates.js";
 import { siteBecause, targetsBecause } from "./evidence-text.js";
@@ -92,6 +93,17 @@ export function servingSites(input: PolicyInput): readonly ServingSite[] {
 }
 
 function signsAt(input: PolicyInput, site: SiteId): readonly string[] {
+  const own = allSignsAt(input, site);
+  if (own.length === 0 || !own.every(isSignOfServices)) return own;
+  // Services may run at a standby too. Where the clients are sent then counts for more, if the services run there.
+  const isOutweighed = input.group.sites.some((other) => {
+    const signs = allSignsAt(input, other.site);
+    return signs.some(mentionsServices) && !signs.every(isSignOfServices);
+  });
+  return isOutweighed ? [] : own;
+}
+
+function allSignsAt(input: PolicyInput, site: SiteId): readonly string[] {
   const found = recentDiscoveries(input).flatMap(({ signs }) => signs.filter((sign) => sign.site === site));
   const passing = checksOfPrimary(input, site, "up").map(({ id }) => `check ${id} passes there`);
   return [...new Set([...found.map(({ text }) => text), ...passing])];

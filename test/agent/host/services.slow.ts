@@ -5,6 +5,9 @@ import { join, relative } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { EpochFile } from "../../../src/agent/epoch-file.js";
+import type { Memory } from "../../../src/core/agent/contract.js";
+import { epoch } from "../../../src/core/base/ids.js";
 import { Host } from "../../e2e/harness/tickets/host.js";
 import { INSTALLED, Systemd, skipWithoutSystemd } from "../../e2e/harness/tickets/systemd.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
@@ -303,3 +306,28 @@ onHost("the watchdog is not fed while a stop is overdue, and is disarmed only af
   await until("it is fed again", isFed);
   assert.ok(host.isIdle);
 });
+
+onHost(
+  "enabled units start at boot only while the agent's disk says that the group observes",
+  async (host) => {
+    const data = "/var/lib/my 100% $agent";
+    const boot = async (memory: Memory): Promise<boolean> => {
+      const { file } = await EpochFile.open(host.outside(data), { cluster: "my-shop", agent: "a" });
+      await file.write(memory);
+      host.powerOff();
+      await host.boot();
+      await until("the boot has ended", () => host.run("systemctl list-jobs | grep 'No jobs'"));
+      return host.hasProcesses(WORKER);
+    };
+    const none = { seen: epoch(0), own: epoch(0) };
+    const observed = { ...none, ungated: true };
+    await host.run("systemctl add-wants multi-user.target worker.service; systemctl start worker");
+    await host.tie([WORKER], 20_000, { data });
+    await host.run("systemctl restart worker");
+    assert.ok(await boot({ api: observed, web: observed }));
+    await host.run("systemctl restart worker");
+    await host.expire();
+    await assert.rejects(host.run("systemctl start worker"), /dependency/);
+    assert.ok(!(await boot({ "my-web": observed, web: { ...none, ungated: false } })));
+  },
+);

@@ -168,4 +168,11 @@ export const SERVICES: readonly Mutant[] = [
     "holds a failover",
     witness("leases/lease-grantor", "plan.epoch > epoch + 1", "false"),
   ),
+  bug(
+    "X21",
+    "services that were left alone outlast the gate's bypass",
+    "S1 BypassEnds",
+    "a restored disk has started",
+    agent("services", "hasBypassEnded && this.isOpenEnded", "false"),
+  ),
 ];
