@@ -57,8 +57,23 @@ export function withPlacesOfKeys(findings: readonly Finding[], root: z.ZodType):
     places ??= placesOfKeys(jsonSchemaOf(root));
     const found = places.get(String(finding.path.at(-1)));
     if (found === undefined) return finding;
-    return { ...finding, remedy: `Move it to where it belongs: ${shortened(found, 3)}. ${finding.remedy}` };
+    const closest = shortened(closestPlaces(found, finding.path), 3);
+    return { ...finding, remedy: `Move it to where it belongs: ${closest}. ${finding.remedy}` };
   });
+}
+
+/** The places that share the longest beginning with the path at which the key was written. */
+function closestPlaces(places: readonly string[], path: Path): readonly string[] {
+  const written = path.filter((part) => typeof part === "string");
+  const shared = places.map((place) => {
+    const parts = place.replaceAll("[]", "").split(".");
+    const differs = parts.findIndex(
+      (part, at) => at >= written.length - 1 || (part !== "NAME" && part !== written[at]),
+    );
+    return differs < 0 ? parts.length : differs;
+  });
+  const most = Math.max(...shared);
+  return places.filter((_, at) => shared[at] === most);
 }
 
 const UNKNOWN_KEY_CODES: readonly ProblemCode[] = ["unknown_key", "literal_secret"];

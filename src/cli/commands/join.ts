@@ -7,7 +7,7 @@ import { type Cli, printable } from "../../text/terminal.js";
 import { usageError } from "../exit-codes.js";
 import { ADMIN_PORT } from "../join/addresses.js";
 import type { JoinOptions } from "../join/joiner.js";
-import { readToken } from "../join/token.js";
+import { pastedToken, readToken } from "../join/token.js";
 import { parseHost } from "../setup/options.js";
 
 export function registerJoin(program: Command, cli: Cli): void {
@@ -39,8 +39,7 @@ export function registerJoin(program: Command, cli: Cli): void {
     .option("--out <folder>", "write to this folder instead of /etc/pointsman, and start nothing")
     .option("--json", "print machine-readable JSON", false)
     .action(async (witness: string, invitation: readonly string[], options: JoinOptions) => {
-      // Mail and chat programs wrap long lines.
-      const token = readToken(invitation.join("").replace(/\s/g, ""));
+      const token = readToken(pastedToken(invitation));
       const to = readHostPort(isIPv6(witness) ? `[${witness}]` : witness, ADMIN_PORT);
       if (typeof to === "string")
         throw usageError(`the witness's address ${to}: copy the line that \`pointsman invite\` printed`);

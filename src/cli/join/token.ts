@@ -26,6 +26,11 @@ export function newToken(authority: KeyObject, cluster: string, expiresWallMs: n
   return withChecksum(Buffer.concat([hashes, randomBytes(16), expiry]));
 }
 
+/** Drops what mail and chat add: line breaks, quote marks, `> ` and punctuation. The checksum makes that safe. */
+export function pastedToken(words: readonly string[]): string {
+  return words.join("").replace(/[^\w+]/g, "");
+}
+
 /** Throws `CliError`, which never shows the text. */
 export function readToken(text: string): Token {
   const bytes = Buffer.from(text.slice(4, 60), "base64url").subarray(0, 38);
