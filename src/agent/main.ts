@@ -389,7 +389,8 @@ function watchProcesses(
         if (found.kind === "unknown") return;
         const absent = found.kind === "absent" ? found.why : null;
         runtime.post({ kind: "watched", group, watch: at, absent });
-        log.info({ event: "watch", group }, `${group}: ${absent ?? `${describeWatch(watch)} runs`}`);
+        const state = found.kind === "restarting" ? "is being restarted by systemd" : "runs";
+        log.info({ event: "watch", group }, `${group}: ${absent ?? `${describeWatch(watch)} ${state}`}`);
       };
       void watchProcess(watch, onFound, signal);
     }

@@ -36,9 +36,9 @@ import {
   word,
 } from "../schema/values.js";
 import { buildDatabase, checkDatabases, databaseSchema } from "./agent-database.js";
-import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
+import { checkAgentGroups, checkGroupCount, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
 import { AGENT_PORT, checkListen } from "./agent-listen.js";
-import { buildService, serviceSchema, watchOfService } from "./agent-services.js";
+import { buildService, inLongForm, serviceSchema, watchOfService } from "./agent-services.js";
 import { WITNESSES, withWitnesses } from "./agent-witnesses.js";
 import { balancersSchema, buildBalancers } from "./balancer-file.js";
 import { readDocument } from "./document.js";
@@ -203,7 +203,7 @@ const watchSchema = z
     ),
     unit: optional(
       watchedName,
-      "Running while `systemctl` reports this unit as active, and the unit's main process, if it has one, exists.",
+      "Running while `systemctl` reports this unit as active, and the unit's main process, if it has one, exists; also while systemd restarts it after a clean exit.",
     ),
     container: optional(
       watchedName,
@@ -259,7 +259,7 @@ const groupSchema = z.strictObject({
   ),
   services: optional(
     oneOrMore(serviceSchema),
-    "[Units of systemd](guides/services.md) that run only while the site is primary. They start in this order, and stop in reverse.",
+    "[Units of systemd](guides/services.md) that run only while the site is primary. They start in this order, and stop in reverse. A name alone stands for `{ unit: NAME }`.",
   ),
   watch: optional(
     oneOrMore(watchSchema),
@@ -351,6 +351,8 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
     if (written !== null) groups.push(buildGroup(name, written));
   }
   for (const finding of checkAgentGroups(groups)) findings.push(finding);
+  findings.push(...checkGroupCount("groups", groups.length));
+  findings.push(...checkGroupCount("balancers", Object.keys(root?.balancers ?? {}).length));
   if (root !== null) findings.push(...checkDatabases(root.site, groups));
   if (root?.listen !== undefined) findings.push(...checkListen(root.listen, groups));
   if (root === null || findings.some((finding) => isError(finding, "start"))) return null;
@@ -375,7 +377,8 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
 }
 
 function buildGroup(group: string, section: GroupSection): GroupResources {
-  const { addresses, keepalived, ports, routes, services = [], watch = [], drain, promote, demote } = section;
+  const { addresses, keepalived, ports, routes, watch = [], drain, promote, demote } = section;
+  const services = (section.services ?? []).map(inLongForm);
   const watches = [...watch.flatMap(buildWatch), ...services.map(watchOfService)];
   return {
     group,

@@ -5,8 +5,10 @@
  * Most of these errors used to be accepted. Startup tolerates them where it can: all groups' rules are loaded in one
  * batch, so one that nftables cannot read would keep every group of the host from being served.
  */
+
 import { isIPv6 } from "node:net";
 import { ipv6Hex } from "../core/base/ipv6.js";
+import { AGENT_GROUPS_MAX } from "../io/limits/peers.js";
 import {
   type Finding,
   findingAt,
@@ -44,6 +46,15 @@ export function checkAgentGroups(groups: readonly GroupResources[]): Finding[] {
     ...checkLeaseFiles(groups),
     ...checkServices(groups),
     ...(["tcp", "udp"] as const).flatMap((protocol) => checkPorts(groups, protocol)),
+  ];
+}
+
+/** Witnesses refuse a report with more groups. `key`: the section that names them. */
+export function checkGroupCount(key: string, count: number): Finding[] {
+  if (count <= AGENT_GROUPS_MAX) return [];
+  const message = `has ${count} groups, and an agent can have at most ${AGENT_GROUPS_MAX}`;
+  return [
+    { ...findingAt("out_of_range", [key], message, "Divide them among several agents."), wasAccepted: true },
   ];
 }
 

@@ -1,5 +1,6 @@
 /** `services` in an agent's file: the systemd units that run only while the site is primary. */
 import { z } from "zod";
+import { shortOr } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
 import { describe, durationDefault, optional } from "../schema/describe.js";
 import { type Finding, findingAt, repeated } from "../schema/problem.js";
@@ -27,7 +28,7 @@ const unitName = leaf(
   TEXT,
 );
 
-export const serviceSchema = z.strictObject({
+const longForm = z.strictObject({
   unit: describe(unitName, "A service, timer or mount of systemd."),
   stop: optional(
     timeLimit,
@@ -36,12 +37,19 @@ export const serviceSchema = z.strictObject({
   ),
   confirm: optional(
     duration({ minMs: 0, maxMs: 3_600_000 }),
-    "How long it may be inactive, as during a restart, before the site counts as down.",
+    "How long it may be inactive, as during a restart by hand, before the site counts as down. A restart by the unit's own `Restart` does not count.",
     durationDefault(DEFAULTS.agent.watchConfirmMs),
   ),
 });
 
-type ServiceSection = z.output<typeof serviceSchema>;
+type ServiceSection = z.output<typeof longForm>;
+
+/** A name alone stands for `{ unit: NAME }`. */
+export const serviceSchema = shortOr(unitName, longForm);
+
+export function inLongForm(service: string | ServiceSection): ServiceSection {
+  return typeof service === "string" ? { unit: service } : service;
+}
 
 export function buildService({ unit, stop }: ServiceSection): ServiceConfig {
   return { unit, stopMs: stop ?? DEFAULTS.agent.serviceStopMs };
@@ -53,6 +61,7 @@ export function watchOfService({ unit, confirm }: ServiceSection): ProcessWatch 
     name: unit,
     confirmMs: confirm ?? DEFAULTS.agent.watchConfirmMs,
     isOnlyAtPrimary: true,
+    toleratesCrash: true,
   };
 }
 

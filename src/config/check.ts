@@ -275,13 +275,6 @@ function checkGroup(group: GroupConfig, sites: KnownSites, find: Find): void {
     for (const route of group.route)
       if ("zone" in route) checkApex(at.records, route.zone, [...sitePath, "records"], find);
   }
-  if (group.mode === "observe" && group.fence.kind === "agent" && group.fence.stopMs !== undefined)
-    find(
-      "contradiction",
-      [...path, "fence", "agent", "stop"],
-      "is for services that start only under a lease, and an observed group has none",
-      `Add it, and the agents' \`services\`, after \`pointsman enable ${group.id} --approve\`.`,
-    );
   checkRecordsAgree(group, path, find);
   checkRoutes(group, path, find);
   checkSteps(group, path, find);

@@ -55,6 +55,8 @@ export const WATCH_KINDS = ["pidFile", "process", "unit", "container"] as const;
 export interface ProcessWatch extends WatchRule {
   readonly kind: (typeof WATCH_KINDS)[number];
   readonly name: string;
+  /** systemd may restart the unit after a crash too, not only after a clean exit. */
+  readonly toleratesCrash?: boolean;
 }
 
 /** A systemd unit that runs only while the site is primary. */

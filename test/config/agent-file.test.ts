@@ -307,3 +307,35 @@ describe("a database", () => {
       );
     });
 });
+
+test("a service may be written as its name alone", () => {
+  const withServices = (list: string): AgentConfig => accept(`${GOOD}    services: ${list}\n`);
+  assert.deepEqual(
+    withServices("[nginx.service, worker]"),
+    withServices("[{ unit: nginx }, { unit: worker }]"),
+  );
+  assert.deepEqual(withServices("nginx"), withServices("{ unit: nginx }"));
+});
+
+test("too many groups fail the check, and only warn at a start", () => {
+  const withGroups = (count: number): string =>
+    GOOD +
+    Array.from({ length: count - 1 }, (_, at) => `  g${at}: { ports: { tcp: ${20_000 + at} } }\n`).join("");
+  accept(withGroups(1024));
+  const checked = parseAgentConfig(withGroups(1025), "agent.yaml");
+  assert.match(
+    checked.kind === "refused" ? checked.errors.map(formatProblem).join() : "",
+    /1025 groups.*1024/,
+  );
+  const started = parseAgentConfig(withGroups(1025), "agent.yaml", "start");
+  assert.equal(started.kind === "accepted" && started.config.warnings?.length, 1);
+});
+
+test("a misplaced key is sent to the nearest place that has it", () => {
+  const text =
+    "groups: { shop: { sites: {}, client: { http: { url: 'http://192.0.2.1/', contains: ok } } } }";
+  assert.match(
+    JSON.stringify(parseConfig(text, "pointsman.yaml")),
+    /belongs: groups.NAME.client.http.expectBody.contains\. /,
+  );
+});

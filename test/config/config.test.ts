@@ -182,10 +182,7 @@ describe("a file that cannot be read", () => {
   });
 });
 
-test("a group with services cannot observe, because they would not start after a reboot", () => {
+test("a group with services can observe", () => {
   const text = changed(["    route:", "    mode: observe\n    fence: { agent: { stop: 30s } }\n    route:"]);
-  assert.deepEqual(
-    refuse(text).map(({ path }) => path),
-    ["groups.shop.fence.agent.stop"],
-  );
+  assert.equal(parseConfig(text, "pointsman.yaml").kind, "accepted");
 });

@@ -276,6 +276,8 @@ scenario("services keep running at a primary whose group does not use its agents
 function observed(seed: number, sites: readonly string[]): Scene {
   const shape = { stopMs: STOP_MS, tickMs: 50, failsafe: "always" } as const;
   const scene = new Scene(seed, shape, (config) => beforeEnabling(config, "observe"));
+  // Pointsman promises nothing about services that ran at two sites before it came.
+  if (sites.length > 1) scene.hosts.onChange = () => undefined;
   scene.world.outside.serve("shop", siteId("b"));
   for (const host of scene.hosts.all) host.removeAgent();
   for (const site of sites) {
@@ -296,8 +298,6 @@ scenario("an observed group starts nothing at a standby, and lets a person do so
 
 scenario("enabling binds the services where clients are sent, and stops them elsewhere", (seed) => {
   const scene = observed(seed, ["a", "b"]);
-  // They have overlapped all along, and no switch waits for services without a lease.
-  scene.hosts.onChange = () => undefined;
   scene.apply(() => scene.whole);
   assert.ok(!scene.world.runUntil(() => !at(scene, "b").isUp, 6 * LEASE_MS), "the services were stopped");
   runsAt(scene, "b");

@@ -37,6 +37,16 @@ export interface HostStart {
   readonly bypassed?: readonly string[];
 }
 
+/** What a look for a watched process has found. */
+export type Found =
+  /** `pid` null: there is no single process, as with a unit that only set something up. */
+  | { readonly kind: "running"; readonly pid: number | null }
+  /** systemd is restarting the unit by design. */
+  | { readonly kind: "restarting" }
+  | { readonly kind: "absent"; readonly why: string }
+  /** This host could not tell. */
+  | { readonly kind: "unknown"; readonly why: string };
+
 type Order<K extends AgentEffect["kind"]> = Omit<Extract<AgentEffect, { readonly kind: K }>, "kind" | "op">;
 
 /**

@@ -4,14 +4,12 @@ import { readdir, readFile } from "node:fs/promises";
 import type { ProcessWatch } from "../../config/host-config.js";
 import type { CommandResult } from "../../io/exec/run-command.js";
 import { TOOL_MS_MAX } from "../../io/limits/host.js";
+import type { Found } from "./contract.js";
+import { readUnit } from "./systemctl.js";
 import { tryTool } from "./tools.js";
+import { UnitWatch, WATCHED_PROPERTIES } from "./unit-watch.js";
 
-export type Found =
-  /** `pid` null: there is no single process, as with a unit that only set something up. */
-  | { readonly kind: "running"; readonly pid: number | null }
-  | { readonly kind: "absent"; readonly why: string }
-  /** This host could not tell. */
-  | { readonly kind: "unknown"; readonly why: string };
+export type { Found };
 
 /** How many bytes of a process name the kernel keeps. */
 const NAME_BYTES = 15;
@@ -37,9 +35,10 @@ export function startOf(pid: number): number | null {
   }
 }
 
-/** Never rejects. */
-export async function findProcess(watch: ProcessWatch): Promise<Found> {
-  const finders = { pidFile: byPidFile, process: byName, unit: byUnit, container: byContainer };
+/** Never rejects. `history`: what earlier calls have learnt about a unit. */
+export async function findProcess(watch: ProcessWatch, history = new UnitWatch(watch)): Promise<Found> {
+  const unit = (name: string): Promise<Found> => byUnit(name, history);
+  const finders = { pidFile: byPidFile, process: byName, unit, container: byContainer };
   try {
     return await finders[watch.kind](watch.name);
   } catch (error) {
@@ -80,16 +79,11 @@ async function byName(name: string): Promise<Found> {
     : { kind: "running", pid: oldest.pid };
 }
 
-async function byUnit(name: string): Promise<Found> {
-  const result = await tryTool("systemctl", ["show", "--property=LoadState,ActiveState,MainPID", "--", name]);
-  const state = /^ActiveState=(\S+)$/m.exec(result.output)?.[1];
-  if (state === undefined) return noAnswer("systemctl", result);
-  // More likely a misspelt name than a failure of the site.
-  if (/^LoadState=not-found$/m.test(result.output))
-    return { kind: "unknown", why: `there is no unit ${name}` };
-  if (!["active", "reloading", "refreshing"].includes(state))
-    return { kind: "absent", why: `unit ${name} is ${state}` };
-  return { kind: "running", pid: Number(/^MainPID=(\d+)$/m.exec(result.output)?.[1]) || null };
+async function byUnit(name: string, history: UnitWatch): Promise<Found> {
+  const result = await tryTool("systemctl", ["show", `--property=${WATCHED_PROPERTIES.join()}`, "--", name]);
+  const unit = readUnit(result.output);
+  if (unit.ActiveState === "") return noAnswer("systemctl", result);
+  return history.judge(unit, performance.now());
 }
 
 async function byContainer(name: string): Promise<Found> {

@@ -1,7 +1,7 @@
 /** How each unit is tied to the lease, and what would keep systemd from stopping it in time. */
 import type { ServiceConfig } from "../../config/host-config.js";
 import type { HostFault } from "../../core/model/readiness.js";
-import { namesIn, showUnits, spanMs, type Unit } from "./systemctl.js";
+import { namesIn, restartsItself, showUnits, spanMs, type Unit } from "./systemctl.js";
 
 export interface Binding {
   readonly unit: Unit;
@@ -9,6 +9,8 @@ export interface Binding {
   readonly isListed: boolean;
   /** The unit that starts before it, and stops after it. */
   readonly after: string;
+  /** The last unit before it that does not restart itself, since systemd would restart this one along with it. */
+  readonly needs: string;
   /** Time for the whole stop. Unit: ms. */
   readonly stopMs: number;
 }
@@ -23,7 +25,8 @@ export async function readBindings(
     namesIn(unit.Triggers).filter((job) => !listed.some(({ Id }) => Id === job));
   const jobs = await showUnits([...new Set(listed.flatMap(jobsOf))]);
   return listed.flatMap((unit, at) => {
-    const place = { after: listed[at - 1]?.Id ?? lease, stopMs: services[at]?.stopMs ?? 0 };
+    const needs = listed.slice(0, at).findLast((one) => !restartsItself(one))?.Id ?? lease;
+    const place = { after: listed[at - 1]?.Id ?? lease, needs, stopMs: services[at]?.stopMs ?? 0 };
     const own = jobs.filter(({ Id }) => listed.find((one) => jobsOf(one).includes(Id)) === unit);
     return [
       { unit, isListed: true, ...place },
@@ -34,11 +37,18 @@ export async function readBindings(
 
 /** The text of the drop-in that ties the unit to the lease. */
 export function dropInOf(binding: Binding, lease: string): string {
-  const { unit, after } = binding;
+  const { unit, after, needs } = binding;
   // Without its mount a service would write to the wrong disk. A service that restarts must not end the next for good.
-  const needed = after.endsWith(".mount") ? [lease, after] : [lease];
-  const lines = ["[Unit]", `BindsTo=${needed.join(" ")}`, `After=${[...new Set([lease, after])].join(" ")}`];
-  if (!needed.includes(after)) lines.push(`Requires=${after}`);
+  const needed = needs.endsWith(".mount") ? [lease, needs] : [lease];
+  const lines = [
+    "[Unit]",
+    `BindsTo=${needed.join(" ")}`,
+    `After=${[...new Set([lease, needs, after])].join(" ")}`,
+  ];
+  if (!needed.includes(needs)) lines.push(`Requires=${needs}`);
+  // A job's timeout would cancel a stop that waits for its turn.
+  lines.push("StopWhenUnneeded=no", "RefuseManualStart=no", "RefuseManualStop=no", "JobTimeoutSec=infinity");
+  if (unit.Id.endsWith(".timer")) lines.push("[Timer]", "RemainAfterElapse=yes");
   if (unit.Id.endsWith(".mount")) lines.push("[Mount]", "LazyUnmount=no");
   if (unit.Id.endsWith(".service")) {
     lines.push("[Service]", `TimeoutStopSec=${phaseMs(binding)}ms`, "TimeoutStopFailureMode=terminate");
@@ -70,6 +80,8 @@ export function unfitFaults(
       return `is ${unit.LoadState}: install it, or correct \`services\` in the agent's file`;
     if (isListed && unit.Type === "oneshot" && unit.RemainAfterExit !== "yes")
       return "does not stay active: give it RemainAfterExit=yes, or list only its timer";
+    if (isListed && bindings.filter((one) => one.unit.Id === unit.Id).length > 1)
+      return "is listed twice, under different names: remove one from `services`";
     const [other] = namesIn(`${unit.RequiredBy} ${unit.BoundBy} ${unit.ConsistsOf}`).filter(isOther);
     if (other === undefined) return null;
     return other.endsWith("-fs.target")
@@ -85,7 +97,17 @@ export function bindingFaults(bindings: readonly Binding[], lease: string): read
   const outdated = "is not tied to the lease as the agent's file says: run `sudo pointsman agent units`";
   if (unfit.length > 0) return unfit;
   const untied = bindings.filter((one) => !isBound(one, lease));
-  return untied.length > 0 ? untied.flatMap((one) => faultsOf(one, outdated)) : orderFaults(bindings);
+  return untied.length > 0
+    ? untied.flatMap((one) => faultsOf(one, outdated + laterDropIns(one.unit)))
+    : orderFaults(bindings);
+}
+
+/** Drop-ins that apply after ours may override it, and then writing ours again does not help. */
+function laterDropIns({ DropInPaths }: Unit): string {
+  const paths = namesIn(DropInPaths);
+  const own = paths.findIndex((path) => path.includes("/zz-pointsman-"));
+  const later = own < 0 ? [] : paths.slice(own + 1);
+  return later.length === 0 ? "" : `, and rename ${later.join(", ")} to sort before zz-pointsman`;
 }
 
 /** systemd refuses to start units that are ordered in a cycle. */
@@ -101,7 +123,10 @@ function orderFaults(bindings: readonly Binding[]): readonly HostFault[] {
 function isBound(binding: Binding, lease: string): boolean {
   const { Id, BindsTo, After, KillMode, SendSIGKILL, TimeoutStopUSec } = binding.unit;
   if (!namesIn(BindsTo).includes(lease) || !namesIn(After).includes(binding.after)) return false;
-  if (!Id.endsWith(".service")) return true;
+  const { LazyUnmount, FinalKillSignal, TimeoutStopFailureMode } = binding.unit;
+  if (!Id.endsWith(".service")) return LazyUnmount !== "yes";
+  // Older versions of systemd have neither setting.
+  if (!["", "9"].includes(FinalKillSignal) || TimeoutStopFailureMode === "abort") return false;
   const killsAll = ["control-group", "mixed"].includes(KillMode) && SendSIGKILL === "yes";
   return killsAll && Math.round(spanMs(TimeoutStopUSec)) <= phaseMs(binding);
 }

@@ -5,7 +5,8 @@ import { oneLine } from "../../io/log/printable.js";
 import { HostError } from "./host-error.js";
 import { type Binding, bindingFaults, readBindings } from "./service-bindings.js";
 import { ServiceDeadline } from "./service-deadline.js";
-import { isActive, isStopped, systemctl } from "./systemctl.js";
+import { isActive, isRestarting, isStopped, systemctl, type Unit } from "./systemctl.js";
+import { hasCrashed } from "./unit-watch.js";
 import { watchdogTimeoutMs } from "./watchdog.js";
 
 /** For the lease unit to notice its deadline, and for systemd's own work. Unit: ms. */
@@ -100,7 +101,7 @@ export class HostedServices {
     const before = await this.bindings();
     // An active unit may be waiting for its turn to stop.
     const names = before
-      .filter(({ unit, isListed }) => isListed && (!isActive(unit) || unit.Job !== ""))
+      .filter(({ unit, isListed }) => isListed && !isRestarting(unit) && (!isActive(unit) || unit.Job !== ""))
       .map(({ unit }) => unit.Id);
     const obstacle =
       refusal ?? this.#failure?.message ?? bindingFaults(before, this.deadline.unit)[0]?.message;
@@ -110,9 +111,13 @@ export class HostedServices {
       await systemctl(["reset-failed", "--", ...names]);
     // A mount that could not be stopped has outlasted the lease's unit.
     const { output } = await systemctl(["start", "--", this.deadline.unit, ...names], START_MS_MAX, signal);
-    const unit = (await this.bindings()).find((one) => one.isListed && !isActive(one.unit))?.unit;
+    // A worker may have done its work already. One that crashes at once has not started.
+    const hasStarted = (one: Unit): boolean =>
+      isActive(one) || (isRestarting(one) && !(names.includes(one.Id) && hasCrashed(one)));
+    const unit = (await this.bindings()).find((one) => one.isListed && !hasStarted(one.unit))?.unit;
     if (unit === undefined) return;
-    const why = unit.Result === "success" ? oneLine(output, 120) || unit.ActiveState : unit.Result;
+    const state = unit.ConditionResult === "no" ? "a condition of the unit is not met" : unit.ActiveState;
+    const why = unit.Result === "success" ? oneLine(output, 120) || state : unit.Result;
     throw new Error(`unit ${unit.Id} did not start (${why}): see \`journalctl -u '${unit.Id}'\``);
   }
 

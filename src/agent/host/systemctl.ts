@@ -10,6 +10,11 @@ const PROPERTIES = [
   ...["BindsTo", "After", "Triggers", "RequiredBy", "BoundBy", "ConsistsOf"],
   ...["Type", "RemainAfterExit", "KillMode", "SendSIGKILL", "TimeoutStopUSec", "ExecStop", "ExecStopPost"],
   ...["UnitFileState", "ProtectSystem", "ReadWritePaths"],
+  ...["SubState", "MainPID", "Restart", "RestartUSec", "NRestarts", "RuntimeMaxUSec", "ConditionResult"],
+  ...["DropInPaths", "LazyUnmount", "FinalKillSignal", "TimeoutStopFailureMode"],
+  ...["StopWhenUnneeded", "RefuseManualStart", "RefuseManualStop", "SuccessAction", "FailureAction"],
+  ...["Requires", "PartOf", "TriggeredBy", "Upholds", "UpheldBy", "OnSuccess", "OnFailure"],
+  ...["Persistent", "TimersMonotonic", "ExecStart", "PAMName", "BusName"],
 ] as const;
 
 /** systemd does not answer while it reloads or is upgraded, and that must not count as a failed start or stop. */
@@ -58,12 +63,15 @@ export async function showUnits(names: readonly string[]): Promise<readonly Unit
     new Promise((resolve) => setTimeout(resolve, SHOW.retryMs)).then(show),
   );
   const blocks = output.split("\n\n");
-  return names.map((_, at) => {
-    const lines = blocks[at]?.split("\n") ?? [];
-    const read = (name: string): string =>
-      lines.flatMap((line) => (line.startsWith(`${name}=`) ? [line.slice(name.length + 1)] : [])).join("\n");
-    return Object.fromEntries(PROPERTIES.map((name) => [name, read(name)])) as Unit;
-  });
+  return names.map((_, at) => readUnit(blocks[at] ?? ""));
+}
+
+/** Reads what `systemctl show` prints for one unit. */
+export function readUnit(text: string): Unit {
+  const lines = text.split("\n");
+  const read = (name: string): string =>
+    lines.flatMap((line) => (line.startsWith(`${name}=`) ? [line.slice(name.length + 1)] : [])).join("\n");
+  return Object.fromEntries(PROPERTIES.map((name) => [name, read(name)])) as Unit;
 }
 
 /** The units in a list such as `After`. A name with an escape, as mounts have, comes in quotes. */
@@ -73,8 +81,25 @@ export function namesIn(list: string): readonly string[] {
   );
 }
 
-export function isActive({ ActiveState }: Unit): boolean {
+export function isActive({ ActiveState }: Pick<Unit, "ActiveState">): boolean {
   return ["active", "reloading", "refreshing"].includes(ActiveState);
+}
+
+export function restartsItself({ Restart }: Pick<Unit, "Restart">): boolean {
+  return Restart !== "" && Restart !== "no";
+}
+
+/** Its process has ended by itself, and systemd is cleaning up, waiting, or starting it again. */
+export function isRestarting(
+  unit: Pick<Unit, "Restart" | "ActiveState" | "SubState" | "Job" | "NRestarts">,
+): boolean {
+  if (!restartsItself(unit)) return false;
+  // A stop that somebody has asked for has a job.
+  if (unit.ActiveState === "deactivating") return unit.Job === "";
+  return (
+    unit.SubState.includes("auto-restart") ||
+    (unit.ActiveState === "activating" && Number(unit.NRestarts) > 0)
+  );
 }
 
 /** A unit is `failed` after a crash, but also when processes have survived its stop. Those keep its control group. */
@@ -88,10 +113,13 @@ const SPAN_UNITS_MS: Readonly<Record<string, number>> = {
   s: 1000,
   min: 60_000,
   h: 3_600_000,
+  d: 86_400_000,
+  w: 604_800_000,
 };
 
 /** Reads a time span such as "1min 30s". Unit: ms. */
 export function spanMs(text: string): number {
+  if (text === "0") return 0;
   return text.split(" ").reduce((sum, part) => {
     const unit = SPAN_UNITS_MS[part.replace(/^[\d.]+/, "")];
     return unit === undefined ? Number.POSITIVE_INFINITY : sum + Number.parseFloat(part) * unit;

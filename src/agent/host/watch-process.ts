@@ -4,12 +4,15 @@
  */
 import type { ProcessWatch } from "../../config/host-config.js";
 import { describeWatch, type Found, findProcess, startOf } from "./find-process.js";
+import { UnitWatch } from "./unit-watch.js";
 
 /** Interval between reads of /proc. Unit: ms. */
 const POLL_MS = 50;
 /** Interval between searches for a process that is absent, and for one that runs. Unit: ms. */
 const FIND_MS = 1000;
 const FIND_AGAIN_MS = 5000;
+/** The same for a unit that is restarting, whose next run may be short. Unit: ms. */
+const RESTARTING_MS = 250;
 /** How long a process's manager has to name a successor after the process exits. Unit: ms. */
 const SUCCESSOR_MS = 40;
 
@@ -21,7 +24,7 @@ export async function watchProcess(
 ): Promise<void> {
   let reported = "";
   const report = (found: Found): void => {
-    const text = found.kind === "running" ? found.kind : found.why;
+    const text = "why" in found ? found.why : found.kind;
     if (text !== reported && !signal.aborted) onFound(found);
     reported = text;
   };
@@ -29,7 +32,9 @@ export async function watchProcess(
   const mainEnded = { kind: "absent", why: `the main process of ${describeWatch(watch)} has ended` } as const;
   /** A manager may still report a process for a moment after it exits. */
   let ended: number | null = null;
-  let finding = findProcess(watch);
+  const history = new UnitWatch(watch);
+  const find = (): Promise<Found> => findProcess(watch, history);
+  let finding = find();
   while (!signal.aborted) {
     const found = await finding;
     const pid = found.kind === "running" ? found.pid : null;
@@ -37,22 +42,23 @@ export async function watchProcess(
     // Any other pid that /proc lacks belongs to another pid namespace: then only the manager can tell.
     report(start === null && pid !== null && pid === ended ? mainEnded : found);
     if (pid === null || start === null) {
-      finding = pause(FIND_MS).then(() => findProcess(watch));
+      finding = pause(found.kind === "restarting" ? RESTARTING_MS : FIND_MS).then(() => find());
       continue;
     }
-    const hasEnded = await whileRunning(watch, pid, start, signal);
-    finding = findProcess(watch);
+    const hasEnded = await whileRunning(find, pid, start, signal);
+    if (hasEnded) history.endedPid = pid;
+    finding = find();
     if (!hasEnded) continue;
     ended = pid;
     if (!isManaged) continue;
-    const answer = await Promise.race([finding, pause(SUCCESSOR_MS)]);
+    const answer = await (history.mayRestart ? finding : Promise.race([finding, pause(SUCCESSOR_MS)]));
     if (answer === undefined || answer.kind === "unknown") report(mainEnded);
   }
 }
 
 /** True: the process has ended. False: it counts as absent, as in a paused container, or the watch is over. */
 async function whileRunning(
-  watch: ProcessWatch,
+  find: () => Promise<Found>,
   pid: number,
   start: number,
   signal: AbortSignal,
@@ -63,7 +69,7 @@ async function whileRunning(
     if (startOrElse(pid, start) !== start) return true;
     // Not waited for: a manager that hangs must not hold up the reads.
     if (ms % FIND_AGAIN_MS === 0)
-      void findProcess(watch).then(({ kind }) => {
+      void find().then(({ kind }) => {
         isAbsent ||= kind === "absent";
       });
   }

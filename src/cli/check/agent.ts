@@ -13,6 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { openDatabases } from "../../agent/databases.js";
 import { unitFaults } from "../../agent/host/database-units.js";
 import { describeWatch, findProcess } from "../../agent/host/find-process.js";
+import { serviceWarnings } from "../../agent/host/service-warnings.js";
 import { servicesOf } from "../../agent/host/services.js";
 import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
@@ -123,7 +124,7 @@ async function checkWatch(watch: ProcessWatch): Promise<HostFinding> {
       problem: "it has no main process, so a crash may go unnoticed: name the unit that runs the service",
       isNeeded: false,
     };
-  const isExpected = found.kind === "running" || (found.kind === "absent" && watch.isOnlyAtPrimary);
+  const isExpected = !("why" in found) || (found.kind === "absent" && watch.isOnlyAtPrimary);
   return { what, problem: isExpected ? null : found.why, isNeeded: true };
 }
 
@@ -242,7 +243,15 @@ export function checkServices(
   return [...servicesOf(config)].map(async ([group, services]) => {
     const faults = await services.faults().catch((thrown: unknown) => [{ message: messageOf(thrown) }]);
     const problems = faults.length === 0 ? [null] : faults.map(({ message }) => message);
-    const units = problems.map((problem) => ({ what: `services of ${group}`, problem, isNeeded: true }));
+    const what = `services of ${group}`;
+    const warnings = await services
+      .bindings()
+      .then(serviceWarnings)
+      .catch((thrown: unknown) => (faults.length > 0 ? [] : [messageOf(thrown)]));
+    const units = [
+      ...problems.map((problem) => ({ what, problem, isNeeded: true })),
+      ...warnings.map((problem) => warning(what, problem)),
+    ];
     if (stops === null) return units;
     const stopMs = stops.find((one) => one.group === group)?.stopMs ?? 0;
     const problem = shortStopFault(services.needMs, stopMs)?.message ?? null;

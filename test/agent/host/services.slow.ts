@@ -12,7 +12,7 @@ import { Host } from "../../e2e/harness/tickets/host.js";
 import { INSTALLED, Systemd, skipWithoutSystemd } from "../../e2e/harness/tickets/systemd.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { NetLab } from "../../support/netns.js";
-import { until } from "../../support/until.js";
+import { always, until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
 
 const DRIVER = join(
@@ -331,3 +331,112 @@ onHost(
     assert.ok(!(await boot({ "my-web": observed, web: { ...none, ungated: false } })));
   },
 );
+
+/** Exits with the code in /run/exit, once that exists. */
+const ENDING =
+  "ExecStart=/bin/sh -c 'until [ -s /run/exit ]; do sleep 0.1; done; c=$$(cat /run/exit); rm /run/exit; exit $$c'";
+
+onHost(
+  "restarts by design are no failure and restart nothing else, but a crash loop is one",
+  async (host) => {
+    const unlimited = "[Unit]\nStartLimitIntervalSec=0";
+    await host.addUnits({ [WORKER]: `${unlimited}\n${service(ENDING, "Restart=always", "RestartSec=1")}` });
+    await host.tie([MOUNT, WORKER, "second.service"]);
+    await host.order(HOUR, "start");
+    await host.run("systemctl start pointsman-agent");
+    const log = (): string => host.read("/var/log/units");
+    const second = (): Promise<string> => host.run("systemctl show -p InvocationID second");
+    const before = await second();
+    await until("it is watched", () => log().includes("worker.service runs"), { timeoutMs: 60_000 });
+    let restarts = 0;
+    const end = async (code: number): Promise<void> => {
+      restarts += 1;
+      await host.run(`echo ${code} > /run/exit`);
+      await until("it is back", () => host.run(`systemctl show -p NRestarts worker | grep =${restarts}`));
+      await sleep(1000);
+    };
+    for (const code of [0, 0, 0, 1, 0, 1, 1]) await end(code);
+    assert.match(log(), /worker.service is being restarted/);
+    assert.doesNotMatch(log(), /unit worker.service (keeps|has|is (?!being))/);
+    assert.equal(await second(), before);
+    await end(1);
+    await until("the loop is reported", () => log().includes("worker.service keeps crashing"));
+  },
+);
+
+onHost("a restart that is due does not outlive the lease, or fail a start", async (host) => {
+  await host.addUnits({ [WORKER]: service(ENDING, "Restart=always", "RestartSec=3") });
+  await host.tie([WORKER]);
+  for (const end of [() => host.order(0), () => host.order("start", "stop")]) {
+    await host.run("echo 0 > /run/exit");
+    await host.order(HOUR, "start");
+    await until("it waits", () => host.run("systemctl show -p SubState worker | grep auto-restart"));
+    await end();
+    await until("it is given up", async () => /=inactive|=failed/.test(await host.workerState()));
+    await always("it stays down", 3500, async () => host.isIdle);
+  }
+});
+
+onHost("settings that would keep the agent from controlling a unit are overridden", async (host) => {
+  const settings = "[Unit]\nStopWhenUnneeded=yes\nRefuseManualStart=yes\nRefuseManualStop=yes";
+  await host.addUnits({
+    [WORKER]: `${settings}\n${NOTING}`,
+    "job.timer": "[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\nRemainAfterElapse=no",
+    "job.service": service("Type=oneshot", "ExecStart=/bin/touch /run/done"),
+  });
+  await host.tie([WORKER, "job.timer"]);
+  await host.order(HOUR, "start");
+  await until("the job has run", () => host.run("test -e /run/done && ! systemctl is-active job"));
+  await host.run("systemctl is-active job.timer && systemctl is-active worker");
+  await host.order("stop");
+  assert.ok(host.isIdle);
+});
+
+onHost("a later drop-in that lets a unit outlast the lease is named", async (host) => {
+  await host.tie([MOUNT, WORKER]);
+  await host.addUnits({
+    [`${WORKER}.d/zzz.conf`]: "[Service]\nFinalKillSignal=SIGTERM",
+    [`${MOUNT}.d/zzz.conf`]: "[Mount]\nLazyUnmount=yes",
+  });
+  const faults = await host.order("faults");
+  for (const unit of ["mount", "service"]) assert.match(faults, new RegExp(`rename \\S+${unit}.d/zzz.conf`));
+});
+
+onHost("`agent check` warns of what defeats running once, and of nothing in a plain unit", async (host) => {
+  const check = (): Promise<string> => host.run("pointsman agent check").catch(String);
+  await host.tie([MOUNT, WORKER]);
+  assert.doesNotMatch(await check(), /services of web.*unit /);
+  await host.addUnits({
+    [WORKER]: `[Unit]\nOnSuccess=second.service\nConditionPathExists=/nowhere\nFailureAction=exit
+      ${service("ExecStart=/usr/bin/docker run shop", "RuntimeMaxSec=1d", "PAMName=login", "BusName=org.shop", "RemainAfterExit=yes")}`.replace(
+      /^ +/gm,
+      "",
+    ),
+    "worker.socket": "[Socket]\nListenStream=/run/worker.sock",
+    "worker.path": "[Path]\nPathExists=/run/work",
+    "keeper.target": `[Unit]\nUpholds=${WORKER}`,
+    "job.timer": "[Timer]\nOnCalendar=daily\nOnBootSec=1h\nPersistent=yes",
+    "job.service": service("Type=oneshot", "ExecStart=/bin/echo send invoices"),
+    "queue@.service": service("ExecStart=/bin/sleep infinity", "Restart=always"),
+    "follower.service": `[Unit]\nRequires=queue@1.service\n${NOTING}`,
+  });
+  host.write("/etc/cron.d/shop", "0 3 * * * root echo 'send' invoices\n");
+  host.write("/usr/share/dbus-1/system-services/org.shop.service", "[D-BUS Service]\nExec=/bin/true\n");
+  await host.run(
+    `echo 'tmpfs ${DISK} tmpfs noauto,nofail,x-systemd.automount' > /etc/fstab; systemctl daemon-reload`,
+  );
+  await host.run("systemctl start queue@2 worker.socket worker.path keeper.target");
+  await host.tie([MOUNT, "queue@1.service", "follower.service", WORKER, "job.timer"]);
+  const said = (await check()).replace(/\s+/g, " ");
+  const expected = [
+    ...["by OnSuccess", "ConditionPathExists=/nowhere", "FailureAction=exit", "container of Docker"],
+    ...["RuntimeMaxSec", "PAMName", "by D-Bus", "RemainAfterExit", "by worker.socket", "by worker.path"],
+    ...["upheld by keeper", "Persistent=yes", "OnBootSec", "/etc/cron.d/shop", "queue@2.service"],
+    ...["x-systemd.automount", "whenever queue@1.service restarts"],
+  ];
+  assert.deepEqual(
+    expected.filter((text) => !said.includes(text)),
+    [],
+    said,
+  );
+});

@@ -62,7 +62,7 @@ function scene(t: TestContext) {
     watch(kind: ProcessWatch["kind"], watched: string) {
       const told: string[] = [];
       const onFound: Parameters<typeof watchProcess>[1] = (found) =>
-        void told.push(found.kind === "running" ? "runs" : found.why);
+        void told.push(!("why" in found) ? "runs" : found.why);
       void watchProcess({ kind, name: watched, ...RULE }, onFound, ending.signal);
       const hears = (count: number) =>
         until(`${count} changes`, async () => {
@@ -132,7 +132,7 @@ test("a manager that cannot be asked says nothing of the process", async (t) => 
   const { tool } = scene(t);
   const container = async (): Promise<string> => {
     const found = await findProcess({ kind: "container", name: "web", ...RULE });
-    return `${found.kind}: ${found.kind === "running" ? found.pid : found.why}`;
+    return `${found.kind}: ${!("why" in found) ? found.pid : found.why}`;
   };
   assert.equal(await container(), "unknown: docker or podman could not be started (ENOENT)");
   tool("podman", "running 42\n");
