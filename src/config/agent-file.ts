@@ -38,7 +38,7 @@ import {
 import { buildDatabase, checkDatabases, databaseSchema } from "./agent-database.js";
 import { checkAgentGroups, checkGroupCount, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
 import { AGENT_PORT, checkListen } from "./agent-listen.js";
-import { buildService, inLongForm, serviceSchema, watchOfService } from "./agent-services.js";
+import { buildService, inLongForm, listedServiceSchema, watchOfService } from "./agent-services.js";
 import { WITNESSES, withWitnesses } from "./agent-witnesses.js";
 import { balancersSchema, buildBalancers } from "./balancer-file.js";
 import { readDocument } from "./document.js";
@@ -258,7 +258,7 @@ const groupSchema = z.strictObject({
     "The [database](guides/databases.md) on this host, which is writable only while the site is primary. The group needs `data` in the witnesses' configuration.",
   ),
   services: optional(
-    oneOrMore(serviceSchema),
+    oneOrMore(listedServiceSchema),
     "[Units of systemd](guides/services.md) that run only while the site is primary. They start in this order, and stop in reverse. A name alone stands for `{ unit: NAME }`.",
   ),
   watch: optional(

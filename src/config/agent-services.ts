@@ -28,7 +28,7 @@ const unitName = leaf(
   TEXT,
 );
 
-const longForm = z.strictObject({
+export const serviceSchema = z.strictObject({
   unit: describe(unitName, "A service, timer or mount of systemd."),
   stop: optional(
     timeLimit,
@@ -42,10 +42,10 @@ const longForm = z.strictObject({
   ),
 });
 
-type ServiceSection = z.output<typeof longForm>;
+type ServiceSection = z.output<typeof serviceSchema>;
 
 /** A name alone stands for `{ unit: NAME }`. */
-export const serviceSchema = shortOr(unitName, longForm);
+export const listedServiceSchema = shortOr(unitName, serviceSchema);
 
 export function inLongForm(service: string | ServiceSection): ServiceSection {
   return typeof service === "string" ? { unit: service } : service;

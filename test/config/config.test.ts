@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { hashConfig, loadConfig, parseConfig } from "../../src/config/config.js";
 import { formatProblem } from "../../src/schema/problem.js";
 import { removeDirectory, temporaryDirectory } from "../support/directories.js";
-import { accept, changed, GOOD, refuse } from "./fixture.js";
+import { accept, changed, GOOD } from "./fixture.js";
 
 const examples = fileURLToPath(new URL("../../../examples/", import.meta.url));
 

@@ -279,14 +279,20 @@ function observed(seed: number, sites: readonly string[]): Scene {
   // Pointsman promises nothing about services that ran at two sites before it came.
   if (sites.length > 1) scene.hosts.onChange = () => undefined;
   scene.world.outside.serve("shop", siteId("b"));
-  for (const host of scene.hosts.all) host.removeAgent();
+  for (const host of scene.hosts.all) {
+    host.powerOff();
+    host.removeAgent();
+  }
   for (const site of sites) {
     at(scene, site).setDeadline(Number.POSITIVE_INFINITY);
     at(scene, site).state = "started";
   }
   for (const host of scene.hosts.all) host.start();
   scene.world.run(4 * LEASE_MS);
-  for (const site of sites) at(scene, site).isEnabled = true;
+  for (const site of sites) {
+    assert.ok(at(scene, site).isUp);
+    at(scene, site).isEnabled = true;
+  }
   return scene;
 }
 

@@ -132,7 +132,7 @@ test("a manager that cannot be asked says nothing of the process", async (t) => 
   const { tool } = scene(t);
   const container = async (): Promise<string> => {
     const found = await findProcess({ kind: "container", name: "web", ...RULE });
-    return `${found.kind}: ${!("why" in found) ? found.pid : found.why}`;
+    return `${found.kind}: ${found.kind === "running" ? found.pid : "why" in found && found.why}`;
   };
   assert.equal(await container(), "unknown: docker or podman could not be started (ENOENT)");
   tool("podman", "running 42\n");
