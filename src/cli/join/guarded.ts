@@ -4,7 +4,7 @@ import { singleProbes } from "../../config/single-probes.js";
 import type { SiteId } from "../../core/base/ids.js";
 import { type GroupConfig, isRequiredOfPrimary, type ProbeSpec } from "../../core/model/config.js";
 import { formatBytes } from "../../core/model/data-text.js";
-import { agentsAt, stopMsOf } from "../../core/model/lease.js";
+import { agentsAt } from "../../core/model/lease.js";
 import { formatHostPort, type HostPort, hostPortOf } from "../../io/net/host-port.js";
 import { checkSpecOf } from "../../kinds/checks/specs.js";
 import { DEFAULTS } from "../../schema/defaults.js";
@@ -45,7 +45,7 @@ export function guardedOf(group: GroupConfig, site: SiteId, wishes: Wishes): Gua
   const database = databaseOf(group, wishes);
   if (hasHooks(group) || (group.data !== undefined && database === undefined)) return nothing;
   const traffic = trafficOf(group, site, wishes);
-  const units = stopMsOf(group) > 0 ? (wishes.units ?? []) : undefined;
+  const units = group.fence.kind === "agent" && group.fence.stopMs !== undefined ? (wishes.units ?? []) : undefined;
   if (database === undefined && units === undefined) return { ...nothing, ...traffic };
   return { ...nothing, managed: { ...traffic, ...(units && { units }), ...(database && { database }) } };
 }
