@@ -19,6 +19,7 @@ import { usageError } from "../exit-codes.js";
 import { loadConfigOrThrow } from "../load-config.js";
 import { pathExists } from "../path-exists.js";
 import { shellWord } from "./copy-lines.js";
+import { describeLogin, ensureDashboardLogin } from "./dashboard-login.js";
 import { askSetup } from "./dialogue.js";
 import { CONFIRM, guidedFile, movedIn } from "./guided-file.js";
 import { refusal } from "./init.js";
@@ -27,8 +28,7 @@ import { Prompter, reasonOf } from "./prompt.js";
 import { type GuidedOptions, needsTieBreaker, QUESTIONS } from "./questions.js";
 import { createFolder, refuseToReplace } from "./tls-folder.js";
 
-const IN_USE =
-  "this machine is already set up. To add a service to its cluster, use `pointsman config apply` (docs/operate/changes.md)";
+const IN_USE = "this machine is already set up. To add a service to its cluster, use `pointsman add`";
 
 const DATA_LOST =
   "this machine's witness has no data. If its cluster still runs, use `pointsman invite witness --replace` on another witness; to start over, move this file away";
@@ -43,7 +43,7 @@ export async function guidedInit(
   const { paths } = machine;
   const begun = movedIn(await readFile(paths.config, "utf8").catch(() => ""));
   const isRepeated = begun !== undefined && begun === (wanted ?? begun);
-  const move = isRepeated ? begun : await writeConfig(machine, wanted, options, cli);
+  if (!isRepeated) await writeConfig(machine, wanted, options, cli);
   const config = await loadConfigOrThrow(paths.config);
   const [witness, ...others] = config.witnesses;
   // A witness that joined has the same first line.
@@ -62,30 +62,34 @@ export async function guidedInit(
   if (version > config.version) return refuseToReplace(paths.config, IN_USE);
   if (source === "files") await client.adoptConfig({ source: "cluster", reason: "pointsman init" });
 
-  const next = nextCommands(machine, config, move);
+  const dashboard =
+    witness.dashboard == null ? null : await ensureDashboardLogin(machine, client, witness.dashboard);
+
+  const next = nextCommands(machine, config);
+  const observed = config.groups.map(({ id }) => id).join(", ");
   const notes = [
-    `${witness.id} runs at ${witness.peers[0]}. It only observes ${config.cluster}: nothing changes until you enable it.`,
+    `${witness.id} runs at ${witness.peers[0]}. It only observes ${observed}: nothing changes until you enable it.`,
     `A service that refuses connections for ${CONFIRM} counts as down: raise \`confirm\` if yours takes longer to restart.`,
-    ...(move.includes("/")
+    ...(hasAgents(config)
       ? []
       : [
           "There is no fence: without agents, a site that is cut off keeps serving the clients that reach it.",
         ]),
+    ...(dashboard === null ? [] : [describeLogin(dashboard)]),
     `Copy ${paths.authority} to your secret store: replacing this machine needs it.`,
   ];
   if (options.json) {
     const [files, commands] = [[paths.config, paths.tls, paths.authority], next.map(([command]) => command)];
-    cli.json({ cluster: config.cluster, witness: witness.id, files, commands, notes });
+    cli.json({ cluster: config.cluster, witness: witness.id, files, commands, notes, dashboard });
   } else cli.out([...notes, "", "Next:", ...columns(next).map((line) => `  ${line}`)].join("\n"));
 }
 
-/** Returns the name or address that moves. */
 async function writeConfig(
   machine: Machine,
   wanted: string | undefined,
   options: GuidedOptions,
   cli: Cli,
-): Promise<string> {
+): Promise<void> {
   const { paths } = machine;
   await refuseToReplace(paths.config, IN_USE);
   const data = (await machine.hasData()) ? [paths.data] : [];
@@ -110,7 +114,6 @@ async function writeConfig(
       say(`warning: ${formatPath(path)} ${message}. ${remedy}`);
     if (route !== undefined) await machine.copySecret(route.key.secretFile, keyPath, "base64");
     await machine.install(paths.config, file, "everyone");
-    return move;
   } finally {
     prompter.close();
   }
@@ -143,8 +146,12 @@ async function installCertificates(
     );
 }
 
+function hasAgents({ groups }: ClusterConfig): boolean {
+  return groups[0]?.fence.kind === "agent";
+}
+
 /** Each with a comment. */
-function nextCommands({ isStandard, paths }: Machine, config: ClusterConfig, move: string): string[][] {
+function nextCommands({ isStandard, paths }: Machine, config: ClusterConfig): string[][] {
   const own = config.witnesses[0]?.site ?? null;
   const sites = config.sites.map(({ id }) => id);
   const invite = (words: string, why: string): string[] => [
@@ -161,7 +168,7 @@ function nextCommands({ isStandard, paths }: Machine, config: ClusterConfig, mov
       : [
           invite("witness", `for the tie-breaker, at ${sites.length === 2 ? "a third" : "another"} location`),
         ]),
-    ...(move.includes("/") ? sites : []).map((id) =>
+    ...(hasAgents(config) ? sites : []).map((id) =>
       invite(`agent --site ${id}`, `for the service's host at site ${id}`),
     ),
   ];

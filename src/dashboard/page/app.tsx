@@ -6,7 +6,7 @@
 import { Fragment, h, render, type VNode } from "preact";
 import { span } from "../../text/words.js";
 import type { Summary } from "../server/view.js";
-import { isSecure, logOut, OpenDialog, openDialog } from "./dialog.js";
+import { isSecure, logOut, OpenDialog, openDialog, TokenHelp } from "./dialog.js";
 import { GroupPage, MovePage } from "./group.js";
 import { type Data, isWall, page, shownGroup, start, stored, update } from "./live.js";
 import { EventsPage, OverviewPage, ReadinessPage, WitnessesPage } from "./overview.js";
@@ -67,6 +67,7 @@ function NoData(): VNode {
   const text = `The witness says: ${page.denied}.`;
   return (
     <Headline answer={{ tone: "unknown", headline: "Log in to see the cluster", text }}>
+      <TokenHelp />
       <div class="actions">
         {isSecure ? (
           <button type="button" class="button main login" onClick={() => openDialog("login")}>
@@ -119,7 +120,7 @@ function Bar({ data }: { readonly data: Data | null }): VNode {
             <path d="M3 13h5c6 0 6 7 15 7" />
             <path d="M3 13h5c6 0 6-7 15-7" />
           </svg>
-          Pointsman <small>{data?.cluster.name}</small>
+          Pointsman <small>{data && `cluster ${data.cluster.name}`}</small>
         </a>
         {data !== null && !isWall && (
           <nav aria-label="Pages">
@@ -185,7 +186,7 @@ function showInTab(): void {
   const unknown = { tone: "unknown", title: page.denied === null ? "? No data" : "Log in" } as const;
   const { tone, title }: Pick<Summary, "tone" | "title"> =
     (page.oldMs === null && page.data?.overview.answer) || unknown;
-  document.title = `${title} · ${page.data?.cluster.name ?? "Pointsman"}`;
+  document.title = `${title} · ${page.data ? `cluster ${page.data.cluster.name}` : "Pointsman"}`;
   const icon = document.querySelector("link[rel=icon]");
   if (icon?.getAttribute("href") !== `icon-${tone}.svg`) icon?.setAttribute("href", `icon-${tone}.svg`);
 }

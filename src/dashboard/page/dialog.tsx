@@ -322,15 +322,29 @@ function questionOf(kind: Act["kind"], dialog: Dialog, group: GroupView): Questi
   }
 }
 
+/** How to get a login, also in an outage. */
+export function TokenHelp(): VNode {
+  return (
+    <div>
+      <p>
+        The guided setup saved a token in <code>/etc/pointsman/pointsman-tls/dashboard.token</code> on the
+        first witness; your secret store may have a copy. It works even without a leader.
+      </p>
+      <p>
+        An admin makes a new token with <code>pointsman access grant NAME --role operator</code>, which needs
+        a leader. Without either, run <code>sudo pointsman status</code> on any witness.
+      </p>
+    </div>
+  );
+}
+
 export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | null {
   const { kind, text, isBusy } = dialog;
   const group = page.data?.detail;
   if (kind === "login") {
     return (
       <Frame dialog={dialog} title="Log in" button="Log in" isOff={text === ""} submit={() => logIn(text)}>
-        <p>
-          An admin makes a token with <code>pointsman access grant NAME --role operator</code>.
-        </p>
+        <TokenHelp />
         <Field name="text" label="Token" value={text} isSecret />
       </Frame>
     );

@@ -238,7 +238,10 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await page.locator(".attention li").first().filter({ hasText: failure }).waitFor();
     await headline("Site a is down. Of its 3 groups, 1 is moving, 1 waits for you and 1 is not being moved.");
     await sees("Clients of shop, billing and mail are without service.");
-    await until("the title counts them", async () => (await page.title()) === "✕ 3 without service · acme");
+    await until(
+      "the title counts them",
+      async () => (await page.title()) === "✕ 3 without service · cluster acme",
+    );
     // The failed switch has put mail on hold.
     await button("On hold 1").waitFor();
     await assertAccessible();

@@ -44,7 +44,7 @@ test("the front page is the group's, and leads with what clients see", { skip: s
   await sees("Only 2 of 3 witnesses respond");
   entryStatus = 503;
   await headline(/^shop is NOT SERVED$/);
-  assert.equal(await page.title(), "✕ shop is NOT SERVED · e2e");
+  assert.equal(await page.title(), "✕ shop is NOT SERVED · cluster e2e");
 
   await cluster.kill("w-b");
   await cluster.kill("b/api");
