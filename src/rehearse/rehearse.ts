@@ -92,7 +92,7 @@ export async function rehearse(options: RehearseOptions): Promise<RehearsalResul
     runs,
     text: (paint = PLAIN) =>
       [...renderRehearsal(shown, lines, paint), ...(seeds > 1 ? renderSweep(runs, paint) : [])].join("\n"),
-    page: () => rehearsalPage(shown, lines, `${config.cluster}: ${name}`),
+    page: () => rehearsalPage(shown, lines, `${name} (cluster ${config.cluster})`),
     toJSON: () => ({
       ...rehearsalJson(shown),
       scenario: name,

@@ -23,7 +23,7 @@ test("a witness without a majority raises the alarm, and ends it", { timeout: 24
     const [raised, ended] = pager.received.map(({ body }) => body);
     assert.deepEqual(
       [raised?.["title"], raised?.["severity"], ended?.["title"]],
-      ["e2e: NO LEADER heard by w-c", "critical", "e2e: leader heard again by w-c"],
+      ["NO LEADER heard by w-c (cluster e2e)", "critical", "leader heard again by w-c (cluster e2e)"],
     );
     assert.match(String(raised?.["incident"]), /^no_leader\.\d+\.pager\.e2e$/);
     assert.equal(ended?.["incident"], raised?.["incident"]);

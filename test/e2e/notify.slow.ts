@@ -115,7 +115,7 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
         const [{ isEncrypted, user, headers, body } = assert.fail("no mail")] = smtp.mails;
         assert.deepEqual(
           [isEncrypted, user, headers["subject"]],
-          [true, MAIL_USER, "e2e: failover FAILED for shop"],
+          [true, MAIL_USER, "failover FAILED for shop (cluster e2e)"],
         );
         assert.match(body, /failover of shop to b \(epoch 2\) failed: .*promote/);
         for (const event of [
@@ -164,7 +164,7 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
             .slice(1)
             .map(({ headers }) => headers["subject"])
             .sort(),
-          WITNESSES.map((id) => `e2e: test from ${id}`),
+          WITNESSES.map((id) => `test from ${id} (cluster e2e)`),
         );
         silent.holding = true;
         const one = await ask(other, "notify", "test", "pager", "silent");

@@ -40,7 +40,7 @@ test("a failover is sent, with a link, while the attempt at a routine message st
   const [, page = assert.fail("no second message")] = sent;
   assert.deepEqual(
     [page.title, linesOf(page).at(-1)],
-    ["prod: shop FAILED OVER from a to b", "http://b.example:7404/#/groups/shop"],
+    ["shop FAILED OVER from a to b (cluster prod)", "http://b.example:7404/#/groups/shop"],
   );
 });
 

@@ -116,7 +116,7 @@ test("a takeover is one message, and neither messages nor the returning site con
   await scene.command("takeover --to b --primary-off");
   world.run(90_000);
   const [first = "", ...later] = subjects().slice(before);
-  assert.match(first, /^test: TAKEOVER: (shop, mail|mail, shop) FAILED OVER from a to b/);
+  assert.match(first, /^TAKEOVER: (shop, mail|mail, shop) FAILED OVER from a to b/);
   assert.doesNotMatch(later.join(), /TAKEOVER|FAILED OVER|leader/);
   assert.equal(later.filter((one) => /shop[^;]* served again/.test(one)).length, 1);
   const eventsTo = (id: string): string[] =>
@@ -281,7 +281,7 @@ test("a group that only observes does not cry that it cannot fail over", async (
     scene.world.outside.set(`shop/${site}/web`, "refused");
     scene.world.run(10_000);
   }
-  assert.deepEqual(subjects(), ["test: shop is only observed, and could not have failed over"]);
+  assert.deepEqual(subjects(), ["shop is only observed, and could not have failed over (cluster test)"]);
   assert.equal(sentTo("json")[0]?.notices[0]?.event, "switch_blocked");
 });
 

@@ -15,7 +15,7 @@ const CLAIMS: readonly (readonly [RegExp, (shop: GroupReport, status: StatusRepo
 
 /** The clauses that none of these reports bears out, or that have no place in a takeover. */
 export function falseClaims(subject: string, reports: readonly StatusReport[]): string[] {
-  const clauses = subject.replace(/^\w+: (TAKEOVER: )?/, "").split("; ");
+  const clauses = subject.replace(/^TAKEOVER: | \(cluster \w+\)$/g, "").split("; ");
   return clauses.filter((clause) => {
     const [, holds] = CLAIMS.find(([words]) => words.test(clause)) ?? [];
     return !reports.some((status) => status.groups[0] !== undefined && holds?.(status.groups[0], status));

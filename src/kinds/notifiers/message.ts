@@ -17,7 +17,7 @@ import {
   severityOfNotice,
 } from "../../core/model/notify.js";
 import { oneLine } from "../../io/log/printable.js";
-import { titleOf } from "./title.js";
+import { inCluster, titleOf } from "./title.js";
 
 export interface Message extends Digest, Pick<OwedMessage, "opens" | "resolves"> {
   /** The same for every attempt, at every witness. */
@@ -56,7 +56,7 @@ function contentOf(cluster: string, digest: Digest): Digest & Pick<Message, "sev
     ...ALL_EVENTS.filter((event) => omitted[event]).map(severityOf),
   ];
   const severity = (["critical", "warning"] as const).find((one) => severities.includes(one)) ?? "info";
-  const title = severities.length === 0 ? `${cluster}: resolved` : titleOf(cluster, digest);
+  const title = severities.length === 0 ? inCluster(cluster, "resolved") : titleOf(cluster, digest);
   return { notices, omitted, severity, title };
 }
 
@@ -125,7 +125,7 @@ export function testMessage(cluster: string, receiver: string, witness: string, 
     cluster,
     receiver,
     severity: "info",
-    title: `${cluster}: test from ${witness}`,
+    title: inCluster(cluster, `test from ${witness}`),
     wallMs,
     notices: [],
     omitted: {},

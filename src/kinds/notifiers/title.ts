@@ -13,8 +13,8 @@ import {
 import type { PlanKind } from "../../core/model/state.js";
 import { oneLine } from "../../io/log/printable.js";
 
-/** Maximum number of clauses in a title, and of subjects in each. */
-const TITLE = { clauses: 3, subjects: 3 } as const;
+/** Maximum number of clauses in a title, of subjects in each, and of characters. */
+const TITLE = { clauses: 3, subjects: 3, characters: 300 } as const;
 
 const DONE: Readonly<Record<PlanKind, string>> = {
   initial: "started",
@@ -51,10 +51,14 @@ export function titleOf(cluster: string, { notices, omitted }: Digest): string {
     );
   });
   const isTakeover = current.some(({ event, takeover }) => takeover && event !== "served");
-  return oneLine(
-    `${cluster}: ${isTakeover ? "TAKEOVER: " : ""}${clauses.join("; ")}${byClause.size > TITLE.clauses ? "; …" : ""}`,
-    300,
-  );
+  const more = byClause.size > TITLE.clauses ? "; …" : "";
+  return inCluster(cluster, `${isTakeover ? "TAKEOVER: " : ""}${clauses.join("; ")}${more}`);
+}
+
+/** The cluster comes last and is labelled, because it often has the name of its first service. */
+export function inCluster(cluster: string, news: string): string {
+  const suffix = ` (cluster ${cluster})`;
+  return oneLine(news, TITLE.characters - suffix.length) + suffix;
 }
 
 /** Whether the later notice makes the earlier one old news. A critical one never is. */

@@ -106,7 +106,7 @@ function announce(context: StepContext): Announcement {
   return {
     ...facts,
     result,
-    text: `${facts.cluster}: ${what}${lossClause(plan)}`,
+    text: `${what}${lossClause(plan)} (cluster ${facts.cluster})`,
     ...(plan.loss && { loss: plan.loss }),
     steps: plan.steps
       .filter(({ step }) => step !== "announce")

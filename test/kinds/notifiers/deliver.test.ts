@@ -23,7 +23,7 @@ const root = scratchDirectory({ after }, "notify");
 
 const WALL_MS = Date.UTC(2030, 0, 2, 3, 4, 5);
 const ID = `7.${WALL_MS}.ops.prod`;
-const TITLE = "prod: switch FAILED for shop";
+const TITLE = "switch FAILED for shop (cluster prod)";
 const LINE = "2030-01-02 03:04:05 UTC: it failed. See: pointsman explain shop";
 
 function notice(change: Partial<Notice> = {}): Notice {
@@ -166,7 +166,7 @@ test("a webhook and a command get the same JSON", async (t) => {
 test("each service gets its own form, in which quoted text is no markup", async (t) => {
   const { posts, url } = await web(t);
   const quoted = message([notice({ event: "on_hold", text: "<!channel> ``` @all\n& more" })]);
-  const [title, start] = ["prod: shop is on hold", "2030-01-02 03:04:05 UTC:"];
+  const [title, start] = ["shop is on hold (cluster prod)", "2030-01-02 03:04:05 UTC:"];
   const line = `${start} <!channel> \`\`\` @all & more`;
   const fenced = (bracket: string): string =>
     `${title}\n\`\`\`\n${start} ${bracket}!channel> ''' @all & more\n\`\`\``;
@@ -230,7 +230,7 @@ test("a long message keeps its gravest events, counts the others and fits Discor
   const long = message([...done, notice()], { switch_done: 100, switch_begun: 300 });
   assert.match(
     long.title,
-    /^prod: switch FAILED for shop; g0x+, g1x+, g2x+ and others moved; switch of others started$/,
+    /^switch FAILED for shop; g0x+, g1x+, g2x+ and others moved; switch of others started \(cluster prod\)$/,
   );
   assert.equal(linesOf(long).length, 201);
   await send({ discord: { secretFile: secret(url) } }, long);
@@ -278,9 +278,9 @@ test("the alarms of all witnesses open one incident at a pager, and their end re
     [`/v2/alerts/${incident}/close?identifierType=alias`, "GenieKey pager-key"],
   );
   assert.deepEqual(fields(6, "title", "severity", "incident"), [
-    ["prod: NO LEADER heard by w-a", "critical", incident],
-    ["prod: NO LEADER heard by w-b", "critical", incident],
-    ["prod: leader heard again by w-a", "info", incident],
+    ["NO LEADER heard by w-a (cluster prod)", "critical", incident],
+    ["NO LEADER heard by w-b (cluster prod)", "critical", incident],
+    ["leader heard again by w-a (cluster prod)", "info", incident],
   ]);
   assert.equal(new Set(fields(6, "id").flat()).size, 3);
   assert.deepEqual(linesOf(alarm("w-a", "no_leader")), [

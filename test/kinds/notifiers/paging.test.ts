@@ -85,7 +85,7 @@ test("a critical event does not wait for the gap after routine messages, nor for
       await pass(5000);
     }
     log.must(BLOCKED);
-    assert.match(titles(await pass(2000)).join(), /^critical prod: shop CANNOT FAIL OVER/);
+    assert.match(titles(await pass(2000)).join(), /^critical shop CANNOT FAIL OVER/);
   }
 });
 
@@ -97,10 +97,13 @@ test("a critical event overtakes a routine message that is refused, which follow
   const [refused] = await pass(10 * MINUTE_MS);
   log.must(RESUME);
   move(log, "failover");
-  assert.deepEqual(titles(await pass(2000)), ["critical prod: shop FAILED OVER from a to b"]);
+  assert.deepEqual(titles(await pass(2000)), ["critical shop FAILED OVER from a to b (cluster prod)"]);
   scene.answer = () => ({});
   const late = await pass(2 * MINUTE_MS);
-  assert.deepEqual(titles(late), ["warning prod: shop is on hold", "info prod: shop resumed"]);
+  assert.deepEqual(titles(late), [
+    "warning shop is on hold (cluster prod)",
+    "info shop resumed (cluster prod)",
+  ]);
   assert.equal(late[0]?.body.id, refused?.body.id);
 });
 
@@ -109,16 +112,16 @@ test("a failover is neither dropped from a full outbox nor merged with a later d
   move(log, "failover");
   move(log, "switchover", DRILL);
   for (const id of names(250)) log.must({ ...HOLD, group: id }, 0);
-  assert.match(titles(await pass(2000)).join(), /^critical prod: shop FAILED OVER from a to b;/);
+  assert.match(titles(await pass(2000)).join(), /^critical shop FAILED OVER from a to b;/);
 });
 
 test("each kind of move has its own subject, and only a failover is critical", async (t) => {
   const { log, pass } = await webhook(t);
   for (const [plan, reason, title] of [
-    ["failover", "a is down", "critical prod: shop FAILED OVER from a to b"],
-    ["failback", "a is up", "warning prod: shop failed back from b to a"],
-    ["switchover", "drilling in room 2", "warning prod: shop switched over from a to b"],
-    ["switchover", DRILL, "info prod: drill moved shop from b to a"],
+    ["failover", "a is down", "critical shop FAILED OVER from a to b (cluster prod)"],
+    ["failback", "a is up", "warning shop failed back from b to a (cluster prod)"],
+    ["switchover", "drilling in room 2", "warning shop switched over from a to b (cluster prod)"],
+    ["switchover", DRILL, "info drill moved shop from b to a (cluster prod)"],
   ] as const) {
     move(log, plan, reason);
     assert.deepEqual(titles(await pass(MINUTE_MS)), [title]);
