@@ -36,6 +36,8 @@ export function playEnable(
   const stateNow = () => processes.find(leads)?.witness?.state;
   for (const host of hosts.all) {
     host.removeAgent();
+    if (new Dice(options.seed, `founding ${host.agent}`).pick([false, true]))
+      host.founding = options.config.groups.filter(({ mode }) => mode === "observe").map(({ id }) => id);
     agenda.in(dice.between(0, stormMs * 0.7), () => host.start());
   }
   const enable = (): void => {

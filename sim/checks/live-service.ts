@@ -36,7 +36,8 @@ export function watchLiveService(world: World, hosts: Hosts): void {
     for (const effect of effects) {
       const group = effect.kind === "hook" ? effect.hook.group : "group" in effect ? effect.group : null;
       if (group === null || !isObserved(group)) continue;
-      const isLeftAlone = host.memory[group]?.ungated === true && host.gates.get(group)?.isBypassed === true;
+      const wasTold = host.memory[group]?.ungated === true || host.founding.includes(group);
+      const isLeftAlone = wasTold && host.gates.get(group)?.isBypassed === true;
       if (ACTS.has(effect.kind) || (effect.kind === "close" && isLeftAlone))
         throw new Violation(NOTHING, `${group} only observes, and ${host.agent} does a ${effect.kind}`);
     }

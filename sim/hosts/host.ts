@@ -102,6 +102,8 @@ export class Host {
   isScrapped = false;
   /** What this machine alone cannot reach, unlike the rest of its site. */
   cutFrom: "witnesses" | "all" | null = null;
+  /** The groups that the copy of a new cluster's file only observes. A reboot removes it. */
+  founding: readonly string[] = [];
   #boots = 0;
   #isUnable = false;
   readonly #around: Surroundings;
@@ -307,6 +309,9 @@ export class Host {
     const bypassed = this.groups.filter(
       (group) => this.gates.get(group)?.isBypassed && mayStartBypassed(this.memory[group]),
     );
+    const observed = bypassed.filter(
+      (group) => this.founding.includes(group) && !this.memory[group]?.ungated,
+    );
     const note = this.#note === null ? {} : { note: this.#note };
     this.#note = null;
     this.#input(incarnation, {
@@ -315,6 +320,7 @@ export class Host {
       memory: this.memory,
       openGates: Object.fromEntries(openGates),
       ...(bypassed.length > 0 && { bypassed }),
+      ...(observed.length > 0 && { observed }),
       deadlines: Object.fromEntries([...this.services].map(([group, one]) => [group, one.untilMonoMs])),
       databases: Object.fromEntries(
         [...this.databases].map(([group, { database }]) => [
@@ -341,6 +347,7 @@ export class Host {
     this.kill();
     this.isPowered = false;
     this.#boots++;
+    this.founding = [];
     for (const manager of this.services.values()) manager.powerOff();
     for (const { database } of this.databases.values()) {
       database.kill();

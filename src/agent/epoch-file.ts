@@ -63,6 +63,12 @@ export async function forgetEpochs(
   await (kept.length === 0 ? rm(epochPath(directory)) : file.replace(Object.fromEntries(kept)));
 }
 
+/** Whether the disk shows that no group has ever had a ticket here. False if the file is damaged. Writes nothing. */
+export async function knowsNoTicket(directory: string, owner: Owner): Promise<boolean> {
+  const { memory, notice } = await readEpochs(epochPath(directory), owner);
+  return notice === null && Object.values(memory).every(mayStartBypassed);
+}
+
 export interface OpenedEpochs {
   readonly file: EpochFile;
   /** Empty on a blank disk. */

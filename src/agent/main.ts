@@ -29,6 +29,7 @@ import { claimName } from "./agent-name.js";
 import { Balancers } from "./balancers.js";
 import { forgetRemovedDatabases, HostedDatabase, openDatabases } from "./databases.js";
 import { EpochFile, epochPath, newGroups, type OpenedEpochs } from "./epoch-file.js";
+import { endFounding, observedAtFounding } from "./founding.js";
 import { loadHandover, saveHandover, tryDisk } from "./handover-file.js";
 import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
@@ -145,7 +146,16 @@ export async function startAgent(
       config,
       groups.map(({ group }) => group),
     );
-    const { turn, openGates, bypassed = [] } = await host.start([...fresh, ...freedGroups(config)]);
+    const founding = await observedAtFounding(config, (message) => log.warn({}, message));
+    const {
+      turn,
+      openGates,
+      bypassed = [],
+    } = await host.start([...fresh, ...founding, ...freedGroups(config)]);
+    const observed = founding.filter(
+      (group) => bypassed.includes(group) && lookup(memory, group)?.ungated !== true,
+    );
+    if (observed.length === 0) await endFounding(agent);
     const deadlines: Record<string, number> = {};
     for (const [group, services] of host.services) deadlines[group] = await services.adopt();
     const serving = await withServices(found, host.services);
@@ -171,7 +181,15 @@ export async function startAgent(
       [...opened].map(([group, one]) => [group, new HostedDatabase(config, group, one, log)]),
     );
     const parts = { host, databases, balancers, epochs, release, found, tls, pins, links, incarnation };
-    return run(config, log, { ...parts, serving, openGates, bypassed, deadlines, note: saved?.note });
+    return run(config, log, {
+      ...parts,
+      serving,
+      openGates,
+      bypassed,
+      observed,
+      deadlines,
+      note: saved?.note,
+    });
   } catch (thrown) {
     links?.transport.close();
     // Until then the host may be another process's.
@@ -197,6 +215,7 @@ interface Parts {
   readonly serving: Readonly<Record<string, string>>;
   readonly openGates: HostStart["openGates"];
   readonly bypassed: readonly string[];
+  readonly observed: readonly string[];
   readonly deadlines: Readonly<Record<string, number>>;
   readonly note: HandoverState | undefined;
 }
@@ -306,7 +325,11 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
       });
     },
     send: transport.sendMessage,
-    publish: (event) => logEvent(log, event),
+    publish: (event) => {
+      logEvent(log, event);
+      const isAnswer = event.kind === "bypassed" || event.kind === "bypass_ended";
+      if (isAnswer && parts.observed.includes(event.group)) void endFounding(agent);
+    },
     halt: (code, reason, thrown, last) => {
       if (thrown === null) log.info({}, reason);
       else log.fatal({ code: "internal", exit: code, err: thrown }, `${reason}: ${messageOf(thrown)}`);
@@ -318,6 +341,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     monoMs: monoMs(),
     memory: epochs.memory,
     bypassed: parts.bypassed,
+    observed: parts.observed,
     deadlines,
     databases: Object.fromEntries([...databases].map(([group, one]) => [group, one.adopt()])),
     openGates: Object.fromEntries(

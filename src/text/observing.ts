@@ -1,5 +1,5 @@
 /** Describes a group in mode `observe`, in the same words wherever it is shown. Pure. */
-import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import type { AgentHeard, GroupReport, StatusReport } from "../core/model/admin.js";
 import { observedSite } from "../core/model/diagnose.js";
 import { agentTarget } from "../core/model/lease.js";
 import { withheldMove } from "../core/model/legacy-text.js";
@@ -43,6 +43,14 @@ export function describeObserved({ group, sites, standing, readiness }: GroupRep
         ? (missing?.message ?? "could not fail over now")
         : `would fail over to ${to} ${formatExpected(outage)}`;
   return { site, isDown, serving, outlook };
+}
+
+/** The agents whose gates block the traffic of this observed group, by their last reports. */
+export function blockingAgents({ group, fence }: GroupReport, { agents }: StatusReport): string[] {
+  if (fence !== "agent") return [];
+  const blocks = (one: AgentHeard["groups"][number]): boolean =>
+    one.group === group.id && one.serving === null && one.ungated !== true;
+  return agents.filter(({ groups }) => groups.some(blocks)).map(({ agent }) => agent);
 }
 
 /** Whether the target is an agent that does not run yet. In an observed group that is a setup step, not a fault. */

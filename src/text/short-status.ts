@@ -18,7 +18,14 @@ import { failsafeLines } from "./failsafe.js";
 import { isTroubled } from "./findings.js";
 import { lastLed, renderNextSteps, renderOwnProbes } from "./leaderless.js";
 import { failingChecks } from "./matrix.js";
-import { isAwaitedAgent, nextSetupStep, type Observed, observedOf, WITNESSES_MIN } from "./observing.js";
+import {
+  blockingAgents,
+  isAwaitedAgent,
+  nextSetupStep,
+  type Observed,
+  observedOf,
+  WITNESSES_MIN,
+} from "./observing.js";
 import { outcomeOf, sharedStandby } from "./outcome.js";
 import { FEW_GROUPS, worstFirst } from "./overview.js";
 import { renderPlan, stepTrouble } from "./plan.js";
@@ -161,8 +168,13 @@ function observedLines(
     ...obstacles.map((one) => formatObstacle({ ...one, message: withoutPrimaryDown(one.message) })),
     ...dataPoints(report).flatMap(({ tone, text }) => (tone === "care" ? `database at ${text}` : [])),
   ];
+  const blocking = blockingAgents(report, status).map(
+    (agent) =>
+      `! agent ${agent} BLOCKS the traffic at its host. Check that it reaches the leader, and read its log`,
+  );
   return [
-    `changes nothing; ${outlook}`,
+    `${blocking.length === 0 ? "changes nothing" : "only observes"}; ${outlook}`,
+    ...blocking.map(paint.red),
     ...problems.map((text) => paint.yellow(`! ${text}`)),
     ...failingChecks({ ...report, sites }, witnesses, clusterTimeMs).map(paint.yellow),
   ];

@@ -67,7 +67,7 @@ scenario(
     outside.set("shop/b/web", "refused");
     scene.until("it is noted", () => scene.group()?.notedCode === "would_fail_over");
     const titles = scene.state.notifications?.outboxes.map((outbox) => titleOf("acme", outbox));
-    assert.match(titles?.join() ?? "", /acme: shop would have failed over from b to a/);
+    assert.match(titles?.join() ?? "", /^shop would have failed over from b to a.* \(cluster acme\)/);
     const answer = scene.ask({ kind: "switchover", group: "shop", to: siteId("a"), by: "ann", reason: "" });
     assert.match(JSON.stringify(answer), /only observes.*pointsman enable shop/);
     scene.hold();
@@ -175,6 +175,51 @@ scenario(
     assert.ok(isBypassed(scene, "a"), "removing an observed group changes nothing either");
   },
 );
+
+/** The agents start with a copy of the witnesses' file, long before the witnesses. Returns what starts those. */
+function foundAgentsFirst(scene: Scene): () => void {
+  const startWitnesses = scene.stopWitnesses();
+  for (const host of scene.hosts.all) {
+    host.removeAgent();
+    host.founding = ["shop"];
+    host.start();
+  }
+  scene.world.run(3 * FIRST_WORD_MS);
+  return startWitnesses;
+}
+
+scenario("agents that start before the witnesses of a new cluster block nothing", (seed) => {
+  const scene = new Scene(seed, {}, (config) => beforeEnabling(config, "observe"));
+  scene.world.outside.serve("shop", siteId("b"));
+  watchLiveService(scene.world, scene.hosts);
+  const startWitnesses = foundAgentsFirst(scene);
+  demandService(scene);
+  const host = first(scene, "b");
+  for (const act of ["stop", "kill", "handOver"] as const) {
+    host[act]();
+    host.start();
+    scene.world.run(FIRST_WORD_MS + LEASE_MS);
+  }
+  assert.equal(host.memory["shop"]?.ungated, undefined, "only the leader's consent is stored");
+  startWitnesses();
+  scene.until("the consent is stored", () => host.memory["shop"]?.ungated === true);
+  scene.until("b is known to serve", () => scene.group()?.observed?.site === "b");
+  enable(scene);
+  untilProtected(scene);
+});
+
+scenario("a copy of the first file does not outlast word of a ticket", (seed) => {
+  const scene = live(seed, "observe");
+  startAgents(scene);
+  enable(scene);
+  untilProtected(scene);
+  const host = first(scene, "a");
+  host.removeAgent();
+  host.founding = ["shop"];
+  host.start();
+  if (!scene.world.runUntil(() => !isBypassed(scene, "a"), LEASE_MS))
+    throw new Violation("S1 OnePrimary", "the standby lets traffic in");
+});
 
 scenario("a standby that has heard of a primary never bypasses its gate again", (seed) => {
   const scene = live(seed, "observe");

@@ -108,7 +108,7 @@ function registerFence(agent: Command, file: () => string, cli: Cli): void {
         throw usageError(message);
       }
       const config = await loadFile(file(), cli);
-      cli.out(await (check ? blockingRules : installRules)(config));
+      cli.out(await (check ? blockingRules(config) : installRules(config, cli.note)));
     });
 }
 
@@ -119,7 +119,7 @@ async function blockingRules({ cluster, agent, groups }: AgentConfig): Promise<s
 }
 
 /** Installs the rules if there are none, and returns a description of what it did. */
-async function installRules(config: AgentConfig): Promise<string> {
+async function installRules(config: AgentConfig, warn: (message: string) => void): Promise<string> {
   const { installShutGate } = await import("../../agent/host/gate.js");
   const { tableName } = await import("../../agent/host/gate-rules.js");
   const { HostError } = await import("../../agent/host/host-error.js");
@@ -127,7 +127,9 @@ async function installRules(config: AgentConfig): Promise<string> {
   const { ungatedGroups } = await import("../../agent/epoch-file.js");
   const { freedGroups } = await import("../../agent/leave/record.js");
   if (config.groups.length === 0) return "no group needs rules";
-  const bypassed = await ungatedGroups(config.dataDir, config);
+  const { observedAtFounding } = await import("../../agent/founding.js");
+  const founding = await observedAtFounding(config, warn);
+  const bypassed = [...new Set([...(await ungatedGroups(config.dataDir, config)), ...founding])];
   const except =
     bypassed.length === 0 ? "" : `, except that of ${bypassed.join(", ")} (only observed so far)`;
   try {

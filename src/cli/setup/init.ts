@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
 import { parseConfig } from "../../config/config.js";
+import { foundingPath } from "../../config/founding-path.js";
 import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
 import { isMachine } from "../../io/tls/verify.js";
 import type { ConfigProblem } from "../../schema/problem.js";
@@ -53,10 +54,14 @@ export async function writeDeployment(answers: Answers, out: string, admin: stri
         : [agentFile(one.name), "agent.yaml", "systemctl enable --now pointsman-agent"];
     return [
       ...copyLines([at], TLS_DIRECTORY),
+      ...(agent === undefined
+        ? []
+        : [`ssh ${sshTarget(at)} 'umask 077 && cat > ${foundingPath(agent.name)}' < ${shellWord(file)}`]),
       `ssh ${sshTarget(at)} 'umask 022 && cat > /etc/pointsman/${to} && ${start}' < ${shellWord(from)}`,
     ];
   };
-  // Agents first: they tell the witnesses which host already has the address.
+  // Agents first: they tell the witnesses which host already has the address. Until the witnesses answer, a copy of
+  // their file tells the agents which groups to leave alone.
   const inOrder = [
     ...issued.filter(({ kind }) => kind === "agent"),
     ...issued.filter(({ kind }) => kind !== "agent"),

@@ -17,7 +17,7 @@ import { lookup } from "../model/group.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/lease.js";
 import { cutFaultText, FAULTS_MAX, type HostFault, isCaution } from "../model/readiness.js";
 import { AgentContext } from "./agent-context.js";
-import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, withBypass } from "./bypass.js";
+import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, isUndecided, withBypass } from "./bypass.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
 import { Database } from "./database.js";
 import { Gaps } from "./gaps.js";
@@ -70,6 +70,8 @@ interface HeldGroup extends FailsafeGroup {
   isRefusing: boolean;
   /** The configuration lists this agent at a site other than its own; a warning was issued. */
   isMisplaced: boolean;
+  /** The cluster is being founded to observe the group, and has not yet said so itself. */
+  awaitsConsent: boolean;
   /** The leader's last reply, kept for a successor; null: none yet. */
   reply: SavedReply | null;
   /** What the leader last ordered; obeyed when the highest epoch is on disk. */
@@ -135,6 +137,7 @@ export class Agent {
     const nothing = {
       isRefusing: false,
       isMisplaced: false,
+      awaitsConsent: restored.observed?.includes(id) === true,
       reply: null,
       ordered: [],
       ended: null,
@@ -317,10 +320,12 @@ export class Agent {
     group.database?.onReply(kept, this.#monoMs);
     if (group.promises.onReply(reply, this.#monoMs)) this.#context.isReportDue = true;
     const { gate } = group;
-    const isBypassed = isBypassedAfter(reply, this.#options.site, group.memory, gate.isBypassed);
+    group.awaitsConsent &&= gate.isBypassed && isUndecided(reply);
+    const isBypassed =
+      group.awaitsConsent || isBypassedAfter(reply, this.#options.site, group.memory, gate.isBypassed);
     if (isBypassed && !gate.isBypassed) gate.bypass();
     if (gate.isBypassed && !isBypassed) gate.close("the cluster manages the group");
-    if (isBypassed && group.memory.ungated !== true)
+    if (isBypassed && !group.awaitsConsent && group.memory.ungated !== true)
       this.#context.publish({ kind: "bypassed", group: group.id });
     const { seen, own } = group.memory;
     const isPast = reply.held !== null && reply.held < seen;
@@ -400,6 +405,7 @@ export class Agent {
   /** A bypass lasts only with the leader's consent, which is remembered. */
   #noteBypass(group: HeldGroup): void {
     const { gate } = group;
+    if (group.awaitsConsent && gate.isBypassed) return;
     group.memory = withBypass(group.memory, gate.isBypassed, group.reply);
     if (
       gate.isBypassed &&

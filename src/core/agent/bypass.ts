@@ -17,6 +17,11 @@ export function mayStartBypassed(memory: GroupMemory | undefined): boolean {
   return memory === undefined || (memory.ungated ?? memory.seen === 0);
 }
 
+/** Whether the reply neither allows a bypass nor rules it out, as when a new cluster has no configuration yet. */
+export function isUndecided(reply: AgentGroupReply): boolean {
+  return isBeforeTicket(reply) && reply.coming === null && reply.ungated !== true;
+}
+
 /** Whether the gate is bypassed after this reply. `memory`: from before it. */
 export function isBypassedAfter(
   reply: AgentGroupReply,

@@ -64,6 +64,8 @@ export type AgentInput =
       readonly openGates?: Readonly<Record<string, OpenGate>>;
       /** The groups whose gates are bypassed instead (bypass.ts). */
       readonly bypassed?: readonly string[];
+      /** Those of them that a cluster about to be founded will only observe. They wait for it without a time limit. */
+      readonly observed?: readonly string[];
       readonly note?: HandoverState;
       /** By group: the services' deadline, on the clock of `monoMs`; infinite if they ran before any lease. */
       readonly deadlines?: Readonly<Record<string, number>>;

@@ -36,6 +36,32 @@ function withGroup(group: Partial<GroupReport["group"]>, report: Partial<GroupRe
 }
 
 describe("status", () => {
+  it("does not say that observing changes nothing while a gate is shut", () => {
+    const observed = withGroup(
+      { observed: { site: LYON }, plan: null, ticket: { ...GROUP.group.ticket, status: "none", site: null } },
+      {
+        fence: "agent",
+        readiness: {
+          state: "not_ready",
+          to: null,
+          needsApproval: false,
+          outage: null,
+          obstacles: [{ code: "observing", message: "it only observes", witnesses: [] }],
+          warnings: [],
+        },
+      },
+    );
+    const shown = (ungated: boolean): string => {
+      const groups = [{ group: "shop", serving: null, trouble: null, ungated }];
+      const status = { ...observed, agents: [{ agent: "lyon-1", ageMs: 10, groups }] };
+      return renderShortStatus(status, status, PLAIN);
+    };
+    assert.match(shown(true), /changes nothing/);
+    assert.doesNotMatch(shown(true), /BLOCKS/);
+    assert.match(shown(false), /agent lyon-1 BLOCKS the traffic/);
+    assert.doesNotMatch(shown(false), /changes nothing/);
+  });
+
   it("shows on one screen who is primary, why, how the switch went, and what each witness sees", () => {
     assert.equal(
       renderStatus(STATUS, PLAIN),

@@ -88,4 +88,18 @@ export const LIVE_SERVICE: readonly Mutant[] = [
     "a moment before",
     policy("placement", "? 0 : config.version", "? 0 : 0"),
   ),
+  bug(
+    "I11",
+    "H6: an agent that starts before the witnesses of a new cluster shuts an observed gate",
+    NOTHING,
+    "before the witnesses",
+    agent("agent", "if (group.awaitsConsent && gate.isBypassed) return;", ""),
+  ),
+  bug(
+    "I12",
+    "H6: the copy of a new cluster's file outlasts word of a ticket",
+    ONE,
+    "does not outlast",
+    agent("agent", "gate.isBypassed && isUndecided(reply)", "gate.isBypassed"),
+  ),
 ];
