@@ -8,10 +8,13 @@ export const UNITS = "/etc/systemd/system";
 /** For anything that makes systemd reload, or waits for a unit. Unit: ms. */
 export const SYSTEMD_MS = 120_000;
 
+/** The folders of the targets that every boot reaches. */
+const AT_BOOT = /\/(multi-user|timers|sockets|paths|local-fs|remote-fs)\.target\.\w+$/;
+
 /** Takes effect with the next `commit`, as do `addLink` and `disable`. */
 export async function enable(unit: string): Promise<void> {
   await systemctl(["enable", "--no-reload", "--", unit], SYSTEMD_MS);
-  if (!linksTo(unit).some((link) => /\.target\.\w+$/.test(dirname(link))))
+  if (!linksTo(unit).some((link) => AT_BOOT.test(dirname(link))))
     await addLink("multi-user.target.wants", unit);
 }
 

@@ -1,5 +1,6 @@
 /** What `pointsman leave` asks of one host, and what the host answers. */
 import type { AgentConfig } from "../../config/agent-file.js";
+import type { DataFacts } from "../../core/model/data.js";
 
 /** `observed`: Pointsman has never taken the group over, so nothing is started, stopped or promoted. */
 export type LeaveRole = "primary" | "standby" | "observed";
@@ -25,6 +26,8 @@ export interface Leaving extends Departure {
   readonly config: AgentConfig;
   /** All that leave this host with the same command, including this one. */
   readonly together: readonly Departure[];
+  /** For a description: the agent's reading of the group's database. */
+  readonly facts?: DataFacts | undefined;
 }
 
 export function joinPlans(parts: readonly Partial<LeavePlan>[]): LeavePlan {

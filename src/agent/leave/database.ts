@@ -16,14 +16,14 @@ export function describeDatabase(leaving: Leaving, resources: GroupResources): P
   if (role === "observed") return Promise.resolve({ steps: ["leave the database as it is"] });
   const { unit } = resources.database;
   return withDatabase(leaving, resources, async (database, signal) => {
-    const facts = await database.read();
+    const facts = leaving.facts ?? (await database.read());
     const own = await database.describeLeave(role === "primary", signal);
     if (role === "standby") {
-      const isFollowing = facts.role === "standby";
+      const isFollowing = facts.following !== undefined;
       const step = `leave the database read-only, also after a reboot${isFollowing ? "; it goes on replicating" : ""}`;
       const warnings = isFollowing
         ? []
-        : [`this database is not replicating: ${facts.problem ?? `it is ${facts.role}`}`];
+        : [`this database is not replicating: ${facts.problem ?? "it follows no other site"}`];
       return joinPlans([{ steps: [step], warnings }, own]);
     }
     // An interrupted departure makes it writable again itself.

@@ -49,7 +49,8 @@ export class Departures {
       const leaving = this.#leaving(group, together);
       if (!groupsOf(leaving.config).includes(group)) return joinPlans([]);
       tryDisk(this.#config);
-      return await asRoot("describe", { ...leaving, isAgentUnit: isAgentUnit() });
+      const facts = await this.#databases.get(group)?.database.read();
+      return await asRoot("describe", { ...leaving, facts, isAgentUnit: isAgentUnit() });
     } catch (thrown) {
       return joinPlans([{ obstacles: [messageOf(thrown)] }]);
     }

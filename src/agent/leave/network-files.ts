@@ -27,11 +27,11 @@ const MANAGERS: readonly Manager[] = [
     patterns: ["etc/netplan/*.yaml"],
     // Name servers and gateways have no prefix.
     assignments: /(?<!(?:to|from):\s*["']?[\w.:]*)[\da-f.:]+\/\d+/gi,
-    advise({ text }, { interface: device }, cidr) {
+    advise({ text }, { address, interface: device }, cidr) {
       const place = netplanPlace(text, device);
       if (place === null) return null;
       const lines = ["network:", `  ${place.section}:`, `    ${place.id}:`, `      addresses: ["${cidr}"]`];
-      return block(`Add to /etc/netplan/90-${device}-addresses.yaml, with mode 600:`, lines);
+      return block(`Add to /etc/netplan/90-${address.replaceAll(":", "-")}.yaml, with mode 600:`, lines);
     },
   },
   {

@@ -24,6 +24,7 @@ export interface Call {
     | "hook"
     | "stop"
     | "leave"
+    | "keep"
     | "inherit";
   /** `*`: all groups at once. */
   readonly group?: string;

@@ -7,10 +7,12 @@ import { type ChildProcess, execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { askBird } from "../../../src/agent/host/bird.js";
 import { birdSessionFault } from "../../../src/agent/host/checks.js";
 import type { HostHandover } from "../../../src/agent/host/contract.js";
+import { canKeepRoutes } from "../../../src/agent/host/exabgp.js";
 import type { GroupResources } from "../../../src/config/host-config.js";
 import { removeDirectory, temporaryDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
@@ -149,6 +151,25 @@ for (const [host, daemon] of [
     else assert.match(readFileSync(join(folder, "exabgp.sock.routes"), "utf8"), /^10\.50\.0\.1\/32 /);
     assert.equal(await second.call("close"), null);
     await until("the router has forgotten it", () => sendsTo() === null);
+  });
+
+  test(`${daemon}: the route of a primary that leaves outlasts its lease and its agent`, {
+    skip,
+  }, async (t) => {
+    const agent = await begin(t, host);
+    t.after(() => segment.run(host, "ip", ["addr", "del", `${VIP}/32`, "dev", "lo"]));
+    await agent.serve({ forMs: SHORT_MS });
+    if (host === 2) assert.ok(await canKeepRoutes(join(folder, "exabgp.sock")));
+    await agent.call("keep");
+    const note = (await agent.call("leave")) as HostHandover;
+    const successor = new HostProcess(segment, host, {});
+    t.after(() => successor.process.kill("SIGKILL"));
+    await successor.call("start");
+    await successor.call("inherit", { note });
+    await sleep(SHORT_MS + 2500);
+    await until("the router knows the way", () => sendsTo() === segment.address(host));
+    segment.run(ROUTER, "ping", ["-c", "1", "-W", "5", VIP]);
+    if (host === 2) assert.equal(readFileSync(join(folder, "exabgp.sock.routes"), "utf8"), "");
   });
 
   for (const signal of ["SIGKILL", "SIGSTOP"] as const) {

@@ -34,6 +34,9 @@ async function carryOut(call: Call): Promise<unknown> {
     case "leave":
       await host.idle();
       return host.leave();
+    case "keep":
+      host.letGo(group);
+      return host.release(group, "primary");
     case "inherit":
       return host.inherit(call.note as HostHandover);
     case "arm":
