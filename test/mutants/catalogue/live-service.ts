@@ -93,7 +93,7 @@ export const LIVE_SERVICE: readonly Mutant[] = [
     "H6: an agent that starts before the witnesses of a new cluster shuts an observed gate",
     NOTHING,
     "before the witnesses",
-    agent("agent", "if (group.awaitsConsent && gate.isBypassed) return;", ""),
+    agent("agent", "if (group.awaitsConsent && gate.isBypassed)", "if (false)"),
   ),
   bug(
     "I12",

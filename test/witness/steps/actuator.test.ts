@@ -330,7 +330,7 @@ describe("the announce step", () => {
       call?.body.text ?? "",
       /^group shop moved from a to b \(failover, epoch 7\).* \(cluster acme\)$/s,
     );
-    assert.match(call?.body.text ?? "", /; an unknown amount of data may be lost$/);
+    assert.match(call?.body.text ?? "", /; an unknown amount of data may be lost \(cluster acme\)$/);
     assert.deepEqual(
       call?.body.steps.map(({ step, status }) => `${step} ${status}`),
       ["precheck done", "fence done", "drain done", "promote done", "route done", "verify done"],
