@@ -9,7 +9,13 @@ import { parse, stringify } from "yaml";
 import { always, until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
-import { type Deployment, PLACE, PLACES, withDeployment } from "./harness/tickets/deployment.js";
+import {
+  type Deployment,
+  type DeploymentOptions,
+  PLACE,
+  PLACES,
+  withDeployment,
+} from "./harness/tickets/deployment.js";
 import { HOSTS, type HostName } from "./harness/tickets/network.js";
 import { GROUP, skipTickets } from "./harness/tickets/scene.js";
 import { INSTALLED, type Systemd, skipWithoutSystemd } from "./harness/tickets/systemd.js";
@@ -275,4 +281,77 @@ scene("services stay at a healthy primary", LEASE_MS.long, async (sites, t) => {
 scene("a cold standby takes over", LEASE_MS.usual, async (sites) => {
   await sites.moves("the primary's service dies", (host) => host.run("systemctl kill -s KILL web"));
   await sites.moves("the primary's service hangs", (host) => host.run("systemctl kill -s STOP web"));
+});
+
+test("an observed group leaves enabled services alone, and `enable` binds them without a restart", {
+  skip: skipTickets() || skipWithoutSystemd(),
+  timeout: 900_000,
+}, async (t) => {
+  const options: DeploymentOptions = {
+    root: THIS,
+    edit: (document, { lab }) => {
+      const at = (host: HostName): object => ({ targets: { host: { icmp: lab.address(PLACE[host]) } } });
+      document.timings = { lease: `${LEASE_MS.long}ms` };
+      document.groups[GROUP] = {
+        ...document.groups[GROUP],
+        mode: "observe",
+        sites: { a: at("a"), b: at("b") },
+        fence: { agent: { stop: "20s" } },
+      };
+    },
+    underSystemd: async (on, site) => {
+      const host = on.systemd(site);
+      const file = on.host(site).outside("/etc/pointsman/agent.yaml");
+      const document = parse(readFileSync(file, "utf8"));
+      document.groups[GROUP].services = ["worker"];
+      writeFileSync(file, stringify(document));
+      await host.addUnits({
+        "worker.service": "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target",
+      });
+      if (site === "b") await host.run("systemctl enable --now worker");
+      await host.run("pointsman agent units");
+    },
+  };
+  await withDeployment(options, async (on) => {
+    const [a, b] = [on.systemd("a"), on.systemd("b")];
+    const runs = (host: Systemd): boolean => host.hasProcesses("worker.service");
+    const invocation = (): Promise<string> => b.run("systemctl show -p InvocationID worker");
+    const isSeenAt = (site: string): Promise<unknown> =>
+      on.report(`${site} is seen to serve`, ({ group }) => group.observed?.site === site);
+    await act(t, "the worker shows which site serves, and can be moved by hand", async () => {
+      await isSeenAt("b");
+      await Promise.all([on.heard("a"), on.heard("b")]);
+      assert.deepEqual([runs(a), runs(b)], [false, true]);
+      await b.run("systemctl stop worker");
+      await until("a lets it start", () => a.run("systemctl start worker; echo started"));
+      await isSeenAt("a");
+      await a.run("systemctl stop worker");
+      await b.run("systemctl start worker; systemctl restart worker");
+      await isSeenAt("b");
+    });
+    await act(t, "it starts at boot where it is enabled, without the agent", async () => {
+      for (const host of [a, b]) {
+        await host.run("systemctl disable pointsman-agent");
+        host.powerOff();
+        await host.boot();
+      }
+      await until("it runs at b", () => runs(b));
+      for (const host of [a, b]) await host.run("systemctl enable --now pointsman-agent");
+      await Promise.all([on.heard("a"), on.heard("b")]);
+      assert.deepEqual([runs(a), runs(b)], [false, true]);
+    });
+    await act(t, "after `enable` it runs only under the lease", async () => {
+      const before = await invocation();
+      await on.command("c", ["config", "adopt", "--yes"]);
+      const { stdout, stderr } = await on.command("c", ["enable", GROUP, "--yes"]);
+      assert.doesNotMatch(stdout + stderr, /^pointsman: /m);
+      await on.report("the group is ready", ({ readiness }) => readiness?.state === "ready");
+      assert.equal(await invocation(), before);
+      await assert.rejects(a.run("systemctl start worker"), /dependency/);
+      b.powerOff();
+      await until("it runs at a", () => runs(a), { timeoutMs: 120_000 });
+      await b.boot();
+      await always("it does not start at b", 5000, async () => !runs(b));
+    });
+  });
 });

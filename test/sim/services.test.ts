@@ -329,3 +329,10 @@ scenario("services that a restored disk has started stop without a leader", (see
   scene.world.run(10_000);
   assert.equal(at(scene, "a").state, "stopped");
 });
+
+scenario("services that run only where no client is sent leave the first primary to a person", (seed) => {
+  const scene = observed(seed, ["a"]);
+  scene.apply(() => scene.whole);
+  keepsRunning(scene, 6 * LEASE_MS);
+  assert.equal(scene.group()?.ticket.site, null);
+});
