@@ -16,7 +16,14 @@ import type { MemberList } from "../protocol/transport/wire/agent-stream.js";
 type Receiver = Required<
   Pick<
     AgentTransportOptions,
-    "onReply" | "onMessage" | "onReconnected" | "onPrompted" | "onOrder" | "onBack" | "onMembers"
+    | "onReply"
+    | "onMessage"
+    | "onReconnected"
+    | "onPrompted"
+    | "onOrder"
+    | "onLeaveQuery"
+    | "onBack"
+    | "onMembers"
   >
 >;
 
@@ -49,6 +56,7 @@ export class Links {
       onReconnected: () => this.#receiver?.onReconnected(),
       onPrompted: () => this.#receiver?.onPrompted(),
       onOrder: async (order) => this.#receiver?.onOrder(order),
+      onLeaveQuery: async (query) => this.#receiver?.onLeaveQuery(query),
       onMembers: (members) => {
         this.#members = members;
         this.#receiver?.onMembers(members);

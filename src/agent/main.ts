@@ -15,6 +15,7 @@ import { commandsOfAgent } from "../config/commands.js";
 import { Agent } from "../core/agent/agent.js";
 import type { AgentEvent } from "../core/agent/contract.js";
 import type { HandoverState } from "../core/agent/handover-state.js";
+import type { AgentReport } from "../core/model/agent.js";
 import { lookup } from "../core/model/group.js";
 import { withDeadline } from "../io/deadline.js";
 import type { Log } from "../io/log/log.js";
@@ -26,6 +27,7 @@ import { sleepClock } from "../runtime/sleep-clock.js";
 import { openAgentTls, watchFiles } from "../runtime/tls.js";
 import { formatProblem } from "../schema/problem.js";
 import { claimName } from "./agent-name.js";
+import { answerLeave } from "./answer-leave.js";
 import { Balancers } from "./balancers.js";
 import { forgetRemovedDatabases, HostedDatabase, openDatabases } from "./databases.js";
 import { EpochFile, epochPath, newGroups, type OpenedEpochs } from "./epoch-file.js";
@@ -39,7 +41,7 @@ import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
 import { watchProcess } from "./host/watch-process.js";
 import { Departures } from "./leave/departures.js";
-import { forgetPastEpochs, freedGroups, withoutLeft } from "./leave/record.js";
+import { forgetPastEpochs, freedGroups, leftGroups, withoutLeft } from "./leave/record.js";
 import { Links } from "./links.js";
 import { loadMembers, saveMembers } from "./members-file.js";
 import { AgentRuntime } from "./runtime.js";
@@ -238,7 +240,9 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     watches,
     services: Object.fromEntries([...host.services].map(([group, { needMs }]) => [group, needMs])),
   });
-  new Departures(config, host, databases, log);
+  const left = [...leftGroups(config)].map(([group, record]) => ({ group, ...record }));
+  const departures = new Departures(config, host, databases, log);
+  let lastReport: AgentReport | undefined;
   const ending = new AbortController();
   let end: (code: number) => void = () => undefined;
   const ended = new Promise<number>((resolve) => {
@@ -272,6 +276,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     onReconnected: () => runtime.post({ kind: "reconnected" }),
     onPrompted: () => runtime.post({ kind: "prompted" }),
     onOrder: (order) => balancers.carryOut(order),
+    onLeaveQuery: async (query) => lastReport && answerLeave(departures, lastReport, query),
     // Neighbours may have learnt something else while the link was down.
     onBack: () => host.announce(),
   });
@@ -305,6 +310,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const runtime: AgentRuntime = new AgentRuntime(holder, {
     host,
     databases,
+    departures,
     persist: (memory) => epochs.file.write(memory),
     onDiskFailed: (thrown) =>
       log.error(
@@ -312,6 +318,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
         `${messageOf(thrown)}. Until it can write again, the agent keeps what it holds and takes nothing new`,
       ),
     report: (report) => {
+      lastReport = report;
       const troubles = host.troubles();
       const withHost = report.groups.map((claim) => ({
         ...claim,
@@ -342,6 +349,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     memory: epochs.memory,
     bypassed: parts.bypassed,
     observed: parts.observed,
+    left,
     deadlines,
     databases: Object.fromEntries([...databases].map(([group, one]) => [group, one.adopt()])),
     openGates: Object.fromEntries(

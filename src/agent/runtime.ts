@@ -4,6 +4,7 @@
  * Invariants: the holder is never re-entered; a due tick is delivered before any other input, so that a process notices
  * that it was paused; at most one write of the highest epochs is in flight, and the newest waits.
  */
+
 import type { Agent } from "../core/agent/agent.js";
 import type { AgentEffect, AgentEvent, AgentInput, Memory } from "../core/agent/contract.js";
 import type { DataJob } from "../core/agent/data-job.js";
@@ -15,11 +16,13 @@ import { EXIT_SOFTWARE } from "../runtime/failure.js";
 import { watchCpu } from "../runtime/scheduler.js";
 import type { HostedDatabase } from "./databases.js";
 import type { Host } from "./host/contract.js";
+import type { Departures } from "./leave/departures.js";
 
 /** What the effects need from the environment. */
 export interface AgentWorld {
   readonly host: Pick<Host, "arm" | "open" | "close" | "bypass" | "runServices" | "hook">;
   readonly databases?: ReadonlyMap<string, Pick<HostedDatabase, "run" | "setDeadline">>;
+  readonly departures?: Pick<Departures, "release" | "finish">;
   /** Rejects when the disk fails: then it is tried again. */
   persist(memory: Memory): Promise<void>;
   /** A write failed, and is tried again. */
@@ -141,6 +144,11 @@ export class AgentRuntime {
       case "start":
       case "stop":
         return this.#carryOut(effect.op, world.host.runServices(effect));
+      case "leave":
+        assert(world.departures !== undefined, "an order to leave on a host that cannot");
+        return this.#carryOut(effect.op, world.departures.release(effect.group, effect.together));
+      case "finish_leave":
+        return this.#carryOut(effect.op, world.departures?.finish() ?? Promise.resolve(null));
       case "persist":
         this.#writes.push(effect);
         void this.#write();

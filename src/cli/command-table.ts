@@ -87,6 +87,7 @@ const COMMANDS: Record<string, Record<string, () => Promise<CommandEntry["regist
   "Prepare and try out:": {
     init: async () => (await import("./commands/init.js")).registerInit,
     add: async () => (await import("./commands/add.js")).registerAdd,
+    leave: async () => (await import("./commands/leave.js")).registerLeave,
     import: async () => (await import("./commands/import.js")).registerImport,
     config: async () => (await import("./commands/config.js")).registerConfig,
     notify: async () => (await import("./commands/notify.js")).registerNotify,

@@ -108,6 +108,7 @@ export interface AdminConnection {
   testNotify: Call<"TestNotify">;
   /** Sends the heartbeat with the given name. */
   beat: Call<"Beat", string>;
+  planLeave: Call<"PlanLeave">;
   getConfig: Call<"GetConfig">;
   tryConfig: Call<"TryConfig", ConfigProposal>;
   applyConfig: Call<"ApplyConfig", ConfigProposal>;
@@ -326,6 +327,7 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
     beat: (name, timeoutMs) => unary("Beat")({ name }, timeoutMs),
     join: unary("Join"),
     relayJoin: unary("RelayJoin"),
+    planLeave: unary("PlanLeave"),
     getConfig: unary("GetConfig"),
     tryConfig: upload("TryConfig"),
     applyConfig: upload("ApplyConfig"),

@@ -7,7 +7,7 @@
 import { z } from "zod";
 import { LEASE_DEFAULTS } from "../core/model/lease.js";
 import { TLS_DIRECTORY } from "../io/tls/credentials.js";
-import { named, oneOrMore, section } from "../schema/combine.js";
+import { byName, named, oneOrMore, section } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
 import { describe, durationDefault, optional, profileDefault } from "../schema/describe.js";
 import {
@@ -70,7 +70,7 @@ export const rootSchema = z.strictObject({
     "The receivers of [notifications](guides/notifications.md). Each has exactly one channel, such as `mail` or `slack`.",
   ),
   groups: describe(
-    section(() => named("group", groupSchema)),
+    section(() => byName(groupSchema, id)),
     "The groups of services that move together.",
   ),
 });
@@ -219,7 +219,7 @@ export const dnsSchema = z.strictObject({
 });
 
 /** The groups by name; each is validated with `groupSchema`. */
-export const groupsSchema = named("group", z.unknown());
+export const groupsSchema = byName(z.unknown(), id);
 
 export type WitnessesSection = z.output<typeof witnessesSchema>;
 export type TimingsSection = z.output<typeof timingsSchema>;

@@ -64,6 +64,7 @@ async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBacke
   const { log } = drivers;
   const backend: AdminBackend = {
     request: requestPipeline(served),
+    askToLeave: (...query) => served.drivers.transport.askToLeave(...query),
     testNotify: (query) => served.trials.testNotify(query),
     beat: beatsOf(served),
     config: served.changes,

@@ -9,12 +9,14 @@
  * Invariants: an epoch is on disk before anything is requested or done under it; nothing from a lower epoch is obeyed,
  * even after a restart; after a start, every gate is adopted, bypassed or closed before any lease is requested.
  */
+
 import { assert, assertNever } from "../base/assert.js";
 import { type Epoch, epoch, type LogIndex, logIndex, type SiteId } from "../base/ids.js";
 import type { AgentGroupReply, AgentGroupReport, AgentReply, AgentReport, Order } from "../model/agent.js";
 import { AgentPace } from "../model/agent-pace.js";
 import { lookup } from "../model/group.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/lease.js";
+import type { LeaveOrder } from "../model/leave.js";
 import { cutFaultText, FAULTS_MAX, type HostFault, isCaution } from "../model/readiness.js";
 import { AgentContext } from "./agent-context.js";
 import { FIRST_WORD_MS, isBeforeTicket, isBypassedAfter, isUndecided, withBypass } from "./bypass.js";
@@ -29,6 +31,7 @@ import {
   type PromisesHandover,
   type SavedReply,
 } from "./handover-state.js";
+import { Leaving } from "./leaving.js";
 import { Orders } from "./orders.js";
 import { type FailsafeGroup, PromiseExchange } from "./promise-exchange.js";
 import { Promises } from "./promises.js";
@@ -97,7 +100,10 @@ export class Agent {
   readonly #options: AgentCoreOptions;
   readonly #context = new AgentContext();
   readonly #pace = new AgentPace();
+  readonly #leaving = new Leaving(this.#context);
   #groups: readonly HeldGroup[] = [];
+  /** The groups that are leaving. They keep their epochs, and their part in another site's failsafe. */
+  #departed: readonly HeldGroup[] = [];
   #exchange: PromiseExchange;
   #terms: LeaseTerms = LEASE_DEFAULTS.wan;
   #found: Readonly<Record<string, string>>;
@@ -194,7 +200,7 @@ export class Agent {
       case "performed":
         for (const { gate } of this.#groups) gate.onPerformed(input.op, input.failure, monoMs);
         for (const { services } of this.#groups) services?.onPerformed(input.op, input.failure, monoMs);
-        return;
+        return this.#leaving.onPerformed(input.op, input.failure, monoMs);
       case "persisted":
         return this.#onPersisted(input.write);
       case "hooked":
@@ -238,8 +244,11 @@ export class Agent {
     this.#terms = note?.terms ?? this.#terms;
     this.#context.clock.nowMs = note?.clockMs ?? 0;
     const noted = new Map(note?.groups.map((one) => [one.group, one]));
-    this.#groups = this.#options.groups.map((id) => this.#heldGroup(id, restored, noted.get(id)?.promises));
-    this.#exchange = new PromiseExchange(this.#options, this.#context, this.#groups, monoMs);
+    const all = this.#options.groups.map((id) => this.#heldGroup(id, restored, noted.get(id)?.promises));
+    this.#exchange = new PromiseExchange(this.#options, this.#context, all, monoMs);
+    this.#leaving.restore(restored.left ?? []);
+    this.#groups = all.filter(({ id }) => !this.#leaving.has(id));
+    this.#departed = all.filter(({ id }) => this.#leaving.has(id));
     for (const group of this.#groups) {
       const opening = lookup(openGates, group.id);
       const { own } = group.memory;
@@ -295,7 +304,12 @@ export class Agent {
       const groupReply = replies.get(group.id);
       if (groupReply !== undefined) this.#onGroupReply(group, this.#placed(group, groupReply));
     }
+    for (const { id, promises } of this.#departed) {
+      const groupReply = replies.get(id);
+      if (groupReply !== undefined) promises.onReply(groupReply, this.#monoMs);
+    }
     this.#exchange.onReplies(reply.groups, this.#monoMs);
+    this.#leaving.onReplies(reply.groups);
   }
 
   /**
@@ -314,7 +328,7 @@ export class Agent {
   }
 
   #onGroupReply(group: HeldGroup, reply: AgentGroupReply): void {
-    const { renewed: _, recordedGaps: _recorded, orders, ...kept } = reply;
+    const { renewed: _, recordedGaps: _recorded, leave: _leave, orders, ...kept } = reply;
     group.gaps.onReply(reply);
     group.reply = kept;
     group.database?.onReply(kept, this.#monoMs);
@@ -402,6 +416,18 @@ export class Agent {
     });
   }
 
+  /** Ends all work for a group that is ordered to leave. False: not now. */
+  #letGo(id: string, order: LeaveOrder): boolean {
+    const group = this.#groups.find((one) => one.id === id);
+    // Only a balancer can be left of the group here, and nothing once the leave is over.
+    if (group === undefined) return order.stage === "go";
+    if (order.epoch < group.memory.seen || !isReadyToLeave(group, order, this.#monoMs)) return false;
+    group.gate.abandon();
+    this.#groups = this.#groups.filter((one) => one !== group);
+    this.#departed = [...this.#departed, group];
+    return true;
+  }
+
   /** A bypass lasts only with the leader's consent, which is remembered. */
   #noteBypass(group: HeldGroup): void {
     const { gate } = group;
@@ -443,6 +469,8 @@ export class Agent {
     const terms = this.#terms;
     for (const { gaps } of this.#groups) gaps.update(monoMs, terms.leaseMs);
     if (this.#stoppingUntilMonoMs !== null) return this.#stop(this.#stoppingUntilMonoMs);
+    if (this.#handingOverUntilMonoMs === null)
+      this.#leaving.update(monoMs, (id, order) => this.#letGo(id, order));
     for (const group of this.#groups) {
       this.#forget(group);
       this.#noteBypass(group);
@@ -496,7 +524,9 @@ export class Agent {
     };
     if (this.#groups.every(isWritten)) return;
     const write = ++this.#writes;
-    const memory = Object.fromEntries(this.#groups.map((group) => [group.id, group.memory]));
+    const memory = Object.fromEntries(
+      [...this.#groups, ...this.#departed].map((group) => [group.id, group.memory]),
+    );
     this.#writing.set(write, memory);
     this.#context.emit({ kind: "persist", write, memory });
   }
@@ -507,16 +537,22 @@ export class Agent {
     this.#reportedAtMonoMs = this.#monoMs;
     const { agent, incarnation, address, host } = this.#options;
     const failsafe = this.#exchange.reports(this.#terms, this.#monoMs);
+    const left = this.#leaving.reports;
     const report: AgentReport = {
       agent,
       incarnation,
       seq: ++this.#seq,
-      groups: this.#groups.map((group) => this.#claim(group)),
+      groups: [
+        ...this.#groups.map((group) => this.#claim(group)),
+        ...this.#departed.map((group) => this.#departedClaim(group)),
+      ],
       ...(failsafe.length === 0 ? {} : { failsafe }),
       ...(address === undefined ? {} : { address }),
       ...(host === undefined ? {} : { host }),
       heardIndex: this.#heardIndex,
       clockMs: this.#context.clock.nowMs,
+      canLeave: true,
+      ...(left.length > 0 && { left }),
     };
     this.#context.emit({ kind: "report", report });
   }
@@ -572,6 +608,13 @@ export class Agent {
     };
   }
 
+  /** It releases nothing, so that no fence can end. */
+  #departedClaim({ id, memory: { seen } }: HeldGroup): AgentGroupReport {
+    const trouble = this.#leaving.troubleOf(id);
+    const ungated = this.#leaving.isUngated(id) && { ungated: true };
+    return { group: id, seen, renew: null, serving: null, released: NONE, trouble, outcomes: [], ...ungated };
+  }
+
   #handOver(untilMonoMs: number): void {
     const heardIndex = this.#heardIndex;
     const terms = this.#terms;
@@ -613,4 +656,16 @@ export class Agent {
 /** Nothing that needs the lease runs behind the gate. */
 function isStopped({ services, database }: Pick<HeldGroup, "services" | "database">): boolean {
   return services?.isStopped !== false && database?.isFenced !== false;
+}
+
+/**
+ * Nothing is in flight, and the host is as it shall stay. A primary must be serving: only then has it passed every
+ * check that a promotion needs, and clients see no gap.
+ */
+function isReadyToLeave(group: HeldGroup, { role }: LeaveOrder, monoMs: number): boolean {
+  const { gate, orders, services, database, ended } = group;
+  if (orders.isBusy || ended !== null || services?.isBusy || database?.isBusy) return false;
+  if (role === "observed") return gate.isBypassed;
+  if (role === "standby") return gate.isShut && database?.isFenced !== false;
+  return (gate.isSteady(monoMs) || gate.isBypassed) && database?.blocksClients !== true;
 }

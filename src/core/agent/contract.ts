@@ -18,6 +18,7 @@ import type { Epoch } from "../base/ids.js";
 import type { AgentReply, AgentReport, PeerAgent } from "../model/agent.js";
 import type { DataFacts } from "../model/data.js";
 import type { FailsafeMessage } from "../model/failsafe.js";
+import type { Departure, DepartureReport } from "../model/leave.js";
 import type { HostFault } from "../model/readiness.js";
 import type { PlanKind, StepOutcome } from "../model/state.js";
 import type { DataJob } from "./data-job.js";
@@ -67,6 +68,8 @@ export type AgentInput =
       /** Those of them that a cluster about to be founded will only observe. They wait for it without a time limit. */
       readonly observed?: readonly string[];
       readonly note?: HandoverState;
+      /** What the `leave` effects of earlier processes have recorded. */
+      readonly left?: readonly DepartureReport[];
       /** By group: the services' deadline, on the clock of `monoMs`; infinite if they ran before any lease. */
       readonly deadlines?: Readonly<Record<string, number>>;
       /**
@@ -162,6 +165,18 @@ export type AgentEffect =
   | { readonly kind: "data_deadline"; readonly group: string; readonly untilMonoMs: number }
   /** A `stop` cancels the running job, and is done only once that one can no longer undo it. */
   | { readonly kind: "data_job"; readonly run: number; readonly group: string; readonly job: DataJob }
+  /**
+   * Record the departure, and let go of the group for good: a standby can never serve it again, and a primary serves it
+   * without a lease. `together`: all groups that leave this host, including this one. Answered by `performed`.
+   */
+  | {
+      readonly kind: "leave";
+      readonly op: number;
+      readonly group: string;
+      readonly together: readonly Departure[];
+    }
+  /** Remove what remains of the groups that have left. That may end this process. Answered by `performed`. */
+  | { readonly kind: "finish_leave"; readonly op: number }
   /** Write the highest epochs durably, all groups at once; the newest write wins. */
   | { readonly kind: "persist"; readonly write: number; readonly memory: Memory }
   /** To every witness, over every connection; a newer report replaces one that still waits to be sent. */

@@ -144,6 +144,10 @@ export class Database {
     return !this.#needsStop;
   }
 
+  get isBusy(): boolean {
+    return this.#jobs.running !== undefined;
+  }
+
   /** Clients would find it read-only. One that the agent merely cannot read is not kept from them. */
   get blocksClients(): boolean {
     const facts = this.#facts;

@@ -318,6 +318,19 @@ export class Gate {
     if (wasOpen) this.#context.publish({ kind: "gate", group: this.group, epoch: null, reason });
   }
 
+  /** Forgets every lease, and leaves the kernel's gate as it is. */
+  abandon(): void {
+    this.#open = null;
+    this.#granted = null;
+    this.#asking = null;
+    this.#bypassed = "no";
+  }
+
+  /** A lease is open, and no kernel operation is in flight. */
+  isSteady(monoMs: number): boolean {
+    return this.serving(monoMs) !== null && this.#granted === null && this.#asking?.stage !== "arming";
+  }
+
   /** Nothing is open here, and the kernel has confirmed it. */
   get isShut(): boolean {
     return !this.#mayBeOpen;

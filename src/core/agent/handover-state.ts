@@ -38,7 +38,7 @@ export interface GapsHandover {
   readonly waiting: readonly Gap[];
 }
 
-export type SavedReply = Omit<AgentGroupReply, "renewed" | "recordedGaps" | "orders">;
+export type SavedReply = Omit<AgentGroupReply, "renewed" | "recordedGaps" | "orders" | "leave">;
 
 export interface PromisesHandover {
   readonly token: number | null;

@@ -79,6 +79,10 @@ export class Services {
     return this.#stage === "stopped";
   }
 
+  get isBusy(): boolean {
+    return this.#stage === "starting" || this.#stage === "stopping";
+  }
+
   /** The host would let a hook start them. */
   get mayRun(): boolean {
     return this.#untilMonoMs > PAST;

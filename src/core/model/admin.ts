@@ -13,6 +13,7 @@ import type { RefusalCode } from "./code.js";
 import type { ConfigAdopt, ConfigApply } from "./config-change.js";
 import type { DataLoss, DataStatus } from "./data.js";
 import type { FailsafeStatus } from "./failsafe-status.js";
+import type { LeaveCommand } from "./leave.js";
 import type { Maintenance, MaintenanceCommand } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Move } from "./move.js";
@@ -108,6 +109,7 @@ export type AdminRequest =
   | { readonly kind: "plan"; readonly group: string; readonly to: SiteId }
   | { readonly kind: "access" }
   | TakeoverRequest
+  | LeaveWrite
   | AccessWrite
   | ConfigWrite
   | MemberWrite;
@@ -135,6 +137,9 @@ export interface StatusSelection {
   /** No group has the site of the filter. */
   readonly unknownSite: boolean;
 }
+
+/** Begins to take the groups out of Pointsman, or declares further standbys off. */
+export type LeaveWrite = Extract<LeaveCommand, { kind: "leave" }> & WithSession;
 
 /** Requests that change who may use the cluster. */
 export type AccessWrite = WithSession &
@@ -228,6 +233,7 @@ export function isMemberWrite(write: WriteRequest): write is MemberWrite {
     case "abort":
     case "transfer":
     case "maintenance":
+    case "leave":
     case "access_grant":
     case "access_revoke":
     case "access_invite":

@@ -7,11 +7,13 @@
  * causes a delay, and duplicates are harmless. docs/internals/protocol.md has the rules of both sides and their proof.
  * agent-pace.ts limits the messages of an agent with many groups.
  */
+
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { DataClaim, DataReply } from "./data.js";
 import type { FailsafeMember, FailsafeReport, MembershipVersion } from "./failsafe.js";
 import type { Gap, GateChange } from "./gap.js";
 import type { LeaseTerms } from "./lease.js";
+import type { DepartureReport, LeaveOrder } from "./leave.js";
 import type { HostFault } from "./readiness.js";
 import type { PlanKind, StepKey, StepOutcome } from "./state.js";
 
@@ -44,6 +46,10 @@ export interface AgentReport {
   readonly clockMs?: number;
   /** Added by a witness that relays the report while it is short of CPU, or soon after. */
   readonly isRelayShortOfCpu?: boolean;
+  /** Absent: an older release, which ignores an order to leave. */
+  readonly canLeave?: boolean;
+  /** The groups that have left this host, or have begun to. Absent: none. */
+  readonly left?: readonly DepartureReport[];
 }
 
 /** What an agent says of one group. */
@@ -145,6 +151,8 @@ export interface AgentGroupReply {
   readonly gated?: boolean;
   /** The log has the reported gaps up to that number. */
   readonly recordedGaps?: number;
+  /** The agent's part in the group's leave. */
+  readonly leave?: LeaveOrder;
 }
 
 export type PeerAgent = Omit<FailsafeMember, "token">;

@@ -13,6 +13,7 @@ import { config, witness } from "./config-shape.js";
 import type { DataLoss, Diverged, Follower } from "./data.js";
 import type { Branch } from "./data-history.js";
 import type { FailsafeMember, MembershipVersion } from "./failsafe.js";
+import type { LeavingGroup } from "./leave.js";
 import type { CredentialWarning } from "./notify.js";
 import type { Evidence, Observation } from "./observation.js";
 import { FAULT_SCOPES, type Fault, type Preflight } from "./readiness.js";
@@ -169,6 +170,8 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
   },
   agent_host: { agent: name, host: text, copies: list(text) },
   retire: { group: text, epoch: count, configVersion: count, agents: list(text) },
+  leave: { groups: list(shape<LeavingGroup>({ group: text, epoch: count })), off: list(text), by: text },
+  left: { group: text, agent: text },
   synced: {
     group: text,
     epoch: count,
@@ -305,6 +308,8 @@ const command = union<Command>(COMMAND_FIELDS, {
   gap: 13,
   reached: 13,
   accept_restore: 13,
+  leave: 14,
+  left: 14,
 });
 
 /** Everything that a log entry may hold. Paths within a command start with its kind, the others with `envelope`. */

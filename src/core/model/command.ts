@@ -15,6 +15,7 @@ import type { ConfigAdopt, ConfigChange } from "./config-change.js";
 import type { DataCommand, DataLoss } from "./data.js";
 import type { FailsafeCommand } from "./failsafe.js";
 import type { GapCommand } from "./gap.js";
+import type { LeaveCommand } from "./leave.js";
 import type { MaintenanceCommand } from "./maintenance.js";
 import type { MemberCommand } from "./members.js";
 import type { NotifyCommand } from "./notify.js";
@@ -57,6 +58,7 @@ export type Command =
   | ComparedCommand
   | GapCommand
   | AgentCommand
+  | LeaveCommand
   | ConfigAdopt
   /** The leader's configuration, or one that a person applied, replaces an older version. */
   | {

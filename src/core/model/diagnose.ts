@@ -37,6 +37,11 @@ const NOTICE = { severity: "notice" } as const;
 /** The group's conditions, worst first. `nowMs`: cluster time; without it, no switch counts as stuck. */
 export function diagnose(report: GroupReport, nowMs: number | null = null): Condition[] {
   const found = new Conditions(report.group.id);
+  // The agents and checks of a leaving group go away by design.
+  if (report.group.leave !== undefined) {
+    found.add("policy_note", report.standing, { remedy: `pointsman leave ${report.group.id}` });
+    return found.worstFirst();
+  }
   addRecorded(found, report.group);
   addChecks(found, report);
   const { id, gaps } = report.group;

@@ -99,6 +99,8 @@ export const REACHED_VERSION = 13;
 export const GAPS_VERSION = 13;
 /** A fault may have `isMisdirected`. */
 export const FAULT_FACTS_VERSION = 13;
+/** Groups can leave. */
+export const LEAVE_VERSION = 14;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

@@ -17,6 +17,7 @@ import type { DataLoss, DataSource, Reached, RejoinRequest } from "./data.js";
 import type { Failsafe } from "./failsafe.js";
 import type { GapTotals, RecordedGap } from "./gap.js";
 import type { HoldTimes } from "./hold.js";
+import type { Leave } from "./leave.js";
 import type { Maintenance } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Notifications } from "./notify.js";
@@ -220,6 +221,8 @@ export interface GroupState {
   /** Absent: its primary's gate has never shut outside a switch. */
   readonly gaps?: GapTotals;
   readonly recordedGaps?: readonly RecordedGap[];
+  /** The group is leaving Pointsman, or has left. */
+  readonly leave?: Leave;
 }
 
 /** A switch that policy wants and a person has to approve. It has no epoch yet: that is the plan's. */

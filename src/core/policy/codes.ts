@@ -37,6 +37,7 @@ export const POLICY_CODES = {
   rejected: "a person rejected the proposed switch, and its cause is still there",
   observing: "the group is in mode `observe`: nothing is changed until `pointsman enable`",
   would_fail_over: "the serving site is down and another could take over, but the group only observes",
+  leaving: "`pointsman leave` has begun, so nothing moves the group any more",
   hold: "on hold; no action is needed anyway",
   hold_blocks:
     "the group is on hold and needs attention: something is wrong, or the hold is preventing a switch",

@@ -1,8 +1,10 @@
 /** The decision for a group: its running plan and rollback first, then what policy wants, then the group's mode. */
+
 import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
 import { hasUnknownFailsafe } from "../model/failsafe.js";
 import { rollbackOwed, runningPlan } from "../model/group.js";
+import { describeLeave } from "../model/leave.js";
 import { sharesOf } from "../model/together.js";
 import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
 import { type PolicyInput, verdictOn, whyExcluded } from "./candidates.js";
@@ -19,6 +21,7 @@ import { decideTogether, isPrimaryDown, membersOf } from "./together.js";
 /** What should be done with the group now. */
 export function decide(input: PolicyInput): Decision {
   const { state } = input;
+  if (state.leave !== undefined) return stay(input, "leaving", describeLeave(state, state.leave));
   const plan = runningPlan(state);
   if (plan !== null) return { kind: "stay", standing: runningPlanStatus(input, plan) };
   const owed = rollbackOwed(state);

@@ -1,10 +1,12 @@
 /** Validates an operator's request for a switchover, or approval of a proposal. */
+
 import type { SiteId } from "../base/ids.js";
 import type { PlanRefusal, PlanRemedy } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
 import { targetKey } from "../model/config.js";
 import { isLastPlanFailed, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
 import { agentsAt, agentTarget } from "../model/lease.js";
+import { describeLeave } from "../model/leave.js";
 import { validateApproval } from "./approval.js";
 import { type PolicyInput, verdictOn, whyAhead, whyNotUp, whyUnable, whyUnfit } from "./candidates.js";
 import { wantedOf } from "./decide.js";
@@ -66,6 +68,8 @@ export function validateOwnSwitchover(
       `group ${group.id} has no site ${to}; it has ${names(group.sites.map(({ site }) => site))}`,
     );
   }
+  if (state.leave !== undefined)
+    return refuse("not_eligible", "repair", `${group.id} cannot move: ${describeLeave(state, state.leave)}`);
   if (group.mode === "observe") {
     const message = `${group.id} only observes, so nothing moves it: first run \`pointsman enable ${group.id} --approve\``;
     return refuse("not_eligible", "repair", message);

@@ -31,6 +31,7 @@ import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } fr
 import { withDataOf } from "./apply-data.js";
 import { withFirstFailsafe, withoutFailsafe } from "./apply-failsafe.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
+import { leavingConfigRefusal } from "./apply-leave.js";
 import { configMembersRefusal, firstMembers, membersAfterConfig } from "./apply-members.js";
 import { withChangedRecords } from "./apply-records.js";
 import { preflightsAfter } from "./apply-view.js";
@@ -58,13 +59,21 @@ export function configureRefusal(state: State, config: ClusterConfig): string | 
   if (strange !== null) return strange;
   for (const group of Object.values(state.groups)) {
     const next = findGroup(config, group.id);
-    const reason = groupRefusal(group, next) ?? agentsRefusal(group, findGroup(present, group.id), next);
+    const reason =
+      leavingConfigRefusal(group, next) ??
+      groupRefusal(group, next) ??
+      agentsRefusal(group, findGroup(present, group.id), next);
     if (reason !== null) return reason;
   }
   for (const group of Object.values(state.retired ?? {})) {
     const next = findGroup(config, group.id);
-    const reason =
-      next === undefined ? null : (groupRefusal(group, next) ?? agentsRefusal(group, undefined, next));
+    if (next === undefined) continue;
+    if (group.leave !== undefined) {
+      if (next.mode === "observe") continue;
+      // Nothing fences its former primary any more.
+      return `groups.${group.id} has left Pointsman, and can only return with \`mode: observe\`: use \`pointsman add\`, or leave the group out`;
+    }
+    const reason = groupRefusal(group, next) ?? agentsRefusal(group, undefined, next);
     if (reason !== null) return `${reason}, or give the group another name (it was removed, and is back)`;
   }
   return null;
@@ -110,7 +119,7 @@ export function configure(state: State, stamp: Stamp, command: CommandOf<"config
   const groups: Record<string, GroupState> = {};
   const retired = { ...state.retired };
   for (const group of config.groups) {
-    const old = lookup(state.groups, group.id) ?? lookup(retired, group.id);
+    const old = lookup(state.groups, group.id) ?? returning(group, lookup(retired, group.id));
     delete retired[group.id];
     groups[group.id] =
       old === undefined
@@ -134,7 +143,7 @@ export function configure(state: State, stamp: Stamp, command: CommandOf<"config
   const isGone = (id: string): boolean =>
     logVersionOf(state) >= OWN_GROUP_KEYS_VERSION ? !Object.hasOwn(groups, id) : groups[id] === undefined;
   for (const old of Object.values(state.groups))
-    if (isGone(old.id) && (old.lastEpoch > 0 || failsafeOf(old).floor.index > 0))
+    if (isGone(old.id) && (old.lastEpoch > 0 || failsafeOf(old).floor.index > 0 || old.leave !== undefined))
       retired[old.id] = { ...withoutFailsafe(old, stamp), routed: routedUnder(undefined, old, state.config) };
   for (const [id, old] of Object.entries(retired))
     retired[id] = {
@@ -295,6 +304,13 @@ function working(group: GroupConfig, old: GroupState): Pick<GroupState, "mode" |
 function observedUnder(group: GroupConfig, old?: GroupState["observed"]): Pick<GroupState, "observed"> {
   if (old === undefined && group.mode !== "observe") return {};
   return { observed: { site: group.sites.find(({ site }) => site === old?.site)?.site ?? null } };
+}
+
+/** A group that has left begins anew, except for the numbers that routes and agents may remember. */
+function returning(group: GroupConfig, old: GroupState | undefined): GroupState | undefined {
+  if (old?.leave === undefined) return old;
+  const { lastEpoch, failsafe } = old;
+  return { ...newGroup(group), lastEpoch, ...(failsafe && { failsafe }) };
 }
 
 const NO_EPOCH: Epoch = epoch(0);

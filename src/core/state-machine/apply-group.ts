@@ -15,6 +15,7 @@ import { withServiceAwaited } from "./new-checks.js";
 
 /** Whether a resume would change anything. `budget`: the configured budget. */
 export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "budget">): boolean {
+  if (group.leave !== undefined) return group.ticket.unconfirmed === true;
   const isSpent = budget !== undefined && (group.automaticAtMs ?? []).length >= budget.switches;
   const isRejected = group.proposal !== null && group.proposal.rejected !== null;
   if (group.failedServices !== undefined || epochAhead(group) !== null) return true;
@@ -33,6 +34,10 @@ export function resume(state: State, command: CommandOf<"resume">): Change {
   if (!isResumable(group, config)) return refused(`${command.group} is not on hold and has no failed site`);
   const skipped = withEpochsSkipped(state, group);
   const { ticket, lastEpoch } = confirmed(skipped, config);
+  if (group.leave !== undefined) {
+    const message = `${group.id} stays at ${ticket.site}, and goes on leaving Pointsman (${command.by})`;
+    return withGroup(state, { ...group, ticket, lastEpoch }, auditEvent("note", group.id, message));
+  }
   const past = skipped === group ? "" : `; epochs up to ${skipped.lastEpoch} are left out`;
   const failed = [...new Set([...group.failedSites, ...(group.failedServices ?? [])])];
   const forgiven = failed.length === 0 ? "" : `; forgiven: ${failed.join(", ")}`;

@@ -159,6 +159,7 @@ export function decideTogether(
 const AUTOMATIC: ReadonlySet<PlanKind> = new Set<PlanKind>(["initial", "failover", "failback"]);
 
 function decideRefusal(group: GroupState, command: CommandOf<"decide">, isAutomatic: boolean): string | null {
+  if (group.leave !== undefined) return `${group.id} is leaving Pointsman`;
   const running = runningPlan(group);
   if (running !== null) return `a plan of ${group.id} runs (epoch ${running.epoch})`;
   if (command.epoch !== group.lastEpoch + 1) {

@@ -24,6 +24,7 @@ import { gap } from "./apply-gap.js";
 import { clients, note, readiness, resume, serving } from "./apply-group.js";
 import { hold, holdTimer } from "./apply-hold.js";
 import { lease } from "./apply-lease.js";
+import { leave, left } from "./apply-leave.js";
 import { changeMaintenance } from "./apply-maintenance.js";
 import { memberAdd, memberBind, memberPromote, memberRemove } from "./apply-members.js";
 import { changeNotifications } from "./apply-notify.js";
@@ -172,6 +173,10 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return agentHost(state, command);
     case "retire":
       return retire(state, command);
+    case "leave":
+      return leave(state, command);
+    case "left":
+      return left(state, command);
     case "grant":
       return grant(state, stamp, command);
     case "close":

@@ -78,7 +78,7 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
   });
   const groups = Object.entries(restored.groups).map(([id, group]): [string, GroupState] => {
     const before = lookup(state.groups, id);
-    if (before !== undefined && findGroup(config, id)?.mode === "observe")
+    if (before !== undefined && (findGroup(config, id)?.mode === "observe" || before.leave !== undefined))
       return [id, { ...group, mode: before.mode, holdReason: before.holdReason }];
     const endsHold = before?.takeover?.endsHold ?? before?.mode !== "hold";
     const holdReason = endsHold ? group.holdReason : (before?.holdReason ?? null);

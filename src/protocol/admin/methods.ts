@@ -4,6 +4,7 @@
  * The server's handlers (witness/admin/calls.ts), its role check (witness/admin/roles.ts) and the client's calls
  * (client/connection.ts) are all derived from this table, so the two sides cannot disagree about a method.
  */
+
 import { assert } from "../../core/base/assert.js";
 import type { CallerRole } from "../../core/model/access.js";
 import type { AdminRequest, Refusal, WriteRequest } from "../../core/model/admin.js";
@@ -21,6 +22,7 @@ import {
 import { type Answer, answerCodec, backupChunk, historyPage, watchMessage } from "./wire.js";
 import { configAdoption, configProposal, configQuery, configReport, configTrial } from "./wire-config.js";
 import { joinDelivery, joinRequest, relayJoinRequest } from "./wire-join.js";
+import { leavePreview, leaveQuery } from "./wire-leave.js";
 import { notifyTestReport } from "./wire-notify.js";
 
 interface Method<Request, Response> {
@@ -53,6 +55,7 @@ const CORE_METHODS = {
   TransferLeader: coreWrite("operator", "transfer"),
   // A takeover is not forwarded to a leader, and is answered with a report, so it travels like a read.
   Takeover: coreRead("admin", "takeover"),
+  Leave: coreWrite("admin", "leave"),
   AddMember: coreWrite("admin", "member_add"),
   PromoteMember: coreWrite("admin", "member_promote"),
   RemoveMember: coreWrite("admin", "member_remove"),
@@ -76,6 +79,7 @@ const ROWS = {
   TryConfig: read("admin", configProposal, configTrial),
   ApplyConfig: write("admin", configProposal),
   AdoptConfig: write("admin", configAdoption),
+  PlanLeave: read("admin", leaveQuery, leavePreview),
   RelayJoin: read("admin", relayJoinRequest, joinDelivery),
   // The caller has no certificate yet; witness/admin/join-relay.ts checks its invitation.
   Join: read(null, joinRequest, joinDelivery),

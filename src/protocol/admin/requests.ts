@@ -86,7 +86,7 @@ function strict(read: (value: string) => string): Codec<string> {
   return { encode: string.encode, decode: (wire) => read(string.decode(wire)) };
 }
 
-const name = strict((value) => {
+export const name = strict((value) => {
   if (value.length <= NAME_MAX && NAME_PATTERN.test(value)) return value;
   throw new FieldError(
     `is ${show(value)}: give a name of 1 to ${NAME_MAX} letters, digits, dots, dashes and underscores`,

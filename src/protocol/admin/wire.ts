@@ -61,6 +61,7 @@ import {
 import { openEnum, openUnion, type StreamCodec } from "./open-sets.js";
 import { accessReport, tlsReport } from "./wire-access.js";
 import { dataLoss, dataReport } from "./wire-data.js";
+import { leave } from "./wire-leave.js";
 import { memberReport, membersReport } from "./wire-members.js";
 import { receiverReports } from "./wire-notify.js";
 import { planPreview } from "./wire-plan.js";
@@ -255,6 +256,7 @@ const groupState = message<
   lastSwitchAtMs: nullable(millis),
   failedSites: list(site),
   notedCode: nullable(string),
+  leave: optional(leave),
   gaps: optional(message<GapTotals>({ count, totalMs: millis, recent: optional(gapSeries) })),
 });
 

@@ -8,6 +8,7 @@ import type { Invitation, Token } from "../../core/model/access.js";
 import type { ConfigWrite, WriteRequest } from "../../core/model/admin.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
 import { HOLD_FOR_MAX_MS } from "../../core/model/hold.js";
+import type { LeavingGroup } from "../../core/model/leave.js";
 import {
   branded,
   type Codec,
@@ -17,6 +18,8 @@ import {
   counted,
   epochCount,
   flag,
+  list,
+  message,
   nullable,
   optional,
   type Table,
@@ -100,6 +103,7 @@ export function writeTables(fields: WriteFields): WriteTables {
     reject: { group, to: optional(site), by, reason: requiredReason, ifEpoch },
     abort: { group, by, reason, ifEpoch },
     maintenance: { site, active: flag, by, reason },
+    leave: { groups: list(message<LeavingGroup>({ group, epoch: epochCount })), off: list(fields.name), by },
     transfer: { to: witness },
     access_grant: { name: fields.name, role: tokenRole, sha256: fields.sha256, expiresWallMs: wallMs, by },
     access_revoke: { name: fields.accessName, untilWallMs: wallMs, by, force: optional(flag) },

@@ -18,7 +18,7 @@ import type { State } from "../../core/model/state.js";
 import { AGENT_MESSAGE_RATE, UNLISTED_AGENTS_MAX } from "../../io/limits/peers.js";
 import type { TlsRefusal } from "../../io/tls/certificate-policy.js";
 import { TokenBucket } from "../../io/token-bucket.js";
-import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../../kinds/balancers/contract.js";
+import type { AskBalancer } from "../../kinds/balancers/contract.js";
 import { REFUSAL_REASONS, type RefusalReason } from "./errors.js";
 import { LatenessGauge } from "./freshness.js";
 import type { ByteStream, StreamStatus } from "./grpc/server.js";
@@ -31,7 +31,8 @@ import {
   decodeAgentFrame,
   encodeWitnessFrame,
   type GroupStop,
-  type Numbered,
+  type LeaveAnswer,
+  type LeaveQuery,
   type WitnessFrame,
 } from "./wire/agent-stream.js";
 
@@ -76,6 +77,8 @@ interface KnownAgent {
   /** The newest report: copies and older ones of that incarnation are dropped. */
   incarnation: number;
   seq: number;
+  /** Its newest report shows a release that ignores `leaveQuery`. */
+  isOlder?: boolean;
   /** What it has sent to other agents, by kind and receiver. */
   readonly relayed: Map<string, Relayed>;
 }
@@ -85,12 +88,22 @@ interface Relayed extends Pick<FailsafeMessage, "incarnation" | "seq"> {
   readonly bucket: TokenBucket;
 }
 
+type AgentAnswer = Extract<AgentFrame["body"], { kind: "answer" | "leave_answer" }>;
+type Patience = Parameters<AskBalancer>[2];
+
+/** `silent`: the agent is not connected to this witness. `slow`: it is, but gave no answer in time. */
+export type AskToLeave = (
+  agent: string,
+  query: LeaveQuery,
+  patience: Patience,
+) => Promise<LeaveAnswer | "silent" | "slow" | "older_release">;
+
 /** All streams of agents to this witness. */
 export class AgentInbound {
   readonly options: AgentInboundOptions;
   readonly #known = new Map<string, KnownAgent>();
   /** Callbacks of unanswered orders, by agent and order ID. */
-  readonly #asked = new Map<string, (answer: BalancerAnswer) => void>();
+  readonly #asked = new Map<string, (answer: AgentAnswer) => void>();
   /** Starts at a random value, so that a response meant for an earlier process of this witness matches no order. */
   #orderCount = randomInt(2 ** 47);
 
@@ -117,24 +130,46 @@ export class AgentInbound {
       ?.prompt();
   }
 
-  /** Sends the order repeatedly over every stream of the agent, until it responds or goes silent. */
-  readonly ask: AskBalancer = (agent, order, { timeoutMs, signal }) =>
-    new Promise((resolve) => {
+  readonly ask: AskBalancer = async (agent, order, patience) => {
+    const { body, isSent } = await this.#ask(agent, (id) => ({ order: { ...order, id } }), patience);
+    if (body?.kind !== "answer") return { answer: null, isSent };
+    const { id: _, ...answer } = body.answer;
+    return { answer, isSent };
+  };
+
+  readonly askToLeave: AskToLeave = async (agent, query, patience) => {
+    if (this.#known.get(agent)?.isOlder && this.#liveStreams(agent).length > 0) return "older_release";
+    const { body } = await this.#ask(agent, (id) => ({ leaveQuery: { ...query, id } }), patience);
+    if (body?.kind === "leave_answer") return body.answer;
+    return this.#liveStreams(agent).length > 0 ? "slow" : "silent";
+  };
+
+  #liveStreams(agent: string): readonly InboundAgentStream[] {
+    return this.#known.get(agent)?.streams.filter(({ isAlive }) => isAlive) ?? [];
+  }
+
+  /** Sends the frame repeatedly over every stream of the agent, until it responds or goes silent. */
+  #ask(
+    agent: string,
+    frame: (id: number) => Partial<WitnessFrame>,
+    { timeoutMs, signal }: Patience,
+  ): Promise<{ readonly body: AgentAnswer | null; readonly isSent: boolean }> {
+    return new Promise((resolve) => {
       const id = ++this.#orderCount;
       let isSent = false;
-      const end = (answer: BalancerAnswer | null = null): void => {
+      const end = (body: AgentAnswer | null = null): void => {
         clearTimeout(timer);
         clearInterval(again);
         signal.removeEventListener("abort", giveUp);
         this.#asked.delete(`${agent} ${id}`);
-        resolve({ answer, isSent });
+        resolve({ body, isSent });
       };
       const giveUp = (): void => end();
       const send = (): void => {
-        const streams = this.#known.get(agent)?.streams.filter(({ isAlive }) => isAlive) ?? [];
+        const streams = this.#liveStreams(agent);
         if (streams.length === 0 || signal.aborted) return end();
         isSent = true;
-        for (const stream of streams) stream.order({ ...order, id });
+        for (const stream of streams) stream.order(frame(id));
       };
       const timer = setTimeout(giveUp, timeoutMs);
       const again = setInterval(send, RESEND_MS);
@@ -142,9 +177,10 @@ export class AgentInbound {
       this.#asked.set(`${agent} ${id}`, end);
       send();
     });
+  }
 
-  onAnswer(agent: string, { id, ...answer }: Numbered<BalancerAnswer>): void {
-    this.#asked.get(`${agent} ${id}`)?.(answer);
+  onAnswer(agent: string, body: AgentAnswer): void {
+    this.#asked.get(`${agent} ${body.answer.id}`)?.(body);
   }
 
   /** Why a hello is refused; null: it is accepted. */
@@ -234,6 +270,7 @@ export class AgentInbound {
     if (found === undefined || (found.incarnation === report.incarnation && report.seq <= found.seq)) return;
     found.incarnation = report.incarnation;
     found.seq = report.seq;
+    found.isOlder = report.canLeave !== true;
     this.options.onReport(report);
   }
 }
@@ -278,8 +315,8 @@ class InboundAgentStream {
   }
 
   /** Dropped if the stream is full: orders are repeated. */
-  order(order: Numbered<BalancerOrder>): void {
-    if (!this.#ended && !this.#stream.isFull) this.#write({ order });
+  order(frame: Partial<WitnessFrame>): void {
+    if (!this.#ended && !this.#stream.isFull) this.#write(frame);
   }
 
   prompt(): void {
@@ -334,8 +371,8 @@ class InboundAgentStream {
     if (this.#ended) return;
     if (this.#hello === null) this.#onHello(frame.value);
     else if (frame.value.body.kind === "report") this.#onReport(frame.value.body.report, latenessMs, nowMs);
-    else if (frame.value.body.kind === "answer")
-      this.#inbound.onAnswer(this.#hello.agent, frame.value.body.answer);
+    else if (frame.value.body.kind === "answer" || frame.value.body.kind === "leave_answer")
+      this.#inbound.onAnswer(this.#hello.agent, frame.value.body);
     else if (frame.value.body.kind === "panel_message") this.#onMessage(frame.value.body.message, latenessMs);
     if (this.#ended) return;
     this.#inbound.options.onAlive(this.#remote);

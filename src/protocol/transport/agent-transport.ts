@@ -29,6 +29,8 @@ import {
   AGENT_STREAM_PATH,
   encodeAgentFrame,
   type GroupStop,
+  type LeaveAnswer,
+  type LeaveQuery,
   type MemberList,
   type Numbered,
 } from "./wire/agent-stream.js";
@@ -59,6 +61,8 @@ export interface AgentTransportOptions {
   readonly onPrompted?: () => void;
   /** Carries out an order for a balancer, and never rejects. Absent or undefined: the order gets no answer. */
   readonly onOrder?: (order: BalancerOrder) => Promise<BalancerAnswer | undefined>;
+  /** The same for a query about leaving. */
+  readonly onLeaveQuery?: (query: LeaveQuery) => Promise<LeaveAnswer | undefined>;
   /** An unreachable witness is responding again, so its side's view of the network may be out of date. */
   readonly onBack?: (from: WitnessId) => void;
   /** Called with each witness's answer to the hello of incarnation 0, unless it is empty. */
@@ -186,13 +190,26 @@ function linkToWitness(
     const body = { kind: "answer", answer: { ...answer, id } } as const;
     link.sendOnce(encodeAgentFrame({ sentMs: context.nowMs(), body }));
   };
+  // A query is resent while it is being answered, which takes seconds.
+  const answering = new Set<number>();
+  const answerQuery = async ({ id, ...query }: Numbered<LeaveQuery>): Promise<void> => {
+    answering.add(id);
+    const answer = await receiver.onLeaveQuery?.(query);
+    answering.delete(id);
+    if (answer === undefined) return;
+    const body = { kind: "leave_answer", answer: { ...answer, id } } as const;
+    link.sendOnce(encodeAgentFrame({ sentMs: context.nowMs(), body }));
+  };
   const link = new AgentLink(context, {
     kind: "witness",
     peer: witness,
     addresses: addresses.map((text) => parseAddress(text, `address of witness ${witness}`)),
     method: { path: AGENT_STREAM_PATH, answerBytes: FRAME_BYTES_MAX },
     secure: tls === undefined ? null : new TlsDialer(tls, witness, () => pins?.has(witness) ?? false),
-    onFrame: ({ reply, tlsRequired, stops, members, order, panelMessage, reportNow, unlisted }, isTls) => {
+    onFrame: (
+      { reply, tlsRequired, stops, members, order, leaveQuery, panelMessage, reportNow, unlisted },
+      isTls,
+    ) => {
       if (unlisted === true)
         context.quiet.warn(
           `unlisted ${witness}`,
@@ -207,6 +224,7 @@ function linkToWitness(
       if (reportNow === true) defer(() => receiver.onPrompted?.());
       if (stops !== undefined) receiver.onStops?.(stops);
       if (order !== undefined) void carryOut(order);
+      if (leaveQuery !== undefined && !answering.has(leaveQuery.id)) void answerQuery(leaveQuery);
     },
     onBack: () => receiver.onBack?.(witness),
   });

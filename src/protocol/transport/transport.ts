@@ -27,6 +27,7 @@ import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
 import { TlsDialer } from "../../io/tls/dialer.js";
 import type { AskBalancer } from "../../kinds/balancers/contract.js";
 import { parseAddress } from "./address.js";
+import type { AskToLeave } from "./agent-inbound.js";
 import { AgentInbound, type AgentInboundOptions } from "./agent-inbound.js";
 import { type RefusalReason, TransportError } from "./errors.js";
 import { type ArrivedBody, Inbound } from "./inbound.js";
@@ -164,6 +165,7 @@ export interface Transport {
   promptAgent(agent: string): void;
   /** Gives an order to an agent that is connected to this witness. */
   readonly askBalancer: AskBalancer;
+  readonly askToLeave: AskToLeave;
   stats(): readonly PeerStats[];
   /**
    * Stops all outgoing snapshots, because this witness is no longer the leader and the new one sends its own. No result
@@ -355,6 +357,7 @@ class GrpcTransport implements Transport {
   }
 
   readonly askBalancer: AskBalancer = (...order) => this.#agentInbound.ask(...order);
+  readonly askToLeave: AskToLeave = (...query) => this.#agentInbound.askToLeave(...query);
 
   reply(reply: AgentReply): void {
     this.#agentInbound.reply(reply);

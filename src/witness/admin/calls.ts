@@ -56,11 +56,13 @@ import { statusBytes } from "../../protocol/admin/status-bytes.js";
 import { readerOf } from "../../protocol/admin/vocabulary.js";
 import type { ConfigBackend } from "../../protocol/admin/wire-config.js";
 import type { Reader, WireObject } from "../../protocol/protobuf/codec.js";
+import type { AskToLeave } from "../../protocol/transport/agent-inbound.js";
 import { callerOf } from "./authorize.js";
 import { serveBackup } from "./backup.js";
 import { configCalls } from "./config-calls.js";
 import { type Exercise, serveExercise } from "./exercise.js";
 import type { JoinRelay } from "./join-relay.js";
+import { planLeave } from "./plan-leave.js";
 import { askedBy } from "./roles.js";
 import { serveWatch, type Watch } from "./watch.js";
 
@@ -80,6 +82,8 @@ export interface AdminBackend {
   testNotify?(query: NotifyTestQuery): Promise<NotifyTestReport | Refusal>;
   /** Accepts a heartbeat. If it is absent, heartbeats are refused. */
   readonly beat?: TakeBeat;
+  /** If it is absent, no agent is heard. */
+  readonly askToLeave?: AskToLeave;
 }
 
 /** Computes the response of a method. `signal` aborts when the caller stops waiting. */
@@ -141,6 +145,7 @@ export class AdminCalls {
       Beat: this.#decoding("Beat", async ({ name }, _signal, caller) => {
         return backend.beat?.(name, caller) ?? refuse("invalid", "this witness takes no beats");
       }),
+      PlanLeave: this.#decoding("PlanLeave", (query, signal) => planLeave(backend, query, signal)),
       GetConfig: this.#decoding("GetConfig", config.get),
       TryConfig: this.#handler("TryConfig", (call, signal, { name }) => config.try(call, signal, name)),
       ApplyConfig: this.#handler("ApplyConfig", (call, signal, { name }) => config.apply(call, signal, name)),

@@ -135,7 +135,7 @@ function lostLeases(
   verdicts: readonly SiteVerdict[],
   heard: readonly AgentHeard[],
 ): Effect[] {
-  const { id, ticket } = old.state;
+  const { id, ticket, leave } = old.state;
   const { site } = ticket;
   if (site === null) return [];
   const isServing = (agent: string): boolean => {
@@ -146,13 +146,12 @@ function lostLeases(
     return report?.groups.some(({ group, serving }) => group === id && serving !== null) === true;
   };
   const holders = holdersOf(old.config, ticket).filter(
-    (agent) => mayHold(old.state, old.config, agent) && isServing(agent),
+    (agent) => mayHold(old.state, old.config, agent) && !leave?.done.includes(agent) && isServing(agent),
   );
   const lost = holders.filter((agent) => next === null || !mayHold(next.state, next.config, agent));
   if (lost.length === 0) return [];
   const where = lost.length < holders.length ? `on some hosts at ${site}` : `at ${site}`;
-  const remedy =
-    next === null ? 'follow "Stop using agents" in docs/guides/agents.md' : "switch over to another site";
+  const remedy = next === null ? `run \`pointsman leave ${id}\`` : "switch over to another site";
   const text = `stops serving ${where}: the lease of agent ${listed(lost)} is no longer renewed. To avoid that, first ${remedy}`;
   return [{ kind: "stops", from: site, to: null, interrupts: true, text }];
 }

@@ -6,6 +6,7 @@
  * Invariant: a stray stays on record until it has obeyed this cluster for a lease, or an operator declares it off. The
  * other faults last while the agent's reports show them.
  */
+
 import { memoize } from "../../base/memoize.js";
 import type { AgentGroupReport, AgentReport } from "../../model/agent.js";
 import {
@@ -21,7 +22,8 @@ import { mayBeWritable } from "../../model/data.js";
 import { compareVersions, failsafeOf } from "../../model/failsafe.js";
 import { lookup, runningPlan } from "../../model/group.js";
 import { listedAgents } from "../../model/known-agents.js";
-import { agentsAt, holdersOf } from "../../model/lease.js";
+import { agentsAt, holdersOf, siteInGroup } from "../../model/lease.js";
+import { hasLeftAsPrimary } from "../../model/leave.js";
 import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -82,7 +84,10 @@ export class AgentFaults {
     const twice = new Map(all.map(({ report: { agent } }) => [agent, this.#processes.whyTwice(agent)]));
     for (const current of Object.values(state.groups)) {
       const group = findGroup(state.config, current.id);
-      const reporting = all.filter(({ report }) => claimsOf(report).has(current.id));
+      if (current.leave !== undefined) continue;
+      const reporting = all.filter(
+        ({ report }) => claimsOf(report).has(current.id) || hasLeftAsPrimary(report, current.id),
+      );
       if (group === undefined || (reporting.length === 0 && current.agentFaults === undefined)) continue;
       const found = reporting.flatMap((process) => this.#faultsOf(process, group, current, twice));
       this.#propose(current, found, reporting);
@@ -127,6 +132,7 @@ export class AgentFaults {
 
   /** Null unless the process serves the group under a lease that this cluster's fence would not wait for. */
   #asStray({ report, address, lastAtMonoMs }: AgentProcess, state: GroupState): AgentFault | null {
+    if (this.#isFreed(report, state)) return freedFault(report.agent, state.id);
     if (claimsOf(report).get(state.id)?.serving == null || this.#isAccountedFor(report, state)) return null;
     const { state: cluster } = this.#context;
     const counts = hostStatusOf(cluster, report) === "counts";
@@ -145,6 +151,14 @@ export class AgentFaults {
         ? "has no lease from this cluster"
         : "is not in the configuration";
     return strayFault({ agent: report.agent, address }, agent, state, { why, remedy });
+  }
+
+  /** Whether the host serves for good after a leave that this state has missed, by a restore or a takeover. */
+  #isFreed(report: AgentReport, { id, leave, observed }: GroupState): boolean {
+    const { config } = this.#context.state;
+    if (!hasLeftAsPrimary(report, id) || leave !== undefined || observed !== undefined) return false;
+    const group = config === null ? undefined : findGroup(config, id);
+    return group !== undefined && siteInGroup(group, report.agent) !== null;
   }
 
   #isListed(agent: string): boolean {
@@ -224,6 +238,11 @@ export function strayFault(
   const command = `pointsman switchover ${id} --to ${ticket.site ?? "SITE"} --primary-off`;
   const message = `agent ${agent}, at ${address}, may be serving although it ${why}, so no other site gets ${id}: ${remedy}, or power its host off and run \`${command}\``;
   return { agent: name, code: "agent_stray", message };
+}
+
+function freedFault(agent: string, id: string): AgentFault {
+  const message = `${id} has left Pointsman at agent ${agent}, whose host serves it without a lease, so no other site gets it: run \`pointsman leave ${id}\` again`;
+  return { agent, code: "agent_stray", message };
 }
 
 function isIdle(claim: AgentGroupReport | undefined): boolean {

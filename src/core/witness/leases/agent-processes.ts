@@ -5,12 +5,15 @@
  * A clone has the original's name, key and files, so only the kernel tells them apart. A reboot changes the kernel too.
  * So another host takes the name over once the present one is silent, and is a copy if both go on reporting.
  */
+
 import type { AgentReport } from "../../model/agent.js";
 import { copyName, hostStatusOf } from "../../model/agent-faults.js";
 import { lookup } from "../../model/group.js";
 import { knownAgents, listedAgents } from "../../model/known-agents.js";
 import { grantorWaitMs, siteOfAgent } from "../../model/lease.js";
+import { roleIn } from "../../model/leave.js";
 import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
+import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { LeaseGrantor } from "./lease-grantor.js";
 
@@ -207,7 +210,10 @@ export class AgentProcesses {
   #chooseHost(agent: string): void {
     const { state, awakeMs } = this.#context;
     const key = `agent_host ${agent}`;
-    if (state.config === null || siteOfAgent(state.config, agent) === null || this.#context.isProposed(key))
+    if (state.config === null || this.#context.isProposed(key)) return;
+    // A standby that was off when its group left has rebooted since, and must still be told.
+    const hasLeft = ({ leave }: GroupState): boolean => leave !== undefined && roleIn(leave, agent) !== null;
+    if (siteOfAgent(state.config, agent) === null && !Object.values(state.retired ?? {}).some(hasLeft))
       return;
     const { host, copies = [] } = lookup(state.agentHosts ?? {}, agent) ?? {};
     const propose = (chosen: string, more: readonly string[] = []): void => {

@@ -4,6 +4,7 @@
  * `over` is a permanent guarantee on which agents base their own: no leader grants a lease on a revoked ticket, or for
  * an epoch before the one that is held.
  */
+
 import { type Epoch, epoch } from "../../base/ids.js";
 import type { AgentGroupReply, AgentReport, Order } from "../../model/agent.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
@@ -11,6 +12,7 @@ import type { DataReply } from "../../model/data.js";
 import { hasUnknownFailsafe, involves } from "../../model/failsafe.js";
 import { currentStep, isGranted, lookup, runningPlan } from "../../model/group.js";
 import { agentHookMs, agentsAt, holdersOf, stopField, stopMsOf } from "../../model/lease.js";
+import { awaitedAgents } from "../../model/leave.js";
 import { BYPASS_VERSION, logVersionOf } from "../../model/log-version.js";
 import type { GroupState, Plan, State, StepName } from "../../model/state.js";
 
@@ -129,14 +131,15 @@ function ordersTo(state: GroupState, config: GroupConfig, plan: Plan, agent: str
   return [{ key, plan: kind, from, to, reason, deadlineMs }];
 }
 
-/** The groups in an agent's reply: each that it reports, that lists it, or that awaits its membership version. */
+/** The groups in an agent's reply: each that it reports, lists it, or awaits its membership version or departure. */
 export function groupsOf(
   { config, groups, retired = {} }: State,
   agent: string,
   reported: readonly string[],
 ): readonly string[] {
-  const awaiting = [...Object.values(groups), ...Object.values(retired)].filter((group) =>
-    involves(group, agent),
+  const awaiting = [...Object.values(groups), ...Object.values(retired)].filter(
+    (group) =>
+      involves(group, agent) || (group.leave !== undefined && awaitedAgents(group.leave).includes(agent)),
   );
   const listing = (config?.groups ?? []).filter((group) =>
     group.sites.some(({ site }) => agentsAt(group, site).includes(agent)),

@@ -16,6 +16,7 @@ import { DataRecords } from "./data-records.js";
 import { FailsafeMembers } from "./failsafe-members.js";
 import { GapRecords } from "./gap-records.js";
 import { LeaseGrantor } from "./lease-grantor.js";
+import { proposeDepartures } from "./leave-records.js";
 import { PowerOff } from "./power-off.js";
 import { Retirement } from "./retirement.js";
 
@@ -110,6 +111,7 @@ export class Agents {
     // Every witness relays a copy, which is no reason to evaluate the waiting groups again.
     if (grantor.contactOf(agent)?.report === known) return false;
     this.#faults.onReport(report);
+    proposeDepartures(this.#context, report);
     return true;
   }
 }

@@ -5,6 +5,7 @@
  * Safety does not depend on who is a member. The choice serves availability: a silent member would make the membership
  * useless to the holder, and could not end it for a failover.
  */
+import type { AgentReport } from "../../model/agent.js";
 import { straysOf } from "../../model/agent-faults.js";
 import { findGroup, type GroupConfig, majority, riseMsOf } from "../../model/config.js";
 import { configSourceOf } from "../../model/config-change.js";
@@ -80,6 +81,10 @@ export class FailsafeMembers {
     const { arrivedAtMonoMs = Number.NEGATIVE_INFINITY } = this.#contacts.contactOf(agent) ?? {};
     return this.#context.awakeMs - arrivedAtMonoMs > OVERDUE_REPORTS * this.#contacts.terms.renewEveryMs;
   };
+
+  reportOf(agent: string): AgentReport | undefined {
+    return this.#contacts.contactOf(agent)?.report;
+  }
 
   /** The former failsafe memberships of the group that may still be in use. */
   running(state: GroupState): readonly FormerFailsafe[] {

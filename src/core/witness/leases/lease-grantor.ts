@@ -36,6 +36,7 @@ import {
   SERVICES_RETRY_MS,
   stopWaitMs,
 } from "../../model/lease.js";
+import { anyGroup, leaveOrderTo } from "../../model/leave.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../../model/state.js";
 import type { AgentProgress } from "../../plan/plan.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -374,18 +375,24 @@ export class LeaseGrantor {
 
   #groupReplies(record: AgentRecord): readonly AgentGroupReply[] {
     const { state } = this.#context;
-    const { agent, groups } = record.report;
+    const { agent, groups, left = [] } = record.report;
     const gaps = new Map(groups.flatMap(({ group, gap }) => (gap === undefined ? [] : [[group, gap]])));
     const names = groupsOf(
       state,
       agent,
-      groups.map(({ group }) => group),
+      [...groups, ...left].map(({ group }) => group),
     );
     return names.map((group) => {
       const recorded = lookup(state.groups, group)?.recordedGaps?.find(
         (one) => one.incarnation === gaps.get(group)?.incarnation,
       );
-      const reply = { ...replyTo(state, agent, group), ...(recorded && { recordedGaps: recorded.number }) };
+      const known = anyGroup(state, group);
+      const leave = known && leaveOrderTo(known, agent);
+      const reply = {
+        ...replyTo(state, agent, group),
+        ...(recorded && { recordedGaps: recorded.number }),
+        ...(leave && { leave }),
+      };
       const renewed = reply.held === null ? null : (record.granted.get(group) ?? null);
       if (reply.ungated !== true) return { ...reply, renewed };
       const peers = peersOf(state, agent, group).map((peer) => {

@@ -40,6 +40,7 @@ import type { Membership } from "../members/membership.js";
 import { explain, movesReport } from "../status/report.js";
 import type { WitnessContext } from "../witness-context.js";
 import { entryOf, type Origin, type PendingRequests, responseOf } from "./pending-requests.js";
+import { type HeardAgents, validateLeave } from "./validate-leave.js";
 import {
   commandOfConfigWrite,
   configWriteRefusal,
@@ -50,7 +51,7 @@ import {
 
 /** What requests are validated against, besides the replicated state. */
 export interface LeaderKnowledge {
-  readonly failsafeMembers: Pick<FailsafeMembers, "isSilent" | "isOverdue" | "silentHosts">;
+  readonly failsafeMembers: Pick<FailsafeMembers, "silentHosts"> & HeardAgents;
   /** The witnesses' records, minus anything this leader cannot confirm is current. */
   readonly currentRecords: () => State["witnesses"];
   readonly status: (filter?: StatusFilter) => AdminResponse;
@@ -179,7 +180,10 @@ export class RequestHandler {
         // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
         const command = isConfigWrite(request)
           ? commandOfConfigWrite(request)
-          : isAccessWrite(request) || request.kind === "maintenance" || request.kind === "hold"
+          : isAccessWrite(request) ||
+              request.kind === "maintenance" ||
+              request.kind === "hold" ||
+              request.kind === "leave"
             ? request
             : null;
         const tooNew = command === null ? null : this.#membership.upgrade.refusalOf(command);
@@ -297,6 +301,7 @@ export class RequestHandler {
       const { session: _, ...command } = write;
       return maintenanceRefusal(state, command) ?? command;
     }
+    if (write.kind === "leave") return validateLeave(state, this.#knowledge.failsafeMembers, write);
     if (isConfigWrite(write))
       return this.#context.isProposed("configure")
         ? refuse("busy", "another change of the configuration is being decided; nothing was done, try again")

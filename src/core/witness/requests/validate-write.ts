@@ -24,6 +24,7 @@ import type { ClusterConfig } from "../../model/config.js";
 import { hasUnknownFailsafe } from "../../model/failsafe.js";
 import type { LiveStatus } from "../../model/failsafe-status.js";
 import { currentStep, lookup, runningPlan } from "../../model/group.js";
+import { describeLeave } from "../../model/leave.js";
 import {
   AGENT_FAULTS_VERSION,
   DOWN_SITE_VERSION,
@@ -54,7 +55,7 @@ import { refuseOutdatedSource, validateRejoin } from "./validate-rejoin.js";
 /** Writes that name a group. */
 export type GroupWrite = Exclude<
   WriteRequest,
-  { kind: "transfer" | "maintenance" } | MemberWrite | AccessWrite | ConfigWrite
+  { kind: "transfer" | "maintenance" | "leave" } | MemberWrite | AccessWrite | ConfigWrite
 >;
 
 /** The refusal for a group that is not configured. */
@@ -192,6 +193,11 @@ export function validateGroupWrite(
       return { kind: "hold", group: group.id, by, reason, ...(forMs === undefined ? {} : { forMs }) };
     }
     case "resume":
+      if (current.leave !== undefined && !isResumable(current, group))
+        return refuse(
+          "not_eligible",
+          `${group.id} cannot be resumed: ${describeLeave(current, current.leave)}`,
+        );
       if (!isResumable(current, group)) return refuse("not_held", `group ${group.id} is not on hold`);
       return refuseOutdatedSource(current, data) ?? { kind: "resume", group: group.id, by };
     case "rejoin":

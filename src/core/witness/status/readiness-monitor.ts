@@ -72,7 +72,7 @@ export class ReadinessMonitor {
     const { state, moment } = this.#context;
     const input = policyInputOf(state, id, { nowMs: moment.nowMs });
     // A group that never had a primary has notes of its own.
-    if (input === null || input.state.ticket.site === null) return null;
+    if (input === null || input.state.ticket.site === null || input.state.leave !== undefined) return null;
     const current = input.state;
     const readiness = readinessOf(state, input);
     const unknown = readiness.obstacles.find((one) => one.code === PRIMARY_UNKNOWN);

@@ -16,6 +16,7 @@ import { awaitedHolders } from "../../model/failsafe.js";
 import type { LiveStatus } from "../../model/failsafe-status.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
 import { agentsAt, agentTarget } from "../../model/lease.js";
+import { describeLeave } from "../../model/leave.js";
 import {
   AGENT_FAULTS_VERSION,
   logVersionOf,
@@ -69,6 +70,10 @@ interface Found extends Obstacle {
 /** `input.verdicts` must be computed from `state.witnesses`. */
 export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveStatus): Readiness {
   const { config, group, state: current } = input;
+  if (current.leave !== undefined) {
+    const obstacles = [{ code: "hold", message: describeLeave(current, current.leave), witnesses: [] }];
+    return { state: "not_ready", to: null, needsApproval: false, outage: null, obstacles, warnings: [] };
+  }
   if (group.mode === "observe") return whileObserving(state, input);
   const primary = current.ticket.status === "held" ? current.ticket.site : null;
   const isSettled = primary !== null && current.plan?.status !== "rolled_back" && !isLastPlanFailed(current);

@@ -2,9 +2,11 @@
  * Encodes and decodes the frames between an agent and a witness. Agents send `AgentFrame`s, and a witness answers each
  * with a `WitnessFrame`, which may carry a reply. Both decoders accept any bytes and never throw.
  */
+
 import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
 import type { FailsafeMessage } from "../../../core/model/failsafe.js";
+import type { Departure, HostLeavePlan } from "../../../core/model/leave.js";
 import type { PeerAddress } from "../../../core/witness/contract.js";
 import { AGENT_GROUPS_MAX, PEER_ADDRESSES_MAX } from "../../../io/limits/peers.js";
 import { readHostPort } from "../../../io/net/host-port.js";
@@ -28,7 +30,7 @@ import {
   wireObject,
 } from "../../protobuf/codec.js";
 import { hasTooManyFields } from "../field-count.js";
-import { agentReply, agentReport, panelMessage } from "./agent.js";
+import { agentReply, agentReport, departure, panelMessage } from "./agent.js";
 import { type Ack, clockMs, type Decoded, decodeWire } from "./frame.js";
 import { incarnation, name, text, witness } from "./text.js";
 import { AGENT_FRAME, pack, WITNESS_FRAME } from "./types.js";
@@ -57,6 +59,15 @@ export interface AgentHello {
 /** An order, or the response to the order with that ID. */
 export type Numbered<T> = T & { readonly id: number };
 
+/** Asks what leaving would do on the agent's host. `isListed`: as for `whyAgentStays`. */
+export interface LeaveQuery {
+  readonly departures: readonly (Departure & { readonly isListed: boolean })[];
+}
+
+export interface LeaveAnswer {
+  readonly plans: readonly HostLeavePlan[];
+}
+
 export interface AgentFrame {
   /** The agent's monotonic clock. Unit: ms. */
   readonly sentMs: number;
@@ -64,6 +75,7 @@ export interface AgentFrame {
     | { readonly kind: "hello"; readonly hello: AgentHello }
     | { readonly kind: "report"; readonly report: AgentReport }
     | { readonly kind: "answer"; readonly answer: Numbered<BalancerAnswer> }
+    | { readonly kind: "leave_answer"; readonly answer: Numbered<LeaveAnswer> }
     | { readonly kind: "panel_message"; readonly message: FailsafeMessage }
     /** A keepalive. */
     | { readonly kind: "ping" };
@@ -90,11 +102,15 @@ export interface WitnessFrame extends Ack {
   /** In the first acknowledgement, and after each change. */
   readonly members?: MemberList;
   readonly order?: Numbered<BalancerOrder>;
+  readonly leaveQuery?: Numbered<LeaveQuery>;
   readonly panelMessage?: FailsafeMessage;
   readonly reportNow?: boolean;
   /** In the response to the hello: the configuration does not list the agent. */
   readonly unlisted?: boolean;
 }
+
+/** For each list in the plan of one group. */
+const LEAVE_LINES_MAX = 1000;
 
 const FLOOD = { kind: "refused", unreadable: true, reason: "too many fields in one message" } as const;
 
@@ -108,11 +124,24 @@ const hello = message<AgentHello>({
   trusts: optional(string),
 });
 
+const planLines = list(text, LEAVE_LINES_MAX);
+const hostLeavePlan = message<HostLeavePlan>({
+  ...departure,
+  steps: planLines,
+  settings: planLines,
+  warnings: planLines,
+  obstacles: planLines,
+});
+
 type Body = AgentFrame["body"];
 const knownBody = union<Exclude<Body, { kind: "ping" }>>("body", {
   hello: only("hello", hello),
   report: only("report", agentReport),
   panel_message: only("message", panelMessage),
+  leave_answer: only(
+    "answer",
+    message<Numbered<LeaveAnswer>>({ id: count, plans: list(hostLeavePlan, AGENT_GROUPS_MAX) }),
+  ),
   answer: only(
     "answer",
     message<Numbered<BalancerAnswer>>({
@@ -129,7 +158,7 @@ const body: MessageCodec<Body> = {
   decode: (wire) => {
     const kind = wireObject(wire)["body"];
     // An unknown body from a newer agent also counts as a keepalive.
-    return kind === "hello" || kind === "report" || kind === "answer" || kind === "panelMessage"
+    return ["hello", "report", "answer", "leaveAnswer", "panelMessage"].includes(String(kind))
       ? knownBody.decode(wire)
       : { kind: "ping" };
   },
@@ -172,6 +201,15 @@ const witnessFrame = message<WitnessFrame>({
   stops: missingIfEmpty(list(message<GroupStop>({ group: name, stopMs: real(0) }), AGENT_GROUPS_MAX)),
   members: optional(usableMembers),
   panelMessage: optional(panelMessage),
+  leaveQuery: optional(
+    message<Numbered<LeaveQuery>>({
+      id: count,
+      departures: list(
+        message<LeaveQuery["departures"][number]>({ ...departure, isListed: flag }),
+        AGENT_GROUPS_MAX,
+      ),
+    }),
+  ),
   order: optional(
     message<Numbered<BalancerOrder>>({
       id: count,

@@ -3,6 +3,7 @@
  *
  * An agent is less trusted than a witness: its claims are range-checked here, and evaluated by the lease grantor.
  */
+
 import type {
   AgentGroupReply,
   AgentGroupReport,
@@ -23,6 +24,12 @@ import type {
 } from "../../../core/model/failsafe.js";
 import type { Gap, GateChange } from "../../../core/model/gap.js";
 import type { LeaseTerms } from "../../../core/model/lease.js";
+import {
+  type DepartureReport,
+  LEAVE_ROLES,
+  LEAVE_STAGES,
+  type LeaveOrder,
+} from "../../../core/model/leave.js";
 import { FAULTS_MAX, type HostFault } from "../../../core/model/readiness.js";
 import type { StepKey, StepName } from "../../../core/model/state.js";
 import { AGENT_GROUPS_MAX, FAILSAFE_MEMBERS_MAX, GROUP_ORDERS_MAX } from "../../../io/limits/peers.js";
@@ -119,6 +126,8 @@ const failsafeReport = message<FailsafeReport>({
   ),
 });
 
+export const departure = { group: name, role: oneOf(LEAVE_ROLES) };
+
 /** AgentReport. */
 export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
   agent: name,
@@ -143,6 +152,8 @@ export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
   heardIndex: optional(indexCount),
   clockMs: optional(count),
   isRelayShortOfCpu: optional(flag),
+  canLeave: optional(flag),
+  left: missingIfEmpty(list(message<DepartureReport>({ ...departure, isDone: flag }), 4 * AGENT_GROUPS_MAX)),
 });
 
 const order = message<Order>({
@@ -185,6 +196,9 @@ const groupReply = message<AgentGroupReply>({
   ),
   gated: optional(flag),
   recordedGaps: optional(count),
+  leave: optional(
+    message<LeaveOrder>({ role: departure.role, stage: oneOf(LEAVE_STAGES), epoch: epochCount }),
+  ),
 });
 
 /** AgentReply. */

@@ -48,6 +48,7 @@ const unnamedWrite = union<WriteRequest>("write", {
   hold: message(tables.hold),
   resume: message(tables.resume),
   rejoin: message(tables.rejoin),
+  leave: message(tables.leave),
   approve: message(tables.approve),
   reject: message(tables.reject),
   abort: message(tables.abort),

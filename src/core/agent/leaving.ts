@@ -1,0 +1,116 @@
+/**
+ * The agent's part in `pointsman leave` (model/leave.ts): when the host lets go of a group, and when it cleans up.
+ *
+ * Invariant: once a group's departure has begun, also before a restart, the agent does nothing else for that group.
+ */
+import type { AgentGroupReply } from "../model/agent.js";
+import type { Departure, DepartureReport, LeaveOrder } from "../model/leave.js";
+import { cutFaultText } from "../model/readiness.js";
+import type { AgentContext } from "./agent-context.js";
+
+const RETRY_MS = 3000;
+
+/** An effect that is repeated until it has succeeded. */
+interface Task {
+  isDone: boolean;
+  /** Null: it is not running. */
+  op: number | null;
+  failure: { readonly text: string; readonly atMonoMs: number } | null;
+}
+
+export class Leaving {
+  readonly #context: AgentContext;
+  /** By group: those that have begun. */
+  readonly #departures = new Map<string, Departure & Task>();
+  /** By group, from the last reply. */
+  #orders: ReadonlyMap<string, LeaveOrder> = new Map();
+  #finish = newTask(false);
+
+  constructor(context: AgentContext) {
+    this.#context = context;
+  }
+
+  restore(departures: readonly DepartureReport[]): void {
+    for (const { group, role, isDone } of departures)
+      this.#departures.set(group, { group, role, ...newTask(isDone) });
+  }
+
+  has(group: string): boolean {
+    return this.#departures.has(group);
+  }
+
+  get reports(): readonly DepartureReport[] {
+    return [...this.#departures.values()].map(({ group, role, isDone }) => ({ group, role, isDone }));
+  }
+
+  /** Why the last attempt to let go of the group failed. */
+  troubleOf(group: string): string | null {
+    return this.#departures.get(group)?.failure?.text ?? null;
+  }
+
+  /** Whether traffic passes here without a lease. */
+  isUngated(group: string): boolean {
+    return this.#departures.get(group)?.role !== "standby";
+  }
+
+  onReplies(replies: readonly AgentGroupReply[]): void {
+    const orders = new Map<string, LeaveOrder>();
+    for (const { group, leave } of replies) if (leave !== undefined) orders.set(group, leave);
+    this.#orders = orders;
+  }
+
+  onPerformed(op: number, failure: string | null, atMonoMs: number): void {
+    const task = [...this.#departures.values(), this.#finish].find((one) => one.op === op);
+    if (task === undefined) return;
+    task.op = null;
+    task.isDone = failure === null;
+    task.failure = failure === null ? null : { text: cutFaultText(failure), atMonoMs };
+    this.#context.isReportDue = true;
+  }
+
+  /** Does what is due. `letGo`: ends the agent's other work for the group; false if it is too early for that. */
+  update(monoMs: number, letGo: (group: string, order: LeaveOrder) => boolean): void {
+    if (this.#orders.size + this.#departures.size === 0) return;
+    for (const [group, order] of this.#orders) {
+      if (order.stage === "wait" || this.has(group) || !letGo(group, order)) continue;
+      this.#departures.set(group, { group, role: order.role, ...newTask(false) });
+      this.#finish = newTask(false);
+      this.#context.isReportDue = true;
+    }
+    for (const departure of this.#departures.values()) {
+      if (!isDue(departure, monoMs)) continue;
+      departure.op = this.#context.nextOp();
+      this.#context.emit({
+        kind: "leave",
+        op: departure.op,
+        group: departure.group,
+        together: this.#together,
+      });
+    }
+    if (!isDue(this.#finish, monoMs) || !this.#isOver) return;
+    this.#finish.op = this.#context.nextOp();
+    this.#context.emit({ kind: "finish_leave", op: this.#finish.op });
+  }
+
+  get #together(): readonly Departure[] {
+    const all = new Map<string, Pick<Departure, "role">>([...this.#orders, ...this.#departures]);
+    return [...all].map(([group, { role }]) => ({ group, role }));
+  }
+
+  /** The clean-up may end this process, so the log must have all that it has to tell. */
+  get #isOver(): boolean {
+    const departures = [...this.#departures.values()];
+    const stages = departures.flatMap(({ group }) => this.#orders.get(group)?.stage ?? []);
+    return (
+      departures.every(({ isDone }) => isDone) && stages.length > 0 && stages.every((one) => one === "over")
+    );
+  }
+}
+
+function newTask(isDone: boolean): Task {
+  return { isDone, op: null, failure: null };
+}
+
+function isDue({ isDone, op, failure }: Task, monoMs: number): boolean {
+  return !isDone && op === null && (failure === null || monoMs - failure.atMonoMs >= RETRY_MS);
+}

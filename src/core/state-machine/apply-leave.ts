@@ -1,0 +1,115 @@
+/** `leave` and `left` (model/leave.ts), and what they mean for a new configuration. */
+import { type Refusal, refuse, unknownGroupText } from "../model/admin.js";
+import type { CommandOf } from "../model/command.js";
+import { findGroup, type GroupConfig } from "../model/config.js";
+import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
+import { agentsAt } from "../model/lease.js";
+import { anyGroup, awaitedAgents, type Leave, type LeavingGroup, leaveOf, roleIn } from "../model/leave.js";
+import type { GroupState, State } from "../model/state.js";
+import { setOf } from "../model/together.js";
+import { heldUntilResumed } from "./apply-hold.js";
+import { type AuditEvent, auditEvent, type Change, refused } from "./change.js";
+
+/** Why these groups cannot leave now, as far as the state tells; null: they can. */
+export function leaveRefusal(state: State, groups: readonly LeavingGroup[]): Refusal | null {
+  const named = new Set(groups.map(({ group }) => group));
+  for (const { group: id, epoch } of groups) {
+    const group = lookup(state.groups, id);
+    const config = state.config === null ? undefined : findGroup(state.config, id);
+    if (state.config === null || group === undefined || config === undefined)
+      return refuse("unknown_group", unknownGroupText(id, Object.keys(state.groups)));
+    if (group.leave !== undefined) continue;
+    if (runningPlan(group) !== null || rollbackOwed(group) !== null)
+      return refuse("plan_running", `a switch of ${id} is under way; wait until it has ended`);
+    if (group.lastEpoch !== epoch)
+      return refuse("outdated", `${id} has moved or changed in the meantime; repeat the command`);
+    const partner = setOf(state.config, id).find((one) => !named.has(one.id));
+    const why =
+      partner === undefined
+        ? whyGroupStays(config, group)
+        : `it moves together with ${partner.id}: name both`;
+    if (why !== null) return refuse("not_eligible", `${id} cannot leave, because ${why}`);
+  }
+  return null;
+}
+
+function whyGroupStays(config: GroupConfig, { ticket, observed, routed }: GroupState): string | null {
+  if (observed !== undefined) return null;
+  if (config.route.some(({ kind }) => kind === "embedded"))
+    return "the witnesses answer for its names: first serve them from another DNS server, and take the `embedded` route out of the group";
+  if (config.fence.kind !== "agent") return null;
+  if (ticket.status !== "held" || ticket.unpromoted === true || (routed?.site ?? ticket.site) !== ticket.site)
+    return `no site is fully its primary: first run \`pointsman switchover ${config.id} --to SITE\``;
+  return null;
+}
+
+export function leave(state: State, command: CommandOf<"leave">): Change {
+  const refusal = leaveRefusal(state, command.groups);
+  if (refusal !== null) return refused(refusal.message);
+  const groups = { ...state.groups };
+  const events: AuditEvent[] = [];
+  for (const { group: id } of command.groups) {
+    const before = lookup(groups, id);
+    const config = state.config === null ? undefined : findGroup(state.config, id);
+    if (before === undefined || config === undefined) continue;
+    const begun = leaveOf(config, before);
+    const off = awaitedAgents(begun).filter(
+      (one) => begun.standbys.includes(one) && command.off.includes(one),
+    );
+    const after: Leave = { ...begun, off: [...begun.off, ...off] };
+    groups[id] = { ...(before.leave === undefined ? marked(before, command.by) : before), leave: after };
+    const stays = after.site === null ? "" : `; it stays at ${after.site}`;
+    if (before.leave === undefined)
+      events.push(auditEvent("hold", id, `${id} is leaving Pointsman (${command.by})${stays}`));
+    if (off.length > 0) events.push(auditEvent("note", id, offText(id, after, off, command.by)));
+    if (before.leave === undefined || off.length > 0) events.push(...ifOver(id, after));
+  }
+  return { kind: "changed", state: { ...state, groups }, events };
+}
+
+/** The hold is what older clients see. Notes about failover would keep pagers' incidents open for ever. */
+function marked(group: GroupState, by: string): GroupState {
+  const { agentFaults: _faults, notReady: _notReady, takeover: _takeover, ...rest } = group;
+  return { ...heldUntilResumed(rest, `${by}: leaving Pointsman`), proposal: null };
+}
+
+function offText(id: string, { site }: Leave, agents: readonly string[], by: string): string {
+  return site === null
+    ? `${id} leaves without these agents, which do not report: ${agents.join(", ")}`
+    : `${id}: ${by} confirms that the hosts of these agents are powered off: ${agents.join(", ")}`;
+}
+
+function ifOver(id: string, leave: Leave): readonly AuditEvent[] {
+  return awaitedAgents(leave).length > 0 ? [] : [auditEvent("note", id, `${id} has left Pointsman`)];
+}
+
+export function left(state: State, { group: id, agent }: CommandOf<"left">): Change {
+  const group = anyGroup(state, id);
+  const role = group?.leave === undefined ? null : roleIn(group.leave, agent);
+  if (group?.leave === undefined || role === null || group.leave.done.includes(agent))
+    return refused(`${id} does not wait for agent ${agent} to leave`);
+  const after: Leave = { ...group.leave, done: [...group.leave.done, agent] };
+  const events = [
+    auditEvent("note", id, `${id}: agent ${agent} has left as ${role}`),
+    ...(awaitedAgents(group.leave).length > 0 ? ifOver(id, after) : []),
+  ];
+  const key = Object.hasOwn(state.groups, id) ? "groups" : "retired";
+  const changed = { ...state, [key]: { ...state[key], [id]: { ...group, leave: after } } };
+  return { kind: "changed", state: changed, events };
+}
+
+/** Why a leaving group cannot be configured as `next`; null: it can. An added agent would never be told to leave. */
+export function leavingConfigRefusal(
+  { id, leave }: GroupState,
+  next: GroupConfig | undefined,
+): string | null {
+  if (leave === undefined || next === undefined) return null;
+  const listed = next.sites.flatMap(({ site }) => agentsAt(next, site));
+  const primaries = leave.site === null ? [] : agentsAt(next, leave.site);
+  const isSame = listed.every(
+    (agent) => roleIn(leave, agent) !== null && primaries.includes(agent) === leave.primaries.includes(agent),
+  );
+  return isSame
+    ? null
+    : `${id} is leaving Pointsman, so it takes no other agents: finish \`pointsman leave ${id}\``;
+}

@@ -1,0 +1,76 @@
+/** Validates `pointsman leave` against what the leader hears from the agents. */
+import { type LeaveWrite, type Refusal, refuse } from "../../model/admin.js";
+import type { AgentReport } from "../../model/agent.js";
+import { straysOf } from "../../model/agent-faults.js";
+import type { Command } from "../../model/command.js";
+import { findGroup, type GroupConfig } from "../../model/config.js";
+import { lookup } from "../../model/group.js";
+import { holdersOf, siteInGroup } from "../../model/lease.js";
+import { hasLeftAsPrimary, leaveOf, roleIn, whyAgentStays } from "../../model/leave.js";
+import type { GroupState, State } from "../../model/state.js";
+import { leaveRefusal } from "../../state-machine/apply-leave.js";
+
+export interface HeardAgents {
+  isSilent(agent: string): boolean;
+  isOverdue(agent: string): boolean;
+  /** The last report that this leader has had. */
+  reportOf(agent: string): AgentReport | undefined;
+}
+
+export function validateLeave(state: State, agents: HeardAgents, write: LeaveWrite): Command | Refusal {
+  const refusal = leaveRefusal(state, write.groups);
+  if (refusal !== null) return refusal;
+  // An agent that the leader hears is not off, whatever the operator believes.
+  const off = write.off.filter((agent) => agents.isSilent(agent));
+  const unclear = write.off.find((agent) => agents.isOverdue(agent) && !off.includes(agent));
+  if (unclear !== undefined) return notYet(unclear);
+  for (const { group: id } of write.groups) {
+    const group = lookup(state.groups, id);
+    const config = state.config === null ? undefined : findGroup(state.config, id);
+    if (group === undefined || config === undefined || group.leave !== undefined) continue;
+    const why = refuseByAgents(config, group, agents, off);
+    if (why !== null) return why;
+  }
+  return { kind: "leave", groups: write.groups, off, by: write.by };
+}
+
+function refuseByAgents(
+  config: GroupConfig,
+  group: GroupState,
+  agents: HeardAgents,
+  off: readonly string[],
+): Refusal | null {
+  const cannot = (why: string): Refusal => refuse("not_eligible", `${group.id} cannot leave: ${why}`);
+  const stray = straysOf(group).find(({ agent }) => {
+    const report = agents.reportOf(agent);
+    return report === undefined || !hasLeftAsPrimary(report, group.id);
+  });
+  if (stray !== undefined) return cannot(stray.message);
+  const unlisted = config.fence.kind === "agent" ? [] : holdersOf(config, group.ticket);
+  const holder = unlisted.find((agent) => !agents.isSilent(agent));
+  if (holder !== undefined)
+    return cannot(
+      `agent ${holder} still holds its lease, although \`fence\` no longer says so: set \`fence: agent\` again`,
+    );
+  const leave = leaveOf(config, group);
+  for (const agent of [...leave.standbys, ...leave.primaries]) {
+    const role = roleIn(leave, agent) ?? "primary";
+    if (role !== "primary" && off.includes(agent)) continue;
+    if (agents.isSilent(agent)) {
+      const remedy = role === "primary" ? "" : ", or power its host off and add --standby-off";
+      return cannot(`agent ${agent} does not report: start it${remedy}`);
+    }
+    const report = agents.reportOf(agent);
+    if (report === undefined) return notYet(agent);
+    const why = whyAgentStays(report, { group: group.id, role }, siteInGroup(config, agent) !== null);
+    if (why !== null) return cannot(`agent ${agent}: ${why}`);
+  }
+  return null;
+}
+
+function notYet(agent: string): Refusal {
+  return refuse(
+    "not_ready",
+    `the leader cannot tell yet whether agent ${agent} runs; nothing was done, try again`,
+  );
+}

@@ -1,0 +1,103 @@
+/** The preview of `pointsman leave`. Any witness can give it, because every agent is connected to all of them. */
+import { type AdminRequest, type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
+import { type ClusterConfig, findGroup } from "../../core/model/config.js";
+import { lookup } from "../../core/model/group.js";
+import { siteInGroup } from "../../core/model/lease.js";
+import { type HostLeavePlan, leaveOf, roleIn } from "../../core/model/leave.js";
+import { LEAVE_VERSION, logVersionOf } from "../../core/model/log-version.js";
+import type { State } from "../../core/model/state.js";
+import { NO_GROUPS } from "../../core/model/status-filter.js";
+import { setOf } from "../../core/model/together.js";
+import { leaveRefusal } from "../../core/state-machine/apply-leave.js";
+import { unknownGroup } from "../../core/witness/requests/validate-write.js";
+import type {
+  AgentLeavePreview,
+  GroupLeavePreview,
+  LeavePreview,
+  PlanLeaveQuery,
+} from "../../protocol/admin/wire-leave.js";
+import type { AskToLeave } from "../../protocol/transport/agent-inbound.js";
+import type { LeaveQuery } from "../../protocol/transport/wire/agent-stream.js";
+
+interface Backend {
+  request(request: AdminRequest, signal: AbortSignal): Promise<AdminResponse>;
+  state(): State;
+  readonly askToLeave?: AskToLeave;
+}
+
+/** Maximum wait for an agent to inspect its host. */
+const ANSWER_MS = 25_000;
+
+const OBSTACLES = {
+  older_release: "the agent runs an older release: upgrade it first",
+  slow: `the agent did not answer within ${ANSWER_MS / 1000} s: see its log, or name fewer groups`,
+} as const;
+
+export async function planLeave(
+  backend: Backend,
+  query: PlanLeaveQuery,
+  signal: AbortSignal,
+): Promise<LeavePreview | Refusal> {
+  const confirmed = await backend.request({ kind: "status", linearizable: true, filter: NO_GROUPS }, signal);
+  if (confirmed.kind === "refused") return confirmed;
+  const state = backend.state();
+  const { config } = state;
+  const unknown = query.groups.find((id) => lookup(state.groups, id) === undefined);
+  if (config === null || unknown !== undefined) return unknownGroup(config, unknown ?? "");
+  if (logVersionOf(state) < LEAVE_VERSION)
+    return refuse(
+      "older_release",
+      "`leave` works only once all witnesses are upgraded: see `pointsman members`",
+    );
+  const groups = previewGroups(state, config, query.groups);
+  const refusal = leaveRefusal(state, groups);
+  if (refusal !== null) return refusal;
+  const agents = [...queriesFor(config, groups)].map(([agent, departures]) =>
+    previewAgent(backend, agent, { departures }, signal),
+  );
+  return { groups, agents: await Promise.all(agents) };
+}
+
+function previewGroups(state: State, config: ClusterConfig, named: readonly string[]): GroupLeavePreview[] {
+  const linked = new Set(named.flatMap((id) => [id, ...setOf(config, id).map((one) => one.id)]));
+  return config.groups.flatMap((group) => {
+    const current = lookup(state.groups, group.id);
+    if (current === undefined || (named.length > 0 && !linked.has(group.id))) return [];
+    const hasBegun = current.leave !== undefined;
+    return [{ group: group.id, epoch: current.lastEpoch, leave: leaveOf(group, current), hasBegun }];
+  });
+}
+
+/** By agent, the standbys first. */
+function queriesFor(
+  config: ClusterConfig,
+  groups: readonly GroupLeavePreview[],
+): ReadonlyMap<string, LeaveQuery["departures"]> {
+  const queries = new Map<string, LeaveQuery["departures"]>();
+  for (const { group, leave } of groups) {
+    const configured = findGroup(config, group);
+    for (const agent of [...leave.standbys, ...leave.primaries]) {
+      const role = roleIn(leave, agent);
+      if (configured === undefined || role === null || [...leave.done, ...leave.off].includes(agent))
+        continue;
+      const isListed = siteInGroup(configured, agent) !== null;
+      queries.set(agent, [...(queries.get(agent) ?? []), { group, role, isListed }]);
+    }
+  }
+  return queries;
+}
+
+async function previewAgent(
+  { askToLeave }: Backend,
+  agent: string,
+  query: LeaveQuery,
+  signal: AbortSignal,
+): Promise<AgentLeavePreview> {
+  const answer = (await askToLeave?.(agent, query, { timeoutMs: ANSWER_MS, signal })) ?? "silent";
+  if (typeof answer !== "string") return { agent, isSilent: false, plans: answer.plans };
+  const obstacles = answer === "silent" ? [] : [OBSTACLES[answer]];
+  const plans = query.departures.map(
+    ({ group, role }): HostLeavePlan => ({ group, role, steps: [], settings: [], warnings: [], obstacles }),
+  );
+  return { agent, isSilent: answer === "silent", plans };
+}
