@@ -115,7 +115,11 @@ class ServicesWatch {
     this.#unboundSinceMs = isUnbound && isBypassOver ? (this.#unboundSinceMs ?? nowMs) : null;
     if (nowMs - (this.#unboundSinceMs ?? nowMs) > STARTED_WITHIN_MS)
       throw new Violation("S1 BypassEnds", `${what} run without a lease after the end of the bypass`);
-    const canStart = host.isResponsive && !failing.has("start") && this.#graceMs >= 0;
+    const canStart =
+      host.isResponsive &&
+      !host.gates.get(this.#group)?.isFreed &&
+      !failing.has("start") &&
+      this.#graceMs >= 0;
     const isDue = !isUp && canStart && host.passes(this.#group) && this.#reply?.serve === true;
     this.dueSinceMs = isDue ? (this.dueSinceMs ?? nowMs) : null;
     if (nowMs - (this.dueSinceMs ?? nowMs) > STARTED_WITHIN_MS)

@@ -19,6 +19,7 @@ import { MachineClock } from "../world/clock.js";
 import type { Network } from "../world/network.js";
 import { Database } from "./database.js";
 import type { DatabaseJobs } from "./database-jobs.js";
+import { Departures } from "./departures.js";
 import { KernelGate } from "./kernel.js";
 import { olderReply, olderReport } from "./older-agent.js";
 import { SERVICES_STOP_MS, ServiceManager } from "./service-manager.js";
@@ -70,6 +71,7 @@ export class Host {
   readonly gates: ReadonlyMap<string, KernelGate>;
   readonly services = new Map<string, ServiceManager>();
   readonly databases = new Map<string, DatabaseJobs>();
+  readonly departures: Departures;
   /** The groups in the agent's file, which each process reads when it starts. */
   groups: readonly string[];
   /** What is on disk: the highest epochs. */
@@ -148,6 +150,7 @@ export class Host {
     this.groups = groups;
     this.#around = around;
     this.#dice = new Dice(around.seed, `host ${machine}`);
+    this.departures = new Departures(this, new Dice(around.seed, `departures ${machine}`));
     // Most clocks drift by the maximum allowed.
     const drift = this.#dice.pick([-1, -1, 1, 1, 0, this.#dice.between(-100, 100) / 100]);
     this.clock = new MachineClock(0, this.#dice.between(0, 1e6), 1 + drift * around.maxClockDrift);
@@ -261,7 +264,8 @@ export class Host {
 
   /** Traffic of the group passes now. */
   passes(group: string): boolean {
-    return !this.#isAsleep && this.gates.get(group)?.passes(this.#around.agenda.nowMs) === true;
+    const gate = this.gates.get(group);
+    return !this.#isAsleep && gate !== undefined && (gate.isFreed || gate.passes(this.#around.agenda.nowMs));
   }
 
   /** Starts the agent on what its disk holds. */
@@ -275,6 +279,7 @@ export class Host {
       if (this.#ending !== null) this.#ending.again = true;
       return;
     }
+    this.departures.resume();
     this.#incarnation++;
     const incarnation = this.#incarnation;
     const unleased = [...this.services].filter(([, one]) => one.runsWithoutLease);
@@ -321,6 +326,7 @@ export class Host {
       openGates: Object.fromEntries(openGates),
       ...(bypassed.length > 0 && { bypassed }),
       ...(observed.length > 0 && { observed }),
+      left: [...this.departures.records.values()],
       deadlines: Object.fromEntries([...this.services].map(([group, one]) => [group, one.untilMonoMs])),
       databases: Object.fromEntries(
         [...this.databases].map(([group, { database }]) => [
@@ -545,6 +551,10 @@ export class Host {
       case "data_deadline":
       case "data_job":
         return this.#onDatabase(incarnation, effect);
+      case "leave":
+        return this.#leave(incarnation, effect);
+      case "finish_leave":
+        return this.#after(incarnation, 1, () => this.departures.finish());
       case "persist":
         this.#writes.push(effect);
         if (this.#writes.length === 1) this.#write(incarnation);
@@ -574,6 +584,24 @@ export class Host {
       case "publish":
         return;
     }
+  }
+
+  #leave(incarnation: number, { op, group, together }: Extract<AgentEffect, { kind: "leave" }>): void {
+    for (const { role } of together.filter((one) => one.group === group))
+      this.departures.release(
+        group,
+        role,
+        (ms, work) => this.#after(incarnation, ms, work),
+        (failure) => this.#input(incarnation, { kind: "performed", op, failure }),
+      );
+    this.#around.changed(this, null);
+  }
+
+  /** Does it after that time, if the process still exists and as soon as it runs. */
+  #after(incarnation: number, ms: number, work: () => void): void {
+    this.#around.agenda.in(ms, () =>
+      this.#when(() => (this.#incarnation === incarnation ? work() : undefined)),
+    );
   }
 
   #onDatabase(incarnation: number, effect: Extract<AgentEffect, { kind: `data_${string}` }>): void {

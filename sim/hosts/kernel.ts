@@ -24,6 +24,8 @@ export class KernelGate {
   epoch = 0;
   /** Everything passes: no agent has run here yet, or it leaves the traffic alone. */
   isBypassed = false;
+  /** The group has left Pointsman, and this host serves it without a lease. */
+  isFreed = false;
 
   constructor(clock: MachineClock, dice: Dice) {
     this.#clock = clock;
@@ -47,6 +49,7 @@ export class KernelGate {
   close(): void {
     this.#slots = [shut(), shut()];
     this.isBypassed = false;
+    this.isFreed = false;
   }
 
   /** Both clocks of a machine share one oscillator, so they have the same drift. */

@@ -8,6 +8,7 @@ export function olderReport({
   host: _host,
   heardIndex: _index,
   clockMs: _clock,
+  canLeave: _canLeave,
   ...report
 }: AgentReport): AgentReport {
   return report;

@@ -16,6 +16,7 @@ import { FAILSAFE } from "./catalogue/failsafe.js";
 import { GAPS } from "./catalogue/gaps.js";
 import { HEARTBEATS_AND_WEIGHTS } from "./catalogue/heartbeats-and-weights.js";
 import { HOLDS } from "./catalogue/holds.js";
+import { LEAVE } from "./catalogue/leave.js";
 import { LIVE_SERVICE } from "./catalogue/live-service.js";
 import { MACHINES } from "./catalogue/machines.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
@@ -53,6 +54,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...READINESS,
   ...TICKETS,
   ...MACHINES,
+  ...LEAVE,
   ...FAILSAFE,
   ...SERVICES,
   ...DATA,

@@ -2,9 +2,11 @@
  * A simulated cluster with agents, directed step by step under the S1 checkers. Single packets of an agent can be
  * dropped or kept, which links between whole sites cannot express.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { watchData } from "../../sim/checks/data.js";
+import { watchLeave } from "../../sim/checks/leave.js";
 import { watchOnePrimary } from "../../sim/checks/one-primary.js";
 import { watchServices } from "../../sim/checks/services.js";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
@@ -87,6 +89,7 @@ export class Scene {
     watchOnePrimary(this.world, this.hosts);
     watchServices(this.world, this.hosts);
     watchData(this.world, this.hosts);
+    watchLeave(this.world, this.hosts);
   }
 
   /** Runs until site a serves every group, and its agents have heard of the failsafe membership. */

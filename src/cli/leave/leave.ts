@@ -65,7 +65,7 @@ export async function leave(named: readonly string[], options: LeaveOptions, cli
     await untilLeft(client, ids, Deadline.in(options.wait), cli);
     if (!isInFiles) await removeGroups(client, ids, by);
     if (json) cli.json({ changed: true, removed: !isInFiles, ...preview });
-    else cli.out(renderLeft(preview, isInFiles));
+    else cli.out(renderLeft(preview, isInFiles, silentStandbys(preview)));
   });
 }
 

@@ -75,11 +75,16 @@ function agentLines({ agent, isSilent, plans }: AgentLeavePreview, group: string
     : [`  Agent ${agent} (${ROLE_NAMES[plan.role]}):`, ...steps.map((step) => `    ${step}`)];
 }
 
-export function renderLeft({ groups }: LeavePreview, isInFiles: boolean): string {
+/** `off`: the standbys that were declared off. */
+export function renderLeft({ groups }: LeavePreview, isInFiles: boolean, off: readonly string[]): string {
   const lines = groups.map(
     ({ group, leave: { site } }) =>
       `${group} has left Pointsman${site === null ? "" : `, and keeps running at site ${site}`}.`,
   );
+  if (off.length > 0)
+    lines.push(
+      `Agent ${listed(off)} leaves when its host is back. Keep the witnesses and the primary's agent running until then.`,
+    );
   const names = listed(groups.map(({ group }) => group));
   const rest = `Now remove ${names} from the witnesses' files, raise \`version\`, and restart the witnesses one by one.`;
   return printable([...lines, ...(isInFiles ? [rest] : [])]).join("\n");

@@ -421,7 +421,11 @@ export class Agent {
     const group = this.#groups.find((one) => one.id === id);
     // Only a balancer can be left of the group here, and nothing once the leave is over.
     if (group === undefined) return order.stage === "go";
-    if (order.epoch < group.memory.seen || !isReadyToLeave(group, order, this.#monoMs)) return false;
+    if (order.epoch < group.memory.seen) return false;
+    // It has been off since the group was observed, and the replies about a removed group name no primary.
+    if (order.role === "standby" && group.gate.isBypassed)
+      group.gate.close("the group leaves, and stays at another site");
+    if (!isReadyToLeave(group, order, this.#monoMs)) return false;
     group.gate.abandon();
     this.#groups = this.#groups.filter((one) => one !== group);
     this.#departed = [...this.#departed, group];

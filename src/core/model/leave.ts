@@ -59,7 +59,7 @@ export interface DepartureReport extends Departure {
   readonly isDone: boolean;
 }
 
-/** `wait`: a standby may still serve. `over`: the log has every agent's departure, or has it declared off. */
+/** `wait`: a standby may still serve. `over`: the leave needs this agent no longer. */
 export const LEAVE_STAGES = ["wait", "go", "over"] as const;
 
 export interface LeaveOrder {
@@ -120,7 +120,9 @@ export function leaveOrderTo({ leave, lastEpoch }: GroupState, agent: string): L
   const role = leave === undefined ? null : roleIn(leave, agent);
   if (leave === undefined || role === null) return null;
   const mustWait = role === "primary" && awaitedStandbys(leave).length > 0;
-  const stage = mustWait ? "wait" : awaitedAgents(leave).length === 0 ? "over" : "go";
+  // While a standby can still take a lease, only this agent's reports keep a restored cluster from giving it one.
+  const mustReport = role === "primary" && leave.off.some((one) => !leave.done.includes(one));
+  const stage = mustWait ? "wait" : mustReport || awaitedAgents(leave).length > 0 ? "go" : "over";
   return { role, stage, epoch: lastEpoch };
 }
 

@@ -51,7 +51,7 @@ import {
 
 /** What requests are validated against, besides the replicated state. */
 export interface LeaderKnowledge {
-  readonly failsafeMembers: Pick<FailsafeMembers, "silentHosts"> & HeardAgents;
+  readonly failsafeMembers: Pick<FailsafeMembers, "isOverdue" | "silentHosts"> & HeardAgents;
   /** The witnesses' records, minus anything this leader cannot confirm is current. */
   readonly currentRecords: () => State["witnesses"];
   readonly status: (filter?: StatusFilter) => AdminResponse;

@@ -12,7 +12,6 @@ import { leaveRefusal } from "../../state-machine/apply-leave.js";
 
 export interface HeardAgents {
   isSilent(agent: string): boolean;
-  isOverdue(agent: string): boolean;
   /** The last report that this leader has had. */
   reportOf(agent: string): AgentReport | undefined;
 }
@@ -20,10 +19,13 @@ export interface HeardAgents {
 export function validateLeave(state: State, agents: HeardAgents, write: LeaveWrite): Command | Refusal {
   const refusal = leaveRefusal(state, write.groups);
   if (refusal !== null) return refusal;
-  // An agent that the leader hears is not off, whatever the operator believes.
-  const off = write.off.filter((agent) => agents.isSilent(agent));
-  const unclear = write.off.find((agent) => agents.isOverdue(agent) && !off.includes(agent));
-  if (unclear !== undefined) return notYet(unclear);
+  const { off } = write;
+  const heard = off.find((agent) => !agents.isSilent(agent));
+  if (heard !== undefined)
+    return refuse(
+      "not_ready",
+      `the leader has just heard agent ${heard}, so its host does not count as off; nothing was done, try again`,
+    );
   for (const { group: id } of write.groups) {
     const group = lookup(state.groups, id);
     const config = state.config === null ? undefined : findGroup(state.config, id);
@@ -61,16 +63,10 @@ function refuseByAgents(
       return cannot(`agent ${agent} does not report: start it${remedy}`);
     }
     const report = agents.reportOf(agent);
-    if (report === undefined) return notYet(agent);
+    if (report === undefined)
+      return refuse("not_ready", `the leader has not heard agent ${agent} yet; nothing was done, try again`);
     const why = whyAgentStays(report, { group: group.id, role }, siteInGroup(config, agent) !== null);
     if (why !== null) return cannot(`agent ${agent}: ${why}`);
   }
   return null;
-}
-
-function notYet(agent: string): Refusal {
-  return refuse(
-    "not_ready",
-    `the leader cannot tell yet whether agent ${agent} runs; nothing was done, try again`,
-  );
 }

@@ -1,0 +1,69 @@
+/**
+ * A leave keeps its order (src/core/model/leave.ts): no plan starts once it has begun, a primary is freed only while it
+ * serves and after every standby has left for good or was declared off, and an agent does nothing more for a group that
+ * it has let go of. one-primary.ts counts a freed primary as serving.
+ */
+import type { AgentEffect } from "../../src/core/agent/contract.js";
+import type { Host } from "../hosts/host.js";
+import type { Hosts } from "../hosts/hosts.js";
+import { Violation } from "../violation.js";
+import type { World } from "../world.js";
+
+const ORDER = "S1 LeaveKeepsItsOrder";
+const NO_GAP = "S4 LeaveLeavesNoGap";
+/** A pause may end a lease before the agent can notice. Unit: ms. */
+const UNDISTURBED_MS = 100;
+
+export function watchLeave(world: World, hosts: Hosts): void {
+  /** By group: the epoch of its last plan when it began to leave. */
+  const lastPlans = new Map<string, number | undefined>();
+  /** `GROUP AGENT`. */
+  const declaredOff = new Set<string>();
+  world.watch({
+    onState: ({ witness }) => {
+      for (const { id, leave, plan } of Object.values(witness?.state.groups ?? {})) {
+        if (leave === undefined) continue;
+        if (!lastPlans.has(id)) lastPlans.set(id, plan?.epoch);
+        if (lastPlans.get(id) !== plan?.epoch || plan?.status === "running")
+          throw new Violation(ORDER, `${id} is leaving, and has a plan under epoch ${plan?.epoch}`);
+        for (const agent of leave.off) declaredOff.add(`${id} ${agent}`);
+      }
+    },
+  });
+
+  const checkFreeing = (host: Host, group: string): void => {
+    if (host.departures.records.has(group)) return;
+    if (!host.passes(group) && world.agenda.nowMs - host.disturbedAtMs > UNDISTURBED_MS)
+      throw new Violation(NO_GAP, `${host.agent} is freed as primary of ${group}, which it does not serve`);
+    const standby = hosts.all.find(
+      ({ site, agent, gates, departures }) =>
+        site !== host.site &&
+        gates.has(group) &&
+        departures.records.get(group)?.isDone !== true &&
+        !declaredOff.has(`${group} ${agent}`),
+    );
+    if (standby !== undefined)
+      throw new Violation(ORDER, `${host.agent} is freed, and ${standby.agent} has not left ${group}`);
+  };
+
+  const letGo = new Map<Host, Set<string>>();
+  const onEffect = (host: Host, effect: AgentEffect): void => {
+    const group = effect.kind === "hook" ? effect.hook.group : "group" in effect ? effect.group : null;
+    if (group === null) return;
+    if (effect.kind !== "leave") {
+      if (letGo.get(host)?.has(group) || host.departures.records.has(group))
+        throw new Violation(NO_GAP, `${host.agent} has let go of ${group}, and orders ${effect.kind}`);
+      return;
+    }
+    if (effect.together.some((one) => one.group === group && one.role === "primary"))
+      checkFreeing(host, group);
+    letGo.set(host, (letGo.get(host) ?? new Set<string>()).add(group));
+  };
+  const { onStep } = hosts;
+  hosts.onStep = (host, input, effects) => {
+    onStep(host, input, effects);
+    // A process that ended before its record was written has not let go.
+    if (input.kind === "restored") letGo.delete(host);
+    for (const effect of effects) onEffect(host, effect);
+  };
+}

@@ -1,0 +1,68 @@
+/**
+ * What a host does when a group leaves (src/agent/leave). A primary loses its time limits at once; the record reaches
+ * the disk a little later, and the rest takes longer still. The process may end at any point.
+ */
+import type { DepartureReport, LeaveRole } from "../../src/core/model/leave.js";
+import type { Dice } from "../dice.js";
+import type { Host } from "./host.js";
+
+/** Runs `work` after that time, unless the process has ended by then. */
+type After = (ms: number, work: () => void) => void;
+
+export class Departures {
+  /** On the disk, by group. */
+  readonly records = new Map<string, DepartureReport>();
+  /** Every attempt fails after it has written its record. */
+  isFailing = false;
+  /** The groups whose leftovers have been removed. */
+  readonly finished = new Set<string>();
+  readonly #host: Host;
+  readonly #dice: Dice;
+
+  constructor(host: Host, dice: Dice) {
+    this.#host = host;
+    this.#dice = dice;
+  }
+
+  /** Called when a process starts. */
+  resume(): void {
+    const host = this.#host;
+    for (const { group, role } of this.records.values()) this.#free(group, role);
+    host.groups = host.groups.filter((group) => this.records.get(group)?.isDone !== true);
+  }
+
+  release(group: string, role: LeaveRole, after: After, done: (failure: string | null) => void): void {
+    this.#free(group, role);
+    after(this.#dice.spread(1, 100), () => {
+      this.records.set(group, { group, role, isDone: false });
+      after(this.#dice.spread(1, 1500), () => {
+        if (this.isFailing) return done("systemctl failed");
+        this.records.set(group, { group, role, isDone: true });
+        done(null);
+      });
+    });
+  }
+
+  /** Reloads the agent without the groups that have left, or ends it for good after the last one. */
+  finish(): void {
+    const host = this.#host;
+    for (const group of this.records.keys()) this.finished.add(group);
+    const staying = host.groups.filter((group) => !this.records.has(group));
+    if (staying.length === 0) {
+      host.isKeptOff = true;
+      host.kill();
+    } else if (staying.length < host.groups.length) {
+      host.handOver();
+      host.start();
+    }
+  }
+
+  #free(group: string, role: LeaveRole): void {
+    const { gates, services, databases } = this.#host;
+    const [gate, database] = [gates.get(group), databases.get(group)?.database];
+    if (role !== "primary" || gate === undefined) return;
+    gate.isFreed = true;
+    services.get(group)?.setDeadline(Number.POSITIVE_INFINITY);
+    if (database !== undefined) database.leftMs = Number.POSITIVE_INFINITY;
+  }
+}

@@ -1,0 +1,85 @@
+/** Family T, continued: groups that leave (L1 to L4). */
+import { agent, type Edit, type Mutant, model, policy, stateMachine, witness } from "../mutant.js";
+
+const ONE = "S1 OnePrimary";
+const ORDER = "S1 LeaveKeepsItsOrder";
+const NO_GAP = "S4 LeaveLeavesNoGap";
+
+const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, ...edits: Edit[]])[] = [
+  [
+    "the primary is freed without waiting for the standbys",
+    ORDER,
+    "serves throughout",
+    model("leave", 'mustWait ? "wait"', 'false ? "wait"'),
+  ],
+  [
+    "a standby counts as gone as soon as it has begun to leave",
+    ORDER,
+    "cannot be declared off",
+    witness("leases/leave-records", "!isDone || ", ""),
+  ],
+  [
+    "a standby that reports can be declared off",
+    ORDER,
+    "cannot be declared off",
+    witness("requests/validate-leave", "heard !== undefined", "false"),
+  ],
+  [
+    "a leaving group can be switched over",
+    ORDER,
+    "nothing moves",
+    policy("requests", "state.leave !== undefined", "false"),
+    stateMachine("apply-plan", "group.leave !== undefined", "false"),
+  ],
+  [
+    "a primary is freed although it does not serve",
+    NO_GAP,
+    "waits until it serves",
+    agent("agent", "(gate.isSteady(monoMs) || gate.isBypassed)", "true"),
+  ],
+  [
+    "an agent goes on managing a group that it has let go of",
+    NO_GAP,
+    "serves throughout",
+    agent("agent", "this.#groups = this.#groups.filter((one) => one !== group);", ""),
+  ],
+  [
+    "a restarted agent forgets that it has begun to leave",
+    NO_GAP,
+    "killed in the middle",
+    agent("agent", "restored.left ?? []", "[]"),
+  ],
+  [
+    "a standby that was off since its group was observed keeps its bypass",
+    "S1 BypassEnds",
+    "since the group was observed",
+    agent("agent", 'order.role === "standby" && group.gate.isBypassed', "false"),
+  ],
+  [
+    "a rollback brings a group back that has left",
+    ORDER,
+    "returns only as",
+    stateMachine("apply-config", 'if (next.mode === "observe")\n                continue;', "continue;"),
+  ],
+  [
+    "the primary's agent ends while a standby that was off can still take a lease",
+    ONE,
+    "from before the leave",
+    model("leave", "mustReport || ", ""),
+  ],
+  [
+    "a restored cluster overlooks a primary that has left",
+    ONE,
+    "from before the leave",
+    witness("leases/agent-faults", "this.#isFreed(report, state))", "false)"),
+  ],
+];
+
+export const LEAVE: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({
+  id: `TL${at + 1}`,
+  what,
+  from: "own",
+  breaks,
+  edits,
+  scenario: { file: "sim/leave", name },
+}));

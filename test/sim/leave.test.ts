@@ -1,0 +1,241 @@
+/** `pointsman leave` (docs/operate/leave.md). The scene's checkers catch an overlap, a wrong order and a stray effect. */
+import assert from "node:assert/strict";
+import { Dice } from "../../sim/dice.js";
+import type { ClusterShape } from "../../sim/document.js";
+import { beforeEnabling } from "../../sim/enable-rounds.js";
+import { Violation } from "../../sim/violation.js";
+import { epoch, siteId } from "../../src/core/base/ids.js";
+import type { AdminRequest } from "../../src/core/model/admin.js";
+import { awaitedAgents } from "../../src/core/model/leave.js";
+import { newConfigRefusal } from "../../src/core/state-machine/apply-config.js";
+import { type Edit, LEASE_MS, Scene, scenario } from "./failsafe-fixture.js";
+
+const withoutShop: Edit = (config) => ({
+  ...config,
+  groups: config.groups.filter(({ id }) => id !== "shop"),
+});
+
+function serving(seed: number, shape: Partial<ClusterShape> = {}): Scene {
+  return new Scene(seed, { stopMs: 1500, tickMs: 50, ...shape }).begin();
+}
+
+function request(scene: Scene, off: readonly string[] = []): AdminRequest {
+  const groups = [{ group: "shop", epoch: scene.group()?.lastEpoch ?? epoch(0) }];
+  return { kind: "leave", groups, off, by: "ann" };
+}
+
+function isOver(scene: Scene): boolean {
+  const leave = scene.group()?.leave;
+  return leave !== undefined && awaitedAgents(leave).length === 0;
+}
+
+function untilFinished(scene: Scene, hosts = scene.hosts.all): void {
+  scene.until("the leave is over", () => scene.group() === undefined || isOver(scene));
+  scene.until("the agents finish", () => hosts.every(({ departures }) => departures.finished.has("shop")));
+}
+
+function refused(scene: Scene, asked: AdminRequest, why: RegExp): void {
+  const answer = scene.ask(asked);
+  if (answer.kind !== "refused") throw new Violation("S1 LeaveKeepsItsOrder", `${asked.kind} is accepted`);
+  assert.match(answer.message, why);
+}
+
+for (const shape of [{}, { agents: 2 }, { dataLoss: "none" }] as const)
+  scenario(`the primary serves throughout a leave and after it: ${JSON.stringify(shape)}`, (seed) => {
+    const scene = serving(seed, shape);
+    scene.insist(request(scene));
+    scene.serves("a", 6 * LEASE_MS);
+    untilFinished(scene);
+    scene.apply(withoutShop);
+    scene.serves("a");
+    assert.ok(scene.host("a-1").services.get("shop")?.isUp);
+  });
+
+scenario("another group of the same agents keeps serving, and still fails over", (seed) => {
+  const scene = serving(seed, { groups: 2 });
+  const other = scene.whole.groups[1]?.id ?? assert.fail();
+  scene.insist(request(scene));
+  assert.ok(!scene.world.runUntil(() => scene.hosts.open(other).join() !== "a", 6 * LEASE_MS));
+  untilFinished(scene);
+  scene.apply(withoutShop);
+  scene.host("a-1").powerOff();
+  scene.movesTo("b", other);
+  assert.deepEqual(scene.hosts.open("shop"), []);
+});
+
+scenario("a silent standby must be declared off, and leaves when it is back", (seed) => {
+  const scene = serving(seed);
+  const standby = scene.host("b-1");
+  standby.powerOff();
+  scene.serves("a");
+  refused(scene, request(scene), /agent b-1 does not report.*--standby-off/);
+  scene.insist(request(scene, ["b-1"]));
+  untilFinished(scene, []);
+  scene.apply(withoutShop);
+  standby.start();
+  scene.serves("a");
+  untilFinished(scene);
+});
+
+scenario("a standby that reports cannot be declared off, and is awaited until it is done", (seed) => {
+  const scene = serving(seed);
+  scene.host("b-1").departures.isFailing = true;
+  refused(scene, request(scene, ["b-1"]), /has just heard agent b-1/);
+  scene.insist(request(scene));
+  scene.serves("a", 5 * LEASE_MS);
+  if (scene.host("a-1").departures.records.size > 0)
+    throw new Violation("S1 LeaveKeepsItsOrder", "a is freed");
+  scene.host("b-1").departures.isFailing = false;
+  untilFinished(scene);
+});
+
+scenario("nothing moves a group that is leaving, even if its primary dies", (seed) => {
+  const scene = serving(seed);
+  const hear = scene.deaf("b-1");
+  scene.insist(request(scene));
+  refused(scene, { kind: "resume", group: "shop", by: "ann" }, /repeat `pointsman leave shop`/);
+  refused(scene, { kind: "switchover", group: "shop", to: siteId("b"), by: "ann", reason: "" }, /leaving/);
+  scene.host("a-1").powerOff();
+  hear();
+  scene.world.run(8 * LEASE_MS);
+  scene.host("a-1").start();
+  untilFinished(scene);
+  scene.serves("a");
+});
+
+scenario("a primary that has lost its lease waits until it serves again", (seed) => {
+  const scene = serving(seed, { failsafe: "off" });
+  const standby = scene.host("b-1").departures;
+  standby.isFailing = true;
+  scene.insist(request(scene));
+  const hear = scene.deaf("a-1");
+  standby.isFailing = false;
+  scene.until("the standby has left", () => scene.group()?.leave?.done.length === 1);
+  scene.untilOpen("");
+  hear();
+  untilFinished(scene);
+});
+
+scenario("a primary's agent that is killed in the middle of its part leaves no gap", (seed) => {
+  const scene = serving(seed);
+  const { departures } = scene.host("a-1");
+  departures.isFailing = true;
+  scene.insist(request(scene));
+  scene.until("the primary has begun", () => departures.records.size > 0);
+  scene.crash("a-1");
+  scene.serves("a");
+  departures.isFailing = false;
+  untilFinished(scene);
+});
+
+scenario("a standby that has been off since the group was observed shuts its gate", (seed) => {
+  const scene = serving(seed);
+  const standby = scene.host("b-1");
+  standby.memory = { shop: { seen: epoch(0), own: epoch(0), ungated: true } };
+  standby.powerOff();
+  scene.insist(request(scene, ["b-1"]));
+  untilFinished(scene, []);
+  scene.apply(withoutShop);
+  standby.start();
+  if (!scene.world.runUntil(() => standby.gates.get("shop")?.isBypassed === false, 10 * LEASE_MS))
+    throw new Violation("S1 BypassEnds", "b-1 stays bypassed beside the freed primary");
+  untilFinished(scene);
+});
+
+scenario("a leave is refused during a switch, after one, and for an older agent", (seed) => {
+  const scene = serving(seed);
+  const stale = request(scene);
+  scene.switchover("b");
+  refused(scene, request(scene), /under way/);
+  scene.movesTo("b");
+  refused(scene, stale, /has moved/);
+  scene.host("a-1").isOlderInstalled = true;
+  scene.crash("a-1");
+  scene.world.run(LEASE_MS);
+  refused(scene, request(scene), /agent a-1: it runs an older release/);
+});
+
+scenario("a group that has left returns only as an observed one", (seed) => {
+  const scene = serving(seed);
+  scene.insist(request(scene));
+  untilFinished(scene);
+  scene.apply(withoutShop);
+  if (newConfigRefusal(scene.state, { ...scene.whole, version: 9 }) === null)
+    throw new Violation("S1 LeaveKeepsItsOrder", "a rollback brings the group back");
+  scene.apply(() => beforeEnabling(scene.whole, "observe"));
+  const { leave, ticket, lastEpoch, mode } = scene.group() ?? assert.fail();
+  assert.deepEqual([leave, ticket.status, lastEpoch, mode], [undefined, "none", 1, "observe"]);
+});
+
+scenario("a cluster restored from before the leave gives the standby nothing", (seed) => {
+  const scene = serving(seed);
+  const backup = scene.state;
+  scene.host("b-1").powerOff();
+  scene.insist(request(scene, ["b-1"]));
+  untilFinished(scene, []);
+  scene.replaceCluster(backup);
+  scene.host("b-1").start();
+  scene.resume();
+  scene.serves("a", 15 * LEASE_MS);
+  assert.match(scene.group()?.agentFaults?.[0]?.message ?? "", /run `pointsman leave shop` again/);
+  scene.insist(request(scene));
+  untilFinished(scene);
+});
+
+scenario("a cluster restored from the middle of a leave finishes it after a resume", (seed) => {
+  const scene = serving(seed);
+  scene.host("b-1").departures.isFailing = true;
+  scene.insist(request(scene));
+  scene.replaceCluster(scene.state);
+  scene.host("b-1").departures.isFailing = false;
+  scene.resume();
+  untilFinished(scene);
+  scene.serves("a");
+});
+
+scenario("an observed group leaves without a gate ever shutting", (seed) => {
+  const scene = new Scene(seed, { tickMs: 50 }, (config) => beforeEnabling(config, "observe"));
+  for (const host of scene.hosts.all) {
+    host.removeAgent();
+    host.start();
+  }
+  scene.until("the group is configured", () => scene.group() !== undefined);
+  scene.world.run(LEASE_MS);
+  scene.insist(request(scene));
+  untilFinished(scene);
+  for (const { gates, departures } of scene.hosts.all)
+    assert.deepEqual(
+      [gates.get("shop")?.isBypassed, departures.records.get("shop")?.role],
+      [true, "observed"],
+    );
+});
+
+scenario("a leave that is interrupted at random ends with one site serving", (seed) => {
+  const dice = new Dice(seed, "leave");
+  const scene = serving(seed, { agents: dice.pick([1, 2]), groups: dice.pick([1, 2]) });
+  const { world, hosts } = scene;
+  const interruptions: readonly (() => () => void)[] = [
+    ...hosts.all.flatMap((host) =>
+      (["kill", "stop", "handOver", "powerOff", "freeze"] as const).map((how) => () => {
+        host[how]();
+        return () => (how === "freeze" ? host.thaw() : host.start());
+      }),
+    ),
+    ...hosts.all.flatMap(({ agent }) => [() => scene.deaf(agent), () => scene.apart(agent)]),
+    ...world.processes.map((process) => () => {
+      world.crash(process);
+      return () => world.start(process);
+    }),
+    () => scene.stopWitnesses(),
+  ];
+  scene.insist(request(scene));
+  for (let round = 0; round < 12; round++) {
+    world.run(dice.spread(1, 800));
+    const repair = dice.pick(interruptions)();
+    world.agenda.in(dice.spread(1, 3 * LEASE_MS), repair);
+  }
+  world.run(3 * LEASE_MS);
+  for (const host of hosts.all) host.start();
+  untilFinished(scene);
+  assert.deepEqual(hosts.open("shop"), ["a"]);
+});
