@@ -6,6 +6,7 @@
  * nothing is left behind it that could serve.
  */
 import type { AgentConfig } from "../../config/agent-file.js";
+import { withDeadline } from "../../io/deadline.js";
 import type { Log } from "../../io/log/log.js";
 import { messageOf } from "../../runtime/failure.js";
 import type { HostedDatabase } from "../databases.js";
@@ -15,6 +16,9 @@ import { mustSucceed } from "../host/systemctl.js";
 import { asRoot, isAgentUnit } from "./as-root.js";
 import { type Departure, groupsOf, joinPlans, type LeavePlan, type Leaving } from "./contract.js";
 import { leftGroups, recordLeft, withoutLeft } from "./record.js";
+
+/** Unit: ms. */
+const RECORD_MS = 300;
 
 export class Departures {
   readonly #config: AgentConfig;
@@ -92,11 +96,13 @@ export class Departures {
     if (known?.isDone !== true) {
       this.#letGo(group);
       const database = this.#databases.get(group);
-      // A slow or full disk must not let the lease run out.
+      const recorded = recordLeft(config, group, { role, isDone: false });
+      // The record comes first, but a slow or full disk must not let the lease run out.
+      await withDeadline(Promise.allSettled([recorded]), RECORD_MS, null);
       const results = await Promise.allSettled([
         this.#host.release(group, role),
         database?.release(role),
-        recordLeft(config, group, { role, isDone: false }),
+        recorded,
       ]);
       for (const result of results) if (result.status === "rejected") throw result.reason;
       await asRoot("release", leaving);
@@ -114,7 +120,9 @@ export class Departures {
   #leaving(group: string, together: readonly Departure[]): Leaving {
     const own = together.find((one) => one.group === group);
     if (own === undefined) throw new Error(`${group} is not among the groups that leave`);
-    return { ...own, together, config: withoutLeft(this.#config) };
+    // Witnesses that were restored may not know that the group has had a primary.
+    const role = own.role === "observed" ? (leftGroups(this.#config).get(group)?.role ?? own.role) : own.role;
+    return { group, role, together, config: withoutLeft(this.#config) };
   }
 
   async #attempt(what: string, work: () => Promise<void>): Promise<string | null> {

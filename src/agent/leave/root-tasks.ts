@@ -5,6 +5,7 @@ import { groupsOf, joinPlans, type LeavePlan, type Leaving } from "./contract.js
 import { describeDatabase, releaseDatabase } from "./database.js";
 import { removeEntries } from "./file-entry.js";
 import { describeNetwork, requireNoAddress } from "./network.js";
+import { block } from "./network-files.js";
 import { describePrograms, stopPrograms } from "./programs.js";
 import { leftGroups, withoutLeft } from "./record.js";
 import { describeRetirement, retire } from "./retire.js";
@@ -27,7 +28,10 @@ async function describe(leaving: Leaving & Supervised): Promise<LeavePlan> {
   return joinPlans([
     ...(resources === undefined ? [] : await Promise.all(parts.map((part) => part(leaving, resources)))),
     describeBalancer(leaving),
-    { steps: [`remove ${group} from ${config.file ?? "the agent's file"}`] },
+    {
+      steps:
+        isLast && !leaving.isAgentUnit ? [] : [`remove ${group} from ${config.file ?? "the agent's file"}`],
+    },
     isLast ? await describeRetirement(leaving.isAgentUnit) : {},
   ]);
 }
@@ -47,8 +51,11 @@ function describeBalancer({ config, group }: Leaving): Partial<LeavePlan> {
   if (balancer.kind === "nginx") return { steps: [`leave ${balancer.file} as it is`] };
   return {
     steps: [`leave the weights of IPVS service ${balancer.service[1]} as they are`],
-    warnings: [
-      "a reboot resets the weights of IPVS: wherever its servers are set up, give the standby's the weight 0 (`ipvsadm-save -n` prints the present rules)",
+    settings: [
+      block(
+        "A reboot resets the weights of IPVS. Put the ones that this prints where its servers are set up:",
+        [`ipvsadm-save -n | grep -F -e '${balancer.service.join(" ")} '`],
+      ),
     ],
   };
 }
@@ -68,7 +75,10 @@ async function finish({
   config,
   isAgentUnit,
 }: { readonly config: AgentConfig } & Supervised): Promise<string[]> {
-  if (groupsOf(withoutLeft(config)).length === 0) await retire(config, isAgentUnit);
+  const isLast = groupsOf(withoutLeft(config)).length === 0;
+  if (isLast) await retire(config, isAgentUnit);
+  // Whatever else starts this agent, such as a witness, must still be able to.
+  if (isLast && !isAgentUnit) return [];
   const gone = [...leftGroups(config)].flatMap(([group, { isDone }]) => (isDone ? group : []));
   if (config.file === undefined) return [];
   return removeEntries(config.file, gone).then(

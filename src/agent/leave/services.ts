@@ -5,7 +5,7 @@ import type { AgentConfig } from "../../config/agent-file.js";
 import type { GroupResources } from "../../config/host-config.js";
 import { type Binding, readBindings } from "../host/service-bindings.js";
 import { ServiceDeadline } from "../host/service-deadline.js";
-import { hasSystemd, isActive, mustSucceed, showUnits, systemctl } from "../host/systemctl.js";
+import { hasSystemd, isActive, isRestarting, mustSucceed, showUnits, systemctl } from "../host/systemctl.js";
 import {
   addLink,
   commit,
@@ -56,10 +56,10 @@ export async function releaseServices(
   if (role === "primary") {
     for (const { unit } of listed) await enable(unit.Id);
     // Without its mount a service would write to the wrong disk.
-    for (const { unit, after } of bindings)
-      if (after.endsWith(".mount")) await addLink(`${unit.Id}.requires`, after);
+    for (const { unit, needs } of bindings)
+      if (needs.endsWith(".mount")) await addLink(`${unit.Id}.requires`, needs);
     // Only after a reboot or a lapse has any stopped. The drop-ins still give the order.
-    const stopped = namesOf(listed.filter(({ unit }) => !isActive(unit)));
+    const stopped = namesOf(listed.filter(({ unit }) => !isActive(unit) && !isRestarting(unit)));
     if (stopped.length > 0) await start(stopped);
   }
   removeDropIns(config, (file, text) => file.includes(`/${lease.unit}.d/`) || text.includes(lease.unit));

@@ -12,7 +12,7 @@ const USUAL_FILES = ["/etc/my.cnf", "/etc/mysql/my.cnf"];
 export async function describeLeave(server: Server, isPrimary: boolean): Promise<LeaveNotes> {
   const { name, readOnly } = server.dialect;
   if (!isPrimary)
-    return (await server.startsReadOnly(0))
+    return (await server.lacksSeal()) || (await server.startsReadOnly(0))
       ? {}
       : {
           obstacles: [
@@ -34,7 +34,8 @@ export async function describeLeave(server: Server, isPrimary: boolean): Promise
 }
 
 export async function leave(server: Server, isPrimary: boolean, signal: AbortSignal): Promise<void> {
-  if (!isPrimary) return server.requireReadOnlyStart();
+  if (!isPrimary) return server.seal().then(() => server.requireReadOnlyStart());
+  await server.allowWritableStart();
   for (const file of await readOnlyFiles(server))
     await rewriteFile(file, (await readFile(file, "utf8")).replace(READ_ONLY, "# pointsman leave: $&"));
   if ((await server.text("mysqld-auto.cnf"))?.includes("read_only"))
@@ -50,12 +51,12 @@ export async function leave(server: Server, isPrimary: boolean, signal: AbortSig
     );
 }
 
-/** Follows `!include` and `!includedir`. */
+/** The operator's own, following `!include` and `!includedir`. */
 async function readOnlyFiles({ config }: Server): Promise<string[]> {
   const texts = new Map<string, string>();
   const visit = async (name: string): Promise<void> => {
     const path = await realpath(name).catch(() => null);
-    if (path === null || texts.has(path)) return;
+    if (path === null || texts.has(path) || name === config.readOnlyFile) return;
     const text = await readFile(path, "utf8");
     texts.set(path, text);
     for (const [, isFolder, included = ""] of text.matchAll(/^\s*!include(dir)?\s+(.*\S)/gm))
