@@ -80,7 +80,7 @@ export class Departures {
       for (const warning of await asRoot("finish", { config: this.#config, isAgentUnit: isUnit }))
         this.#log.warn({}, warning);
       // The successor is asked to finish too, and must not reload in turn.
-      const isStale = groupsOf(this.#config).some((group) => leftGroups(this.#config).has(group));
+      const isStale = withoutLeft(this.#config) !== this.#config;
       if (isUnit && (isLast || isStale))
         await mustSucceed([isLast ? "stop" : "reload", "--no-block", "pointsman-agent.service"]);
       else if (isLast) this.#log.info({}, "the last group has left: this agent can be stopped");

@@ -47,7 +47,7 @@ export function forgetLeft({ dataDir }: Pick<Owner, "dataDir">, group: string): 
   if (existsSync(file)) renameSync(file, join(dataDir, RETURNED + group));
 }
 
-/** Without the groups whose departure is complete. `warn` hears of each that the file still names. */
+/** Without the groups whose departure is complete; `config` itself if it names none. `warn` hears of each. */
 export function withoutLeft(config: AgentConfig, warn?: (message: string) => void): AgentConfig {
   const left = leftGroups(config);
   const gone = groupsOf(config).filter((group) => left.get(group)?.isDone);
