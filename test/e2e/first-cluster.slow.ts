@@ -1,19 +1,15 @@
 /** Types the commands of docs/start/first-cluster.md on machines with the .deb, while a customer uses the service. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import { parseDocument } from "yaml";
 import { until } from "../support/until.js";
-import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
 import { MACHINES, NAME, VIP } from "./harness/lab/addresses.js";
 import { Lab, skipLab } from "./harness/lab/lab.js";
 import type { Machine } from "./harness/lab/machine.js";
-import { type Command, commandsOf, play } from "./harness/lab/transcript.js";
+import { type Command, commandsOf, play, transcriptsOf } from "./harness/lab/transcript.js";
 
-const PAGE = readFileSync(join(THIS, "docs/start/first-cluster.md"), "utf8");
-const BLOCKS = [...PAGE.matchAll(/^```console\n(.*?)^```/gms)].map(([, text = ""]) => commandsOf(text));
+const BLOCKS = transcriptsOf("start/first-cluster");
 const [INIT = [], WITNESSES = [], OBSERVE = [], ENABLE = [], AGENTS = [], REPLACE = [], ...REST] = BLOCKS;
 const [HAND_OVER = [], ...UNTESTED] = REST;
 const OPTIONS = { skip: skipLab(), timeout: 600_000 };

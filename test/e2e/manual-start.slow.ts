@@ -1,4 +1,4 @@
-/** Types the commands of docs/start on the lab's machines; first-cluster.slow.ts has the remaining page. */
+/** Types the commands of docs/start on the lab's machines; first-cluster.slow.ts and add-leave.slow.ts have the rest. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -32,7 +32,7 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
   // Fills npm's cache.
   installThis();
   return Lab.with({ service: NAME, machines: [...WITNESSES, "d"] }, async (lab) => {
-    const pages = new Pages("start", ["first-cluster"]);
+    const pages = new Pages("start", ["first-cluster", "add-service"]);
     const own = lab.machine("d");
     const isGone = (): Promise<string> => own.run("! command -v pointsman");
 

@@ -17,6 +17,10 @@ export class Customer {
     this.#log = log;
   }
 
+  visits(): readonly Visit[] {
+    return linesOf(this.#log).map((line) => JSON.parse(line));
+  }
+
   /** Waits until that site serves the customer steadily, and returns the visits since the last call. */
   async servedBy(site: string): Promise<readonly Visit[]> {
     const known = linesOf(this.#log).length;

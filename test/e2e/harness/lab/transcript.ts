@@ -4,7 +4,10 @@
  * A `join` line stands for the next one that the `invite` or `add` before it prints.
  */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { THIS } from "../../../upgrade/packages.js";
 import type { Lab } from "./lab.js";
 import type { Terminal } from "./terminal.js";
 
@@ -26,6 +29,12 @@ export function commandsOf(transcript: string): readonly Command[] {
     });
 }
 
+/** The `console` blocks of a page of the manual. */
+export function transcriptsOf(page: string): readonly (readonly Command[])[] {
+  const text = readFileSync(join(THIS, "docs", `${page}.md`), "utf8");
+  return [...text.matchAll(/^```console\n(.*?)^```/gms)].map(([, block = ""]) => commandsOf(block));
+}
+
 function matches(printed: string, shown: string): boolean {
   const plain = (text: string): string => text.replace(/[\d.]+ m?s\b/g, "0 s").replace(/\s+/g, " ");
   return new RegExp(
@@ -35,12 +44,13 @@ function matches(printed: string, shown: string): boolean {
   ).test(plain(printed));
 }
 
-function start(lab: Lab, { machine, line, shown }: Command): Terminal {
+function start(lab: Lab, { machine, line, shown }: Command, secret: () => string): Terminal {
   const answers = shown.filter((one) => one.startsWith(">")).map((one) => one.slice(1).trim());
   return lab.machine(machine).type(line, (prompt) => {
     // Ctrl-D fails a command that asks more than the transcript shows.
-    if (prompt === "> ") return answers.shift() ?? "\x04";
-    return prompt.includes("[y/N]") ? "y" : undefined;
+    if (prompt !== "> ") return prompt.includes("[y/N]") ? "y" : undefined;
+    const answer = answers.shift() ?? "\x04";
+    return answer === "…" ? secret() : answer;
   });
 }
 
@@ -53,8 +63,15 @@ export async function invitationOf(invite: Terminal, at = 0): Promise<string> {
   }
 }
 
-/** Every command must succeed. Resolves with the lines that the transcript shows but nothing printed. */
-export async function play(lab: Lab, commands: readonly Command[]): Promise<readonly string[]> {
+/**
+ * Every command must succeed. Resolves with the lines that the transcript shows but nothing printed. `secret` is typed
+ * for the answer `…`.
+ */
+export async function play(
+  lab: Lab,
+  commands: readonly Command[],
+  secret = (): string => "",
+): Promise<readonly string[]> {
   const terminals: Terminal[] = [];
   const isJoin = (at: number): boolean => commands[at]?.line.startsWith("sudo pointsman join") === true;
   let inviter = 0;
@@ -64,7 +81,7 @@ export async function play(lab: Lab, commands: readonly Command[]): Promise<read
       ? await invitationOf(terminals[inviter] as Terminal, at - inviter - 1)
       : command.line;
     assert.ok(matches(line, command.line), `${line} is not ${command.line}`);
-    const terminal = start(lab, { ...command, line });
+    const terminal = start(lab, { ...command, line }, secret);
     terminals.push(terminal);
     if (isJoin(at)) await terminal.succeeds();
     if (!isJoin(at + 1)) await Promise.all(terminals.map((one) => one.succeeds()));

@@ -1,0 +1,203 @@
+/**
+ * The life of a cluster, by the commands of the manual: one web service, a second with a worker, a live PostgreSQL,
+ * a failover of each, `leave`, and a reboot. Each service has a customer who asks every 20 ms.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { until } from "../support/until.js";
+import { act } from "./harness/act.js";
+import { NAME } from "./harness/lab/addresses.js";
+import type { Customer } from "./harness/lab/customer.js";
+import { Lab, skipLab } from "./harness/lab/lab.js";
+import {
+  DB_ADDRESS,
+  DB_UNIT,
+  NETWORK_FILE,
+  sql,
+  startApi,
+  startDatabase,
+  WORKER,
+} from "./harness/lab/live-services.js";
+import type { Machine } from "./harness/lab/machine.js";
+import { type Command, commandsOf, invitationOf, play, transcriptsOf } from "./harness/lab/transcript.js";
+
+const [INIT = [], WITNESSES = [], OBSERVE = [], ENABLE = [], AGENTS = [], , HAND_OVER = []] =
+  transcriptsOf("start/first-cluster");
+const [ADD_API = [], ENABLE_API = [], ADD_DB = [], ENABLE_DB = [], ...UNTESTED] =
+  transcriptsOf("start/add-service");
+const OPTIONS = { skip: skipLab(), timeout: 1_500_000 };
+const LAB = { service: NAME, machines: ["a", "b", "c"], everyMs: 20 } as const;
+
+const workerPid = (host: Machine): Promise<string> => host.run(`systemctl show -P MainPID ${WORKER}`);
+const isReady = (at: Machine, group: string, to: string): Promise<void> =>
+  at.shows(`status ${group}`, new RegExp(`ready: would fail over to ${to}`));
+
+/** Counts the moments at which the kernel has the worker on both hosts. */
+function watchWorker(hosts: readonly Machine[]): () => number {
+  let overlaps = 0;
+  setInterval(() => {
+    // A move may fall between two reads, so each host is read twice.
+    if ([...hosts, ...hosts].every((host) => host.hasProcesses(WORKER))) overlaps += 1;
+  }, 20).unref();
+  return () => overlaps;
+}
+
+test("every transcript of the pages is played", () => {
+  assert.deepEqual(UNTESTED, []);
+});
+
+test("services are added, fail over and leave, and their customers notice only the failovers", OPTIONS, (t) =>
+  Lab.with(LAB, async (lab) => {
+    const [api, db] = [await startApi(lab), await startDatabase(lab)];
+    const [a, webA, webB, dbA, dbB] = [
+      lab.machine("a"),
+      lab.machine("web-a"),
+      lab.machine("web-b"),
+      lab.machine("db-a"),
+      lab.machine("db-b"),
+    ];
+    const overlaps = watchWorker([webA, webB]);
+    const sites = new Map([lab.customer, api, db].map((one) => [one, "a"]));
+    const notPrinted: string[] = [];
+    const follow = async (commands: readonly Command[]): Promise<void> => {
+      notPrinted.push(...(await play(lab, commands, () => dbA.read("/etc/pointsman/db.secret").trim())));
+    };
+    /** No request may fail, except those that `body` has excused with `servedBy`. */
+    const step = (name: string, body: () => Promise<unknown>): Promise<void> =>
+      act(t, name, async () => {
+        await body();
+        await Promise.all([...sites].map(([customer, site]) => customer.undisturbed(site)));
+        assert.equal(overlaps(), 0);
+      });
+    const failOver = async (customer: Customer, host: Machine, unit: string): Promise<void> => {
+      await host.run(`systemctl kill --signal KILL ${unit}`);
+      const served = (await customer.servedBy("b")).flatMap(({ site }) => site ?? []).join("");
+      assert.match(served, /^a*b+$/);
+      sites.set(customer, "b");
+    };
+
+    await step("the shop is set up", () =>
+      follow([...INIT, ...WITNESSES, ...OBSERVE, ...ENABLE.slice(-1), ...AGENTS]),
+    );
+    await step("the api is added and enabled, with the same certificates and the same worker", async () => {
+      const look = (): Promise<string[]> =>
+        Promise.all([workerPid(webA), ...[webA, webB].map((host) => host.run("cat /etc/pointsman/tls/*"))]);
+      const before = await look();
+      await follow(ADD_API);
+      await a.shows("status api", /OBSERVING/);
+      await follow(ENABLE_API);
+      await isReady(a, "api", "b");
+      assert.deepEqual(await look(), before);
+    });
+    await step("the database is added, with the one restart that was agreed to", async () => {
+      await follow(ADD_DB);
+      const started = Date.parse(await sql(dbA, "SELECT pg_postmaster_start_time()"));
+      const failed = (await db.servedBy("a")).filter(({ site }) => site !== "a");
+      assert.deepEqual(
+        failed.filter(({ at }) => Math.abs(Date.parse(at) - started) > 10_000),
+        [],
+      );
+    });
+    await step("it is enabled, and its address is handed over", async () => {
+      await follow(ENABLE_DB);
+      await follow(
+        HAND_OVER.map((one) => ({
+          ...one,
+          machine: "db-a",
+          line: one.line.replace("10.50.0.10", DB_ADDRESS),
+        })),
+      );
+      await dbA.run(`sed -i /${DB_ADDRESS}/d ${NETWORK_FILE}`);
+      await isReady(a, "db", "b");
+    });
+    await step("the shop fails over", async () => {
+      await failOver(lab.customer, webA, "nginx");
+      await webA.run("systemctl start nginx");
+      await isReady(a, "shop", "a");
+    });
+    await step("the api fails over, and its worker with it", async () => {
+      await failOver(api, webA, "api");
+      await until("the worker runs at b", () => webB.hasProcesses(WORKER));
+      await webA.run("systemctl start api");
+      await isReady(a, "api", "a");
+      const subjects = lab.mails().map(({ headers }) => headers["subject"] ?? "");
+      assert.doesNotMatch(
+        subjects.findLast((one) => /api.*FAILED OVER/.test(one)) ?? assert.fail(),
+        /^shop:/,
+      );
+    });
+    await step("the database fails over, and loses nothing", async () => {
+      await failOver(db, dbA, DB_UNIT);
+      await isReady(a, "db", "a");
+      const acknowledged = db.visits().filter(({ site }) => site !== undefined).length;
+      assert.ok(Number(await sql(dbB, "SELECT count(*) FROM visits")) >= acknowledged);
+    });
+    assert.deepEqual(notPrinted, []);
+  }),
+);
+
+test("add is interrupted at each step, and never lets two sites serve", OPTIONS, (t) =>
+  Lab.with(LAB, async (lab) => {
+    const api = await startApi(lab);
+    const [a, webA, webB] = [lab.machine("a"), lab.machine("web-a"), lab.machine("web-b")];
+    const overlaps = watchWorker([webA, webB]);
+    await play(lab, [...INIT, ...WITNESSES, ...ENABLE.slice(-1), ...AGENTS]);
+    const pid = await workerPid(webA);
+    const flags = "--sites a,b --check :8080/health --standby 10.2.0.10 --key-file /etc/pointsman/tsig.key";
+    const add = (): ReturnType<Machine["type"]> =>
+      a.type(`pointsman add api.example.com ${flags} --name api --units api-worker`);
+    const killAdd = (): Promise<string> => a.run("pkill -KILL -f '^[^ ]*node .*pointsman ad[d]'");
+    const step = (name: string, body: () => Promise<unknown>): Promise<void> =>
+      act(t, name, async () => {
+        await body();
+        await assert.rejects(a.run("pointsman enable api --yes"), /api keeps observing/);
+        await Promise.all([lab.undisturbed("a"), api.undisturbed("a")]);
+        assert.deepEqual([await workerPid(webA), webB.hasProcesses(WORKER), overlaps()], [pid, false, 0]);
+      });
+    /** Kills `join` as soon as the shell's `condition` holds, and then `add`. */
+    const interruptJoin = async (host: Machine, condition: string): Promise<void> => {
+      const adding = add();
+      const line = (await invitationOf(adding)).replace("sudo ", "");
+      await host.run(
+        `${line} >/tmp/join.log 2>&1 & until ${condition}; do kill -0 $! || { cat /tmp/join.log; exit 1; }; sleep 0.005; done; kill -KILL $!`,
+      );
+      await killAdd();
+      await adding.ended;
+    };
+
+    await step("once the group is stored", async () => {
+      const adding = add();
+      await invitationOf(adding);
+      await killAdd();
+    });
+    await step("once the agent's file is written", async () => {
+      await interruptJoin(webA, "grep -q api: /etc/pointsman/agent.yaml");
+    });
+    await step("once the worker's unit is bound", async () => {
+      await interruptJoin(webA, `ls /etc/systemd/system/${WORKER}.d/* >/dev/null 2>&1`);
+    });
+    await step("between the hosts", async () => {
+      const adding = add();
+      await webA.type(await invitationOf(adding)).succeeds();
+      await invitationOf(adding, 1);
+      adding.interrupt();
+      assert.notEqual(await adding.ended, 0);
+    });
+    await step("at the standby, which then reboots with a file whose units are not set up", async () => {
+      await interruptJoin(webB, "grep -q api: /etc/pointsman/agent.yaml");
+      await webB.reboot();
+      await isReady(a, "shop", "b");
+    });
+    await act(t, "a repeated add completes it", async () => {
+      await play(lab, commandsOf("a# pointsman add api.example.com\nweb-b# sudo pointsman join …"));
+      await play(lab, ENABLE_API);
+      await isReady(a, "api", "b");
+      await Promise.all([lab.undisturbed("a"), api.undisturbed("a")]);
+      await assert.rejects(webB.run(`systemctl start ${WORKER}`));
+      webA.plug(false);
+      await api.servedBy("b");
+      await until("the worker runs at b", () => webB.hasProcesses(WORKER));
+      assert.equal(overlaps(), 0);
+    });
+  }),
+);
