@@ -154,6 +154,7 @@ test("add is interrupted at each step, and never lets two sites serve", OPTIONS,
         await Promise.all([lab.undisturbed("a"), api.undisturbed("a")]);
         assert.deepEqual([await workerPid(webA), webB.hasProcesses(WORKER), overlaps()], [pid, false, 0]);
       });
+    const isBound = `ls /etc/systemd/system/${WORKER}.d/* >/dev/null 2>&1`;
     /** Kills `join` as soon as the shell's `condition` holds, and then `add`. */
     const interruptJoin = async (host: Machine, condition: string): Promise<void> => {
       const adding = add();
@@ -170,12 +171,10 @@ test("add is interrupted at each step, and never lets two sites serve", OPTIONS,
       await invitationOf(adding);
       await killAdd();
     });
-    await step("once the agent's file is written", async () => {
-      await interruptJoin(webA, "grep -q api: /etc/pointsman/agent.yaml");
-    });
-    await step("once the worker's unit is bound", async () => {
-      await interruptJoin(webA, `ls /etc/systemd/system/${WORKER}.d/* >/dev/null 2>&1`);
-    });
+    await step("once the worker's unit is bound", () => interruptJoin(webA, isBound));
+    await step("once the agent's file is written", () =>
+      interruptJoin(webA, "grep -q api: /etc/pointsman/agent.yaml"),
+    );
     await step("between the hosts", async () => {
       const adding = add();
       await webA.type(await invitationOf(adding)).succeeds();
@@ -183,13 +182,16 @@ test("add is interrupted at each step, and never lets two sites serve", OPTIONS,
       adding.interrupt();
       assert.notEqual(await adding.ended, 0);
     });
-    await step("at the standby, which then reboots with a file whose units are not set up", async () => {
-      await interruptJoin(webB, "grep -q api: /etc/pointsman/agent.yaml");
+    await step("at the standby, which then reboots", async () => {
+      await interruptJoin(webB, isBound);
       await webB.reboot();
       await isReady(a, "shop", "b");
     });
     await act(t, "a repeated add completes it", async () => {
-      await play(lab, commandsOf("a# pointsman add api.example.com\nweb-b# sudo pointsman join …"));
+      await play(
+        lab,
+        commandsOf("a# pointsman add api.example.com\nweb-b# sudo pointsman join …\n> api-worker"),
+      );
       await play(lab, ENABLE_API);
       await isReady(a, "api", "b");
       await Promise.all([lab.undisturbed("a"), api.undisturbed("a")]);

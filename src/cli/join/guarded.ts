@@ -45,7 +45,8 @@ export function guardedOf(group: GroupConfig, site: SiteId, wishes: Wishes): Gua
   const database = databaseOf(group, wishes);
   if (hasHooks(group) || (group.data !== undefined && database === undefined)) return nothing;
   const traffic = trafficOf(group, site, wishes);
-  const units = group.fence.kind === "agent" && group.fence.stopMs !== undefined ? (wishes.units ?? []) : undefined;
+  const units =
+    group.fence.kind === "agent" && group.fence.stopMs !== undefined ? (wishes.units ?? []) : undefined;
   if (database === undefined && units === undefined) return { ...nothing, ...traffic };
   return { ...nothing, managed: { ...traffic, ...(units && { units }), ...(database && { database }) } };
 }

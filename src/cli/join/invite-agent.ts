@@ -100,6 +100,7 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
         groups: guarded,
         isRunning,
         keepsCertificate: isFurther,
+        isObserved: mode === "observe",
         isStandby,
       };
     },

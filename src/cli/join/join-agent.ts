@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Document, isMap, parseDocument } from "yaml";
 import { foreignFaults } from "../../agent/host/checks.js";
+import { forgetLeft } from "../../agent/leave/record.js";
 import { type AgentConfig, parseAgentConfig } from "../../config/agent-file.js";
 import { AGENT_PORT } from "../../config/agent-listen.js";
 import { WITNESSES } from "../../config/agent-witnesses.js";
@@ -50,14 +51,19 @@ export async function joinAgent(
 
   joiner.facts = { host, disk: null };
   await joiner.certify(directory, offer);
-  if (text !== null) await machine.install(file, text, "everyone");
-  await joiner.ask("admit");
+  if (offer.isObserved) forgetLeft(config, offer.groups[0]?.group ?? "");
+  // Before the file, so that an interruption never leaves an agent with units that the lease would not stop.
   if (machine.hasSystemd && offer.groups.some(({ managed }) => managed !== undefined))
     await setUpUnits(config, () => undefined);
+  if (text !== null) await machine.install(file, text, "everyone");
+  await joiner.ask("admit");
   let check = await checkAgent(file);
   // The other witnesses apply the configuration a moment later.
   for (let tries = 0; !check.ok && tries < 2; tries++) check = await sleep(1000).then(() => checkAgent(file));
-  if (!check.ok) throw notReady(renderAgentCheck(check, cli.paint), "Failover waits until this agent runs.");
+  const andUnits =
+    offer.groups[0]?.managed?.units === undefined ? "" : ", and its units do not start at boot";
+  if (!check.ok)
+    throw notReady(renderAgentCheck(check, cli.paint), `Failover waits until this agent runs${andUnits}.`);
   // A live service has its address already, and must keep it while the group is only observed.
   const held = (
     await Promise.all(

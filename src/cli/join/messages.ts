@@ -62,6 +62,8 @@ export interface AgentOffer extends CommonOffer {
   readonly isRunning: boolean;
   /** It only gets a further group, which needs no new certificate. */
   readonly keepsCertificate?: boolean;
+  /** The first of the groups only observes, so it is new, even if one of that name has left this host. */
+  readonly isObserved?: boolean;
   /** Agents guard all its groups at other sites, so its gate can be shut before it starts. */
   readonly isStandby: boolean;
 }
