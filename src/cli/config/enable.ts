@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import { isUnheard } from "../../core/health/health.js";
-import type { GroupReport } from "../../core/model/admin.js";
+import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
 import { workingMode } from "../../core/model/group.js";
 import { agentsAt, agentTarget } from "../../core/model/lease.js";
@@ -70,9 +70,9 @@ async function changeMode(
     if (!json) cli.out(renderTrial(trial, undefined, cli.paint));
     throw refusalError(trial.refusal, trial);
   }
-  const reports = await reportsOf(client, groups);
-  for (const group of groups) refuseWithoutAgents(group, reports);
-  if (!json) cli.out(renderEnabling(groups, reports, mode, trial, cli.paint));
+  const status = await statusOf(client, groups);
+  for (const group of groups) refuseWithoutAgents(group, status);
+  if (!json) cli.out(renderEnabling(groups, status.groups, mode, trial, cli.paint));
   if (options.dryRun) return trial;
   if (!options.yes && !(await confirmed("Enable it? [y/N] "))) throw calledOffError("nothing was changed");
   await client.applyConfig(request);
@@ -80,24 +80,23 @@ async function changeMode(
 }
 
 /** Only an agent can tell that its host serves, and only it can stop that. */
-function refuseWithoutAgents(config: GroupConfig, reports: readonly GroupReport[]): void {
+function refuseWithoutAgents(config: GroupConfig, { groups: reports, agents }: StatusReport): void {
   if (config.mode !== "observe") return;
   for (const { site, targets } of reports.find(({ group }) => group.id === config.id)?.sites ?? []) {
+    // An agent that runs for other groups is heard even before it has taken this one.
     const isHeard = (agent: string): boolean =>
+      agents.some((one) => one.agent === agent && one.groups.some(({ group }) => group === config.id)) &&
       targets.some((one) => one.target === targetKey(config.id, site, agentTarget(agent)) && !isUnheard(one));
     const silent = agentsAt(config, site).find((agent) => !isHeard(agent));
     if (silent === undefined) continue;
-    const message = `agent ${silent} of site ${site} does not report, so ${config.id} keeps observing: start that agent, or add it with \`pointsman invite agent --site ${site}\``;
+    const message = `agent ${silent} of site ${site} does not report on ${config.id}, so ${config.id} keeps observing: start that agent, or give it the group with \`pointsman invite agent ${config.id} --site ${site}\``;
     throw new CliError(EXIT.refused, "agents_missing", message);
   }
 }
 
-async function reportsOf(
-  client: AdminClient,
-  groups: readonly GroupConfig[],
-): Promise<readonly GroupReport[]> {
+async function statusOf(client: AdminClient, groups: readonly GroupConfig[]): Promise<StatusReport> {
   const filter = { groups: groups.map(({ id }) => id) };
-  return printable((await client.status({ linearizable: true, filter })).groups);
+  return printable(await client.status({ linearizable: true, filter }));
 }
 
 /** Waits until each group has a primary and could be moved, or needs a person. */
@@ -108,10 +107,13 @@ async function untilPlaced(
 ): Promise<readonly GroupReport[]> {
   let why = "no witness answers";
   do {
-    const reports = await reportsOf(client, groups).catch((error: unknown) => {
-      if (!(error instanceof AdminError)) throw error;
-      return null;
-    });
+    const reports = await statusOf(client, groups).then(
+      (status) => status.groups,
+      (error: unknown) => {
+        if (!(error instanceof AdminError)) throw error;
+        return null;
+      },
+    );
     for (const { group } of reports ?? []) {
       if (group.plan?.kind !== "initial" || group.plan.status !== "failed") continue;
       const message = `${group.id} is enabled, but making site ${group.plan.to} its primary failed: ${group.plan.endReason}. See \`pointsman status\``;
