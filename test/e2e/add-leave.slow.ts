@@ -25,6 +25,7 @@ const [INIT = [], WITNESSES = [], OBSERVE = [], ENABLE = [], AGENTS = [], , HAND
   transcriptsOf("start/first-cluster");
 const [ADD_API = [], ENABLE_API = [], ADD_DB = [], ENABLE_DB = [], ...UNTESTED] =
   transcriptsOf("start/add-service");
+const [LEAVE_API = [], LEAVE_ALL = [], ...UNTESTED_LEAVES] = transcriptsOf("operate/leave");
 const OPTIONS = { skip: skipLab(), timeout: 1_500_000 };
 const LAB = { service: NAME, machines: ["a", "b", "c"], everyMs: 20 } as const;
 
@@ -43,7 +44,7 @@ function watchWorker(hosts: readonly Machine[]): () => number {
 }
 
 test("every transcript of the pages is played", () => {
-  assert.deepEqual(UNTESTED, []);
+  assert.deepEqual([...UNTESTED, ...UNTESTED_LEAVES], []);
 });
 
 test("services are added, fail over and leave, and their customers notice only the failovers", OPTIONS, (t) =>
@@ -132,6 +133,51 @@ test("services are added, fail over and leave, and their customers notice only t
       const acknowledged = db.visits().filter(({ site }) => site !== undefined).length;
       assert.ok(Number(await sql(dbB, "SELECT count(*) FROM visits")) >= acknowledged);
     });
+    const pid = await workerPid(webB);
+    await step("the api leaves, and the shop on the same hosts stays protected", async () => {
+      await follow(LEAVE_API);
+      await isReady(a, "shop", "a");
+    });
+    await step("everything leaves, and the printed lines are added", async () => {
+      await follow(LEAVE_ALL);
+      const shown = LEAVE_ALL[0]?.shown.join("\n") ?? "";
+      const [, file = "", lines = ""] = /^Add to (\S+):\n(.*)\nLeave\?/ms.exec(shown) ?? assert.fail(shown);
+      dbB.write(file, `${lines}\n`);
+      for (const host of [webA, webB, dbA, dbB])
+        await until(
+          `the agent on ${host.name} ends`,
+          () => host.run("! systemctl is-active pointsman-agent"),
+          {
+            everyMs: 1000,
+          },
+        );
+      assert.equal(await workerPid(webB), pid);
+    });
+    /** Each host reboots. Only a primary's customers may notice, and they may see no other site. */
+    const reboot = async (): Promise<void> => {
+      await Promise.all([webA.reboot(), dbA.reboot()]);
+      await Promise.all([...sites.keys()].map((customer) => customer.undisturbed("b")));
+      await Promise.all([webB.reboot(), dbB.reboot()]);
+      for (const customer of sites.keys())
+        assert.ok((await customer.servedBy("b")).every(({ site }) => site !== "a"));
+      assert.deepEqual([webA.hasProcesses(WORKER), webB.hasProcesses(WORKER)], [false, true]);
+      assert.equal(await webA.run("ss -Hltn 'sport = 80 or sport = 8080'"), "");
+      assert.equal(await dbA.run(`ip address show to ${DB_ADDRESS}`), "");
+      await until("the standby is read-only, and still follows", async () => {
+        return (
+          (await sql(dbA, "SELECT pg_is_in_recovery(), status FROM pg_stat_wal_receiver")) === "t|streaming"
+        );
+      });
+    };
+    await step("after a reboot, everything runs at one site only", reboot);
+    await step("purging the package leaves no unit, drop-in or firewall rule", async () => {
+      for (const machine of lab.machines.values()) {
+        await machine.run("dpkg --purge pointsman");
+        const leftovers = "find /etc/systemd /run/systemd/system -iname '*pointsman*'; nft list tables";
+        assert.equal(await machine.run(leftovers), "", machine.name);
+      }
+    });
+    await step("and it stays so after another reboot", reboot);
     assert.deepEqual(notPrinted, []);
   }),
 );
