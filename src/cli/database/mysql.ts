@@ -8,14 +8,14 @@ import { readVariables, unmetOptions } from "../../kinds/databases/mysql/caution
 import { blocksHosts, SETTINGS } from "../../kinds/databases/mysql/check.js";
 import { MARIADB } from "../../kinds/databases/mysql/mariadb.js";
 import { MYSQL } from "../../kinds/databases/mysql/mysql.js";
-import { parseOptions, Server } from "../../kinds/databases/mysql/server.js";
+import { isOn, parseOptions, Server } from "../../kinds/databases/mysql/server.js";
 import { codeOf, type Row } from "../../kinds/databases/mysql/session.js";
 import { run } from "../../kinds/databases/programs.js";
 import { notReady } from "../join/codes.js";
 import { shellWord } from "../setup/copy-lines.js";
 import { appendTo, restartHarm, restartLine, setAside, withInput } from "./lines.js";
 import { accountLines } from "./mysql-accounts.js";
-import type { Instance, Needs, Product, Start, Task } from "./product.js";
+import { type Instance, type Needs, notServing, type Product, type Start, type Task } from "./product.js";
 
 const QUERY_MS = 15_000;
 /** The folders that the packages' option files include. */
@@ -92,8 +92,7 @@ type Changes = Omit<Needs, "keys">;
 async function atPrimary(server: Server, task: Task, file: string, signal: AbortSignal): Promise<Changes> {
   await task.password.make();
   const running = await variablesOf(server, signal);
-  if (running !== null && (await server.state(signal)).upstream !== null)
-    throw notReady(`site ${task.serving} is meant to serve, but ${task.instance.name} here is a replica`);
+  if (running !== null && (await server.state(signal)).upstream !== null) throw notServing(task);
   const client = await clientOf(server, task.instance);
   const changes = await reconfigure(server, task.instance, file, {}, { running, client });
   // After the restart, so that the binary log has them.
@@ -108,6 +107,7 @@ async function atStandby(server: Server, task: Task, file: string, signal: Abort
     read().then(Boolean, (error) => (isDenied(error) ? false : Promise.reject(error))),
   );
   const theirs = await read();
+  if (isOn(theirs["read_only"])) throw notServing(task);
   if (theirs["version"]?.includes("MariaDB") !== (instance.kind === "mariadb"))
     throw notReady(
       `site ${serving} runs version ${theirs["version"]}, but this host has ${instance.name}: install the same`,

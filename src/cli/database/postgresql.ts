@@ -21,7 +21,7 @@ import { sitesAddresses } from "./addresses.js";
 import { hbaLines } from "./hba.js";
 import { appendTo, restartHarm, restartLine, setAside, withInput } from "./lines.js";
 import { storePassword, verifierOf } from "./postgresql-login.js";
-import type { Instance, Needs, Product, Start, Task } from "./product.js";
+import { type Instance, type Needs, notServing, type Product, type Start, type Task } from "./product.js";
 
 const DEBIAN = "/etc/postgresql";
 const USER = "pointsman";
@@ -102,8 +102,7 @@ async function configured(files: Installation, config: string, name: string): Pr
 async function atPrimary(server: Server, task: Task): Promise<Needs> {
   const { sql } = server;
   const settings = await settingsOf(server);
-  if (settings["in_hot_standby"] === "on")
-    throw notReady(`site ${task.serving} is meant to serve, but PostgreSQL here is a standby`);
+  if (settings["in_hot_standby"] === "on") throw notServing(task);
   const password = await task.password.make();
   await storePassword(server, password);
   const stored = await sql.run(
@@ -129,6 +128,7 @@ async function atStandby(server: Server, task: Task): Promise<Needs> {
     );
   });
   const theirs: Settings = JSON.parse(await ask(SETTINGS));
+  if (theirs["in_hot_standby"] === "on") throw notServing(task);
   const version = `${theirs["server_version_num"]}`.slice(0, 2);
   const own = /\d+/.exec(await run("postgres", [await server.program("postgres"), "-V"]))?.[0];
   if (own !== version)

@@ -1,5 +1,7 @@
 /** What the guided setup needs of each family of databases. Only the lines that it returns change a server. */
 import type { DatabasePlace } from "../../kinds/databases/contract.js";
+import type { CliError } from "../exit-codes.js";
+import { notReady } from "../join/codes.js";
 import type { Password } from "./password.js";
 
 /** How a server was started, or would be. */
@@ -54,4 +56,9 @@ export interface Product {
   locate(start: Start): Promise<Instance | null>;
   /** Throws `CliError` or `DatabaseError` for what no lines can repair. */
   needs(task: Task): Promise<Needs>;
+}
+
+/** A mistake about which site serves must not end with the real primary moved aside. */
+export function notServing({ instance, serving }: Task): CliError {
+  return notReady(`site ${serving} is meant to serve, but its ${instance.name} is a standby or read-only`);
 }

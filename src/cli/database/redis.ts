@@ -13,7 +13,7 @@ import type { Fields, Info } from "../../kinds/databases/redis/session.js";
 import { notReady } from "../join/codes.js";
 import { shellWord } from "../setup/copy-lines.js";
 import { appendTo, restartHarm, restartLine, setAside, withInput } from "./lines.js";
-import type { Instance, Needs, Product, Start, Task } from "./product.js";
+import { type Instance, type Needs, notServing, type Product, type Start, type Task } from "./product.js";
 import { readSettings } from "./redis-file.js";
 
 const KINDS = ["redis", "valkey"] as const;
@@ -94,7 +94,7 @@ function userRules(password: string): string {
 }
 
 async function atPrimary(task: Task): Promise<Needs> {
-  const { instance, password, serving } = task;
+  const { instance, password } = task;
   const { requirepass, aclfile } = await readSettings(`${instance.config}`);
   let server = serverOf(task, { user: "default", secretFile: null });
   let seen = await look(server);
@@ -110,8 +110,7 @@ async function atPrimary(task: Task): Promise<Needs> {
       `${instance.name} has no user for the agent. As an administrator, run \`ACL SETUSER ${rules}\`, and add \`user ${rules}\` to ${aclfile || instance.config}`,
     );
   }
-  if (!seen.info.isPrimary)
-    throw notReady(`site ${serving} is meant to serve, but ${instance.name} here is a replica`);
+  if (!seen.info.isPrimary) throw notServing(task);
   return reconfigure(server, instance, seen, []);
 }
 
@@ -126,6 +125,7 @@ async function atStandby(task: Task): Promise<Needs> {
       }
       return false;
     });
+  if (!(await look(server, serving))?.info.isPrimary) throw notServing(task);
   const { config } = server.config;
   const login = await loginLines(server);
   const seen = instance.pid === null ? null : await look(server).catch(() => null);

@@ -1,11 +1,11 @@
 /**
  * Databases as they run before Pointsman knows of them: site a serves clients, and site b has only installed the
- * package. MariaDB and Redis are Debian's. The others have an unusual port, and another instance beside them.
+ * package. MariaDB and Redis are Debian's. The others have an unusual port, and PostgreSQL and Valkey a second instance.
  */
 import { readFileSync } from "node:fs";
 import { PRODUCTS } from "../data/mysql-instance.js";
+import type { Systemd } from "../tickets/systemd.js";
 import { VIP } from "./addresses.js";
-import type { Machine } from "./machine.js";
 
 export interface LabDatabase {
   readonly program: string;
@@ -14,7 +14,7 @@ export interface LabDatabase {
   readonly data: string;
   /** Whether what site a lacks needs a restart. */
   readonly restarts: boolean;
-  install(host: Machine, isServing: boolean): Promise<unknown>;
+  install(host: Systemd, isServing: boolean): Promise<unknown>;
   /** A client of the address that moves. It reads statements, and fails if one does, or if it loses its connection. */
   readonly client: string;
   /** The statement that adds row `$row`. */
@@ -24,7 +24,7 @@ export interface LabDatabase {
   readonly state: string;
 }
 
-function addDebiansUnit(host: Machine, unit: string): Promise<void> {
+function addDebiansUnit(host: Systemd, unit: string): Promise<void> {
   return host.addUnits({ [unit]: readFileSync(`/lib/systemd/system/${unit}`, "utf8") });
 }
 
@@ -77,6 +77,8 @@ const MARIADB: LabDatabase = {
   restarts: true,
   async install(host, isServing) {
     await addDebiansUnit(host, "mariadb.service");
+    // The lab does not run systemd-tmpfiles.
+    await host.addUnits({ "mariadb.service.d/run.conf": "[Service]\nRuntimeDirectory=mysqld" });
     if (isServing) host.write("/etc/mysql/mariadb.conf.d/60-shop.cnf", "[mysqld]\nbind-address = 0.0.0.0\n");
     await host.run("systemctl enable --now mariadb");
     if (isServing) await host.run(`mariadb -e '${SHOP}'`);
@@ -99,7 +101,6 @@ const MYSQL: LabDatabase = {
       "/etc/shop/my.cnf",
       `[mysqld]\ndatadir=/var/lib/shop\nport=3307\nsocket=/var/lib/shop/mysql.sock\n${small}`,
     );
-    await addDebiansUnit(host, "mariadb.service");
     await host.addUnits({
       "mysql-shop.service": unitOf(`Type=notify\nUser=mysql\nExecStart=${server}
 Restart=on-failure\nRestartForceExitStatus=16\nEnvironment=MYSQLD_PARENT_PID=1`),
