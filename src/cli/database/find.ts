@@ -75,7 +75,9 @@ async function showUnit(name: string): Promise<Start> {
   return {
     unit: value(/^Id=(.*)\.service$/m),
     pid: Number(value(/^MainPID=(\d+)/m)) || null,
-    argv: value(/^ExecStart=.*? argv\[\]=(.*?) ; /m)
+    argv: value(/^ExecStart=.*? argv\[\]=(.*?) ; ignore_errors=/ms)
+      // MariaDB's unit starts it through a shell.
+      .replace(/^\S*sh -c .*\bexec /s, "")
       .replace(/\$\{?(\w+)\}?/g, (_, variable) => env[variable] ?? "")
       .split(" ")
       .filter((word) => word !== ""),
