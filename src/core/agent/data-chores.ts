@@ -14,3 +14,8 @@ export function choresOf(facts: DataFacts, { data, coming }: SavedReply, leaseMs
   if (facts.needsUpkeep) jobs.push({ kind: "upkeep" });
   return jobs;
 }
+
+/** Whether a stop that is noticed during this job may be the agent's own. Chores leave the server running. */
+export function mayStopServer(job: DataJob | undefined): boolean {
+  return job !== undefined && job.kind !== "upkeep" && job.kind !== "unblock";
+}

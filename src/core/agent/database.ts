@@ -26,7 +26,7 @@ import type { StepKey, StepOutcome } from "../model/state.js";
 import type { AgentContext } from "./agent-context.js";
 import { Confirmations } from "./confirmations.js";
 import type { HookOrder } from "./contract.js";
-import { choresOf } from "./data-chores.js";
+import { choresOf, mayStopServer } from "./data-chores.js";
 import type { DataJob } from "./data-job.js";
 import { checkedOutcome, DataJobs } from "./data-jobs.js";
 import { DataWrites, waitForStandby } from "./data-writes.js";
@@ -291,7 +291,7 @@ export class Database {
     // A site's leader gives up by itself if its promotion takes long, as while the witnesses wait for a standby.
     const isUnevaluated = this.#followers === null && this.#check.behind === undefined;
     const hasGivenUp = member === "leader" && (this.#reply === null || this.#isSource) && isUnevaluated;
-    const isByOthers = before !== UNREAD && this.#jobs.running === undefined && !hasGivenUp;
+    const isByOthers = before !== UNREAD && !mayStopServer(this.#jobs.running) && !hasGivenUp;
     const isRunning = role === "primary" || role === "standby";
     this.#stopped = isRunning ? null : (this.#stopped ?? { atMonoMs: monoMs, isByOthers });
     if (isRunning) this.#jobs.forget("start");
