@@ -1,9 +1,10 @@
 /** What replication does not carry, and settings that somebody else changes, against real servers. */
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../src/io/limits/databases.js";
 import { Session } from "../../../src/kinds/databases/mysql/session.js";
+import { exec } from "../../e2e/harness/data/mysql-instance.js";
 import { until } from "../../support/until.js";
 import { alone, paired, type Site } from "./mysql.fixture.js";
 
@@ -123,4 +124,32 @@ paired("differences and changed settings are repaired or named", async ({ a, b }
   await a.kill();
   await b.lead();
   await b.must({ kind: "verify" });
+});
+
+alone("with readOnlyFile, only a managed server starts read-only", async ({ a }) => {
+  const readOnlyFile = `${a.keys.config}.pointsman`;
+  const own = readFileSync(a.keys.config, "utf8").replace(/^(super_)?read_only=ON$/m, "");
+  writeFileSync(a.keys.config, `${own}!include ${readOnlyFile}\n`);
+  a.config = { ...a.config, readOnlyFile };
+  await a.reopen();
+  const startsWritable = async (): Promise<boolean> => {
+    await a.kill();
+    await a.start();
+    return a.isWritable();
+  };
+  await a.reads(({ role }) => role === "primary");
+  assert.doesNotMatch(await a.faults(), /start writable/);
+  assert.equal(await startsWritable(), true);
+
+  // The lease ends before the first job has run.
+  await exec(a.database.stopCommand);
+  assert.equal(await startsWritable(), false);
+  await a.lead();
+  rmSync(readOnlyFile);
+  assert.match(await a.upkeep(), /starts read-only again/);
+  assert.equal(await startsWritable(), false);
+
+  await a.lead();
+  assert.match(await a.must({ kind: "release" }), /starts writable/);
+  assert.equal(await startsWritable(), true);
 });

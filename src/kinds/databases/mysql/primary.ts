@@ -167,9 +167,14 @@ export function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<
   });
 }
 
-/** The option file is the operator's, so the agent cannot make the server start writable. */
+/** The agent removes only its own `readOnlyFile`: the other option files are the operator's. */
 export async function release(server: Server, signal: AbortSignal): Promise<string> {
   const { name, readOnly } = server.dialect;
   if ((await server.mark()).role === "held") await open(server, signal);
+  if (server.config.readOnlyFile !== undefined) {
+    if (!(await server.state(signal)).isWritable) return `${name} stays read-only`;
+    await server.allowWritableStart();
+    if (!(await server.startsReadOnly())) return `${name} starts writable`;
+  }
   return `${name} keeps its role, and starts read-only until you remove \`${readOnly}\` from its option file`;
 }
