@@ -149,6 +149,7 @@ scene(
       assert.equal(await invocations(), before);
       assert.equal(await on.unansweredMs({ fromMs, toMs: clockMs() }), 0);
       assert.deepEqual((await on.status("c")).groups, []);
+      assert.match(await sites.type(0, "leave", GROUP, "--yes"), /shop left Pointsman earlier/);
     });
     await act(t, "a rollback does not bring the group back", async () => {
       const version = (await on.status("c")).configVersion ?? 0;

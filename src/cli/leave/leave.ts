@@ -48,7 +48,7 @@ export async function leave(named: readonly string[], options: LeaveOptions, cli
     const ids = preview.groups.map(({ group }) => group);
     if (ids.length === 0) {
       if (json) cli.json({ changed: false, removed: false, ...preview });
-      return say("No group is left to leave.");
+      return say(named.length === 0 ? "No group is configured." : `${listed(named)} left Pointsman earlier.`);
     }
     const stored = await client.getConfig({ withDocument: true, linearizable: true });
     const isInFiles = stored.source === "files";

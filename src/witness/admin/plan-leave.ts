@@ -3,7 +3,7 @@ import { type AdminRequest, type AdminResponse, type Refusal, refuse } from "../
 import { type ClusterConfig, findGroup } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import { siteInGroup } from "../../core/model/lease.js";
-import { type HostLeavePlan, leaveOf, roleIn } from "../../core/model/leave.js";
+import { anyGroup, type HostLeavePlan, leaveOf, roleIn } from "../../core/model/leave.js";
 import { LEAVE_VERSION, logVersionOf } from "../../core/model/log-version.js";
 import type { State } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
@@ -42,7 +42,10 @@ export async function planLeave(
   if (confirmed.kind === "refused") return confirmed;
   const state = backend.state();
   const { config } = state;
-  const unknown = query.groups.find((id) => lookup(state.groups, id) === undefined);
+  // A command that was interrupted at its very end may be repeated too.
+  const isKnown = (id: string): boolean =>
+    Object.hasOwn(state.groups, id) || anyGroup(state, id)?.leave !== undefined;
+  const unknown = query.groups.find((id) => !isKnown(id));
   if (config === null || unknown !== undefined) return unknownGroup(config, unknown ?? "");
   if (logVersionOf(state) < LEAVE_VERSION)
     return refuse(
