@@ -26,3 +26,4 @@ export type {
   WatchMessage as WatchEvent,
 } from "./protocol/admin/wire.js";
 export type { ConfigReport, ConfigTrial, ServiceEffect } from "./protocol/admin/wire-config.js";
+export type { LeavePreview } from "./protocol/admin/wire-leave.js";

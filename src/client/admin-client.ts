@@ -47,6 +47,7 @@ import {
   configQuery,
 } from "../protocol/admin/wire-config.js";
 import type { JoinDelivery, JoinRequest, RelayJoinRequest } from "../protocol/admin/wire-join.js";
+import { type LeavePreview, leaveQuery, type PlanLeaveQuery } from "../protocol/admin/wire-leave.js";
 import type { MessageCodec } from "../protocol/protobuf/codec.js";
 import { type Answered, type AnswerOf, ask, expectKind } from "./ask.js";
 import { type BeatResult, sendBeat } from "./beat.js";
@@ -90,6 +91,8 @@ type WitnessWork<T> = (witness: AdminConnection, deadline: Deadline) => Promise<
 const TOKEN_LIFETIME_MS = 365 * 24 * 3_600_000;
 /** Longer than a witness waits for any receiver. Unit: ms. */
 const NOTIFY_TEST_MS = 65_000;
+/** Longer than a witness waits for its agents. Unit: ms. */
+const PLAN_LEAVE_MS = 40_000;
 
 export class AdminClient {
   readonly #settings: Settings;
@@ -206,6 +209,19 @@ export class AdminClient {
   /** Aborts the running switch, if it can still be undone. */
   async abort(request: RequestOf<"abort", "reason">): Promise<AcceptedResponse> {
     return this.#change("abort", { reason: "" }, request);
+  }
+
+  /** Asks each agent what leaving would do on its host. Without `groups`, for all groups. Changes nothing. */
+  async planLeave(request: Partial<PlanLeaveQuery> = {}): Promise<LeavePreview> {
+    const { groups = [] } = fieldsOf("planLeave", request);
+    if (!Array.isArray(groups)) throw usage("groups is not an array of names");
+    const query = valid(readQuery(leaveQuery, leaveQuery.encode({ groups })));
+    return this.#ask((witness) => witness.planLeave(query, PLAN_LEAVE_MS));
+  }
+
+  /** Begins to take the `groups` of a preview out of Pointsman. It cannot be undone. */
+  async leave(request: RequestOf<"leave", "off">): Promise<AcceptedResponse> {
+    return this.#change("leave", { off: [] }, request);
   }
 
   /** Makes another witness the leader. Moves no group. */

@@ -30,8 +30,6 @@ export interface LeaveOptions extends ChangeOptions {
   readonly wait: number;
 }
 
-/** Longer than a witness waits for its agents. Unit: ms. */
-const PREVIEW_MS = 40_000;
 const POLL_MS = 200;
 
 export async function leave(named: readonly string[], options: LeaveOptions, cli: Cli): Promise<void> {
@@ -42,9 +40,7 @@ export async function leave(named: readonly string[], options: LeaveOptions, cli
     );
   const say = (text: string): void => (json ? undefined : cli.out(text));
   await withClient(options, cli.note, async (client) => {
-    const { answer: preview } = await client.withWitness((witness) =>
-      witness.planLeave({ groups: named }, PREVIEW_MS),
-    );
+    const preview = await client.planLeave({ groups: named });
     const ids = preview.groups.map(({ group }) => group);
     if (ids.length === 0) {
       if (json) cli.json({ changed: false, removed: false, ...preview });
@@ -61,7 +57,7 @@ export async function leave(named: readonly string[], options: LeaveOptions, cli
         : say("dry run: nothing was changed");
     await confirm(preview, options, cli);
     const groups = preview.groups.map(({ group, epoch }) => ({ group, epoch }));
-    await client.write({ kind: "leave", groups, off, by });
+    await client.leave({ groups, off, by });
     await untilLeft(client, ids, Deadline.in(options.wait), cli);
     if (!isInFiles) await removeGroups(client, ids, by);
     if (json) cli.json({ changed: true, removed: !isInFiles, ...preview });

@@ -27,6 +27,8 @@ const ROLES: Readonly<Record<string, CallerRole | null>> = {
   TestNotify: "operator",
   Beat: "heartbeat",
   Takeover: "admin",
+  PlanLeave: "admin",
+  Leave: "admin",
   AddMember: "admin",
   PromoteMember: "admin",
   RemoveMember: "admin",

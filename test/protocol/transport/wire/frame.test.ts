@@ -144,6 +144,12 @@ const unnamed: fc.Arbitrary<WriteRequest> = fc.oneof(
     discard: fc.constant(true),
     by: text,
   }),
+  fc.record({
+    kind: fc.constant("leave"),
+    groups: fc.array(fc.record({ group: text, epoch: fc.nat().map(epoch) })),
+    off: fc.array(text),
+    by: text,
+  }),
   fc.record({ kind: fc.constant("transfer"), to: text.map(witnessId) }),
   fc.record({
     kind: fc.constant("member_add"),
