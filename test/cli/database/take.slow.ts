@@ -117,3 +117,38 @@ scene(
     await b.run(`systemctl is-active ${unit}`);
   },
 );
+
+scene(
+  "MariaDB",
+  "an existing replica keeps running, and is not taken for the primary",
+  async (a, b, { port }) => {
+    await a.take(port, "yes");
+    const password = a.read(SECRET).trim();
+    b.write("/etc/mysql/mariadb.conf.d/60-shop.cnf", "[mysqld]\nserver_id = 7\n");
+    const source = `MASTER_HOST = '10.0.1.1', MASTER_USER = 'pointsman', MASTER_PASSWORD = '${password}'`;
+    await b.run(`systemctl restart mariadb; mariadb -e "CHANGE MASTER TO ${source}; START REPLICA"`);
+    await until("it has the accounts", () => b.run(`mariadb -e "SHOW GRANTS FOR pointsman@'10.0.2.1'"`));
+    const output = await b.take(port, password, "yes");
+    assert.match(output, /RESTART/);
+    assert.doesNotMatch(output, /MOVE|server_id/);
+    await a.run("mariadb -e 'SET GLOBAL read_only = ON'");
+    await assert.rejects(b.take(port), /site a is meant to serve, but/);
+  },
+);
+
+scene("Valkey", "with the default user off, the agent gets its own", async (a, b, { port, unit }) => {
+  const file = "/etc/valkey/shop.conf";
+  await a.run(`echo 'user default off' >> ${file}; systemctl restart ${unit}`);
+  const refusal = await until("it asks for a user", () =>
+    a.take(port).then(
+      () => null,
+      ({ message }) => /add `(user .*?)`/.exec(message),
+    ),
+  );
+  await a.run(`echo '${refusal[1]}' >> ${file}; systemctl restart ${unit}`);
+  assert.equal(blockIn(await until("it answers", () => a.take(port, "yes")))["user"], "pointsman");
+  assert.equal(blockIn(await b.take(port, a.read(SECRET).trim(), "yes"))["user"], "pointsman");
+  // As a replica, it stays.
+  await b.run(`systemctl start ${unit}`);
+  assert.doesNotMatch(await until("it answers", () => b.take(port)), /These lines/);
+});
