@@ -15,6 +15,7 @@ import { unitFaults } from "../../agent/host/database-units.js";
 import { describeWatch, findProcess } from "../../agent/host/find-process.js";
 import { serviceWarnings } from "../../agent/host/service-warnings.js";
 import { servicesOf } from "../../agent/host/services.js";
+import { withoutLeft } from "../../agent/leave/record.js";
 import { loadMembers } from "../../agent/members-file.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupResources, HostConfig, ProcessWatch } from "../../config/host-config.js";
@@ -66,7 +67,7 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
     const nothing = { agent: null, site: null, host: [], witnesses: [], groups: [] };
     return { ok: false, file, errors: loaded.errors, ...nothing };
   }
-  const { config } = loaded;
+  const config = withoutLeft(loaded.config);
   const tls = await openAgentTls(config, SILENT);
   const stops: GroupStop[] = [];
   const [found, witnesses, listen] = await Promise.all([
