@@ -123,6 +123,29 @@ for (const [name, database] of Object.entries(LAB_DATABASES)) {
         await b.shows("status", /ready: would fail over to a/);
         for (const host of [a, b]) await has(host, `${rows}`);
       });
+      await act(t, "after leaving and a purge, only site b takes writes, also after a reboot", async () => {
+        const first = Number(await b.run(count));
+        const rows = `row=${first}; until [ -e /tmp/left ]; do row=$((row + 1)); echo "${insert}"; sleep 0.02; done`;
+        const writer = c.type(`{ ${rows}; echo $row > /tmp/rows; } | ${client}`);
+        await until("it writes", () => b.run(`${count} | grep -vx ${first}`));
+        const said = await b.type("pointsman leave --all --yes").succeeds();
+        t.diagnostic(said);
+        for (const host of [a, b]) {
+          await until("the agent ends", () => !host.hasProcesses("pointsman-agent.service"));
+          assert.doesNotMatch(await host.run("dpkg --purge pointsman"), /fence/);
+          assert.equal(await host.run("nft list tables; find /etc/systemd -name '*pointsman*'"), "");
+        }
+        await c.run("touch /tmp/left");
+        await writer.succeeds();
+        for (const host of [a, b]) await host.reboot();
+        await b.run(/ip address replace .*/.exec(said)?.[0] ?? assert.fail(said));
+        const last = Number(c.read("/tmp/rows")) + 1;
+        await write(last);
+        for (const host of [a, b]) await has(host, `${last}`);
+        const atStandby = `row=0; echo "${insert}" | ${client.replace(VIP, "10.1.0.10")}`;
+        await assert.rejects(c.run(atStandby));
+        assert.equal(await a.run(count), `${last}`);
+      });
     }),
   );
 }
