@@ -1,15 +1,15 @@
 /**
  * The programs that only the fence of `ports` keeps from serving at a standby, such as a web server.
  *
- * No firewall rule stays, so each is stopped and disabled. One that may also serve another group is never stopped: the
- * operator must close the port in its own configuration first. A database stays, because it is read-only.
+ * No firewall rule stays, so each is stopped and disabled. One that also listens on other ports is never stopped,
+ * because those may belong to a service that this agent does not know: the operator decides. A database stays, because
+ * it is read-only.
  */
 import type { GroupResources } from "../../config/host-config.js";
 import { splitHostPort } from "../../io/net/host-port.js";
 import { otherStarters, property, shutDown, withTriggers } from "./boot-links.js";
-import { groupsOf, type LeavePlan, type Leaving } from "./contract.js";
+import type { LeavePlan, Leaving } from "./contract.js";
 import { findListeners, type Listener } from "./listeners.js";
-import { leftGroups } from "./record.js";
 
 interface Survey extends Pick<LeavePlan, "steps" | "warnings" | "obstacles"> {
   readonly units: readonly string[];
@@ -40,8 +40,6 @@ async function survey(leaving: Leaving, resources: GroupResources): Promise<Surv
   const { config, together } = leaving;
   const isStandby = (name: string): boolean =>
     together.some((one) => one.group === name && one.role === "standby");
-  const served = [...leftGroups(config)].flatMap(([name, { role }]) => (role === "standby" ? [] : name));
-  const staying = [...groupsOf(config).filter((name) => !isStandby(name)), ...served];
   const listeners = await findListeners();
   const fenced = listeners.filter((one) => wouldServe(one, resources));
   const [steps, obstacles, units]: [string[], string[], string[]] = [[], [], []];
@@ -56,15 +54,13 @@ async function survey(leaving: Leaving, resources: GroupResources): Promise<Surv
       (one) => one.unit === unit && !config.groups.some((it) => isStandby(it.group) && isFenced(one, it)),
     );
     const ports = [...new Set(others.map((one) => one.port))].join(", ");
-    if (others.length > 0 && staying.length > 0)
+    if (others.length > 0)
       obstacles.push(
-        `${unit} would serve clients on port ${port} at this standby, but cannot be stopped, because it also listens on ${ports}, perhaps for ${staying.join(" or ")}: remove port ${port} from its configuration on this host, and reload it`,
+        `${unit} would serve clients on port ${port} at this standby, but also listens on ${ports}, perhaps for another service: remove port ${port} from its configuration on this host and reload it, or run \`systemctl disable --now ${unit}\``,
       );
     else {
       units.push(unit, ...(unit.endsWith(".socket") ? await property(unit, "Triggers") : []));
-      steps.push(
-        `stop and disable ${unit}, which would serve clients${ports && `; that also closes port ${ports}`}`,
-      );
+      steps.push(`stop and disable ${unit}, which would serve clients`);
     }
   }
   const all = await withTriggers(units);

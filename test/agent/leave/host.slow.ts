@@ -175,7 +175,10 @@ onHost("a primary serves without a gap, and after a reboot, even if its entry is
   assert.match(await host.run("pointsman agent units"), /shop has left Pointsman/);
 
   const refused = await host.call<LeavePlan>("describe", "api", as("standby", "api"));
-  assert.match(refused.obstacles.join(), /nginx.service .* also listens on 8081, perhaps for shop/);
+  assert.match(
+    refused.obstacles.join(),
+    /nginx.service .* also listens on 8081, perhaps for another service/,
+  );
   assert.match(await host.call("release", "api", as("standby", "api")), /remove port 8082/);
   assert.deepEqual([await host.failures(8081), await host.failures(8082)], [0, 1]);
   host.serve([8081]);
@@ -188,6 +191,11 @@ onHost("a primary serves without a gap, and after a reboot, even if its entry is
 onHost("a standby starts nothing, now or after a reboot", async (host) => {
   await host.start(SHOP + API, "");
   const both = as("standby", "shop", "api");
+  host.serve([8081, 8082, 80]);
+  await host.run("systemctl restart nginx");
+  assert.match((await host.call<LeavePlan>("describe", "api", both)).obstacles.join(), /also listens on 80,/);
+  host.serve([8081, 8082]);
+  await host.run("systemctl restart nginx");
   host.write("/etc/network/interfaces", `iface vip0 inet static\n  address ${VIP}/24\n`);
   await host.addUnits({
     "app.service": `[Unit]\nWants=worker.service\nRequires=pointsman-fence.service\n[Service]\nExecStart=/bin/sleep infinity\n${WANTED}`,
