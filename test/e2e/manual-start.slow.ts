@@ -1,4 +1,4 @@
-/** Types the commands of docs/start on the lab's machines; first-cluster.slow.ts and add-leave.slow.ts have the rest. */
+/** Types the commands of docs/start in the lab; first-cluster.slow.ts and add-leave.slow.ts have the rest. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";

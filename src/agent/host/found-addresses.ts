@@ -1,4 +1,4 @@
-/** Signs that this host serves a group already: virtual addresses that somebody else has added, and running services. */
+/** Signs that this host serves a group already: addresses that somebody else has added, and running services. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { GroupResources } from "../../config/host-config.js";

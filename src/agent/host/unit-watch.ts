@@ -1,4 +1,4 @@
-/** Whether a unit counts as running. A restart that systemd makes by design is not a failure, unless it keeps crashing. */
+/** Whether a unit counts as running. A restart by systemd is not a failure, unless the unit keeps crashing. */
 import type { ProcessWatch } from "../../config/host-config.js";
 import type { Found } from "./contract.js";
 import { isActive, isRestarting, spanMs, type Unit } from "./systemctl.js";
@@ -7,7 +7,7 @@ import { isActive, isRestarting, spanMs, type Unit } from "./systemctl.js";
 const CRASHES_MAX = 3;
 /** A run of this length ends a row of crashes. Unit: ms. */
 const STABLE_MS = 60_000;
-/** The time limit for a restart, beyond the unit's own pause after a clean exit. It is systemd's default for a start. */
+/** The time limit for a restart, beyond the unit's pause after a clean exit: systemd's default for a start. */
 const RESTART_MS_MAX = 90_000;
 
 export const WATCHED_PROPERTIES = [

@@ -10,6 +10,7 @@ import { test } from "node:test";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../../sim/document.js";
 import { ANYWHERE } from "../../../sim/world/network.js";
 import { World } from "../../../sim/world.js";
+import { withServices } from "../../../src/agent/host/found-addresses.js";
 import { epoch, logIndex, nodeId, siteId, witnessId } from "../../../src/core/base/ids.js";
 import { AgentWatch } from "../../../src/core/health/agent-watch.js";
 import { HostSilence } from "../../../src/core/health/host-silence.js";
@@ -494,4 +495,13 @@ test("a refused secret is recognised, and a truncated path is not taken for the 
   assert.deepEqual(results.map(legacy.namedLocalFile), [local, local, undefined]);
   for (let length = 1; length < withErrors.length; length++)
     assert.equal(legacy.namedLocalFile(oneLine(withErrors, length)) ?? local, local);
+});
+
+test("running services are told from addresses in what an agent has found", async () => {
+  const services = new Map(["alone", "both"].map((name) => [name, { runWithoutLease: async () => true }]));
+  const address = "has 10.50.0.10 on eth1";
+  const { alone = "", both = "" } = await withServices({ both: address }, services as never);
+  assert.equal(alone, legacy.SERVICES_FOUND);
+  assert.deepEqual([alone, both, address].map(legacy.isSignOfServices), [true, false, false]);
+  assert.deepEqual([alone, both, address].map(legacy.mentionsServices), [true, true, false]);
 });

@@ -11,7 +11,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { removeDirectory, temporaryDirectory } from "../../../support/directories.js";
-import type { Mail } from "../../../support/mail-server.js";
 import { startNameServer, testKey } from "../../../support/name-servers.js";
 import { NetLab } from "../../../support/netns.js";
 import { until } from "../../../support/until.js";
@@ -31,6 +30,7 @@ import {
 } from "./addresses.js";
 import { Customer, linesOf } from "./customer.js";
 import { Machine, ROUTER } from "./machine.js";
+import type { LoggedMail } from "./mail.js";
 import type { Visit } from "./visitor.js";
 
 export interface LabOptions {
@@ -151,7 +151,7 @@ export class Lab {
     this.#net.run(ROUTER, "nsupdate", ["-y", `hmac-sha256:pointsman:${this.secret}`], { input });
   }
 
-  mails(): readonly Mail[] {
+  mails(): readonly LoggedMail[] {
     return this.#lines("mail.log").map((line) => JSON.parse(line));
   }
 

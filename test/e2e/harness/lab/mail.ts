@@ -1,8 +1,10 @@
 /** The lab's mail server: `node mail.js DIRECTORY`. It appends each mail to mail.log, as JSON. */
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
-import { startMailServer } from "../../../support/mail-server.js";
+import { type Mail, startMailServer } from "../../../support/mail-server.js";
 import { MAIL_SERVER } from "./addresses.js";
+
+export type LoggedMail = Mail & { readonly at: string };
 
 const [directory = ""] = process.argv.slice(2);
 const { mails } = await startMailServer(directory, { authOptional: true }, MAIL_SERVER);
