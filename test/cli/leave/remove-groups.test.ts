@@ -8,6 +8,7 @@ import type { ClusterConfig } from "../../../src/core/model/config.js";
 
 const DOCUMENT = `cluster: shop
 version: 1
+sites: [a, b]
 witnesses:
   w-a: { site: a, peer: 127.0.0.1:7400, admin: 127.0.0.1:7401 }
 notify:
