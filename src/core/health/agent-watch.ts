@@ -163,13 +163,13 @@ export class AgentWatch {
     return this.observations[this.#watched?.places.get(target) ?? -1];
   }
 
-  /** Every agent that has ever reported here, sorted by name. */
+  /** Every agent that has ever reported here, sorted by name. A group that has left it is no longer one of its own. */
   contacts(monoMs: number): readonly AgentHeard[] {
     return [...this.#heard.values()]
       .map(({ atMonoMs, report }) => ({
         agent: report.agent,
         ageMs: Math.max(0, Math.round(monoMs - atMonoMs)),
-        groups: report.groups.map(({ group, serving, trouble, running, ungated, data }) => ({
+        groups: heldGroups(report).map(({ group, serving, trouble, running, ungated, data }) => ({
           group,
           serving,
           trouble,
@@ -337,4 +337,9 @@ function placeOf(agent: string, group: string): string {
 
 function evidence(kind: Evidence["kind"], text: string): Evidence {
   return { kind, text, count: 1, falseAlarm: null, rttMs: null, loss: null };
+}
+
+function heldGroups({ groups, left = [] }: AgentReport): AgentReport["groups"] {
+  const gone = new Set(left.flatMap(({ group, isDone }) => (isDone ? group : [])));
+  return groups.filter(({ group }) => !gone.has(group));
 }

@@ -28,6 +28,16 @@ test("a report that was overtaken on another connection does not take back what 
   assert.equal(opinion(), "up", "a new incarnation counts anew");
 });
 
+test("an agent no longer has a group that has left it, so that the group can be added there again", () => {
+  const watch = new AgentWatch();
+  const groupsAfter = (seq: number, isDone: boolean): unknown => {
+    watch.onReport({ ...report(seq, null), left: [{ group: "shop", role: "primary", isDone }] }, 0);
+    return watch.contacts(0)[0]?.groups.map(({ group }) => group);
+  };
+  assert.deepEqual(groupsAfter(1, false), ["shop"]);
+  assert.deepEqual(groupsAfter(2, true), []);
+});
+
 test("the silence of an agent counts from when the document names it, and not from before", () => {
   const watch = new AgentWatch();
   watch.evaluate(document, 0);
