@@ -5,7 +5,8 @@
  * service as it was. A repeated run finds the group, and only does what is left.
  */
 import type { AdminClient } from "../../client/admin-client.js";
-import { findGroup } from "../../core/model/config.js";
+import type { StatusReport } from "../../core/model/admin.js";
+import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { agentsAt } from "../../core/model/lease.js";
 import { formatDuration } from "../../schema/values.js";
 import type { Cli } from "../../text/terminal.js";
@@ -19,6 +20,7 @@ import { QUESTIONS } from "../setup/questions.js";
 import { parseUnits } from "../setup/unit-list.js";
 import { applyGroup, stopMsFor } from "./apply-group.js";
 import { askGroup, type GroupOptions } from "./ask-group.js";
+import { earlierConfigs } from "./former-agents.js";
 import { groupMoving } from "./neighbours.js";
 
 export type AddOptions = GroupOptions & Omit<InviteOptions, "site" | "name" | "replace">;
@@ -61,7 +63,7 @@ async function findOrAdd(
   options: AddOptions,
   cli: Cli,
 ): Promise<Added> {
-  const { config } = await viewOf(client);
+  const { config, status } = await viewOf(client);
   if ((await client.getConfig()).source === "files")
     throw new CliError(
       EXIT.refused,
@@ -74,21 +76,31 @@ async function findOrAdd(
     const move = await prompter.ask({ ...QUESTIONS.move, flag: "the name", text }, undefined, wanted);
     const begun = groupMoving(config, move);
     if (begun !== undefined) {
-      cli.note(`Group ${begun.id} has ${move} already; change its settings with \`pointsman config apply\`.`);
       const units = await prompter.ask(
         { flag: "--units", text, parse: parseUnits },
         "",
         options.units ?? "none",
       );
+      requireContinuable(begun, status, units, options);
+      cli.note(`Group ${begun.id} has ${move} already; change its settings with \`pointsman config apply\`.`);
       return { id: begun.id, move, changed: false, units };
     }
     // Before the questions, where it is certain that invitations are needed.
     if (move.includes("/")) await inspectCluster(client, options);
-    const group = await askGroup(move, { config, options, prompter }, cli);
+    const group = await askGroup(
+      move,
+      { config, earlier: await earlierConfigs(client), options, prompter },
+      cli,
+    );
     const { id, agents, units } = group;
     if (agents !== undefined) await inspectCluster(client, options);
     await applyGroup(client, group, options, cli);
     cli.note(`Added ${id}. It is only observed: nothing changes until you enable it.`);
+    for (const name of agents?.values() ?? [])
+      if (isHeard(status, name, id))
+        cli.note(
+          `warning: agent ${name} still has an earlier ${id} in its file, and keeps those addresses, ports and units. To replace them, run \`pointsman leave ${id}\`, and add it again.`,
+        );
     if (agents === undefined)
       cli.note(
         "There is no fence: without agents, a site that is cut off keeps serving the clients that reach it.",
@@ -101,6 +113,39 @@ async function findOrAdd(
   } finally {
     prompter.close();
   }
+}
+
+/** A repeated run changes no setting, so it must not seem to protect what the group does not. */
+function requireContinuable(
+  { id, fence, data }: GroupConfig,
+  status: StatusReport,
+  units: readonly string[],
+  { loss }: AddOptions,
+): void {
+  const state = status.groups.find(({ group }) => group.id === id)?.group;
+  if (state?.leave !== undefined)
+    throw new CliError(
+      EXIT.refused,
+      "not_eligible",
+      `${id} is leaving Pointsman: finish \`pointsman leave ${id}\`, then repeat this command`,
+    );
+  const hasUnits = fence.kind === "agent" && fence.stopMs !== undefined;
+  const [flag, guide] =
+    units.length > 0 && !hasUnits
+      ? ["--units", "services"]
+      : loss !== undefined && data === undefined
+        ? ["--loss", "databases"]
+        : [];
+  if (flag === undefined) return;
+  const remedy =
+    state?.mode === "observe"
+      ? `run \`pointsman leave ${id}\`, then repeat this command`
+      : `see docs/guides/${guide}.md`;
+  throw new CliError(
+    EXIT.refused,
+    "config_conflict",
+    `${id} was added without ${flag}, and this command changes no group: ${remedy}`,
+  );
 }
 
 async function inviteAgent(

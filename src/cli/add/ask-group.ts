@@ -13,6 +13,7 @@ import { ETC } from "../setup/options.js";
 import { type Prompter, reasonOf, refuse } from "../setup/prompt.js";
 import { ADDING, QUESTIONS, requireCounts, type ServiceOptions } from "../setup/questions.js";
 import { parseUnits, UNITS_QUESTION } from "../setup/unit-list.js";
+import { lastAgentOf } from "./former-agents.js";
 import { agentsOf, siteOfHost } from "./neighbours.js";
 
 export interface GroupOptions extends ServiceOptions {
@@ -30,6 +31,8 @@ export interface NewGroup extends Service {
 
 interface Asking {
   readonly config: ClusterConfig;
+  /** The versions before `config`, the newest first. */
+  readonly earlier: readonly ClusterConfig[];
   readonly options: GroupOptions;
   readonly prompter: Prompter;
 }
@@ -101,7 +104,7 @@ function askId({ config, options, prompter }: Asking, move: string): Promise<str
 
 /** Asks only where the configuration does not tell whether the host has an agent. */
 async function askAgents(
-  { config, options, prompter }: Asking,
+  { config, earlier, options, prompter }: Asking,
   group: string,
   { sites }: Service,
 ): Promise<ReadonlyMap<string, string>> {
@@ -111,8 +114,9 @@ async function askAgents(
     sites.map(({ id }) => id),
   );
   const agents = new Map<string, string>();
+  const configs = [config, ...earlier];
   for (const [at, { id, hosts }] of sites.entries()) {
-    const [here, atSite] = [agentsOf(config, id, hosts), agentsOf(config, id)];
+    const atSite = [...new Set(configs.flatMap((one) => agentsOf(one, id)))];
     const parse = (text: string): string => {
       const name = QUESTIONS.cluster.parse(text);
       const isElsewhere = config.sites.some(
@@ -123,7 +127,7 @@ async function askAgents(
         : name;
     };
     const text = `Agent on ${listed(hosts)}: ${atSite.join(", ")}, or a name for a new one?`;
-    const certain = atSite.length === 0 ? id : here.length === 1 ? here[0] : undefined;
+    const certain = atSite.length === 0 ? id : lastAgentOf(configs, id, hosts);
     agents.set(
       id,
       await prompter.ask({ ...ADDING.agents, text, parse }, `${group}-${id}`, given?.[at] ?? certain),

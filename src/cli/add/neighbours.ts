@@ -1,5 +1,7 @@
 /** What the groups of a running cluster say about a new service: where its hosts are, and which agents they have. Pure. */
+import { isIPv6 } from "node:net";
 import { siteId } from "../../core/base/ids.js";
+import { ipv6Hex } from "../../core/base/ipv6.js";
 import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
 import { agentsAt } from "../../core/model/lease.js";
 import type { HostPort } from "../../io/net/host-port.js";
@@ -8,11 +10,12 @@ import { checkedAt, endpointsOf, guardedOf } from "../join/guarded.js";
 
 /** The group that moves this name or virtual address. */
 export function groupMoving({ groups }: ClusterConfig, move: string): GroupConfig | undefined {
-  const [name] = move.split("/");
+  const [name = ""] = move.split("/");
+  const plain = (host: string): string => (isIPv6(host) ? ipv6Hex(host) : host);
   return groups.find(({ sites, client }) =>
     name === move
       ? sites.some(({ records }) => records.some((record) => record.name === name))
-      : endpointsOf(client?.probe).some(({ host }) => host === name),
+      : endpointsOf(client?.probe).some(({ host }) => plain(host) === plain(name)),
   );
 }
 

@@ -42,7 +42,11 @@ export function notReady(...problems: readonly string[]): CliError {
   return new CliError(EXIT.unavailable, "machine_not_ready", lines.join("\n"));
 }
 
-export function occupied(path: string, whose: string): CliError {
-  const message = `${path} belongs to ${whose}, and nothing was changed. Is this the right machine? If that is no longer in use, move it away and repeat the command`;
+export function occupied(
+  path: string,
+  whose: string,
+  remedy = "If that is no longer in use, move it away and repeat the command",
+): CliError {
+  const message = `${path} belongs to ${whose}, and nothing was changed. Is this the right machine? ${remedy}`;
   return new CliError(EXIT.refused, "file_exists", message);
 }

@@ -40,7 +40,9 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
     throw joinError(
       "cannot_invite",
       `agent ${name} is silent, and its host may still be serving`,
-      `power that host off for good, then give --replace ${name}`,
+      options.isPartOfAdd
+        ? `start that agent, or first replace its host with \`pointsman invite agent --replace ${name}\``
+        : `power that host off for good, then give --replace ${name}`,
     );
   const mode = status.groups.find((one) => one.group.id === group.id)?.group.mode;
   if (group.fence.kind === "none" && mode !== "observe" && ticketOf(status, group.id)?.status !== "held")
@@ -141,6 +143,8 @@ interface Choice {
 }
 
 function choose({ config, status }: View, options: AgentOptions): Choice {
+  if (config.groups.length === 0)
+    throw joinError("cannot_invite", "the cluster has no group", "`pointsman add` adds one, with its agents");
   const named = options.replace ?? options.name;
   const home = named === undefined ? null : siteOfAgent(config, named);
   if (options.replace !== undefined && home === null)

@@ -118,8 +118,7 @@ async function agentFile(
     ...(!machine.isStandard && { data: join(etc, "agent-data") }),
   };
   for (const [key, value] of Object.entries(usual)) if (!yaml.has(key)) yaml.set(key, value);
-  const owner = `agent ${yaml.get("agent") ?? yaml.get("site")} at site ${yaml.get("site")} of cluster ${yaml.get("cluster")}`;
-  if (owner !== `agent ${name} at site ${site} of cluster ${cluster}`) throw occupied(file, owner);
+  requireOwn(yaml, file, offer);
   // Witnesses may have been replaced since the file was written.
   const former = parseAgentConfig(String(yaml), file);
   const sources = await sourcesOf(offer.witnesses.flatMap(({ peers }) => peers));
@@ -140,6 +139,20 @@ async function agentFile(
   const read = parseAgentConfig(text, file);
   if (read.kind === "refused") throw notReady(...read.errors.map(formatProblem));
   return { text: JSON.stringify(yaml) === written ? null : text, config: read.config };
+}
+
+function requireOwn(
+  yaml: Document,
+  file: string,
+  { cluster, name, site, groups, isObserved }: AgentOffer,
+): void {
+  const agent = `${yaml.get("agent") ?? yaml.get("site")}`;
+  const place = `site ${yaml.get("site")} of cluster ${yaml.get("cluster")}`;
+  const isHere = place === `site ${site} of cluster ${cluster}`;
+  if (isHere && agent === name) return;
+  // The host's certificate and epochs have that name too, and it may fence other groups.
+  const rename = `If so, run \`pointsman leave ${groups[0]?.group}\`, and add the service again with ${agent} in --agents`;
+  throw occupied(file, `agent ${agent} at ${place}`, isHere && isObserved ? rename : undefined);
 }
 
 /** What `ports.allow` needs for these witnesses. The word does not cover those that have host names. */

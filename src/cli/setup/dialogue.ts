@@ -267,7 +267,7 @@ async function preflight({ move, say }: Talk, sites: readonly Site[], route: Set
   const fatal = faults.find(({ step }) => step === "route");
   if (fatal?.code === "stale_epoch" || (fatal?.code === "foreign_change" && namesEpochRecord(fatal)))
     throw usage(
-      `another cluster has managed ${move}. If that is gone for good, delete the record _pointsman.${move} TXT`,
+      `another cluster has managed ${move}, or it has left this one. If no cluster manages it any more, delete the record _pointsman.${move} TXT`,
     );
   if (fatal !== undefined) refuse(`A failover would fail: ${fatal.message}.`);
   say(`The key may update ${move}.`);

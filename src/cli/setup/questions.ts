@@ -234,8 +234,11 @@ function parseService(target: string): Service {
 
 function parseMoved(text: string): string {
   const moved = text.toLowerCase().replace(/\.$/, "");
-  const [head = "", prefix] = moved.split("/");
-  const isFine = isIP(head) === 0 ? isHostName(moved) && moved.includes(".") : /^\d+$/.test(prefix ?? "");
+  const [, head = "", prefix = ""] = /^([^/%]*)\/(\d+)$/.exec(moved) ?? [];
+  const isFine =
+    isIP(head) === 0
+      ? isIP(moved) === 0 && isHostName(moved) && moved.includes(".")
+      : Number(prefix) <= (isIP(head) === 4 ? 32 : 128);
   return isFine
     ? moved
     : refuse("Give a name such as www.example.com, or an address with its prefix such as 10.0.0.10/24.");

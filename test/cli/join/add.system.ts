@@ -1,10 +1,12 @@
 /** `pointsman add` at a real witness on loopback. The hosts' side needs systemd: see test/e2e/add-leave.slow.ts. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
 import type { AgentOffer } from "../../../src/cli/join/messages.js";
+import { epoch } from "../../../src/core/base/ids.js";
 import { call, run } from "../command.js";
 import { firstWitness, printed, refused, succeeded } from "./fixture.js";
 
@@ -57,6 +59,8 @@ test("add refuses what cannot work, names the remedy, and changes nothing", asyn
   succeeded(await ask("config", "adopt"));
   const before = await shown();
   for (const [words, pattern] of [
+    [answers(port).replace("/8", "/33"), /with its prefix/],
+    [answers(port).replace("/8", "/8/8"), /with its prefix/],
     [answers(port).replace("a,b", "a,x"), /no site x, only a and b/],
     [answers(port).replace("a,b", "b,a"), /127.0.0.1 is at site a, not b/],
     [answers(port, "--name wiki --units none"), /--name <group> is "wiki".*already/],
@@ -117,4 +121,37 @@ test("a database is added without its standby, and only with --loss", async (t) 
   const { ended } = await offered(other);
   assert.match(ended.stderr, /nothing will promote its standby: --loss/);
   assert.equal(parse(await shown()).groups.db2.data, undefined);
+});
+
+test("a repeated add refuses what it would ignore, and a group that is leaving", async (t) => {
+  const { ask, line, offered, client } = await cluster(t);
+  succeeded(await ask("config", "adopt"));
+  await offered(answers(await listen(t, [A, B])));
+  refused(await run(line("127.0.0.50/8 --units worker --expires 1s")), /without --units.*leave api/);
+  refused(await run(line("127.0.0.50/8 --loss none --expires 1s")), /without --loss.*leave api/);
+  const groups = [{ group: "api", epoch: epoch(0) }];
+  await client.write({ kind: "leave", groups, off: ["web-a", "web-b"], by: "anna" });
+  refused(await run(line("127.0.0.50/8")), /api is leaving Pointsman: finish `pointsman leave api`/);
+});
+
+test("after everything has left, a host keeps its agent's name", async (t) => {
+  const { ask, at, line, inviteLine, joinLine, offered } = await cluster(t);
+  succeeded(await ask("config", "adopt"));
+  succeeded(await ask("leave", "--all", "--yes"));
+  refused(await run(inviteLine("agent", "--site", "a")), /has no group: `pointsman add`/);
+  const [here, there] = ["127.0.0.3", "127.0.0.4"];
+  const port = await listen(t, [A, B, here, there]);
+  assert.equal((await offered(answers(port))).offer.name, "web-a");
+
+  const adding = call(
+    line(
+      `127.0.0.51/8 --sites a,b --serving ${here} --standby ${there} --check ${port} --name db --units none --agents db-a,db-b`,
+    ),
+  );
+  mkdirSync(at("old"));
+  writeFileSync(at("old/agent.yaml"), "cluster: shop\nsite: a\nagent: old-a\n");
+  const joined = await run(joinLine("old", await printed(adding, /pm1_\S+/), here));
+  adding.interrupt();
+  await adding.done;
+  refused(joined, /belongs to agent old-a.*`pointsman leave db`.*old-a in --agents/);
 });
