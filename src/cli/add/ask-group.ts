@@ -139,7 +139,7 @@ async function askAgents(
 /** The DNS keys that the witnesses have, by path. */
 function keysOf({ groups }: ClusterConfig): ReadonlyMap<string, TsigKeyRef> {
   const keys = groups.flatMap(({ route }) =>
-    route.flatMap((one) => (one.kind === "rfc2136" && one.key) || []),
+    route.flatMap((one) => ("key" in one && one.key !== null && "algorithm" in one.key ? one.key : [])),
   );
   return new Map(
     keys.flatMap((key) => (key.secret.kind === "file" ? [[key.secret.path, key] as const] : [])),

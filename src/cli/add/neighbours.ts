@@ -1,4 +1,4 @@
-/** What the groups of a running cluster say about a new service: where its hosts are, and which agents they have. Pure. */
+/** What the groups of a cluster say about a new service: where its hosts are, and which agents they have. Pure. */
 import { isIPv6 } from "node:net";
 import { siteId } from "../../core/base/ids.js";
 import { ipv6Hex } from "../../core/base/ipv6.js";
