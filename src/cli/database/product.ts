@@ -59,6 +59,8 @@ export interface Product {
 }
 
 /** A mistake about which site serves must not end with the real primary moved aside. */
-export function notServing({ instance, serving }: Task): CliError {
-  return notReady(`site ${serving} is meant to serve, but its ${instance.name} is a standby or read-only`);
+export function notServing({ instance, serving, place }: Task): CliError {
+  return notReady(
+    `site ${serving} is meant to serve, but its ${instance.name} is a standby or read-only. If another site serves, run \`pointsman leave ${place.group}\`, and add it again with that site first`,
+  );
 }
