@@ -7,6 +7,7 @@ import type { DataJob } from "../core/agent/data-job.js";
 import type { DataFacts } from "../core/model/data.js";
 import type { HostFault } from "../core/model/readiness.js";
 import type { StepOutcome } from "../core/model/state.js";
+import { abortAfter } from "../io/deadline.js";
 import { replaceFile } from "../io/files.js";
 import type { Log } from "../io/log/log.js";
 import { done, failed } from "../io/outcome.js";
@@ -140,7 +141,7 @@ export class HostedDatabase {
   /** After `letGo`: gives the server this role for good. Rejects with the reason. */
   async release(role: LeaveRole): Promise<void> {
     const must = async (job: DataJob): Promise<DataFacts> => {
-      const { outcome, facts } = await this.#run(job, AbortSignal.timeout(RELEASE_MS));
+      const { outcome, facts } = await this.#run(job, abortAfter(RELEASE_MS));
       if (outcome.kind !== "done") throw new Error(`database: ${outcome.message}`);
       return facts;
     };

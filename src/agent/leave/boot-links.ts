@@ -1,4 +1,4 @@
-/** Whether systemd starts a unit at boot. `systemctl enable` alone does not cover mounts, or units without [Install]. */
+/** Whether systemd starts a unit at boot. `systemctl enable` does not cover mounts, or units without [Install]. */
 import { lstatSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { syncDirectory } from "../../io/files.js";

@@ -1,5 +1,6 @@
 /** What a departure does to a database beyond its `release` job: its unit, and what only its kind knows. */
 import type { GroupResources } from "../../config/host-config.js";
+import { abortAfter } from "../../io/deadline.js";
 import type { Database } from "../../kinds/databases/contract.js";
 import { openDatabases } from "../databases.js";
 import { hasSystemd, showUnits } from "../host/systemctl.js";
@@ -68,7 +69,7 @@ async function withDatabase<T>(
   const opened = await openDatabases({ ...config, groups: [resources] });
   const database = opened.get(resources.group) as Database;
   try {
-    return await work(database, AbortSignal.timeout(DATABASE_MS));
+    return await work(database, abortAfter(DATABASE_MS));
   } finally {
     await database.close();
   }

@@ -1,6 +1,7 @@
 /** The parts of a departure that need root's view of the host. They run in a process of their own (as-root.ts). */
 import type { AgentConfig } from "../../config/agent-file.js";
 import type { GroupResources } from "../../config/host-config.js";
+import { openBalancer } from "../../kinds/balancers/drivers.js";
 import { groupsOf, joinPlans, type LeavePlan, type Leaving } from "./contract.js";
 import { describeDatabase, releaseDatabase } from "./database.js";
 import { removeEntries } from "./file-entry.js";
@@ -48,15 +49,12 @@ function describeHooks({ role }: Leaving, { hooks }: GroupResources): Partial<Le
 function describeBalancer({ config, group }: Leaving): Partial<LeavePlan> {
   const balancer = config.balancers?.find((one) => one.group === group);
   if (balancer === undefined) return {};
-  if (balancer.kind === "nginx") return { steps: [`leave ${balancer.file} as it is`] };
+  const command = openBalancer(balancer).volatileSettings;
+  const heading =
+    "A reboot resets the balancer. Put the weights that this prints where its servers are set up:";
   return {
-    steps: [`leave the weights of IPVS service ${balancer.service[1]} as they are`],
-    settings: [
-      block(
-        "A reboot resets the weights of IPVS. Put the ones that this prints where its servers are set up:",
-        [`ipvsadm-save -n | grep -F -e '${balancer.service.join(" ")} '`],
-      ),
-    ],
+    steps: ["leave the balancer pointing where it does"],
+    settings: command === null ? [] : [block(heading, [command])],
   };
 }
 

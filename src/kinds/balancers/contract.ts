@@ -95,6 +95,8 @@ export interface Balancer {
   readonly skipsDeadServers: boolean;
   /** Whether it combines the changes of several groups, which then need not wait for each other. */
   readonly batchesChanges: boolean;
+  /** A command that prints the settings that a reboot loses; null: it loses none. */
+  readonly volatileSettings: string | null;
   /** Makes what the balancer needs before the first order. */
   prepare(): Promise<void>;
   /** `setting` null: it never took an order. `isInForce` false: the setting was lost, or never took effect. */

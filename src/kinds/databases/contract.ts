@@ -40,7 +40,7 @@ export interface DatabasePlace {
 /** What `pointsman leave` tells the operator beforehand. An obstacle includes its remedy. */
 export type LeaveNotes = Partial<Record<"steps" | "warnings" | "obstacles", readonly string[]>>;
 
-/** Opening one changes nothing, and neither do `read` and `check`. Only `whyNoWrites` and the two calls for leaving reject. */
+/** Opening one changes nothing, and neither do `read` and `check`. Only `whyNoWrites` and leaving can reject. */
 export interface Database {
   /** Called several times a second, also during a job. Answers within a second. */
   read(): Promise<DataFacts>;

@@ -54,10 +54,12 @@ export class Ipvs implements Balancer {
   readonly isTcp: boolean;
   readonly skipsDeadServers = false;
   readonly batchesChanges = false;
+  readonly volatileSettings: string;
   readonly #config: IpvsConfig;
 
   constructor(config: IpvsConfig) {
     this.#config = config;
+    this.volatileSettings = `ipvsadm-save -n | grep -F -e '${config.service.join(" ")} '`;
     this.isTcp = config.service[0] !== "-u" && config.servers.every(({ port }) => port > 0);
   }
 

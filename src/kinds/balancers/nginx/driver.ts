@@ -43,6 +43,7 @@ export class Nginx implements Balancer {
   readonly isTcp = true;
   readonly skipsDeadServers = true;
   readonly batchesChanges = true;
+  readonly volatileSettings = null;
   readonly #config: NginxConfig;
 
   constructor(config: NginxConfig) {
