@@ -86,6 +86,6 @@ export function renderLeft({ groups }: LeavePreview, isInFiles: boolean, off: re
       `Agent ${listed(off)} leaves when its host is back. Keep the witnesses and the primary's agent running until then.`,
     );
   const names = listed(groups.map(({ group }) => group));
-  const rest = `Now remove ${names} from the witnesses' files, raise \`version\`, and restart the witnesses one by one.`;
+  const rest = `Now remove ${names} from the witnesses' files (if no group stays, write \`groups: {}\`), raise \`version\`, and restart the witnesses one by one.`;
   return printable([...lines, ...(isInFiles ? [rest] : [])]).join("\n");
 }
