@@ -1,4 +1,4 @@
-/** `pointsman leave` (docs/operate/leave.md). The scene's checkers catch an overlap, a wrong order and a stray effect. */
+/** `pointsman leave` (docs/operate/leave.md). The scene's checkers catch an overlap and a wrong order. */
 import assert from "node:assert/strict";
 import { Dice } from "../../sim/dice.js";
 import type { ClusterShape } from "../../sim/document.js";

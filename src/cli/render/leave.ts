@@ -1,7 +1,9 @@
 /** What `leave` is about to do, and what is in force afterwards. */
+
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import { isZoneRoute } from "../../core/model/route.js";
 import { labelOf } from "../../kinds/routes/drivers.js";
+import { routeSpecOf } from "../../kinds/routes/specs.js";
 import { epochRecordName } from "../../kinds/routes/zone/epoch.js";
 import { recordsOf } from "../../kinds/routes/zone/records.js";
 import type { AgentLeavePreview, GroupLeavePreview, LeavePreview } from "../../protocol/admin/wire-leave.js";
@@ -49,7 +51,9 @@ function groupLines(
     return [...begun, "It has no primary, so nothing is started or stopped."];
   const at = group.sites.find((one) => one.site === site);
   const routes = group.route.flatMap((route) => {
-    if (route.kind === "haproxy")
+    const { canForget, agents } = routeSpecOf(route);
+    // An agent describes its own balancer.
+    if (canForget && agents === undefined && !isZoneRoute(route))
       return `${labelOf(route)} forgets the switch when it restarts: disable the standby's servers in its own configuration.`;
     if (!isZoneRoute(route) || at === undefined) return [];
     const names = [...new Set(recordsOf(at, route, group.route).map(({ name }) => name))];

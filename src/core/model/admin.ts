@@ -543,5 +543,6 @@ const GROUPS_NAMED_MAX = 20;
 
 /** The message of `unknown_group`. */
 export function unknownGroupText(group: string, known: readonly string[]): string {
+  if (known.length === 0) return `group ${group} is not configured, and neither is any other`;
   return `group ${group} is not configured; there are: ${shortened(known, GROUPS_NAMED_MAX)}`;
 }

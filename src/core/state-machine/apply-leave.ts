@@ -1,4 +1,5 @@
 /** `leave` and `left` (model/leave.ts), and what they mean for a new configuration. */
+import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import { type Refusal, refuse, unknownGroupText } from "../model/admin.js";
 import type { CommandOf } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
@@ -35,7 +36,7 @@ export function leaveRefusal(state: State, groups: readonly LeavingGroup[]): Ref
 
 function whyGroupStays(config: GroupConfig, { ticket, observed, routed }: GroupState): string | null {
   if (observed !== undefined) return null;
-  if (config.route.some(({ kind }) => kind === "embedded"))
+  if (config.route.some(isEmbedded))
     return "the witnesses answer for its names: first serve them from another DNS server, and take the `embedded` route out of the group";
   if (config.fence.kind !== "agent") return null;
   if (ticket.status !== "held" || ticket.unpromoted === true || (routed?.site ?? ticket.site) !== ticket.site)
