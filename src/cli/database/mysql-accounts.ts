@@ -1,5 +1,6 @@
 /** The accounts that MySQL or MariaDB lacks: one for the agent, and one for each site's host. */
 import { createHash } from "node:crypto";
+import { MARIADB } from "../../kinds/databases/mysql/mariadb.js";
 import { missingGrants } from "../../kinds/databases/mysql/proof.js";
 import type { Server } from "../../kinds/databases/mysql/server.js";
 import { quote } from "../../kinds/databases/mysql/session.js";
@@ -16,11 +17,11 @@ export async function accountLines(
   canLogIn: boolean,
   signal: AbortSignal,
 ): Promise<string[]> {
-  const { user, hosts, secretFile, kind } = server.config;
-  const identified =
-    kind === "mariadb"
-      ? `IDENTIFIED BY PASSWORD '${hashOf(await server.password())}'`
-      : "IDENTIFIED BY '$password'";
+  const { user, hosts, secretFile } = server.config;
+  const takesHash = server.dialect === MARIADB;
+  const identified = takesHash
+    ? `IDENTIFIED BY PASSWORD '${hashOf(await server.password())}'`
+    : "IDENTIFIED BY '$password'";
   const statements: string[] = [];
   for (const host of ["localhost", ...(await sitesAddresses(hosts))]) {
     const account = `${user}@${quote(host)}`;
@@ -42,7 +43,7 @@ export async function accountLines(
   }
   if (statements.length === 0) return [];
   // MySQL takes the password itself, and leaves it out of its logs.
-  const read = kind === "mariadb" ? [] : [`password=$(sed "s/['\\\\\\\\]/&&/g" ${shellWord(secretFile)})`];
+  const read = takesHash ? [] : [`password=$(sed "s/['\\\\\\\\]/&&/g" ${shellWord(secretFile)})`];
   return [...read, `${client} <<END`, ...statements, "END"];
 }
 

@@ -19,9 +19,9 @@ import { type Instance, type Needs, notServing, type Product, type Start, type T
 
 const QUERY_MS = 15_000;
 /** The folders that the packages' option files include. */
-const INCLUDED = {
-  mariadb: ["/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"],
-  mysql: ["/etc/mysql/mysql.conf.d"],
+const INCLUDED: Readonly<Record<string, readonly string[]>> = {
+  [MARIADB.name]: ["/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"],
+  [MYSQL.name]: ["/etc/mysql/mysql.conf.d"],
 };
 /** These take effect at once, with SET GLOBAL. */
 const DYNAMIC = ["sync_binlog", "innodb_flush_log_at_trx_commit", "gtid_strict_mode", "max_connect_errors"];
@@ -34,11 +34,11 @@ export const MYSQL_FAMILY: Product = {
   locate,
   async needs(task) {
     const { instance, place, hosts, serving, password } = task;
-    const { kind, data, unit, bin, config } = instance;
+    const { kind, name, data, unit, bin, config } = instance;
     const file = await optionFileOf(instance);
     const keys = { ...(config && { config }), secretFile: password.file, readOnlyFile: `${file}.pointsman` };
     const settings = { kind, data, unit, bin, config, hosts, user: "pointsman", ...keys };
-    const server = new Server(kind === "mysql" ? MYSQL : MARIADB, settings, place);
+    const server = new Server(name === MYSQL.name ? MYSQL : MARIADB, settings, place);
     const prepare = place.site === serving ? atPrimary : atStandby;
     return {
       keys,
@@ -80,9 +80,9 @@ async function locate({ unit, pid, argv: [program = "", ...words] }: Start): Pro
 }
 
 /** The file that is read last. */
-async function optionFileOf({ kind, config }: Instance): Promise<string> {
+async function optionFileOf({ name, config }: Instance): Promise<string> {
   if (config !== null) return config;
-  for (const folder of INCLUDED[kind === "mysql" ? kind : "mariadb"])
+  for (const folder of INCLUDED[name] ?? [])
     if (await exists(folder)) return join(folder, "zz-pointsman.cnf");
   return (await exists("/etc/mysql/my.cnf")) ? "/etc/mysql/my.cnf" : "/etc/my.cnf";
 }
@@ -108,7 +108,7 @@ async function atStandby(server: Server, task: Task, file: string, signal: Abort
   );
   const theirs = await read();
   if (isOn(theirs["read_only"])) throw notServing(task);
-  if (theirs["version"]?.includes("MariaDB") !== (instance.kind === "mariadb"))
+  if (theirs["version"]?.includes("MariaDB") !== (server.dialect === MARIADB))
     throw notReady(
       `site ${serving} runs version ${theirs["version"]}, but this host has ${instance.name}: install the same`,
     );

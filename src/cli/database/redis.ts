@@ -63,7 +63,7 @@ async function locate({ unit, pid, argv: [program = "", given] }: Start): Promis
 }
 
 function serverOf({ instance: { kind, data, unit, bin, config }, hosts, place }: Task, login: Login): Server {
-  const product = kind === "valkey" ? kind : "redis";
+  const product = KINDS.find((one) => one === kind) ?? KINDS[0];
   return new Server({ kind: product, data, unit, bin, config: `${config}`, hosts, ...login }, place);
 }
 

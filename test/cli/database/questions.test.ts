@@ -1,3 +1,4 @@
+/** The parts of a database's guided setup that need no server: greetings, `--loss` and pg_hba.conf. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";

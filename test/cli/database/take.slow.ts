@@ -1,7 +1,8 @@
 /** What the guided setup finds and prints on two hosts with systemd, without a cluster. */
 import assert from "node:assert/strict";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { type TestContext, test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { LAB_DATABASES, type LabDatabase } from "../../e2e/harness/lab/databases.js";
 import { Terminal } from "../../e2e/harness/lab/terminal.js";
 import { Host } from "../../e2e/harness/tickets/host.js";
@@ -12,6 +13,7 @@ import { skipWithout } from "../../support/programs.js";
 import { until } from "../../support/until.js";
 import { THIS } from "../../upgrade/packages.js";
 
+const PROGRAM = join(INSTALLED, relative(THIS, fileURLToPath(new URL("./take.fixture.js", import.meta.url))));
 const SECRET = "/etc/pointsman/shop.secret";
 
 class Site extends Systemd {
@@ -19,7 +21,7 @@ class Site extends Systemd {
 
   /** A question beyond the answers gets Ctrl-D. */
   take(port: number, ...answers: string[]): Promise<string> {
-    const line = `node ${INSTALLED}/dist/test/cli/database/take.fixture.js ${this.name} ${port}`;
+    const line = `node ${PROGRAM} ${this.name} ${port}`;
     const answer = (prompt: string): string | undefined =>
       prompt === "> " ? (answers.shift() ?? "\x04") : undefined;
     return new Terminal(this.entering, line, answer).succeeds();

@@ -1,6 +1,6 @@
 /**
  * Databases as they run before Pointsman knows of them: site a serves clients, and site b has only installed the
- * package. MariaDB and Redis are Debian's. The others have an unusual port, and PostgreSQL and Valkey a second instance.
+ * package. MariaDB and Redis are Debian's. The others have an unusual port, and two a second instance.
  */
 import { readFileSync } from "node:fs";
 import { PRODUCTS } from "../data/mysql-instance.js";
@@ -44,7 +44,9 @@ const POSTGRESQL: LabDatabase = {
       echo 'host postgres shop 10.0.0.0/8 trust' >> /etc/postgresql/15/shop/pg_hba.conf
       systemctl enable --now postgresql@15-main; systemctl enable postgresql@15-shop`);
     if (!isServing) return;
-    await host.run(`printf '%s\\n' "listen_addresses = '*'" 'max_connections = 150' >> /etc/postgresql/15/shop/postgresql.conf
+    // Autovacuum would use transaction ids, by which `state` shows a write.
+    await host.run(`printf '%s\\n' "listen_addresses = '*'" 'max_connections = 150' 'autovacuum = off' \
+        >> /etc/postgresql/15/shop/postgresql.conf
       systemctl start postgresql@15-shop
       ${PSQL} -c 'CREATE USER shop; CREATE TABLE orders (id int PRIMARY KEY); GRANT ALL ON orders TO shop'`);
   },
