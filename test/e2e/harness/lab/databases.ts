@@ -43,10 +43,10 @@ const POSTGRESQL: LabDatabase = {
       pg_createcluster 15 main -- -N; pg_createcluster -p 5433 15 shop -- -N
       echo 'host postgres shop 10.0.0.0/8 trust' >> /etc/postgresql/15/shop/pg_hba.conf
       systemctl enable --now postgresql@15-main; systemctl enable postgresql@15-shop`);
-    if (!isServing) return;
     // Autovacuum would use transaction ids, by which `state` shows a write.
-    await host.run(`printf '%s\\n' "listen_addresses = '*'" 'max_connections = 150' 'autovacuum = off' \
-        >> /etc/postgresql/15/shop/postgresql.conf
+    await host.run("echo 'autovacuum = off' >> /etc/postgresql/15/shop/postgresql.conf");
+    if (!isServing) return;
+    await host.run(`printf '%s\\n' "listen_addresses = '*'" 'max_connections = 150' >> /etc/postgresql/15/shop/postgresql.conf
       systemctl start postgresql@15-shop
       ${PSQL} -c 'CREATE USER shop; CREATE TABLE orders (id int PRIMARY KEY); GRANT ALL ON orders TO shop'`);
   },
