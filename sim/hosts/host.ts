@@ -270,6 +270,8 @@ export class Host {
 
   /** Starts the agent on what its disk holds. */
   start(): void {
+    // A primary that has left serves after a boot, although its agent is disabled.
+    if (this.isKeptOff && !this.isScrapped) this.departures.resume();
     if (this.isKeptOff || this.isScrapped) return;
     if (!this.isPowered)
       for (const [group, manager] of this.services)
