@@ -796,6 +796,16 @@ const CASES: readonly Case[] = [
     seen: ["down", "down", "down"],
     expect: "all_down",
   },
+  {
+    name: "a group that is leaving stays, even if its primary is down",
+    state: {
+      ...held,
+      leave: { site: held.ticket.site, standbys: ["b"], primaries: ["a"], done: [], off: [] },
+    },
+    seen: ["down", "up", "up"],
+    expect: "leaving",
+    says: /waits for agent b: repeat `pointsman leave/,
+  },
   // A hold.
   {
     name: "a hold over a healthy group is quiet",

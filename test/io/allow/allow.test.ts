@@ -143,6 +143,8 @@ test("programs are started, and secrets read, only where the guard stands", () =
   assert.deepEqual(having(/configured: (?:null|.*\? null)/), [
     "agent/host/systemctl.ts",
     "agent/host/tools.ts",
+    // It starts only this program's own helper.
+    "agent/leave/as-root.ts",
     // It runs only `nginx` and `ipvsadm`, with what the agent's own file names, and lists nginx's sockets.
     "kinds/balancers/tools.ts",
     // It runs only `ping`, with an address.
