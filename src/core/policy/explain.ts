@@ -1,6 +1,7 @@
 /** Explains why a group does not move. */
 import { majority } from "../model/config.js";
 import { isLastPlanFailed, runningPlan } from "../model/group.js";
+import { describeLeave } from "../model/leave.js";
 import { failoverHoldDownLeftMs } from "./after-planned-move.js";
 import { missingApproval } from "./approval.js";
 import { firstCandidate, isAllDown, type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";
@@ -15,6 +16,7 @@ import { otherSites } from "./site-order.js";
 /** What must change for the group to move automatically, one line each; empty when it is about to move. */
 export function explainMissing(input: PolicyInput): readonly string[] {
   const { config, group, state } = input;
+  if (state.leave !== undefined) return [describeLeave(state, state.leave)];
   if (group.mode === "observe")
     return [
       `a person has to end the observation: \`pointsman enable ${group.id}\``,
