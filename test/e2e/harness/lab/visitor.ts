@@ -95,4 +95,5 @@ setInterval(
   // PostgreSQL starts a process for each connection.
   Number(everyMs) * (isWeb ? 1 : 10),
 );
-for (;;) await Promise.all([visit("kept"), sleep(Number(everyMs))]);
+// With the same period, both kinds of visit could overlap for ever, and none would find the customer idle.
+for (;;) await Promise.all([visit("kept"), sleep(Number(everyMs) - 3)]);
