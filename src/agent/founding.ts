@@ -1,6 +1,6 @@
 /**
  * Tells an agent that starts before the witnesses of a new cluster which groups they will only observe
- * (docs/internals/protocol.md, H6). It reads a copy of their file, which stands in for the leader's consent.
+ * (docs/internals/protocol.md, H6). It reads a copy of their file, which replaces the leader's consent.
  *
  * The copy is under /run, so no backup has it and no reboot keeps it. The agent removes it once it has an answer.
  */

@@ -306,7 +306,7 @@ function observedUnder(group: GroupConfig, old?: GroupState["observed"]): Pick<G
   return { observed: { site: group.sites.find(({ site }) => site === old?.site)?.site ?? null } };
 }
 
-/** A group that has left begins anew, except for the numbers that routes and agents may remember. */
+/** A returning group gets new state, except for its epoch and failsafe versions, which routes and agents remember. */
 function returning(group: GroupConfig, old: GroupState | undefined): GroupState | undefined {
   if (old?.leave === undefined) return old;
   const { lastEpoch, failsafe } = old;
