@@ -15,8 +15,10 @@ const BUS_SERVICES = "/usr/share/dbus-1/system-services";
 /** A sentence for each, with its remedy. Rejects with `hands_tool_failed`. */
 export async function serviceWarnings(bindings: readonly Binding[]): Promise<readonly string[]> {
   const loaded = bindings.filter(({ unit }) => unit.LoadState === "loaded");
-  const cron = await readCron();
   const warnings: string[] = [];
+  const cron = await readCron((path, { code }) =>
+    warnings.push(`cannot read ${path} (${code}), where cron may run the same commands: check again as root`),
+  );
   for (const binding of loaded) {
     const { unit } = binding;
     const problems = [
@@ -97,13 +99,20 @@ function commandsOf({ ExecStart }: Unit): readonly string[] {
 }
 
 /** By file: its text without comments. */
-async function readCron(): Promise<ReadonlyMap<string, string>> {
+async function readCron(
+  onUnreadable: (path: string, error: NodeJS.ErrnoException) => void,
+): Promise<ReadonlyMap<string, string>> {
+  const skip = (path: string) => (error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT" && error.code !== "EISDIR") onUnreadable(path, error);
+    return null;
+  };
   const files = ["/etc/crontab"];
   for (const directory of [...CRON_DIRECTORIES, ...PERIODS.map((period) => `/etc/cron.${period}`)])
-    for (const name of await readdir(directory).catch(() => [])) files.push(join(directory, name));
+    for (const name of (await readdir(directory).catch(skip(directory))) ?? [])
+      files.push(join(directory, name));
   const texts = new Map<string, string>();
   for (const file of files) {
-    const text = await readFile(file, "utf8").catch(() => "");
+    const text = (await readFile(file, "utf8").catch(skip(file))) ?? "";
     texts.set(
       file,
       text
@@ -153,8 +162,10 @@ async function instanceProblems({ Id }: Unit): Promise<readonly string[]> {
     );
 }
 
-async function conditionProblems({ Id }: Unit): Promise<readonly string[]> {
-  const text = await mustSucceed(["cat", "--", Id]).catch(() => "");
+async function conditionProblems({ Id, FragmentPath, DropInPaths }: Unit): Promise<readonly string[]> {
+  // A mount that was made by hand has no files, and `cat` fails for it.
+  if (FragmentPath === "" && DropInPaths === "") return [];
+  const text = await mustSucceed(["cat", "--", Id]);
   const conditions = text.match(/^(Condition|Assert)\w+=.*/gm) ?? [];
   if (conditions.length === 0) return [];
   const { exitCode } = await tryTool("systemd-analyze", ["condition", `--unit=${Id}`]);

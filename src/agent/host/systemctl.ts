@@ -11,7 +11,7 @@ const PROPERTIES = [
   ...["Type", "RemainAfterExit", "KillMode", "SendSIGKILL", "TimeoutStopUSec", "ExecStop", "ExecStopPost"],
   ...["UnitFileState", "ProtectSystem", "ReadWritePaths"],
   ...["SubState", "MainPID", "Restart", "RestartUSec", "NRestarts", "RuntimeMaxUSec", "ConditionResult"],
-  ...["DropInPaths", "LazyUnmount", "FinalKillSignal", "TimeoutStopFailureMode"],
+  ...["FragmentPath", "DropInPaths", "LazyUnmount", "FinalKillSignal", "TimeoutStopFailureMode"],
   ...["StopWhenUnneeded", "RefuseManualStart", "RefuseManualStop", "SuccessAction", "FailureAction"],
   ...["Requires", "PartOf", "TriggeredBy", "Upholds", "UpheldBy", "OnSuccess", "OnFailure"],
   ...["Persistent", "TimersMonotonic", "ExecStart", "PAMName", "BusName"],

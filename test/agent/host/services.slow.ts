@@ -421,6 +421,7 @@ onHost("`agent check` warns of what defeats running once, and of nothing in a pl
     "follower.service": `[Unit]\nRequires=queue@1.service\n${NOTING}`,
   });
   host.write("/etc/cron.d/shop", "0 3 * * * root echo 'send' invoices\n");
+  await host.run("ln -s loop /etc/cron.d/loop");
   host.write("/usr/share/dbus-1/system-services/org.shop.service", "[D-BUS Service]\nExec=/bin/true\n");
   await host.run(
     `echo 'tmpfs ${DISK} tmpfs noauto,nofail,x-systemd.automount' > /etc/fstab; systemctl daemon-reload`,
@@ -432,7 +433,7 @@ onHost("`agent check` warns of what defeats running once, and of nothing in a pl
     ...["by OnSuccess", "ConditionPathExists=/nowhere", "FailureAction=exit", "container of Docker"],
     ...["RuntimeMaxSec", "PAMName", "by D-Bus", "RemainAfterExit", "by worker.socket", "by worker.path"],
     ...["upheld by keeper", "Persistent=yes", "OnBootSec", "/etc/cron.d/shop", "queue@2.service"],
-    ...["x-systemd.automount", "whenever queue@1.service restarts"],
+    ...["x-systemd.automount", "whenever queue@1.service restarts", "cannot read /etc/cron.d/loop"],
   ];
   assert.deepEqual(
     expected.filter((text) => !said.includes(text)),
