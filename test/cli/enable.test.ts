@@ -4,6 +4,8 @@ import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { AdminClient } from "../../src/client/admin-client.js";
+import { epoch } from "../../src/core/base/ids.js";
 import { until } from "../support/until.js";
 import { run } from "./command.js";
 import { document, startWitness } from "./run-fixture.js";
@@ -50,4 +52,19 @@ test("enable shows what will change, and no hook runs before that is confirmed",
   assert.deepEqual(again, { group: "shop", mode: "automatic", changed: false, trial: null, primary: "a" });
   assert.match(await ask(0, "enable", "shop", "--approve", "--yes"), /Failovers wait for your approval/);
   assert.match(await ask(1, "config", "rollback", "1", "--yes"), /never had a primary/);
+});
+
+test("enable refuses a group whose leave was interrupted, and says how to finish that", async () => {
+  const { file, data } = await document("enable-left");
+  await writeFile(file, (await readFile(file, "utf8")).replace("mode: hold", "mode: observe"));
+  startWitness(file, data);
+  const socket = join(data, "admin.sock");
+  const ask = (...words: string[]) => run([...words, "-a", socket, "--timeout", "1m"]);
+  await until("the cluster stores its configuration", async () => (await ask("config", "adopt")).exit === 0);
+  const client = new AdminClient({ address: socket, timeoutMs: 60_000 });
+  await client.leave({ groups: [{ group: "shop", epoch: epoch(0) }], off: [], by: "test" });
+
+  const { exit, stderr } = await ask("enable", "shop", "--yes");
+  assert.equal(exit, 1);
+  assert.match(stderr, /shop cannot be enabled: it has left Pointsman.*`pointsman leave shop`/);
 });

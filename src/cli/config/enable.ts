@@ -7,6 +7,7 @@ import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { findGroup, type GroupConfig, targetKey } from "../../core/model/config.js";
 import { workingMode } from "../../core/model/group.js";
 import { agentsAt, agentTarget } from "../../core/model/lease.js";
+import { describeLeave } from "../../core/model/leave.js";
 import { setOf } from "../../core/model/together.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
@@ -71,6 +72,13 @@ async function changeMode(
     throw refusalError(trial.refusal, trial);
   }
   const status = await statusOf(client, groups);
+  for (const { group } of status.groups)
+    if (group.leave !== undefined)
+      throw new CliError(
+        EXIT.refused,
+        "not_eligible",
+        `${group.id} cannot be enabled: ${describeLeave(group, group.leave)}`,
+      );
   for (const group of groups) refuseWithoutAgents(group, status);
   if (!json) cli.out(renderEnabling(groups, status.groups, mode, trial, cli.paint));
   if (options.dryRun) return trial;
