@@ -111,7 +111,7 @@ async function atPrimary(task: Task): Promise<Needs> {
     );
   }
   if (!seen.info.isPrimary) throw notServing(task);
-  return reconfigure(server, instance, seen, []);
+  return reconfigure(server, instance, seen, await replicaLines(server));
 }
 
 async function atStandby(task: Task): Promise<Needs> {
@@ -168,11 +168,24 @@ async function loginLines(server: Server): Promise<string[]> {
   const users = next["aclfile"] || config;
   const lacksUser = user === OWN_USER && !/^user pointsman /m.test(await readFile(users, "utf8"));
   const isSet = user === OWN_USER ? next["requirepass"] || next["aclfile"] : next["requirepass"] === password;
-  const quoted = `"$(sed 's/[\\"]/\\\\&/g' ${shellWord(secretFile)})"`;
   return [
-    ...(isSet ? [] : [`printf '\\nrequirepass "%s"\\n' ${quoted} >> ${shellWord(config)}`]),
+    ...(isSet ? [] : [appendSecret(config, "requirepass", secretFile)]),
     ...appendTo(users, lacksUser ? [`user ${userRules(password)}`] : []),
+    ...(await replicaLines(server)),
   ];
+}
+
+/** The agent sets a replica's login only in memory. After a `leave`, the server needs one in its file. */
+async function replicaLines({ config: { config, user, secretFile } }: Server): Promise<string[]> {
+  const { masterauth, primaryauth } = await readSettings(config);
+  if (secretFile === null || masterauth || primaryauth) return [];
+  return [...appendTo(config, [`masteruser ${user}`]), appendSecret(config, "masterauth", secretFile)];
+}
+
+/** The line does not show the secret. */
+function appendSecret(config: string, setting: string, secretFile: string): string {
+  const quoted = `"$(sed 's/[\\"]/\\\\&/g' ${shellWord(secretFile)})"`;
+  return `printf '\\n${setting} "%s"\\n' ${quoted} >> ${shellWord(config)}`;
 }
 
 /** `seen`: null if the server is, or will be, stopped. `first`: further lines for its file. */

@@ -99,6 +99,16 @@ for (const kind of ["redis", "valkey"] as const) {
     await assert.rejects(b.call("SET new 2"), /READONLY/);
   });
 
+  test(`${kind} warns if its file has no login for a replica`, { skip }, async (t) => {
+    const [, b] = await startPair(t, kind);
+    const warnings = async () =>
+      String((await b.database.describeLeave(false, AbortSignal.timeout(30_000))).warnings);
+    assert.doesNotMatch(await warnings(), /masterauth/);
+    await b.shell(`sed -i /^masterauth/d "$0.conf"`);
+    await b.restartAgent();
+    assert.match(await warnings(), /masterauth/);
+  });
+
   test(`${kind} stays read-only at a former primary that never rejoined`, { skip }, async (t) => {
     const [a] = await startPair(t, kind);
     await a.does(STOP);

@@ -1,4 +1,5 @@
 /** Redis and Valkey, with asynchronous replication and an append-only file. */
+import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { DataFacts } from "../../../core/model/data.js";
 import type { DataHistory } from "../../../core/model/data-history.js";
@@ -193,10 +194,14 @@ export class Redis extends Driver implements Database {
   }
 
   async describeLeave(): Promise<LeaveNotes> {
-    const { config } = this.#server.config;
+    const { config, user, secretFile } = this.#server.config;
+    const hasLogin =
+      secretFile === null || /^\s*(master|primary)auth\s/im.test(await readFile(config, "utf8"));
+    const login = `after a restart, a replica needs \`masteruser ${user}\`, and \`masterauth\` with the password in ${secretFile}: add both to ${config}`;
     return {
       warnings: [
         `keep the line \`include "${config}.pointsman"\` in ${config}: it gives the server its role`,
+        ...(hasLogin ? [] : [login]),
       ],
     };
   }
