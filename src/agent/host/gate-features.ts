@@ -14,6 +14,7 @@ const TIME = trial(
   "type filter hook prerouting priority -300",
   'meta time < "2000-01-01 00:00:00" return',
 );
+const FIB = trial("inet", "type filter hook prerouting priority -300", "fib daddr type local return");
 const RESET = trial("inet", "type filter hook prerouting priority -300", "tcp dport 0 reject with tcp reset");
 
 function trial(family: string, hook: string, rule: string): string {
@@ -42,8 +43,13 @@ export async function gateFeatures(shell: NftShell): Promise<GateFeatures> {
   const works = async (line: string): Promise<boolean> => (await askNft(shell, line)).trim() === "";
   const plain = await askNft(shell, `add table inet ${TRIAL}; delete table inet ${TRIAL}`);
   if (plain.trim() !== "") throw refusedHost(plain);
-  return { egress: await works(EGRESS), time: await works(TIME) };
+  const features = { egress: await works(EGRESS), time: await works(TIME) };
+  return (await works(FIB)) ? features : { ...features, lacksFib: true };
 }
+
+/** For `agent check` and the agent's log. */
+export const WITHOUT_FIB =
+  "a shut gate also blocks traffic for these addresses and ports that this host only forwards (the kernel module nft_fib_inet prevents that)";
 
 /** Whether `refuse: reset` works here; false also if nftables cannot be used at all. */
 export async function canReset(): Promise<boolean> {

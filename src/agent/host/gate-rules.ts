@@ -29,6 +29,8 @@ export interface GateFeatures {
   readonly egress: boolean;
   /** `meta time`: Linux 5.4. Without it a machine that wakes from sleep may serve until the agent runs again. */
   readonly time: boolean;
+  /** The kernel was built without `fib`, so the gate also covers traffic that this host only forwards. */
+  readonly lacksFib?: true;
 }
 
 export type GateFamily = "inet" | "arp" | "netdev";
@@ -68,6 +70,9 @@ interface GateChain {
   readonly chain: string;
   readonly refusal: readonly string[];
 }
+
+/** The start of a rule that only applies if that address of the packet is the host's own. */
+type Local = (address: "daddr" | "saddr") => string;
 
 const DROP: readonly string[] = ["drop"];
 /** Protocols that a family sees: the elements of its timers. */
@@ -225,9 +230,10 @@ export class GateRules {
   }
 
   #inet(turn: number | null): string[] {
-    const arrive = this.groups.flatMap((group) => [...arriving(group), ...portsArriving(group)]);
-    const leave = this.groups.flatMap((group) => [...leaving(group), ...portsLeaving(group)]);
-    const cut = this.groups.flatMap(portsCut);
+    const local: Local = (address) => (this.features.lacksFib ? "" : `fib ${address} type local `);
+    const arrive = this.groups.flatMap((one) => [...arriving(one, local), ...portsArriving(one, local)]);
+    const leave = this.groups.flatMap((one) => [...leaving(one, local), ...portsLeaving(one, local)]);
+    const cut = this.groups.flatMap((one) => portsCut(one, local));
     return [
       `table inet ${this.table} {`,
       ...(turn === null ? [] : [`  set turn { type mark; elements = { ${turn} }; }`]),
@@ -326,20 +332,20 @@ function byInterface(
   });
 }
 
-function arriving(group: GroupResources): string[] {
+function arriving(group: GroupResources, local: Local): string[] {
   const to = `jump gate-${group.group}`;
   return [
     ...byInterface(group, (device, match, own) => `iifname "${device}" ${match} daddr ${own} ${to}`),
-    ...byInterface(group, (_, match, own) => `${match} daddr ${own} fib daddr type local ${to}`),
+    ...byInterface(group, (_, match, own) => `${match} daddr ${own} ${local("daddr")}${to}`),
     ...ipv6(group).map((address) => `icmpv6 type nd-neighbor-solicit ${ndTarget(address)} ${to}`),
   ];
 }
 
-function leaving(group: GroupResources): string[] {
+function leaving(group: GroupResources, local: Local): string[] {
   const to = `jump gate-${group.group}`;
   return [
     ...byInterface(group, (device, match, own) => `oifname "${device}" ${match} saddr ${own} ${to}`),
-    ...byInterface(group, (_, match, own) => `${match} saddr ${own} fib saddr type local ${to}`),
+    ...byInterface(group, (_, match, own) => `${match} saddr ${own} ${local("saddr")}${to}`),
     ...ipv6(group).map((address) => `icmpv6 type nd-neighbor-advert ${ndTarget(address)} ${to}`),
   ];
 }
@@ -360,20 +366,20 @@ function wallSecond(ms: number): string {
 // `ports-GROUP` handles incoming packets, `answers-GROUP` outgoing ones. With `reset` there is a separate chain,
 // `cut-GROUP`, which rejects instead of dropping.
 
-function portsArriving({ group, ports }: GroupResources): string[] {
+function portsArriving({ group, ports }: GroupResources, local: Local): string[] {
   if (ports === null) return [];
-  return jumps(ports, "to", `ports-${group}`);
+  return jumps(ports, "to", `ports-${group}`, local);
 }
 
-function portsLeaving({ group, ports }: GroupResources): string[] {
+function portsLeaving({ group, ports }: GroupResources, local: Local): string[] {
   if (ports === null) return [];
-  return jumps(ports, "from", `answers-${group}`);
+  return jumps(ports, "from", `answers-${group}`, local);
 }
 
 /** With `reset` the service's own end of a connection is cut too, before its answer is dropped further on. */
-function portsCut({ group, ports }: GroupResources): string[] {
+function portsCut({ group, ports }: GroupResources, local: Local): string[] {
   if (ports?.refuse !== "reset") return [];
-  return jumps(ports, "from", `cuts-${group}`);
+  return jumps(ports, "from", `cuts-${group}`, local);
 }
 
 /** The chains that `portChains` declares. */
@@ -408,12 +414,12 @@ function portChains(group: string, { allow, witnesses = [], refuse }: PortFence)
  * One rule for each protocol. One set of protocols and ranges together would need Linux 5.6, and Linux 7.3 refuses it
  * from nft 1.0.6.
  */
-function jumps({ ports }: PortFence, way: "to" | "from", chain: string): string[] {
-  const [address, port] = way === "to" ? ["daddr", "dport"] : ["saddr", "sport"];
+function jumps({ ports }: PortFence, way: "to" | "from", chain: string, local: Local): string[] {
+  const [own, port] = way === "to" ? [local("daddr"), "dport"] : [local("saddr"), "sport"];
   return [...new Set(ports.map(({ protocol }) => protocol))].map((protocol) => {
     const ranges = ports
       .filter((one) => one.protocol === protocol)
       .map(({ from, to }) => (from === to ? from : `${from}-${to}`));
-    return `fib ${address} type local ${protocol} ${port} { ${ranges.join(", ")} } jump ${chain}`;
+    return `${own}${protocol} ${port} { ${ranges.join(", ")} } jump ${chain}`;
   });
 }

@@ -41,6 +41,8 @@ const CHECK_TRIES = 2;
 /** The most groups in one transaction, so that a renewal never waits long for the one before. */
 const GROUPS_MAX = 50;
 const ALL_FEATURES: GateFeatures = { egress: true, time: true };
+/** These features only matter to a gate that opens. */
+const FOR_SHUT: GateFeatures = { egress: false, time: false };
 
 export interface GateOptions {
   readonly cluster: string;
@@ -78,13 +80,17 @@ export async function installShutGate(
   { cluster, agent, groups }: Pick<GateOptions, "cluster" | "agent" | "groups">,
   bypassed: readonly string[] = [],
 ): Promise<boolean> {
-  // Optional kernel features only matter to a gate that opens; the agent detects them and installs its own.
-  const rules = new GateRules(tableName(cluster, agent), groups, { egress: false, time: false });
   const shell = new NftShell();
-  try {
-    const turn = randomTurn();
+  const turn = randomTurn();
+  const install = (features: GateFeatures): Promise<string> => {
+    const rules = new GateRules(tableName(cluster, agent), groups, features);
     const text = [rules.buildFirst(turn), ...rules.bypass(new Set(bypassed))].join("\n");
-    const answer = await askNft(shell, `${oneLine(text)}\nlist set inet ${rules.table} turn`);
+    return askNft(shell, `${oneLine(text)}\nlist set inet ${rules.table} turn`);
+  };
+  try {
+    let answer = await install(FOR_SHUT);
+    // The network waits for this, so the kernel is only probed after a refusal.
+    if (turnIn(answer) === null) answer = await install({ ...(await gateFeatures(shell)), ...FOR_SHUT });
     const found = turnIn(answer);
     if (found === null) throw refusedHost(answer);
     return found === turn;
@@ -252,7 +258,7 @@ export class Gate {
         if (fenced.length === 0) await this.#ask(removeTables(this.#table).join("; "));
         else
           await this.#install(
-            { egress: false, time: false },
+            { ...this.#rules.features, ...FOR_SHUT },
             fenced.map((group) => ({ ...group, addresses: [] })),
           );
       } finally {

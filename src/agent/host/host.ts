@@ -10,6 +10,7 @@ import { removeLeftovers } from "./addresses.js";
 import { BirdRoute } from "./bird.js";
 import type { Host, HostHandover, HostStart, OnProblem } from "./contract.js";
 import { Gate } from "./gate.js";
+import { WITHOUT_FIB } from "./gate-features.js";
 import { runAgentHook } from "./hooks.js";
 import { HostError } from "./host-error.js";
 import { HostedGroup } from "./hosted-group.js";
@@ -72,13 +73,14 @@ export class LinuxHost implements Host {
     // The gate comes first: once it is ours, the rest may take its time.
     const { features, turn, openGates } = await this.#gate.start(fresh);
     const bypassed = fresh.filter((name) => this.isBypassed(name));
-    const { egress, time } = features;
+    const { egress, time, lacksFib } = features;
     if (!egress)
       this.#weak(
         "announcements of an address may be sent for a moment after its lease has ended: preventing that needs Linux 5.16, an nft newer than 1.0.0, and every interface of the agent's file",
       );
     if (!time)
       this.#weak("a host that wakes up from sleep may serve for a moment: preventing that needs Linux 5.4");
+    if (lacksFib) this.#weak(WITHOUT_FIB);
     for (const [name, group] of this.#groups) {
       const opening = openGates.get(name);
       if (opening !== undefined) group.adopt(opening.untilMs);

@@ -24,7 +24,7 @@ import {
   writeFault,
   wrongToolFault,
 } from "../../agent/host/checks.js";
-import { askNft, gateFeatures, tryRules } from "../../agent/host/gate-features.js";
+import { askNft, gateFeatures, tryRules, WITHOUT_FIB } from "../../agent/host/gate-features.js";
 import { firstLine } from "../../agent/host/host-error.js";
 import { hasNeighbours } from "../../agent/host/interface.js";
 import { isNear } from "../../agent/host/neighbours.js";
@@ -142,6 +142,7 @@ async function checkGate(groups: readonly GroupResources[]): Promise<HostFinding
       ...(features.time
         ? []
         : ["a host that wakes up from sleep may serve for a moment (Linux 5.4 prevents that)"]),
+      ...(features.lacksFib ? [WITHOUT_FIB] : []),
     ];
     return [
       warning(WHAT, lacks.length === 0 ? null : `it works, but ${lacks.join("; ")}`),

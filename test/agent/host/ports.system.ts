@@ -3,11 +3,15 @@
  */
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
+import { scratchDirectory } from "../../support/directories.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
 import { until } from "../../support/until.js";
+import { THIS } from "../../upgrade/packages.js";
 import { groupResources, HostProcess } from "./fixture.js";
 
 const skip = skipWithoutNetns();
@@ -80,7 +84,11 @@ function talker(from: number, port: number): { readonly said: string[]; readonly
   return { said, process: child };
 }
 
-async function begin(t: { after(end: () => void): void }, refuse: "drop" | "reset"): Promise<HostProcess> {
+async function begin(
+  t: { after(end: () => void): void },
+  refuse: "drop" | "reset",
+  tools = "",
+): Promise<HostProcess> {
   const ports = {
     ports: [
       { protocol: "tcp", from: 8080, to: 8080 },
@@ -89,7 +97,7 @@ async function begin(t: { after(end: () => void): void }, refuse: "drop" | "rese
     allow: [segment.address(3)],
     refuse,
   } as const;
-  const agent = new HostProcess(segment, 1, { groups: [groupResources({ ports })] });
+  const agent = new HostProcess(segment, 1, { groups: [groupResources({ ports })] }, tools);
   t.after(() => {
     agent.process.kill("SIGKILL");
     segment.run(1, "nft", ["flush", "ruleset"]);
@@ -135,6 +143,30 @@ test("a port that is translated before it reaches its service, as containers pub
   assert.deepEqual(knock(2, [{ port: 8080 }]), ["ECONNREFUSED"]);
   await agent.serve({ forMs: LONG_MS });
   assert.deepEqual(knock(2, [{ port: 8080 }]), ["ok"]);
+});
+
+test("a kernel without `fib` fences too, from the boot to the agent's stop", { skip }, async (t) => {
+  const tools = scratchDirectory(t, "no-fib");
+  const script = `#!/bin/bash\nPATH=${process.env["PATH"]}\nexec nft "$@" < <(sed -u 's/fib /missing /g')\n`;
+  writeFileSync(join(tools, "nft"), script, { mode: 0o755 });
+  const file = join(tools, "agent.yaml");
+  const agentFile = { cluster: "acme", site: "a", agent: "host-1", witnesses: { w: "127.0.0.1:7400" } };
+  writeFileSync(
+    file,
+    JSON.stringify({ ...agentFile, groups: { web: { ports: { tcp: 8080, refuse: "reset" } } } }),
+  );
+  const command = [process.execPath, join(THIS, "dist/src/cli/main.js"), "agent", "fence", "--lay"];
+  segment.run(1, "env", [`PATH=${tools}`, ...command, "--config", file]);
+  assert.deepEqual(knock(2, [{ port: 8080 }]), ["ECONNREFUSED"]);
+
+  const agent = await begin(t, "reset", tools);
+  assert.ok(agent.problems.some(({ message }) => message.includes("only forwards")));
+  assert.deepEqual(knock(2, FENCED), ["ECONNREFUSED", "ECONNREFUSED", "ECONNREFUSED"]);
+  await agent.serve({ forMs: LONG_MS });
+  assert.deepEqual(knock(2, FENCED), ["ok", "ok", "ok"]);
+  await agent.call("stop");
+  assert.deepEqual(knock(2, [{ port: 8080 }, { port: 8081 }]), ["ECONNREFUSED", "ok"]);
+  assert.doesNotMatch(segment.run(1, "nft", ["list", "ruleset"]), /fib/);
 });
 
 test("a fence outlives its agent, shut: a site whose agent was stopped has no ticket", {
