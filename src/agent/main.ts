@@ -7,8 +7,7 @@
  * --agent FILE`); it talks to that witness as to any other.
  */
 
-import { createHash, randomInt } from "node:crypto";
-import { readFileSync, readlinkSync } from "node:fs";
+import { randomInt } from "node:crypto";
 import type { AgentConfig } from "../config/agent-file.js";
 import { withWitnesses } from "../config/agent-witnesses.js";
 import { commandsOfAgent } from "../config/commands.js";
@@ -40,6 +39,7 @@ import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
 import { watchProcess } from "./host/watch-process.js";
+import { hostId } from "./host-id.js";
 import { Departures } from "./leave/departures.js";
 import { forgetPastEpochs, freedGroups, leftGroups, withoutLeft } from "./leave/record.js";
 import { Links } from "./links.js";
@@ -448,21 +448,4 @@ function logEvent(log: Log, event: AgentEvent): void {
   const { epoch, reason } = event;
   if (epoch === null) info({ event: "gate", group }, `this host no longer lets traffic in: ${reason}`);
   else info({ event: "gate", group, epoch }, `this host lets traffic in (epoch ${epoch})`);
-}
-
-/**
- * Tells this host from its clones, which have the same files but not the same running kernel.
- * The ID lasts as long as the gates do: one boot, and one network namespace, since containers share their host's boot.
- * Returns null without /proc.
- */
-function hostId(): string | null {
-  try {
-    const parts = [
-      readFileSync("/proc/sys/kernel/random/boot_id", "utf8"),
-      readlinkSync("/proc/self/ns/net"),
-    ];
-    return createHash("sha256").update(parts.join()).digest("hex").slice(0, 16);
-  } catch {
-    return null;
-  }
 }
