@@ -1,8 +1,5 @@
-# One image for witnesses: `docker build --tag pointsman .`, then
-#   docker run --volume witness-a:/var/lib/pointsman --volume ./pointsman.yaml:/etc/pointsman/pointsman.yaml:ro \
-#     --volume ./pointsman-tls/w-a:/etc/pointsman/tls:ro \
-#     pointsman run --config /etc/pointsman/pointsman.yaml --witness w-a --data /var/lib/pointsman
-# Three witnesses and two sites to play with: docker-compose.yml and examples/docker/README.md.
+# One image for witnesses and agents: `docker build --tag pointsman .`
+# examples/docker/README.md and docs/guides/kubernetes.md say how to run it.
 
 ARG NODE_IMAGE=node:24-bookworm-slim
 
@@ -14,6 +11,7 @@ COPY tsconfig.base.json LICENSE ./
 COPY proto ./proto
 COPY src ./src
 COPY sim ./sim
+COPY examples/hooks ./examples/hooks
 # What runs, and the simulator that it rehearses with; not the tests. `files` of package.json says what the image gets.
 RUN ./node_modules/.bin/tsc -b $(find src sim -name tsconfig.json) \
  && node dist/src/former-paths.js \
@@ -23,6 +21,10 @@ RUN ./node_modules/.bin/tsc -b $(find src sim -name tsconfig.json) \
  && npm prune --omit=dev --ignore-scripts
 
 FROM $NODE_IMAGE
+# An agent's tools, and the two that the example hooks use.
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends nftables iproute2 iputils-arping iputils-ping libndp-tools ca-certificates curl jq \
+ && rm -rf /var/lib/apt/lists/*
 # Syncing a write happens in libuv's pool of threads; with its default of 4 a few slow name look-ups hold up the log.
 ENV NODE_ENV=production \
     MALLOC_ARENA_MAX=2 \
@@ -32,15 +34,14 @@ ENV NODE_ENV=production \
 WORKDIR /opt/pointsman
 COPY --from=build /build/node_modules ./node_modules
 COPY --from=build /build/package ./
-# The directory belongs to the user in the image, because a new named volume takes its owner from there.
+# A new named volume takes its owner from the image. An agent runs as root, because only root keeps NET_ADMIN.
 RUN ln -s /opt/pointsman/dist/src/cli/main.js /usr/local/bin/pointsman \
- && install -d -o node -g node -m 700 /var/lib/pointsman
+ && install -d -o node -g node -m 700 /var/lib/pointsman \
+ && install -d -m 700 /var/lib/pointsman-agent
 USER node
 
-# Alive: this witness answers. Not: it has a leader, since restarting a witness that lost its majority helps nobody.
-# It asks at the socket in /var/lib/pointsman, which needs no certificate.
-HEALTHCHECK --interval=30s --timeout=5s --start-period=20s --retries=3 \
-  CMD ["pointsman", "status", "--json", "--timeout", "4s"]
+HEALTHCHECK --interval=30s --timeout=20s --start-period=60s --retries=3 \
+  CMD ["node", "/opt/pointsman/dist/src/cli/health-check.js"]
 
 # Process 1 is node itself: it hands over and stops in good order on SIGTERM. Give it the time (--stop-timeout 20).
 ENTRYPOINT ["pointsman"]
