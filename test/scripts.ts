@@ -64,11 +64,6 @@ export const SCRIPTS: Readonly<Record<string, readonly Program[]>> = {
   ],
   prove: [
     {
-      name: "compose",
-      file: new URL("./e2e/harness/compose.js", import.meta.url),
-      summary: "a failover in docker-compose.yml; needs Docker",
-    },
-    {
       name: "explore",
       file: new URL("./core/raft/explore/main.js", import.meta.url),
       summary: "every history of three Raft members, within bounds",

@@ -1,18 +1,18 @@
 # The configuration for docker-compose.yml; its addresses are those of the compose network. The witnesses answer for
-# shop.demo themselves, and www.shop.demo points at the web service of the primary site.
+# shop.demo themselves, and www.shop.demo points at the primary site.
 
 cluster: compose
-version: 1
-tls: {}                     # the container `certificates` makes the files
+version: 2
+tls: { mode: prefer }          # so that the dashboard opens without a login; use `tls: {}` for anything real
 
 witnesses:
   w-a: { site: a, peer: 10.77.0.11:7400, admin: 10.77.0.11:7401, dns: 10.77.0.11:5300 }
   w-b: { site: b, peer: 10.77.0.12:7400, admin: 10.77.0.12:7401, dns: 10.77.0.12:5300 }
-  w-c: { peer: 10.77.0.13:7400, admin: 10.77.0.13:7401, dns: 10.77.0.13:5300 }
+  w-c: { peer: 10.77.0.13:7400, admin: 10.77.0.13:7401, dns: 10.77.0.13:5300, dashboard: 10.77.0.13:7403 }
 
 sites: [a, b]
 
-timings: { profile: wan }      # not `fast`: nine containers share one machine, and timers of a busy one slip
+timings: { profile: wan }      # not `fast`: all containers share one machine, and the timers of a busy one slip
 
 probes: { interval: 500ms }
 
@@ -29,20 +29,15 @@ dns:
 
 groups:
   shop:
+    fence: agent
     sites:
       a:
-        targets:
-          web: { http: "http://10.77.0.21:8080/health" }
-          api: { http: "http://10.77.0.22:8080/health" }
-          db: { http: "http://10.77.0.23:8080/health" }
-        records: { www.shop.demo: { A: 10.77.0.21 } }
+        targets: { web: { http: "http://10.77.0.11:8080/health" } }
+        records: { www.shop.demo: { A: 10.77.0.11 } }
       b:
-        targets:
-          web: { http: "http://10.77.0.31:8080/health" }
-          api: { http: "http://10.77.0.32:8080/health" }
-          db: { http: "http://10.77.0.33:8080/health" }
-        records: { www.shop.demo: { A: 10.77.0.31 } }
-    stability: 2s              # both are short, so that there is something to see soon;
+        targets: { web: { http: "http://10.77.0.12:8080/health" } }
+        records: { www.shop.demo: { A: 10.77.0.12 } }
+    stability: 2s              # both are short, so that you can break the next thing soon;
     holdDown: 5s               # the defaults are 10s and 1m
     route:
       - embedded: shop.demo

@@ -13,7 +13,7 @@ test("every image and package in the examples has the package's version", () => 
     .map((file) => `examples/${file}`)
     .filter((file) => statSync(at(file)).isFile())
     .flatMap((file) =>
-      [...textOf(file).matchAll(/pointsman[-_@:=]v?(\d+\.\d+\.\d+)/g)].map(([, found]) => [file, found]),
+      [...textOf(file).matchAll(/pointsman(?:[-_@:=]v?|, newTag: )(\d+\.\d+\.\d+)/g)].map(([, found]) => [file, found]),
     );
   assert.notEqual(named.length, 0);
   assert.deepEqual(
@@ -25,9 +25,11 @@ test("every image and package in the examples has the package's version", () => 
 test("one Compose service builds the image, and the others wait for it", () => {
   const { certificates, ...others } = parse(textOf("docker-compose.yml"), { merge: true }).services;
   assert.equal(certificates.build, ".");
+  const waits = (name: string): boolean =>
+    name === "certificates" || Object.keys(others[name].depends_on ?? {}).some(waits);
   for (const name of Object.keys(others)) {
-    const { build, image, depends_on: needs = {} } = others[name];
-    assert.deepEqual([build, image, "certificates" in needs], [undefined, certificates.image, true], name);
+    const { build, image } = others[name];
+    assert.deepEqual([build, image, waits(name)], [undefined, certificates.image, true], name);
   }
 });
 
