@@ -13,7 +13,10 @@ test("every image and package in the examples has the package's version", () => 
     .map((file) => `examples/${file}`)
     .filter((file) => statSync(at(file)).isFile())
     .flatMap((file) =>
-      [...textOf(file).matchAll(/pointsman(?:[-_@:=]v?|, newTag: )(\d+\.\d+\.\d+)/g)].map(([, found]) => [file, found]),
+      [...textOf(file).matchAll(/pointsman(?:[-_@:=]v?|, newTag: )(\d+\.\d+\.\d+)/g)].map(([, found]) => [
+        file,
+        found,
+      ]),
     );
   assert.notEqual(named.length, 0);
   assert.deepEqual(

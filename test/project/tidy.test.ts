@@ -12,7 +12,7 @@ const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const WIDTH = 120;
 
 /** Started as programs: what package.json names, and tests. */
-const PROGRAMS = readFileSync(join(ROOT, "package.json"), "utf8");
+const PROGRAMS = ["package.json", "Dockerfile"].map((file) => readFileSync(join(ROOT, file), "utf8")).join();
 /** Where the page of a run begins, in a browser: sim/page/page.ts puts it there. */
 const PAGE_SCRIPT = "sim/page/browser/viewer.ts";
 /** Exported for tests alone, and why. */
@@ -97,7 +97,7 @@ test("no comment is wider than a screen", () => {
 });
 
 test("each connection to a host is dialled in one place, which knows of names with several addresses", () => {
-  const unixSockets = ["src/agent/host/bird.ts", "src/agent/host/exabgp.ts"];
+  const unixSockets = ["src/agent/host/bird.ts", "src/agent/host/exabgp.ts", "src/cli/health-check.ts"];
   const others = sources.filter(
     ({ path, text }) =>
       path.startsWith("src/") &&
