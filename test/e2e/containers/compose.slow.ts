@@ -66,7 +66,7 @@ test("the demo in containers", {
     console.log(await sh("docker compose logs --tail 3"), terminal.output.slice(-2500));
     await terminal.interrupt();
     rmSync(join(THIS, "demo.pem"), { force: true });
-    await sh("docker compose down --volumes --rmi all");
+    await sh(`docker compose down --volumes; docker image rm ${env.POINTSMAN_IMAGE}`);
   });
   const page = await browser.newPage({ ignoreHTTPSErrors: true });
   const pageShows = (site: string) =>
