@@ -11,6 +11,7 @@ import { MACHINES, NAME } from "./harness/lab/addresses.js";
 import { KEY_FILE, Lab, packagedDeb, skipLab } from "./harness/lab/lab.js";
 import type { Machine } from "./harness/lab/machine.js";
 import { Pages } from "./harness/lab/pages.js";
+import { transcriptsOf } from "./harness/lab/transcript.js";
 
 const VERSION: string = JSON.parse(readFileSync(join(THIS, "package.json"), "utf8")).version;
 const WITNESSES = ["a", "b", "c"] as const;
@@ -33,6 +34,11 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
   installThis();
   return Lab.with({ service: NAME, machines: [...WITNESSES, "d"] }, async (lab) => {
     const pages = new Pages("start", ["first-cluster", "add-service"]);
+    const leave = pages.take("install", "pointsman leave");
+    assert.ok(
+      transcriptsOf("operate/leave").some((block) => block.some(({ line }) => line === leave)),
+      "add-leave.slow.ts types it",
+    );
     const own = lab.machine("d");
     const isGone = (): Promise<string> => own.run("! command -v pointsman");
 
