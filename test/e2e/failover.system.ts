@@ -48,6 +48,15 @@ test("three witnesses, two sites of three services, and a BIND", {
             ([target, { opinion }]) => target.startsWith(`${GROUP}/a/`) && opinion === "down",
           );
         });
+        // A silence that ends before it counts as down is taken for packet loss, which would slow the later failover.
+        await until("the other end of the cut sees the standby down", async () => {
+          const record = (await cluster.status("w-c")).witnesses.find(({ witness }) => witness === "w-a");
+          const seen = Object.entries(record?.observations ?? {});
+          return (
+            seen.filter(([target, { opinion }]) => target.startsWith(`${GROUP}/b/`) && opinion === "down")
+              .length === 3
+          );
+        });
         await expectAt(scene, "a", 1);
         lab.heal();
         await cluster.calm("w-c");
