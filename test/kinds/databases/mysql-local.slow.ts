@@ -89,6 +89,15 @@ alone("the server has a time limit of its own for the agent's queries", async ({
   assert.equal(Number(limit), DATABASE_SLOW_QUERY_MS_MAX);
 });
 
+alone("an unknown account is denied, whichever plugin the server pretends that it has", async ({ a }) => {
+  for (let number = 0; number < 30; number++) {
+    const login = { address: { path: a.file("../s") }, user: `nobody${number}`, password: "x" };
+    const session = new Session("the server", async () => login);
+    await assert.rejects(session.run("DO 0"), { code: /^ER_ACCESS_DENIED/, message: /nobody\d+/ });
+    session.end();
+  }
+});
+
 paired("differences and changed settings are repaired or named", async ({ a, b }) => {
   assert.deepEqual([await a.faults(), await b.faults()], ["", ""]);
   const plugin = a.isMysql ? "auth_socket SONAME 'auth_socket.so'" : "ed25519 SONAME 'auth_ed25519'";

@@ -20,6 +20,9 @@ import { until } from "../../support/until.js";
 
 type Hosts = Readonly<Record<string, string>>;
 
+/** Above the numbers that tests insert by hand. */
+let nextId = 1e14;
+
 export class Site extends Instance {
   readonly id: SiteId;
   readonly host: string;
@@ -159,7 +162,9 @@ export class Site extends Instance {
 
   /** One transaction for each row. */
   async insert(count: number): Promise<void> {
-    await this.sql("INSERT INTO shop.numbers VALUES (RAND() * 1e15);".repeat(count));
+    await this.sql(
+      Array.from({ length: count }, () => `INSERT INTO shop.numbers VALUES (${nextId++});`).join(""),
+    );
   }
 
   async rows(): Promise<number> {

@@ -119,11 +119,13 @@ export class Session {
     });
     this.connections += 1;
     this.#link = { socket, connection };
-    await this.#ask(`${PREAMBLE} ${SERVER_LIMIT}`, signal, CONNECT_MS).catch((error: Error) =>
-      codeOf(error) === "HANDSHAKE_NO_SSL_SUPPORT" && !tls
-        ? this.#open(signal, false)
-        : Promise.reject(error),
-    );
+    await this.#ask(`${PREAMBLE} ${SERVER_LIMIT}`, signal, CONNECT_MS).catch((error: Error) => {
+      if (codeOf(error) === "HANDSHAKE_NO_SSL_SUPPORT" && !tls) return this.#open(signal, false);
+      if (codeOf(error) !== "ER_PLUGIN_IS_NOT_LOADED") throw error;
+      // To hide which accounts exist, MySQL 8.4 gives an unknown one a random plugin, even one that is turned off.
+      const message = `${error.message}: the account ${account.user} does not exist, or needs that plugin`;
+      throw Object.assign(new Error(message), { code: "ER_ACCESS_DENIED_ERROR" });
+    });
   }
 
   #ask(sql: string, signal: AbortSignal | undefined, timeoutMs: number): Promise<Row[][]> {
