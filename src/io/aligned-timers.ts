@@ -10,12 +10,13 @@
  * Calls `run` about every `intervalMs`, until the returned function is called; the first call comes after 0.5 to 1.5
  * intervals. As with any timer, a call may be late, and missed ones are not made up for.
  */
-export function everyBeat(intervalMs: number, run: () => void): () => void {
+export function everyBeat(intervalMs: number, run: () => void, { keepsAlive = true } = {}): () => void {
   let timer: NodeJS.Timeout;
   const wait = (): void => {
     const restMs = intervalMs - (performance.now() % intervalMs);
     // A timer may fire a moment early: that beat still counts as done.
     timer = setTimeout(beat, restMs < intervalMs / 2 ? restMs + intervalMs : restMs);
+    if (!keepsAlive) timer.unref();
   };
   const beat = (): void => {
     wait();

@@ -2,6 +2,7 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { WitnessCost } from "../config/cost.js";
+import { everyBeat } from "../io/aligned-timers.js";
 
 /** Above this rate, the probes in flight no longer fit in the smallest young generation. */
 const MANY_PROBES_A_SECOND = 200;
@@ -53,13 +54,14 @@ function collectBuffersEarly(): void {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as (options: { readonly type: "minor" }) => void;
   let lowest = Number.POSITIVE_INFINITY;
-  setInterval(() => {
+  const check = (): void => {
     const bytes = getHeapStatistics().external_memory;
     lowest = Math.min(lowest, bytes);
     if (bytes - lowest < BUFFER_GROWTH_MAX) return;
     collect({ type: "minor" });
     lowest = getHeapStatistics().external_memory;
-  }, BUFFER_CHECK_MS).unref();
+  };
+  everyBeat(BUFFER_CHECK_MS, check, { keepsAlive: false });
 }
 
 /**
