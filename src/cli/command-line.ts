@@ -9,7 +9,7 @@ import { CommanderError } from "commander";
 import { AdminError } from "../client/error.js";
 import { TlsFileError } from "../io/tls/credentials.js";
 import { checkResult } from "../text/summary.js";
-import type { Cli } from "../text/terminal.js";
+import { type Cli, terminal } from "../text/terminal.js";
 import { loadCommands, programWith } from "./command-table.js";
 import { CliError, cliErrorOf, EXIT } from "./exit-codes.js";
 
@@ -37,6 +37,11 @@ export async function run(cli: Cli, argv: readonly string[]): Promise<number> {
     cli.note(`pointsman: ${failure.message} [${failure.code}]`);
     return failure.exit;
   }
+}
+
+/** The same on this process's terminal. */
+export function runOnTerminal(argv: readonly string[]): Promise<number> {
+  return run(terminal(), argv);
 }
 
 function failureOf(error: unknown): CliError {

@@ -1,10 +1,12 @@
 /** The child process of load-in-child.ts: checks the text on its standard input and writes the result. */
 import { text } from "node:stream/consumers";
 import { serialize } from "node:v8";
+import { loadBundled } from "../io/bundled.js";
 import { ignoreStraySignals } from "../io/signals.js";
-import { type ConfigFiles, parseInProcess } from "./load-in-child.js";
+import type { ConfigFiles } from "./load-in-child.js";
 
 await ignoreStraySignals();
+const { parseInProcess } = await loadBundled("config", () => import("./load-in-child.js"));
 // The YAML library reads a debugging variable for every token, which is slow in the real environment.
 process.env = { ...process.env };
 const [, , kind, path, version] = process.argv as [string, string, keyof ConfigFiles, string, string];

@@ -12,8 +12,13 @@ export const IGNORED_SIGNALS: readonly NodeJS.Signals[] = hasTerminal()
   ? ["SIGUSR1", "SIGUSR2"]
   : ["SIGUSR1", "SIGUSR2", "SIGHUP"];
 
+/** A bundle has its own copy of this module, which must see the signals that arrived before it was loaded. */
+const RECEIVED = Symbol.for("pointsman.receivedSignals");
+const shared = process as { [RECEIVED]?: Set<NodeJS.Signals> };
+shared[RECEIVED] ??= new Set();
+
 /** Those that have arrived so far. */
-export const receivedSignals: Set<NodeJS.Signals> = new Set();
+export const receivedSignals: Set<NodeJS.Signals> = shared[RECEIVED];
 
 /** Lasts until the process ends. Other handlers of these signals still run. */
 export async function ignoreStraySignals(): Promise<void> {

@@ -74,8 +74,11 @@ before(async () => {
   command = join(prefix, "bin", "pointsman");
   root = join(prefix, "lib", "node_modules", "pointsman");
   const modules = join(root, "node_modules");
-  for (const name of ["typescript", "fast-check", "@biomejs"])
+  for (const name of ["typescript", "fast-check", "@biomejs", "esbuild"])
     assert.ok(!existsSync(join(modules, name)), `${name} was installed with the package`);
+  // Without them the program would work too, but start slowly.
+  for (const name of ["admin.cjs", "agent.cjs", "config.cjs", "witness.cjs", "LICENSES.txt"])
+    assert.ok(existsSync(join(root, "dist/bundle", name)), `the package lacks ${name}`);
 });
 
 after(() => rm(directory, { recursive: true, force: true }));
