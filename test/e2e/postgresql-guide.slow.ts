@@ -273,12 +273,8 @@ scene("the guide's maintenance, and leaving", { data: DATA, database: DATABASE }
   await act(t, "with a restore_command, it keeps its unlogged tables", async () => {
     await operator.sql("a", "create unlogged table cache as select 1");
     await operator.sql("a", "alter system set restore_command = 'false'");
-    const logged = readFileSync(a.log, "utf8").length;
+    // A reloaded agent first makes sure that the server is writable, which must not cancel the restart below.
     await a.run("systemctl reload pointsman-agent");
-    // A reloaded agent first makes sure that the server is writable, and would start it itself.
-    await until("the new agent has checked the server", () =>
-      /continues.*promote is done/s.test(readFileSync(a.log, "utf8").slice(logged)),
-    );
     await until("the agent has seen it", async () =>
       /pointsman/.test(await operator.sql("a", "show restore_command")),
     );

@@ -299,6 +299,8 @@ export class Server extends Installation {
       !["ready", "standby"].includes((await readPidFile(this)).status) && (await this.postmaster()) !== null;
     if (!(await poll(async () => !(await isChanging()), signal, timeoutMs)))
       throw new DatabaseError(`PostgreSQL is still ${(await readPidFile(this)).status || "starting"}`);
+    // It may be between the stop and the start of somebody's restart.
+    if ((await this.postmaster()) === null) await this.unitStarted(signal);
     if ((await this.postmaster()) === null) return this.halt(0, signal).then(() => null);
     // After a backend's crash, the pid file says "ready" throughout recovery.
     await poll(async () => (await this.role(signal)) !== null, signal, 3000);
@@ -347,8 +349,8 @@ export class Server extends Installation {
     const { unit } = this.config;
     if (unit === null) return;
     const state = (): Promise<string> =>
-      run("systemctl", ["systemctl", "show", "-p", "ActiveState", unit], { signal }).catch(() => "");
-    await poll(async () => !(await state()).includes("=activating"), signal, 5000);
+      run("systemctl", ["systemctl", "show", "-p", "ActiveState,Job", unit], { signal }).catch(() => "");
+    await poll(async () => !/=activating|^Job=[1-9]/m.test(await state()), signal, 5000);
   }
 
   async #startCommand(): Promise<string[]> {
