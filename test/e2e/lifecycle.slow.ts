@@ -110,10 +110,25 @@ test(
       await on.served("a", clockMs() + 2 * LEASE_MS);
       assert.match(await typeAt(on, "a", "status --check", 2), /CRITICAL.*agent a2.*agent_stray/);
       await expectMoveRefused(on);
-      assert.match(await typeAt(on, "a", DECLARE_OFF), /silent stray too: agent a2/);
+      // A new leader counts the silence from its own start, and refuses until then.
+      const declared = await until("the stray is declared off", async () => {
+        const { exit, output } = await on.host("a").type(`pointsman ${DECLARE_OFF}`);
+        return !/try again in a few seconds/.test(output) && { exit, output };
+      });
+      assert.equal(declared.exit, 0, declared.output);
+      assert.match(declared.output, /silent stray too: agent a2/);
       await switchToB(on, second.kernel);
     }),
 );
+
+/** Until then, removing a2 counts as an interruption. */
+async function secondHostDown(on: Deployment): Promise<void> {
+  await until("w-b counts agent a2 as down", async () =>
+    (await on.status("b")).groups[0]?.sites
+      .flatMap(({ targets }) => targets)
+      .some(({ target, verdict }) => target.endsWith("a2") && verdict === "down"),
+  );
+}
 
 /** Site b gets a new host, as far as Pointsman can tell. */
 async function replaceStandby(on: Deployment): Promise<void> {
@@ -134,6 +149,7 @@ test("an agent that was removed long ago does not leave a switchover with nobody
     const second = await addSecondHost(on);
     await settled(on);
     await second.agent.stop();
+    await secondHostDown(on);
     await listAgents(on, "a", ["a"]);
     await settled(on);
     await typeAt(on, "b", `resume ${GROUP}`);
@@ -154,6 +170,7 @@ test(
       const second = await addSecondHost(on);
       await settled(on);
       await second.agent.powerOff();
+      await secondHostDown(on);
       await listAgents(on, "a", ["a"]);
       const { epoch } = (await settled(on)).group.ticket;
       await until("the obstacle names the remedy", async () =>
