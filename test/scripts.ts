@@ -29,7 +29,7 @@ export const SCRIPTS: Readonly<Record<string, readonly Program[]>> = {
     {
       name: "failover",
       file: new URL("./bench/failover.js", import.meta.url),
-      summary: "failover times beside 0.2.0 (or --against DIR) and Keepalived; needs root",
+      summary: "failover times beside the latest release (or --against DIR) and Keepalived; needs root",
     },
     {
       name: "harm",
@@ -40,6 +40,11 @@ export const SCRIPTS: Readonly<Record<string, readonly Program[]>> = {
       name: "hostile",
       file: new URL("./e2e/harness/hostile.js", import.meta.url),
       summary: "witnesses among hostile services, name servers and strangers, also with --tls; needs root",
+    },
+    {
+      name: "postgresql",
+      file: new URL("./bench/postgresql.js", import.meta.url),
+      summary: "outages and lost writes beside the latest release and Patroni; needs root and an hour",
     },
     {
       name: "raft",
@@ -55,6 +60,11 @@ export const SCRIPTS: Readonly<Record<string, readonly Program[]>> = {
       name: "sim",
       file: new URL("../sim/bench.js", import.meta.url),
       summary: "how fast the simulator is",
+    },
+    {
+      name: "start",
+      file: new URL("./bench/start.js", import.meta.url),
+      summary: "how long `status` and an agent take to start, beside the latest release; needs root",
     },
     {
       name: "tickets",

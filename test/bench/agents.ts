@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import type { SceneOptions } from "../e2e/harness/tickets/scene.js";
 import { clockMs } from "../e2e/harness/tickets/watched.js";
 import { THIS } from "../upgrade/packages.js";
-import { installReleased, RELEASES } from "../upgrade/released.js";
+import { installReleased, LATEST } from "../upgrade/released.js";
 import { type Contestant, keepLogs } from "./failover/contestant.js";
 import { Keepalived } from "./failover/keepalived.js";
 import { startPointsman } from "./failover/pointsman.js";
@@ -25,12 +25,12 @@ export const SETTINGS: Readonly<Record<string, SceneOptions>> = {
   wanConfirmed,
   fast: { timings: { profile: "fast" }, probes: {} },
   fastConfirmed: { timings: { profile: "fast" }, probes: { confirm: "50ms" }, http: true },
+  wanWatched: { ...wanConfirmed, isWatched: true },
   wanConfirmed15ms: { ...wanConfirmed, delayMs: 15 },
 };
 
 export const CONTESTANTS = ["this", "release", "keepalived", "keepalived-http"] as const;
 type ContestantName = (typeof CONTESTANTS)[number];
-const RELEASE = RELEASES["0.2.0"];
 
 export interface Contest {
   readonly rounds: number;
@@ -78,8 +78,8 @@ function isPointsman(who: ContestantName): boolean {
 export async function benchAgents(contest: Contest, say: (line: string) => void): Promise<object> {
   const { rounds, settings, cases, against } = contest;
   const contestants = contest.contestants.filter((who) => cases.some((name) => plays(who, name)));
-  const baseline = against === null ? RELEASE.version : "other";
-  const released = against ?? (contestants.includes("release") ? installReleased(RELEASE).root : THIS);
+  const baseline = against === null ? LATEST.version : "other";
+  const released = against ?? (contestants.includes("release") ? installReleased(LATEST).root : THIS);
   const start = (who: ContestantName, options: SceneOptions): Promise<Contestant> =>
     isPointsman(who)
       ? startPointsman(who === "this" ? THIS : released, options)
@@ -89,6 +89,9 @@ export async function benchAgents(contest: Contest, say: (line: string) => void)
   const broken: string[] = [];
 
   async function playHeat(setting: string, options: SceneOptions, heat: Heat): Promise<void> {
+    // A watch changes no other case.
+    const own = cases.filter((name) => options.isWatched !== true || name === "serviceKilled");
+    if (own.length === 0) return;
     const running = new Map<string, Contestant>();
     // A signal ends this process without running `finally`.
     const onExit = (): void => {
@@ -115,8 +118,8 @@ export async function benchAgents(contest: Contest, say: (line: string) => void)
         running.set(who === "release" ? baseline : who, one);
         one.watched.pace(CLIENT_MS.atRest);
       }
-      for (const [i, name] of cases.entries()) {
-        await keepOnly(cases.slice(i));
+      for (const [i, name] of own.entries()) {
+        await keepOnly(own.slice(i));
         const players = [...running].filter(([label]) => plays(label, name));
         if (players.length === 0) continue;
         const played = await playCase(name, players, heat.rounds, (line) => say(`${setting}, ${line}`));

@@ -2,7 +2,7 @@
  * `npm run bench -- cost`: processor time and memory of the witnesses, at rest and for each write, on a machine that
  * does other things too. `--against DIR` compares with another checkout that is built: so a change is judged.
  *
- *   --against DIR  the other checkout; it needs the command `run` and the admin API's Exercise
+ *   --against DIR  the other checkout, or a release such as 0.3.0
  *   --tls          the witnesses of this checkout require TLS
  *   --turns N      of each checkout (default 4)
  *   --idle N       seconds at rest in each turn (default 60)
@@ -16,7 +16,7 @@
 import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
 import { type Cluster, type ClusterOptions, withCluster } from "../e2e/harness/cluster.js";
@@ -25,6 +25,7 @@ import { builtIn, LOOPBACK } from "../e2e/harness/machine.js";
 import { UNIT_ENVIRONMENT } from "../e2e/harness/unit-environment.js";
 import { median } from "../support/median.js";
 import { cpuSeconds, memoryMb } from "./load.js";
+import { checkout } from "./options.js";
 import { connectTo, exerciseSend, type Send, write } from "./send.js";
 
 /** A witness settles for so long before it is watched: until V8 has compiled what runs at rest. Unit: s. */
@@ -44,11 +45,7 @@ if (![writes, turns].every((value) => Number.isInteger(value) && value >= 1) || 
   console.error("--writes and --turns take whole numbers from 1, --idle takes seconds");
   process.exit(2);
 }
-const other = values.against === undefined ? null : resolve(values.against);
-if (other !== null && !existsSync(join(other, "dist/src/cli/main.js"))) {
-  console.error(`${other} is no built checkout: run npm ci and npm run build there`);
-  process.exit(2);
-}
+const other = values.against === undefined ? null : checkout(values.against);
 
 /** What one turn cost, the three witnesses together. */
 interface Cost {

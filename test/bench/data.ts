@@ -28,8 +28,8 @@ import { POSTGRESQL } from "../e2e/harness/data/postgresql.js";
 import { REDIS, VALKEY } from "../e2e/harness/data/redis.js";
 import { DataScene } from "../e2e/harness/data/scene.js";
 import { netnsAvailable } from "../support/netns.js";
-import { commandIn, THIS } from "../upgrade/packages.js";
-import { installReleased, RELEASES } from "../upgrade/released.js";
+import { THIS } from "../upgrade/packages.js";
+import { checkout, count, refuse, say } from "./options.js";
 import { raisePriority } from "./priority.js";
 
 const KINDS = [POSTGRESQL, PATRONI, MYSQL, MARIADB, REDIS, VALKEY];
@@ -44,22 +44,13 @@ const values = readOptions(import.meta.url, {
   seed: { type: "string", default: "1" },
 });
 
-function refuse(why: string): never {
-  console.error(why);
-  process.exit(2);
-}
-
-function count(name: "rounds" | "seed"): number {
-  if (!/^[1-9]\d*$/.test(values[name] ?? ""))
-    refuse(`--${name} takes a number from 1, not "${values[name]}"`);
-  return Number(values[name]);
-}
-
 function chosenCases(): Case[] {
   if (values.rounds !== undefined) {
     if (values.cases !== "") refuse("give --cases or --rounds, not both");
-    const random = randomState(count("seed"), "faults");
-    return Array.from({ length: count("rounds") }, (_, at) => randomCase(kind, random, at + 1));
+    const random = randomState(count("seed", values.seed), "faults");
+    return Array.from({ length: count("rounds", values.rounds) }, (_, at) =>
+      randomCase(kind, random, at + 1),
+    );
   }
   const all = casesOf(kind);
   const [words, names] = [values.cases.split(","), all.map(({ name }) => name)];
@@ -67,18 +58,6 @@ function chosenCases(): Case[] {
     if (!names.some((name) => name.startsWith(word)))
       refuse(`no case starts with "${word}"; choose from:\n  ${names.join("\n  ")}`);
   return all.filter(({ name }) => words.some((word) => name.startsWith(word)));
-}
-
-function chosenRoot(): string {
-  const release = Object.values(RELEASES).find(({ version }) => version === values.root);
-  if (release !== undefined) return installReleased(release).root;
-  if (!existsSync(commandIn(values.root)))
-    refuse(`${values.root} is no built checkout: run npm ci and npm run build there`);
-  return resolve(values.root);
-}
-
-function say(line: string): void {
-  console.error(`${new Date().toISOString().slice(11, 19)}  ${line}`);
 }
 
 const kind =
@@ -92,7 +71,7 @@ if (!existsSync(bin))
 const chosen = chosenCases();
 const obstacle = netnsAvailable();
 if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
-const root = chosenRoot();
+const root = checkout(values.root);
 raisePriority();
 
 const inapplicable = inapplicableTo(kind);

@@ -9,9 +9,9 @@
  *   --against DIR  a built checkout. In agents it replaces the release; in dns the two take turns, without loss
  *
  * For agents:
- *   --contestants NAMES  this, release (0.2.0), keepalived, keepalived-http (default: all)
+ *   --contestants NAMES  this, release (the latest), keepalived, keepalived-http (default: all)
  *   --cases NAMES        serviceKilled, siteIsolated, leadersSiteIsolated, switchover (default: all)
- *   --settings NAMES     wanConfirmed, fastConfirmed, wanConfirmed15ms (default: these three), wan, fast
+ *   --settings NAMES     wanConfirmed, fastConfirmed, wanWatched, wanConfirmed15ms (default: these four), wan, fast
  *   --agent-rounds N     of each case, at each setting (default 7)
  *
  * For estimate, which also takes --agent-rounds:
@@ -43,6 +43,7 @@ import { benchEstimate } from "./failover/estimate.js";
 import { median } from "./failover/report.js";
 import { CASES } from "./failover/turns.js";
 import { benchLoss } from "./lossy-lines.js";
+import { chosen, count, refuse, say } from "./options.js";
 
 const values = readOptions(import.meta.url, {
   minutes: { type: "string" },
@@ -53,45 +54,29 @@ const values = readOptions(import.meta.url, {
   contestants: { type: "string" },
   setups: { type: "string" },
   cases: { type: "string" },
-  settings: { type: "string", default: "wanConfirmed,fastConfirmed,wanConfirmed15ms" },
+  settings: { type: "string", default: "wanConfirmed,fastConfirmed,wanWatched,wanConfirmed15ms" },
   "agent-rounds": { type: "string", default: "7" },
 });
-
-function refuse(why: string): never {
-  console.error(why);
-  process.exit(2);
-}
-
-/** The names that a flag lists; all of them if it is not given. */
-function chosen<T extends string>(flag: keyof typeof values, known: readonly T[]): T[] {
-  const names: readonly string[] = values[flag]?.split(",") ?? known;
-  for (const name of names)
-    if (!known.includes(name as T))
-      refuse(`--${flag} does not know "${name}"; choose from ${known.join(", ")}`);
-  return known.filter((name) => names.includes(name));
-}
 
 const minutes = Number(values.minutes ?? 5);
 const rounds = Number(values.rounds ?? 10);
 const loss = Number(values.loss ?? 30);
 if (![minutes, rounds, loss].every(Number.isFinite)) refuse("--minutes, --rounds and --loss take numbers");
-if (!/^[1-9]\d*$/.test(values["agent-rounds"]))
-  refuse(`--agent-rounds takes a number from 1, not "${values["agent-rounds"]}"`);
 const isPlain = (values.only ?? values.rounds ?? values.minutes ?? values.loss) === undefined;
 const only: readonly string[] = isPlain
   ? ["agents"]
-  : chosen("only", ["dns", "silent", "agents", "loss", "estimate"]);
+  : chosen("only", values.only, ["dns", "silent", "agents", "loss", "estimate"]);
 const other = values.against === undefined ? null : resolve(values.against);
 if (other !== null && !existsSync(join(other, "dist/src/cli/main.js")))
   refuse(`${other} is no built checkout: run npm ci and npm run build there`);
 const contest = {
-  rounds: Number(values["agent-rounds"]),
-  settings: chosen("settings", Object.keys(SETTINGS)),
-  cases: chosen("cases", CASES),
-  contestants: chosen("contestants", CONTESTANTS),
+  rounds: count("agent-rounds", values["agent-rounds"]),
+  settings: chosen("settings", values.settings, Object.keys(SETTINGS)),
+  cases: chosen("cases", values.cases, CASES),
+  contestants: chosen("contestants", values.contestants, CONTESTANTS),
   against: other,
 };
-const setups = chosen("setups", SETUPS);
+const setups = chosen("setups", values.setups, SETUPS);
 const wants = (...parts: readonly string[]): boolean => parts.some((part) => only.includes(part));
 const hasKeepalived = wants("agents") && contest.contestants.some((name) => name.startsWith("keepalived"));
 const reason =
@@ -99,10 +84,6 @@ const reason =
   (wants("agents", "loss", "estimate") && skipTickets()) ||
   (hasKeepalived && skipWithout("keepalived", "curl"));
 if (reason !== false) refuse(`cannot measure here: ${reason}`);
-
-function say(line: string): void {
-  console.error(`${new Date().toISOString().slice(11, 19)}  ${line}`);
-}
 
 /**
  * Parts of a failover, ms: until the majority's last observation, until the decision, until the route step,

@@ -27,6 +27,8 @@ export interface HarmEvent {
   readonly hasNoLimit?: true;
   /** Its limit also holds with the profile `fast`. */
   readonly isFreeWhenFast?: true;
+  /** No play may cost anything. */
+  readonly isAlwaysFree?: true;
   readonly isPlayedOnce?: true;
   readonly play: (on: Deployment, props: Props) => Promise<unknown>;
 }
@@ -112,6 +114,14 @@ export const EVENTS: Readonly<Record<string, HarmEvent>> = {
   "agent-reloaded": { isFreeWhenFast: true, play: (on) => on.agent("a").reload() },
   "agent-restarted": { play: (on) => on.agent("a").restart() },
   "agent-crashed": { play: (on) => on.agent("a").crash() },
+  "agent-dead-1s": {
+    isAlwaysFree: true,
+    async play(on) {
+      await on.agent("a").powerOff();
+      await sleep(1000);
+      await on.agent("a").start();
+    },
+  },
   "standby-agent-reloaded": { isFreeWhenFast: true, play: (on) => on.agent("b").reload() },
   "standby-agent-restarted": { play: (on) => on.agent("b").restart() },
   "standby-agent-crashed": { play: (on) => on.agent("b").crash() },

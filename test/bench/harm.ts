@@ -12,13 +12,13 @@
  *   --root DIR      measure another built checkout
  *   --against DIR   compare the failovers with this built checkout instead of release 0.2.0
  *
- * An event may cost 200 ms in the median, and no play may cause a failover; three events are only reported. With
- * `fast`, only reloads have that limit. A failover may take a tenth longer than in the other build, and one lease more
- * if the site still reaches the standby's agent. Two hosts may never serve at once.
+ * An event may cost 200 ms in the median, and no play may cause a failover; three events are only reported, and one
+ * may cost nothing in any play. With `fast`, only reloads have a limit. A failover may take a tenth longer than in the
+ * other build, and one lease more if the site still reaches the standby's agent. Two hosts may never serve at once.
  * The last line is one JSON object. Exit code 1: a limit was broken. POINTSMAN_E2E_KEEP names a folder for the logs.
  */
 import { cpSync, existsSync, readFileSync, symlinkSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
 import { Deployment, type DeploymentOptions } from "../e2e/harness/tickets/deployment.js";
@@ -28,10 +28,11 @@ import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { mountFrozenDisk } from "../support/frozen-disk.js";
 import { upperMedian } from "../support/median.js";
 import { netnsAvailable } from "../support/netns.js";
-import { commandIn, THIS } from "../upgrade/packages.js";
+import { THIS } from "../upgrade/packages.js";
 import { installReleased, RELEASES } from "../upgrade/released.js";
 import { EVENTS, type HarmEvent, type Props } from "./harm-events.js";
 import { FAULTS, type Failover, type Fault, failOverInTurns } from "./harm-failovers.js";
+import { checkout, count, refuse, say } from "./options.js";
 
 const DELAY_MS = 15;
 const LIMIT_MS = 200;
@@ -48,22 +49,6 @@ const values = readOptions(import.meta.url, {
   against: { type: "string" },
 });
 
-function refuse(why: string): never {
-  console.error(why);
-  process.exit(2);
-}
-
-function count(name: "plays" | "failovers" | "outage"): number {
-  if (!/^[1-9]\d*$/.test(values[name])) refuse(`--${name} takes a number from 1, not "${values[name]}"`);
-  return Number(values[name]);
-}
-
-function checkout(path: string): string {
-  if (!existsSync(commandIn(path)))
-    refuse(`${path} is no built checkout: run npm ci and npm run build there`);
-  return resolve(path);
-}
-
 const kinds = new Map(Object.entries({ harm: Object.keys(EVENTS), failovers: Object.keys(FAULTS) }));
 const known = [...kinds.values()].flat();
 const names = values.events.split(",").flatMap((name) => kinds.get(name) ?? name);
@@ -72,7 +57,11 @@ for (const name of names)
     refuse(`--events does not know "${name}"; choose from:\n  ${known.join("\n  ")}`);
 const { profile: chosen = "wan" } = values;
 if (chosen !== "wan" && chosen !== "fast") refuse(`--profile takes wan or fast, not "${chosen}"`);
-const [plays, failovers, outageMs] = [count("plays"), count("failovers"), count("outage") * 1000];
+const [plays, failovers, outageMs] = [
+  count("plays", values.plays),
+  count("failovers", values.failovers),
+  count("outage", values.outage) * 1000,
+];
 const root = checkout(values.root);
 const against = values.against === undefined ? null : checkout(values.against);
 const obstacle = netnsAvailable();
@@ -80,12 +69,6 @@ if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
 
 /** The broken limits, in words. */
 const broken: string[] = [];
-
-function say(line: string): void {
-  console.error(`${new Date().toISOString().slice(11, 19)}  ${line}`);
-}
-
-/** Of an even number, the higher of the two. */
 
 function sum(numbers: readonly number[]): number {
   return numbers.reduce((a, b) => a + b, 0);
@@ -174,6 +157,8 @@ async function measureHarm(profile: Profile, events: [string, HarmEvent][], prop
       result[name] = summary;
       if (isLimited && summary.medianMs > LIMIT_MS)
         broken.push(`${profile}, ${name}: costs ${summary.medianMs} ms`);
+      if (isLimited && event.isAlwaysFree && sum(costsMs) > 0)
+        broken.push(`${profile}, ${name}: costs up to ${Math.max(...costsMs)} ms`);
       if (isLimited && summary.failovers > 0) broken.push(`${profile}, ${name}: caused a failover`);
       if (summary.overlapMs > 0) broken.push(`${profile}, ${name}: two hosts served at once`);
     }

@@ -49,7 +49,7 @@ export function judge(evidence: Evidence): Judgement {
   const lost = acks.filter(({ id }) => !kept.has(id));
   const broken = [...lossFaults(evidence, lost)];
   if (acks.length === 0) broken.push("no write was acknowledged");
-  if (overlaps(acks)) broken.push("both databases acknowledged writes at the same time");
+  if (overlapsMs(acks).length > 0) broken.push("both databases acknowledged writes at the same time");
   if (!areEqual(contents)) broken.push("the sites' data differs");
   return { lost, broken };
 }
@@ -77,8 +77,8 @@ function* lossFaults({ lossBytes, rowBytes, failover }: Evidence, lost: readonly
     yield `${behindBytes} bytes and ${unseenMs} ms do not cover the loss: ${seen.length} lost rows are older`;
 }
 
-/** A database was writable throughout each streak, so no streak may meet one of the other site. */
-function overlaps(acks: readonly Ack[]): boolean {
+/** How long each streak met one of the other site. A database was writable throughout each streak, so none may. */
+export function overlapsMs(acks: readonly Ack[]): number[] {
   const streaks = new Map<number, { site: HostName; fromMs: number; toMs: number }>();
   for (const { streak, site, writer, sentMs, atMs } of acks) {
     // A cut can delay an acknowledgement on its way out of the site.
@@ -86,7 +86,11 @@ function overlaps(acks: readonly Ack[]): boolean {
     streaks.set(streak, { site, fromMs: streaks.get(streak)?.fromMs ?? atMs, toMs });
   }
   const all = [...streaks.values()];
-  return all.some((x) => all.some((y) => x.site !== y.site && x.fromMs < y.toMs && y.fromMs < x.toMs));
+  return all.flatMap((x) =>
+    all
+      .filter((y) => x.site < y.site && x.fromMs < y.toMs && y.fromMs < x.toMs)
+      .map((y) => Math.min(x.toMs, y.toMs) - Math.max(x.fromMs, y.fromMs)),
+  );
 }
 
 /** The longest time after `fromMs` that the writer outside waited for its next acknowledgement. */

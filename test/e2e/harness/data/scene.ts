@@ -40,6 +40,9 @@ export interface Setup {
   readonly sites?: (network: TicketsNetwork) => object;
 }
 
+/** How long a packet takes from one site to another. Unit: ms. */
+export const DELAY_MS = 10;
+
 export const other = (site: HostName): HostName => (site === "a" ? "b" : "a");
 
 function sitesOf({ hasThirdSite }: Setup): readonly HostName[] {
@@ -99,7 +102,7 @@ export class DataScene {
     const on = await Deployment.create({
       root,
       sites,
-      delayMs: 10,
+      delayMs: DELAY_MS,
       others: setup.others,
       service: { port: kind.port, setUp },
       edit: async (document, network) => {

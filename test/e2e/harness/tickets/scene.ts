@@ -38,6 +38,8 @@ export interface SceneOptions {
   readonly probes: Section;
   /** True: the witnesses ask the services over HTTP, and not by connecting. */
   readonly http?: boolean;
+  /** True: each agent watches the process of its service. */
+  readonly isWatched?: boolean;
   /** How long a packet takes from one site to another. Default: no delay. Unit: ms. */
   readonly delayMs?: number;
   /** True: the agents run under faketime, which `stepClock` needs and which slows them down. */
@@ -120,7 +122,8 @@ export class TicketsScene extends Watched {
         scene.startService(host);
         if (options.withoutAgents === true) continue;
         const holds = options.holds?.(host) ?? { addresses: { address: `${VIP}/24`, interface: "lan0" } };
-        scene.#writeAgent(host, { ...holds, ...options.hooks });
+        const watch = options.isWatched === true && { watch: [{ pidFile: scene.#pidFile(host) }] };
+        scene.#writeAgent(host, { ...holds, ...watch, ...options.hooks });
         if (options.tls === true) scene.showAgentItsFolder(host);
         if (options.agentsInside !== true) scene.startAgent(host);
       }
@@ -139,6 +142,7 @@ export class TicketsScene extends Watched {
   startService(host: HostName): void {
     const machine = hostMachine(this.network.lab, HOST[host]);
     this.cluster.startProgram(`service-${host}`, machine, serviceWords(host));
+    writeFileSync(this.#pidFile(host), `${this.cluster.pid(`service-${host}`)}\n`);
   }
 
   /** Writes the agent's file of a host. */
@@ -249,6 +253,10 @@ export class TicketsScene extends Watched {
 
   agentFile(host: HostName): string {
     return join(this.cluster.directory, `agent-${host}.yaml`);
+  }
+
+  #pidFile(host: HostName): string {
+    return join(this.cluster.directory, `service-${host}.pid`);
   }
 
   #clockFile(host: HostName): string {

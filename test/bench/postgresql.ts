@@ -1,0 +1,119 @@
+/**
+ * `npm run bench -- postgresql`: outages, lost writes and overlap of PostgreSQL under this build, the latest release
+ * and Patroni. Each gets the network, servers and writers of `npm run bench -- data`, and has the machine to itself.
+ * Needs root, the git history, and what .ci/long installs. Lists take commas.
+ *
+ *   --contestants NAMES  this, release, patroni, patroni-fastest (default: all)
+ *   --modes NAMES        sync (`loss: none`, or Patroni's `synchronous_mode`), async (default: both)
+ *   --faults NAMES       a wrong name lists them (default: all)
+ *   --plays N            of each fault (default 3)
+ *
+ * The last line is one JSON object. Exit code 1: under this build two servers acknowledged writes at once, or a write
+ * was lost that its mode protects. POINTSMAN_E2E_KEEP names a folder for the logs.
+ */
+import { readOptions } from "../../sim/command-line.js";
+import { columns } from "../../src/text/table.js";
+import { POSTGRESQL } from "../e2e/harness/data/postgresql.js";
+import { median } from "../support/median.js";
+import { netnsAvailable } from "../support/netns.js";
+import { skipWithout } from "../support/programs.js";
+import { THIS } from "../upgrade/packages.js";
+import { installReleased, LATEST } from "../upgrade/released.js";
+import { chosen, count, refuse, say } from "./options.js";
+import type { Contestant } from "./postgresql/contestant.js";
+import { FAULTS, type Play, play } from "./postgresql/faults.js";
+import { PATRONI, PATRONI_SETTINGS, Patroni } from "./postgresql/patroni.js";
+import { startPointsman } from "./postgresql/pointsman.js";
+
+const BIN = POSTGRESQL.versions["debian"] ?? "";
+
+interface Entry {
+  readonly start: (isSynchronous: boolean) => Promise<Contestant>;
+  /** The interval of its slowest timer, over which the faults are spread. Unit: ms. */
+  readonly periodMs: number;
+}
+
+function patroni(name: keyof typeof PATRONI_SETTINGS): Entry {
+  const settings = PATRONI_SETTINGS[name];
+  return { start: (isSync) => Patroni.start(settings, BIN, isSync), periodMs: settings.loop_wait * 1000 };
+}
+
+const CONTESTANTS: Readonly<Record<string, Entry>> = {
+  this: { start: (isSync) => startPointsman(THIS, BIN, isSync), periodMs: 1000 },
+  release: { start: (isSync) => startPointsman(installReleased(LATEST).root, BIN, isSync), periodMs: 1000 },
+  patroni: patroni("default"),
+  "patroni-fastest": patroni("fastest"),
+};
+
+const values = readOptions(import.meta.url, {
+  contestants: { type: "string" },
+  modes: { type: "string" },
+  faults: { type: "string" },
+  plays: { type: "string", default: "3" },
+});
+const names = chosen("contestants", values.contestants, Object.keys(CONTESTANTS));
+const modes: string[] = chosen("modes", values.modes, ["sync", "async"]);
+const faults = chosen("faults", values.faults, Object.keys(FAULTS));
+const plays = count("plays", values.plays);
+const hasPatroni = names.some((name) => name.startsWith("patroni"));
+const obstacle = netnsAvailable() ?? (hasPatroni && skipWithout(PATRONI, "etcd"));
+if (obstacle !== false) refuse(`cannot measure here: ${obstacle}`);
+
+interface Result {
+  readonly mode: string;
+  readonly fault: string;
+  readonly contestant: string;
+  readonly plays: Play[];
+}
+
+async function measure(mode: string, contestant: string, { start, periodMs }: Entry): Promise<Result[]> {
+  const one = await start(mode === "sync");
+  const results: Result[] = [];
+  try {
+    for (const [fault, cause] of Object.entries(FAULTS).filter(([name]) => faults.includes(name))) {
+      const played: Play[] = [];
+      for (let at = 0; at < plays; at++) {
+        played.push(await play(one, cause, ((at + 0.5) / plays) * periodMs));
+        say(`${mode}, ${contestant}, ${fault}: ${JSON.stringify(played.at(-1))}`);
+      }
+      results.push({ mode, fault, contestant, plays: played });
+    }
+    return results;
+  } catch (error) {
+    console.error(one.tails());
+    throw error;
+  } finally {
+    await one.destroy();
+  }
+}
+
+function rowOf({ mode, fault, contestant, plays: all }: Result): string[] {
+  const outages = all.map(({ outageMs }) => outageMs);
+  const overlaps = all.flatMap(({ overlapMs }) => overlapMs ?? []);
+  const most = (field: "lostOutside" | "lostInside"): string =>
+    String(Math.max(...all.map((one) => one[field])));
+  return [
+    ...[mode, fault, contestant, String(median(outages)), `${Math.min(...outages)}-${Math.max(...outages)}`],
+    ...[most("lostOutside"), most("lostInside")],
+    overlaps.length === 0 ? "none" : `${Math.max(...overlaps)} ms, in ${overlaps.length} of ${all.length}`,
+  ];
+}
+
+function isBroken({ mode, fault, contestant, plays: all }: Result): boolean {
+  const mayLose = mode === "async" && fault !== "switchover" && fault !== "standby-cut-off";
+  const isBad = (one: Play): boolean =>
+    one.overlapMs !== null || (!mayLose && one.lostOutside + one.lostInside > 0);
+  return contestant === "this" && all.some(isBad);
+}
+
+const results: Result[] = [];
+for (const mode of modes)
+  for (const [name, entry] of Object.entries(CONTESTANTS))
+    if (names.includes(name)) results.push(...(await measure(mode, name, entry)));
+
+const rank = ({ mode, fault }: Result): number => modes.indexOf(mode) * faults.length + faults.indexOf(fault);
+const heading = ["", "", "", "outage, ms", "range", "most rows lost: outside", "inside", "overlap"];
+console.log(columns([heading, ...results.toSorted((a, b) => rank(a) - rank(b)).map(rowOf)]).join("\n"));
+const broken = results.filter(isBroken).map(({ mode, fault }) => `${mode}, ${fault}`);
+console.log(JSON.stringify({ release: LATEST.version, results, broken }));
+process.exitCode = broken.length > 0 ? 1 : 0;

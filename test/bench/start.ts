@@ -1,0 +1,108 @@
+/**
+ * `npm run bench -- start`: how long `pointsman status` and an agent take to start, beside the latest release. Each
+ * build has a cluster as `pointsman init` sets it up, with TLS and the supplied units; the two take turns. Needs root,
+ * `ip`, `nft`, `ping`, `arping`, overlayfs and the git history.
+ *
+ *   --rounds N     of each measurement (default 15)
+ *   --against DIR  a built checkout that takes the place of the release
+ *
+ * `status` is timed from its start to its exit. The primary's agent is killed and started, and timed until the kernel
+ * reports that its gate is open under a new lease: once as after a crash, and once after its file was edited, when the
+ * file must be checked again. The last line is one JSON object.
+ */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { appendFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { readOptions } from "../../sim/command-line.js";
+import { columns } from "../../src/text/table.js";
+import { type Deployment, withDeployment } from "../e2e/harness/tickets/deployment.js";
+import { GROUP } from "../e2e/harness/tickets/scene.js";
+import { median } from "../support/median.js";
+import { netnsAvailable } from "../support/netns.js";
+import { THIS } from "../upgrade/packages.js";
+import { installReleased, LATEST } from "../upgrade/released.js";
+import { checkout, count, refuse, say } from "./options.js";
+
+/** Node.js compiles hot code in the background of new processes, which would compete for the CPU. Unit: ms. */
+const SETTLE_MS = { cluster: 30_000, agent: 2500 };
+
+const values = readOptions(import.meta.url, {
+  rounds: { type: "string", default: "15" },
+  against: { type: "string" },
+});
+const rounds = count("rounds", values.rounds);
+const obstacle = netnsAvailable();
+if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
+const otherRoot = values.against === undefined ? installReleased(LATEST).root : checkout(values.against);
+
+async function status(on: Deployment): Promise<number> {
+  const login = ["-a", on.adminAddress("c"), "--identity", on.identityFile];
+  const fromMs = performance.now();
+  await on.host("c").run(["pointsman", "status", ...login]);
+  return performance.now() - fromMs;
+}
+
+async function agent(on: Deployment): Promise<number> {
+  const monitor = on
+    .host("a")
+    .spawn(["nft", "monitor", "new", "rules"], { stdio: ["ignore", "pipe", "inherit"] });
+  try {
+    const lines = createInterface({ input: monitor.stdout ?? assert.fail() });
+    const renewal = async (): Promise<void> => {
+      const signal = AbortSignal.timeout(10_000);
+      const listener = (line: string): unknown => line.includes(`@lease-${GROUP}-`) && lines.emit("renewal");
+      lines.on("line", listener);
+      await once(lines, "renewal", { signal }).finally(() => lines.off("line", listener));
+    };
+    // Soon after a renewal, so that the lease outlasts even a slow start.
+    await renewal();
+    await sleep(100);
+    await on.agent("a").powerOff();
+    const fromMs = performance.now();
+    await Promise.all([renewal(), on.agent("a").start()]);
+    const tookMs = performance.now() - fromMs;
+    await sleep(SETTLE_MS.agent);
+    return tookMs;
+  } finally {
+    monitor.kill();
+  }
+}
+
+const MEASUREMENTS: Readonly<Record<string, (on: Deployment) => Promise<number>>> = {
+  status,
+  agent,
+  agentAfterEdit(on) {
+    appendFileSync(on.host("a").outside("/etc/pointsman/agent.yaml"), "# edited\n");
+    return agent(on);
+  },
+};
+
+async function measure(ours: Deployment, theirs: Deployment): Promise<void> {
+  for (const on of [ours, theirs]) {
+    await on.ready();
+    await on.lead("c");
+    on.pace(1000);
+  }
+  await sleep(SETTLE_MS.cluster);
+  const results = [];
+  for (const [name, time] of Object.entries(MEASUREMENTS)) {
+    const [oursMs, otherMs]: [number[], number[]] = [[], []];
+    for (let round = 1; round <= rounds; round++) {
+      for (const on of round % 2 === 1 ? [ours, theirs] : [theirs, ours])
+        (on === ours ? oursMs : otherMs).push(Math.round(await time(on)));
+      say(`${name}, round ${round}: ${oursMs.at(-1)} ms, the other build ${otherMs.at(-1)} ms`);
+    }
+    results.push({ name, ratio: Number((median(oursMs) / median(otherMs)).toFixed(2)), oursMs, otherMs });
+  }
+  const rows = results.map(({ name, ratio, oursMs, otherMs }) =>
+    [name, median(oursMs), median(otherMs), ratio].map(String),
+  );
+  console.log(columns([["median, ms", "this", "other", "ratio"], ...rows]).join("\n"));
+  console.log(JSON.stringify({ against: values.against ?? LATEST.version, results }));
+}
+
+await withDeployment({ root: THIS }, (ours) =>
+  withDeployment({ root: otherRoot }, (theirs) => measure(ours, theirs)),
+);
