@@ -88,6 +88,8 @@ export async function promote(server: Server, job: Promote, signal: AbortSignal)
   const holdCommits = job.holdCommits || !(await isSetToWaitFor(server, job.synced ?? []));
   const settings = { ...DETACHED, ...(holdCommits ? { synchronous_standby_names: HOLD } : {}) };
   const abandoned = await lastTimeline(server, job.abandons);
+  // The steps below end a server that does not answer yet.
+  if (server.config.unit !== null && (await server.role(signal)) === null) await server.unitStarted(signal);
   if (abandoned > 0) await prepareFork(server, abandoned, settings, signal);
   // A former primary that was started read-only may never accept connections.
   else if (
