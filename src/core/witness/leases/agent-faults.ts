@@ -188,7 +188,10 @@ export class AgentFaults {
   #hasObeyed(name: string, state: GroupState, reporting: readonly AgentProcess[]): boolean {
     if (this.#strayed.has(`${state.id} ${name}`)) return false;
     const { floor } = failsafeOf(state);
-    return reporting.some(({ report }) => {
+    // An agent counts as reporting for a lease after it has fallen silent, which is no lease of obedience.
+    const freshSinceMonoMs = this.#context.awakeMs - this.#grantor.terms.renewEveryMs;
+    return reporting.some(({ report, lastAtMonoMs }) => {
+      if (lastAtMonoMs < freshSinceMonoMs) return false;
       const counts = hostStatusOf(this.#context.state, report) === "counts";
       if (copyName(report) !== name && !(counts && report.agent === name)) return false;
       const own = failsafeReportOf(report, state.id)?.floor ?? floor;
