@@ -6,7 +6,8 @@
  *   --only PARTS   agents (a virtual address moves), dns (names at a BIND), silent (the same, and the site is cut off),
  *                  loss (nothing may move), estimate (the time that `status` expects, beside the real one).
  *                  Default: agents; with --rounds, --minutes or --loss, all
- *   --against DIR  a built checkout. In agents it replaces the release; in dns the two take turns, without loss
+ *   --against DIR  a built checkout, or a release's version. In agents it replaces the latest release; in dns the
+ *                  two take turns, without loss
  *
  * For agents:
  *   --contestants NAMES  this, release (the latest), keepalived, keepalived-http (default: all)
@@ -29,8 +30,6 @@
  * and loss; bench.log there has the time of each fault and of the client's answers around it.
  */
 
-import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
 import { SERVICES, type SiteName } from "../e2e/harness/document.js";
@@ -43,7 +42,7 @@ import { benchEstimate } from "./failover/estimate.js";
 import { median } from "./failover/report.js";
 import { CASES } from "./failover/turns.js";
 import { benchLoss } from "./lossy-lines.js";
-import { chosen, count, refuse, say } from "./options.js";
+import { checkout, chosen, count, refuse, say } from "./options.js";
 
 const values = readOptions(import.meta.url, {
   minutes: { type: "string" },
@@ -66,9 +65,7 @@ const isPlain = (values.only ?? values.rounds ?? values.minutes ?? values.loss) 
 const only: readonly string[] = isPlain
   ? ["agents"]
   : chosen("only", values.only, ["dns", "silent", "agents", "loss", "estimate"]);
-const other = values.against === undefined ? null : resolve(values.against);
-if (other !== null && !existsSync(join(other, "dist/src/cli/main.js")))
-  refuse(`${other} is no built checkout: run npm ci and npm run build there`);
+const other = values.against === undefined ? null : checkout(values.against);
 const contest = {
   rounds: count("agent-rounds", values["agent-rounds"]),
   settings: chosen("settings", values.settings, Object.keys(SETTINGS)),

@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- start`: how long `pointsman status` and an agent take to start, beside the latest release. Each
  * build has a cluster as `pointsman init` sets it up, with TLS and the supplied units; the two take turns. Needs root,
- * `ip`, `nft`, `ping`, `arping`, overlayfs and the git history.
+ * `ip`, `nft`, `ping`, `arping`, perl, overlayfs and the git history.
  *
  *   --rounds N     of each measurement (default 15)
  *   --against DIR  a built checkout that takes the place of the release
@@ -28,6 +28,21 @@ import { checkout, count, refuse, say } from "./options.js";
 /** Node.js compiles hot code in the background of new processes, which would compete for the CPU. Unit: ms. */
 const SETTLE_MS = { cluster: 30_000, agent: 2500 };
 
+/** Prints a line whenever a rule opens the gate. `nft monitor` loses track when an agent restarts. */
+const MONITOR = `
+  $| = 1;
+  my ($AF_NETLINK, $SOCK_RAW, $NETFILTER, $NFTABLES_GROUP, $NEW_RULE) = (16, 3, 12, 1 << 6, 0x0a06);
+  socket(my $events, $AF_NETLINK, $SOCK_RAW, $NETFILTER) or die $!;
+  bind($events, pack("S x2 L L", $AF_NETLINK, 0, $NFTABLES_GROUP)) or die $!;
+  while (sysread($events, my $rest, 65536)) {
+    while (length $rest) {
+      my ($length, $type) = unpack("L S", $rest);
+      my $message = substr($rest, 0, ($length + 3) & ~3, "");
+      if ($type == $NEW_RULE && $message =~ /lease-${GROUP}-/) { print "opened\\n"; last; }
+    }
+  }
+  die $!;`;
+
 const values = readOptions(import.meta.url, {
   rounds: { type: "string", default: "15" },
   against: { type: "string" },
@@ -38,24 +53,17 @@ if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
 const otherRoot = values.against === undefined ? installReleased(LATEST).root : checkout(values.against);
 
 async function status(on: Deployment): Promise<number> {
-  const login = ["-a", on.adminAddress("c"), "--identity", on.identityFile];
   const fromMs = performance.now();
-  await on.host("c").run(["pointsman", "status", ...login]);
+  const { exit, stderr } = await on.command("c", ["status"]);
+  assert.equal(exit, 0, stderr);
   return performance.now() - fromMs;
 }
 
 async function agent(on: Deployment): Promise<number> {
-  const monitor = on
-    .host("a")
-    .spawn(["nft", "monitor", "new", "rules"], { stdio: ["ignore", "pipe", "inherit"] });
+  const monitor = on.host("a").spawn(["perl", "-e", MONITOR], { stdio: ["ignore", "pipe", "inherit"] });
   try {
     const lines = createInterface({ input: monitor.stdout ?? assert.fail() });
-    const renewal = async (): Promise<void> => {
-      const signal = AbortSignal.timeout(10_000);
-      const listener = (line: string): unknown => line.includes(`@lease-${GROUP}-`) && lines.emit("renewal");
-      lines.on("line", listener);
-      await once(lines, "renewal", { signal }).finally(() => lines.off("line", listener));
-    };
+    const renewal = (): Promise<unknown> => once(lines, "line", { signal: AbortSignal.timeout(10_000) });
     // Soon after a renewal, so that the lease outlasts even a slow start.
     await renewal();
     await sleep(100);
