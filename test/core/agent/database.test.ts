@@ -1,4 +1,4 @@
-/** What an agent reports about its database. The simulated clusters are in test/sim/data.test.ts. */
+/** What an agent reports about its database. The simulated clusters are in test/sim/data.system.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Database } from "../../../src/core/agent/database.js";
