@@ -47,6 +47,14 @@ function pluginFor(name: string): Plugin {
   };
 }
 
+/** V8 keeps the source, at two bytes a character if one needs them. esbuild escapes all but regular expressions. */
+function inAscii(source: string): string {
+  return source.replaceAll(
+    /[\u0080-\uffff]/g,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
 /** Writes a bundle, and returns the files that it was made of. */
 async function bundle(name: string, entry: string): Promise<string[]> {
   const { outputFiles, metafile } = await build({
@@ -64,7 +72,7 @@ async function bundle(name: string, entry: string): Promise<string[]> {
     write: false,
   });
   // A process may start while a checkout is being built.
-  writeFileSync(`${bundlePath(name)}.new`, outputFiles[0]?.contents ?? "");
+  writeFileSync(`${bundlePath(name)}.new`, inAscii(outputFiles[0]?.text ?? ""));
   renameSync(`${bundlePath(name)}.new`, bundlePath(name));
   return Object.keys(metafile.inputs);
 }

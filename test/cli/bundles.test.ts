@@ -1,7 +1,8 @@
 /** The bundles start without our other modules, and behave as those modules do. */
 import assert from "node:assert/strict";
+import { isAscii } from "node:buffer";
 import { spawnSync } from "node:child_process";
-import { cpSync, readFileSync, symlinkSync } from "node:fs";
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -70,4 +71,15 @@ test("the licence of each package in a bundle is beside it", () => {
     );
     for (const [, from] of headings) assert.match(licences, new RegExp(`^== ${from} .*\n\n(?!== ).`, "m"));
   }
+});
+
+test("a bundle is ASCII, so that its source takes one byte a character in memory", () => {
+  for (const name of [...Object.keys(COMMAND_BUNDLES), "config"])
+    assert.ok(isAscii(readFileSync(bundlePath(name))), name);
+});
+
+test("a bundle still recognises characters beyond ASCII", () => {
+  const file = join(bare, "agent.yaml");
+  writeFileSync(file, "cluster： shop\n");
+  assert.match(runBare(["agent", "--config", file]).stdout, /the colon is a full-width character/);
 });
