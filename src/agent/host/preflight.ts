@@ -34,6 +34,8 @@ const QUICK_MS = 2000;
 /** The same for checks that start a process or write: normally, and while they find a blocking fault. Unit: ms. */
 const SLOW_MS = 20_000;
 const SLOW_BLOCKED_MS = 6000;
+/** A database's check starts a dozen programs, so it leaves this long to the switch that changed its role. Unit: ms. */
+const SWITCH_MS = 1000;
 /** A check that takes longer is reported. A batch of addresses may wait a second for each one's ping. Unit: ms. */
 const STUCK_MS = 120_000;
 /** The same for a write: a switch waits this long for an agent to serve. Unit: ms. */
@@ -140,7 +142,7 @@ export class HostPreflight {
 
   /** What a database lacks depends on its role. */
   onDatabaseChanged(): void {
-    this.#databases.dueAt = 0;
+    this.#databases.dueAt = Math.min(this.#databases.dueAt, performance.now() + SWITCH_MS);
   }
 
   /** A watch that cannot tell is a warning: the end of its process would go unnoticed. */

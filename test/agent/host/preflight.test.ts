@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { HostPreflight } from "../../../src/agent/host/preflight.js";
 import { scratchDirectory } from "../../support/directories.js";
 import { until } from "../../support/until.js";
@@ -51,4 +52,37 @@ test("more hooks than fit into a round are all checked, and a fault of all group
     ["warn hands_data_unwritable", "info hands_data_unwritable"],
   );
   assert.equal(logged.filter((line) => line === "warn hook_not_started").length, groups.length);
+});
+
+test("a database is checked again soon after a change of role, but not at once, however often it changes", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const dataDir = scratchDirectory(t, "preflight");
+  const checkedAtMs: number[] = [];
+  const faults = async () => {
+    checkedAtMs.push(nowMs);
+    return [];
+  };
+  const preflight = new HostPreflight({
+    cluster: "acme",
+    agent: "b",
+    site: "b",
+    hostFaults: () => [],
+    groups: [groupResources({ group: "shop" })],
+    databases: new Map([["shop", { faults, database: { writablePaths: [] } }]]),
+    dataDir,
+    epochFile: join(dataDir, "epochs.json"),
+    onChecked: () => {},
+    log: { warn: () => {}, info: () => {} },
+  });
+  preflight.start();
+  t.after(() => preflight.stop());
+  while (nowMs < 4000) {
+    await setImmediate();
+    if (nowMs >= 1500) preflight.onDatabaseChanged();
+    nowMs += 500;
+    t.mock.timers.tick(500);
+  }
+  assert.deepEqual(checkedAtMs, [0, 4000]);
 });
