@@ -15,11 +15,10 @@ const modules = fileURLToPath(new URL(".", import.meta.url));
 const root = join(modules, "../..");
 const folder = dirname(bundlePath("any"));
 
-const PROTOBUF = ["@grpc/proto-loader", "protobufjs"];
 /** The packages that are copied into a bundle, with their dependencies. Others are loaded from node_modules if used. */
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
-  admin: ["commander", "picocolors", "@grpc/grpc-js", ...PROTOBUF],
-  agent: ["commander", "picocolors", "pino", ...PROTOBUF],
+  admin: ["commander", "picocolors", "@grpc/grpc-js", "protobufjs"],
+  agent: ["commander", "picocolors", "pino", "protobufjs"],
   config: ["yaml", "zod"],
 };
 

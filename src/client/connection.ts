@@ -11,11 +11,9 @@ import {
   type CallOptions,
   Client,
   connectivityState,
-  type deserialize,
   Metadata,
   type requestCallback,
   type ServiceError,
-  type serialize,
   status,
 } from "@grpc/grpc-js";
 import { type Refusal, refuse } from "../core/model/admin.js";
@@ -24,9 +22,9 @@ import { Deadline } from "../io/net/deadline.js";
 import { dial } from "../io/net/dial.js";
 import { splitHostPort } from "../io/net/host-port.js";
 import type { Identity } from "../io/tls/verify.js";
+import { clientMethod } from "../protocol/admin/client-method.js";
 import { fromGrpcStatus } from "../protocol/admin/grpc-status.js";
 import {
-  type AdminMethodName,
   type CodecMethodName,
   type CoreMethodName,
   METHODS,
@@ -34,7 +32,6 @@ import {
   type MethodResponse,
   methodFor,
 } from "../protocol/admin/methods.js";
-import { adminMethod } from "../protocol/admin/proto.js";
 import type { WatchQuery } from "../protocol/admin/requests.js";
 import { ADDED, VOCABULARY_KEY } from "../protocol/admin/vocabulary.js";
 import type { BackupChunk, WatchMessage } from "../protocol/admin/wire.js";
@@ -294,7 +291,7 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
 
   function unary<Name extends CodecMethodName>(name: Name): Call<Name> {
     return async (request, timeoutMs) => {
-      const method = grpcArguments(name);
+      const method = clientMethod(name);
       const wire = METHODS[name].request.encode(request);
       return exchange(name, timeoutMs, (options, callback) =>
         client.makeUnaryRequest(...method, wire, metadata, options, callback),
@@ -305,7 +302,7 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
   /** Sends the configuration text in pieces, with all other fields in the first message. */
   function upload<Name extends "TryConfig" | "ApplyConfig">(name: Name): Call<Name, ConfigProposal> {
     return async (proposal, timeoutMs) => {
-      const method = grpcArguments(name);
+      const method = clientMethod(name);
       const document = Buffer.from(proposal.document);
       return exchange(name, timeoutMs, (options, callback) => {
         const call = client.makeClientStreamRequest(...method, metadata, options, callback);
@@ -334,7 +331,7 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
     adoptConfig: unary("AdoptConfig"),
 
     async exercise(entries, timeoutMs) {
-      const method = grpcArguments("Exercise");
+      const method = clientMethod("Exercise");
       const call = client.makeBidiStreamRequest(...method, metadata, { deadline: Date.now() + timeoutMs });
       for (const [tag, data] of entries.entries()) call.write({ requests: [{ tag, data }] });
       call.end();
@@ -356,7 +353,7 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
     },
 
     async *backup(silenceMs) {
-      const call = client.makeServerStreamRequest(...grpcArguments("Backup"), {}, metadata);
+      const call = client.makeServerStreamRequest(...clientMethod("Backup"), {}, metadata);
       const timer = setTimeout(() => call.cancel(), silenceMs);
       try {
         for await (const wire of call) {
@@ -374,7 +371,7 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
 
     async *watch(query, signal) {
       const { request, response } = METHODS.Watch;
-      const call = client.makeServerStreamRequest(...grpcArguments("Watch"), request.encode(query), metadata);
+      const call = client.makeServerStreamRequest(...clientMethod("Watch"), request.encode(query), metadata);
       const cancel = () => call.cancel();
       signal.addEventListener("abort", cancel, { once: true });
       if (signal.aborted) cancel();
@@ -390,12 +387,6 @@ function connection(client: Client, address: string, metadata: Metadata): Omit<A
       }
     },
   };
-}
-
-/** The first three arguments of every kind of call in grpc-js. */
-function grpcArguments(name: AdminMethodName): [string, serialize<WireObject>, deserialize<WireObject>] {
-  const { path, requestSerialize, responseDeserialize } = adminMethod(name);
-  return [path, requestSerialize, responseDeserialize];
 }
 
 /** A response of the Exercise stream, as decoded by protobuf. */

@@ -1,25 +1,22 @@
-/** Loads admin.proto for grpc-js. */
+/** Loads admin.proto for a witness, with the descriptors that reflection serves. */
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import type { PackageDefinition } from "@grpc/proto-loader";
 import { assert } from "../../core/base/assert.js";
 import type { WireObject } from "../protobuf/codec.js";
 import { loadProto } from "../protobuf/loader.js";
+import { ADMIN_FILE, ADMIN_SERVICE, ADMIN_VALUES } from "./client-method.js";
 import type { AdminMethodName } from "./methods.js";
 
-/** Full name of the service; also its name for the health service. */
-export const ADMIN_SERVICE = "pointsman.v1.Admin";
+export { ADMIN_SERVICE };
 
 /** One method. It takes and returns the plain objects of protocol/protobuf/codec.ts. */
 export type AdminMethod = MethodDefinition<WireObject, WireObject>;
 
 let loaded: PackageDefinition | null = null;
 
-/**
- * Everything that admin.proto defines, loaded once per process. Programs that call these methods directly get int64 as
- * strings, and defaults for fields that were not sent.
- */
+/** Everything that admin.proto defines, loaded once per process. */
 export function adminPackage(): PackageDefinition {
-  loaded ??= loadProto(["pointsman/v1/admin.proto"], { longs: String, defaults: true });
+  loaded ??= loadProto([ADMIN_FILE], ADMIN_VALUES);
   return loaded;
 }
 

@@ -2,7 +2,7 @@
  * Maps our types to protobuf messages, with one table for both directions.
  *
  * `message` builds a codec from a table with a row for every property of a type, so an incomplete table does not
- * compile. The other functions here build the rows. They write and read proto-loader's plain objects (loader.ts).
+ * compile. The other functions here build the rows. They write and read proto-loader's plain objects (messages.ts).
  * proto-loader does not validate values: it turns a string in a number field into 0, and silently drops a misspelt
  * field.
  *

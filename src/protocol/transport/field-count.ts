@@ -7,8 +7,9 @@
  * But it must parse exactly like the decoder, which reads each field as the type in the proto file regardless of its
  * tag. Input in which the two types differ, or that is truncated, is therefore refused here.
  */
+import protobuf, { type Type } from "protobufjs";
 import { FRAME_FIELDS_MAX } from "../../io/limits/tcp-ports.js";
-import { FRAME, messageType, type WireType } from "./wire/types.js";
+import { FRAME, type WireType } from "./wire/types.js";
 
 /** A field's wire encoding. */
 interface Field {
@@ -24,41 +25,22 @@ interface Field {
 
 type Shape = readonly (Field | undefined)[];
 
-/** proto-loader's description of a message (google/protobuf/descriptor.proto). */
-interface Descriptor {
-  readonly field: readonly {
-    readonly number: number;
-    readonly label: string;
-    readonly type: string;
-    readonly typeName: string;
-  }[];
-}
+const SHORT = ["int32", "uint32", "sint32", "bool"];
+const WIRE: Readonly<Record<string, number>> = protobuf.types.basic;
 
-const SHORT = ["TYPE_INT32", "TYPE_UINT32", "TYPE_SINT32", "TYPE_BOOL", "TYPE_ENUM"];
-const WIRE: Readonly<Record<string, number>> = {
-  TYPE_MESSAGE: 2,
-  TYPE_STRING: 2,
-  TYPE_BYTES: 2,
-  TYPE_DOUBLE: 1,
-  TYPE_FIXED64: 1,
-  TYPE_SFIXED64: 1,
-  TYPE_FLOAT: 5,
-  TYPE_FIXED32: 5,
-  TYPE_SFIXED32: 5,
-};
+const shapes = new Map<Type, Shape>();
 
-const shapes = new Map<object, Shape>();
-
-function shapeOf(type: WireType): Shape {
-  const known = shapes.get(type.type);
+function shapeOf(message: Type): Shape {
+  const known = shapes.get(message);
   if (known !== undefined) return known;
   const shape: (Field | undefined)[] = [];
-  shapes.set(type.type, shape);
-  for (const { number, label, type: kind, typeName } of (type.type as Descriptor).field) {
-    const wire = WIRE[kind] ?? 0;
-    const isPacked = wire !== 2 && label === "LABEL_REPEATED";
-    const inner = kind === "TYPE_MESSAGE" ? shapeOf(messageType(typeName)) : null;
-    shape[number] = { wire: isPacked ? 2 : wire, isShort: SHORT.includes(kind), isPacked, inner };
+  shapes.set(message, shape);
+  for (const { id, repeated, type, resolvedType } of message.fieldsArray) {
+    const inner = resolvedType instanceof protobuf.Type ? shapeOf(resolvedType) : null;
+    const wire = inner === null ? (WIRE[type] ?? 0) : 2;
+    const isPacked = wire !== 2 && repeated;
+    const isShort = SHORT.includes(type) || resolvedType instanceof protobuf.Enum;
+    shape[id] = { wire: isPacked ? 2 : wire, isShort, isPacked, inner };
   }
   return shape;
 }
@@ -66,7 +48,7 @@ function shapeOf(type: WireType): Shape {
 /** True if the message has more than `FRAME_FIELDS_MAX` fields, including nested ones, or cannot be counted. */
 export function hasTooManyFields(bytes: Uint8Array, type: WireType = FRAME): boolean {
   // A field takes at least two bytes, so nearly every legitimate frame skips the walk.
-  return bytes.length > 2 * FRAME_FIELDS_MAX && !new Walk(bytes).isWithin(shapeOf(type), bytes.length);
+  return bytes.length > 2 * FRAME_FIELDS_MAX && !new Walk(bytes).isWithin(shapeOf(type.type), bytes.length);
 }
 
 class Walk {

@@ -1,16 +1,10 @@
 /** The protobuf messages between witnesses, and between agents and witnesses. */
-import type { MessageTypeDefinition } from "@grpc/proto-loader";
-import { assert } from "../../../core/base/assert.js";
 import { FieldError, type MessageCodec } from "../../protobuf/codec.js";
-import { loadProto } from "../../protobuf/loader.js";
+import { type MessageType, messageOf, readProto } from "../../protobuf/messages.js";
 
-export type WireType = MessageTypeDefinition<object, object>;
+export type WireType = MessageType;
 
-// An integer past 2^53 is rounded, but never to one below, so the codec refuses it.
-const DEFINITION = loadProto(["pointsman/v1/peer.proto", "pointsman/v1/agent.proto"], {
-  longs: Number,
-  defaults: false,
-});
+const DEFINITION = readProto(["pointsman/v1/peer.proto", "pointsman/v1/agent.proto"]);
 export const FRAME = messageType("PeerFrame");
 export const ACK = messageType("PeerAck");
 export const AGENT_FRAME = messageType("AgentFrame");
@@ -18,10 +12,9 @@ export const WITNESS_FRAME = messageType("WitnessFrame");
 export const SNAPSHOT_META = messageType("SnapshotMeta");
 
 /** The message of that name in the proto files. */
-export function messageType(name: string): WireType {
-  const definition = DEFINITION[`pointsman.v1.${name}`];
-  assert(definition !== undefined && "serialize" in definition, () => `the proto file defines no ${name}`);
-  return definition as WireType;
+function messageType(name: string): WireType {
+  // An integer past 2^53 is rounded, but never to one below, so the codec refuses it.
+  return messageOf(DEFINITION.lookupType(`pointsman.v1.${name}`), { longs: Number, defaults: false });
 }
 
 /** The bytes of a message. */
