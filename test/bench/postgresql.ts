@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- postgresql`: outages, lost writes and overlap of PostgreSQL under this build, the latest release
- * and Patroni. Each gets the network, servers and writers of `npm run bench -- data`, and has the machine to itself.
+ * and Patroni. Each gets the network, servers and writers of `npm run bench -- data`.
  * Needs root, the git history, and what .ci/long installs. Lists take commas.
  *
  *   --contestants NAMES  this, release, patroni, patroni-fastest (default: all)
@@ -45,6 +45,9 @@ const CONTESTANTS: Readonly<Record<string, Entry>> = {
   "patroni-fastest": patroni("fastest"),
 };
 
+/** Those of a heat take turns, because a machine's speed drifts by more than two builds differ. */
+const HEATS: readonly (readonly string[])[] = [["this", "release"], ["patroni"], ["patroni-fastest"]];
+
 const values = readOptions(import.meta.url, {
   contestants: { type: "string" },
   modes: { type: "string" },
@@ -66,24 +69,27 @@ interface Result {
   readonly plays: Play[];
 }
 
-async function measure(mode: string, contestant: string, { start, periodMs }: Entry): Promise<Result[]> {
-  const one = await start(mode === "sync");
+async function measure(mode: string, heat: readonly (readonly [string, Entry])[]): Promise<Result[]> {
+  const running: (Entry & { readonly name: string; readonly one: Contestant })[] = [];
   const results: Result[] = [];
   try {
+    for (const [name, entry] of heat)
+      running.push({ ...entry, name, one: await entry.start(mode === "sync") });
     for (const [fault, cause] of Object.entries(FAULTS).filter(([name]) => faults.includes(name))) {
-      const played: Play[] = [];
-      for (let at = 0; at < plays; at++) {
-        played.push(await play(one, cause, ((at + 0.5) / plays) * periodMs));
-        say(`${mode}, ${contestant}, ${fault}: ${JSON.stringify(played.at(-1))}`);
-      }
-      results.push({ mode, fault, contestant, plays: played });
+      const players = running.map((each) => ({ ...each, played: [] as Play[] }));
+      for (let at = 0; at < plays; at++)
+        for (const { name, one, periodMs, played } of at % 2 === 0 ? players : players.toReversed()) {
+          played.push(await play(one, cause, ((at + 0.5) / plays) * periodMs));
+          say(`${mode}, ${name}, ${fault}: ${JSON.stringify(played.at(-1))}`);
+        }
+      results.push(...players.map(({ name, played }) => ({ mode, fault, contestant: name, plays: played })));
     }
     return results;
   } catch (error) {
-    console.error(one.tails());
+    for (const { one } of running) console.error(one.tails());
     throw error;
   } finally {
-    await one.destroy();
+    for (const { one } of running) await one.destroy();
   }
 }
 
@@ -107,9 +113,15 @@ function isBroken({ mode, fault, contestant, plays: all }: Result): boolean {
 }
 
 const results: Result[] = [];
+const entries = Object.entries(CONTESTANTS).filter(([name]) => names.includes(name));
 for (const mode of modes)
-  for (const [name, entry] of Object.entries(CONTESTANTS))
-    if (names.includes(name)) results.push(...(await measure(mode, name, entry)));
+  for (const heat of HEATS)
+    results.push(
+      ...(await measure(
+        mode,
+        entries.filter(([name]) => heat.includes(name)),
+      )),
+    );
 
 const rank = ({ mode, fault }: Result): number => modes.indexOf(mode) * faults.length + faults.indexOf(fault);
 const heading = ["", "", "", "outage, ms", "range", "most rows lost: outside", "inside", "overlap"];
