@@ -11,6 +11,7 @@
  * The last line is one JSON object. Exit code 1: under this build two servers acknowledged writes at once, or a write
  * was lost that its mode protects. POINTSMAN_E2E_KEEP names a folder for the logs.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
 import { columns } from "../../src/text/table.js";
 import { POSTGRESQL } from "../e2e/harness/data/postgresql.js";
@@ -48,6 +49,9 @@ const CONTESTANTS: Readonly<Record<string, Entry>> = {
 /** Those of a heat take turns, because a machine's speed drifts by more than two builds differ. */
 const HEATS: readonly (readonly string[])[] = [["this", "release"], ["patroni"], ["patroni-fastest"]];
 
+/** Two new clusters would fill the machine, while Node.js compiles their hot code. Unit: ms. */
+const SETTLE_MS = 120_000;
+
 const values = readOptions(import.meta.url, {
   contestants: { type: "string" },
   modes: { type: "string" },
@@ -75,6 +79,7 @@ async function measure(mode: string, heat: readonly (readonly [string, Entry])[]
   try {
     for (const [name, entry] of heat)
       running.push({ ...entry, name, one: await entry.start(mode === "sync") });
+    if (running.length > 1) await sleep(SETTLE_MS);
     for (const [fault, cause] of Object.entries(FAULTS).filter(([name]) => faults.includes(name))) {
       const players = running.map((each) => ({ ...each, played: [] as Play[] }));
       for (let at = 0; at < plays; at++)

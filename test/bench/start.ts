@@ -26,7 +26,7 @@ import { installReleased, LATEST } from "../upgrade/released.js";
 import { checkout, count, refuse, say } from "./options.js";
 
 /** Node.js compiles hot code in the background of new processes, which would compete for the CPU. Unit: ms. */
-const SETTLE_MS = { cluster: 120_000, agent: 2500 };
+const SETTLE_MS = { cluster: 120_000, agent: 5000 };
 
 /** Prints a line whenever a rule opens the gate. `nft monitor` loses track when an agent restarts. */
 const MONITOR = `
