@@ -1,5 +1,6 @@
 /** What a failover waits for between the confirmation of a failure and the grant. */
 import assert from "node:assert/strict";
+import { PROCESS_CONFIRM_MS } from "../../sim/hosts/host.js";
 import { Violation } from "../../sim/violation.js";
 import { siteId } from "../../src/core/base/ids.js";
 import { targetKey } from "../../src/core/model/config.js";
@@ -65,6 +66,42 @@ scenario("a failover does not wait for the standby's next regular report", (seed
   scene.world.run(100);
   failService(scene);
   scene.until("the failover is decided", () => scene.group()?.plan?.kind === "failover", renewEveryMs / 2);
+});
+
+const RARELY_MS = 2000;
+
+/** Regular reports and probes are far apart, and agents tick as often as real ones. */
+function withRareReports(seed: number): Scene {
+  const seldom = withGroups((group) => ({
+    ...group,
+    sites: group.sites.map((at) => ({
+      ...at,
+      targets: at.targets.map((target) => ({ ...target, intervalMs: RARELY_MS })),
+    })),
+  }));
+  const scene = new Scene(seed, { confirmMs: 100, tickMs: 20 }, (config) => ({
+    ...seldom(config),
+    timings: { ...config.timings, leaseMs: 3 * RARELY_MS, renewEveryMs: RARELY_MS },
+  })).begin();
+  scene.world.network.strayShare = 0;
+  scene.world.run(5 * RARELY_MS);
+  return scene;
+}
+
+scenario("the exit of a watched process waits for no regular report or probe", (seed) => {
+  const scene = withRareReports(seed);
+  scene.host("a-1").setProcess("ended");
+  const isDecided = (): boolean => scene.group()?.plan?.kind === "failover";
+  scene.until("the failover is decided", isDecided, PROCESS_CONFIRM_MS + 400);
+});
+
+scenario("one cause that ends the watched process at both sites moves nothing", (seed) => {
+  const scene = withRareReports(seed);
+  scene.host("a-1").setProcess("ended");
+  scene.world.run(20);
+  scene.host("b-1").setProcess("ended");
+  scene.world.run(3 * RARELY_MS);
+  assert.equal(scene.group()?.lastEpoch, 1);
 });
 
 scenario("an abort that is on its way when the last step ends is obeyed", (seed) => {

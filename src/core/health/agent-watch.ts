@@ -66,6 +66,8 @@ const STEADY_LEASES = 2;
 const GAP_FACTOR = 3;
 /** The half-life of a gap. Unit: ms. */
 const GAP_HALF_LIFE_MS = 600_000;
+/** One cause may be reported this much later at another site, because agents poll what they watch. Unit: ms. */
+const REPORT_LAG_MS = 80;
 
 export class AgentWatch {
   readonly #heard = new Map<string, Heard>();
@@ -86,9 +88,19 @@ export class AgentWatch {
   } | null = null;
   /** By target: when the agent's last healthy report arrived. */
   readonly #healthyMs = new Map<TargetKey, number>();
+  /** By target whose agent reports a failure: the other sites must answer after this time (unheard.ts). */
+  readonly #failedMs = new Map<TargetKey, number>();
+  /** Those for which they have not been asked yet. */
+  readonly #unasked = new Set<TargetKey>();
+  readonly #onUrgent: ((dueMs: number) => void) | undefined;
   #lastFailsafes: LiveStatus["agents"] = {};
   /** This witness's latest opinion of every configured agent. */
   observations: readonly Observation[] = [];
+
+  /** `onUrgent`: `takeFailed` has something at that time, which may be between two ticks. */
+  constructor(onUrgent?: (dueMs: number) => void) {
+    this.#onUrgent = onUrgent;
+  }
 
   /** This witness has started or was paused, so it may have missed reports. */
   restart(monoMs: number): void {
@@ -217,6 +229,16 @@ export class AgentWatch {
         ...this.#opinionOf(watched, monoMs, timeoutMs, terms),
       }),
     );
+    for (const [i, { target, opinion, evidence: why }] of this.observations.entries()) {
+      if (opinion === "up") this.#failedMs.delete(target);
+      else if (why.kind === "definite" && before[i]?.target === target && before[i].opinion === "up") {
+        // The report may have arrived up to a tick after `monoMs`.
+        const failedMs = monoMs + config.timings.tickMs + REPORT_LAG_MS;
+        this.#failedMs.set(target, failedMs);
+        this.#unasked.add(target);
+        this.#onUrgent?.(failedMs + 1);
+      }
+    }
     return (
       before.length !== this.observations.length ||
       this.observations.some(({ target, opinion }, i) => {
@@ -226,14 +248,21 @@ export class AgentWatch {
     );
   }
 
-  /** See `HeardTimes`: an agent that is down began to fail when its next good report was due. */
+  /** Each agent that has reported a failure, once, as soon as the answers of other sites would count. */
+  takeFailed(monoMs: number): readonly TargetKey[] {
+    const due = [...this.#unasked].filter((target) => monoMs > (this.#failedMs.get(target) ?? 0));
+    for (const target of due) this.#unasked.delete(target);
+    return due;
+  }
+
+  /** See `HeardTimes`: a silent agent began to fail when its next good report was due. */
   timesOf(target: TargetKey): HeardTimes | undefined {
     const opinion = this.observationOf(target)?.opinion;
     if (opinion === undefined) return undefined;
     const answeredMs = this.#healthyMs.get(target) ?? null;
     const dueMs = (answeredMs ?? 0) + (this.#watched?.terms.renewEveryMs ?? 0);
     const isDown = opinion === "down";
-    return { isDown, answeredMs, failingSinceMs: isDown ? dueMs : null };
+    return { isDown, answeredMs, failingSinceMs: isDown ? (this.#failedMs.get(target) ?? dueMs) : null };
   }
 
   /** Every configured agent, once for each group that it serves. */

@@ -22,6 +22,7 @@ import {
   type ClusterConfig,
   findGroup,
   type GroupConfig,
+  groupOfTarget,
   isRequiredOfPrimary,
   isSingleProbe,
   type ProbeSpec,
@@ -154,7 +155,7 @@ export class Detector {
   readonly #options: DetectorOptions;
   readonly #schedules = new Map<TargetKey, Schedule>();
   readonly #paths = new Map<string, Path>();
-  readonly #agents = new AgentWatch();
+  readonly #agents = new AgentWatch((dueMs) => this.#options.onUrgent?.(dueMs));
   readonly #heartbeats = new HeartbeatWatch();
   readonly #pace = new ProbePace();
   #config: ClusterConfig;
@@ -289,6 +290,14 @@ export class Detector {
     if (this.#agents.evaluate(this.#config, nowMs)) this.#changed = true;
     if (this.#options.data?.evaluate()) this.#changed = true;
     if (this.#awaited.size > 0) for (const group of this.#groupsWithAgents) this.#noteHeard(group);
+  }
+
+  /** The agents that have reported a failure. The standbys are probed, because a failover waits for their answers. */
+  takeFailedAgents(nowMs: number): readonly TargetKey[] {
+    const failed = this.#agents.takeFailed(nowMs);
+    for (const group of failed.flatMap((target) => findGroup(this.#config, groupOfTarget(target)) ?? []))
+      for (const schedule of this.#unheardSchedules(group)) this.#hurry(schedule, nowMs);
+    return failed;
   }
 
   /** The agents that report directly to this witness. */
@@ -524,12 +533,16 @@ export class Detector {
 
   /** A target of the group is down: probe the other sites soon, however long their intervals are. */
   #probeUnheard(group: GroupConfig, nowMs: number): void {
+    for (const schedule of this.#unheardSchedules(group))
+      schedule.dueMs = Math.min(schedule.dueMs ?? nowMs, nowMs + this.#phaseOf(schedule, REVIVAL_MS));
+  }
+
+  #unheardSchedules(group: GroupConfig): readonly Schedule[] {
     const sites = this.#unheardSince(group, "down").map(({ site }) => site);
-    for (const { key, site } of watchedOf(group)) {
+    return watchedOf(group).flatMap(({ key, site }) => {
       const schedule = this.#schedules.get(key);
-      if (schedule?.dueMs == null || !sites.includes(site)) continue;
-      schedule.dueMs = Math.min(schedule.dueMs, nowMs + this.#phaseOf(schedule, REVIVAL_MS));
-    }
+      return schedule?.dueMs == null || !sites.includes(site) ? [] : schedule;
+    });
   }
 
   /** Applies a new configuration: targets with an unchanged probe keep their opinion, and the others start afresh. */

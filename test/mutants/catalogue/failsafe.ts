@@ -2,7 +2,7 @@
  * Family S: the failsafe (docs/internals/protocol.md, F1 to F10). Most need one agent to miss what another hears, which
  * random faults seldom arrange, so each names the scenario that is written to catch it.
  */
-import { agent, type Edit, type Mutant, model, stateMachine, witness } from "../mutant.js";
+import { agent, type Edit, health, type Mutant, model, stateMachine, witness } from "../mutant.js";
 
 const host = (find: string, replace: string): Edit => ({ file: "sim/hosts/host.js", find, replace });
 const scenarioIn = (file: string) => (name: string) => ({ file: `sim/failsafe-${file}`, name });
@@ -640,5 +640,27 @@ export const FAILSAFE: readonly Mutant[] = [
     ...STUCK,
     scenario: quick("confirmed on time"),
     edits: [witness("views/extra-ticks", "recent.length >= PER_SECOND", "true")],
+  },
+  {
+    id: "S73",
+    what: "a failure that an agent reports counts only from its next regular report",
+    ...STUCK,
+    scenario: quick("exit of a watched process"),
+    edits: [health("agent-watch", "this.#failedMs.get(target) ?? dueMs", "dueMs")],
+  },
+  {
+    id: "S74",
+    what: "the standbys are not asked when an agent reports a failure",
+    ...STUCK,
+    scenario: quick("exit of a watched process"),
+    edits: [health("agent-watch", "this.#unasked.add(target);", "")],
+  },
+  {
+    id: "S75",
+    what: "a standby whose agent has not looked at its process yet gets a failover",
+    from: "own",
+    breaks: "S5 OneCauseMovesNothing",
+    scenario: quick("at both sites"),
+    edits: [health("agent-watch", "monoMs + config.timings.tickMs + REPORT_LAG_MS", "monoMs")],
   },
 ];

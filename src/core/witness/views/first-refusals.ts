@@ -2,7 +2,8 @@
  * Notifies the other witnesses when a target first refuses a probe, so that they probe it now instead of at their next
  * interval. This is only a hint: each witness still relies on its own probes.
  *
- * It also asks the agents of the other sites to report, because a failover waits for that (health/unheard.ts).
+ * Then, and when an agent reports a failure, it also asks the agents of the other sites to report, because a failover
+ * waits for that (health/unheard.ts).
  */
 import type { Detector } from "../../health/health.js";
 import { findGroup, groupOfTarget, type TargetKey } from "../../model/config.js";
@@ -15,11 +16,11 @@ type Context = Pick<WitnessContext, "self" | "state" | "monoMs" | "send" | "emit
 
 export class FirstRefusals {
   readonly #context: Context;
-  readonly #detector: Pick<Detector, "takeRefused">;
+  readonly #detector: Pick<Detector, "takeRefused" | "takeFailedAgents">;
   #sentAtMonoMs: number | null = null;
   readonly #toPrompt = new Set<string>();
 
-  constructor(context: Context, detector: Pick<Detector, "takeRefused">) {
+  constructor(context: Context, detector: Pick<Detector, "takeRefused" | "takeFailedAgents">) {
     this.#context = context;
     this.#detector = detector;
   }
@@ -27,6 +28,7 @@ export class FirstRefusals {
   /** Agents are asked a tick after the refusal, because a report in the same tick would not count as later. */
   onTick(): void {
     this.send();
+    this.#promptElsewhere(this.#detector.takeFailedAgents(this.#context.monoMs));
     for (const agent of this.#toPrompt) this.#context.emit({ kind: "prompt_agent", agent });
     this.#toPrompt.clear();
   }
@@ -36,11 +38,15 @@ export class FirstRefusals {
     const { self, state, monoMs } = this.#context;
     if (monoMs === this.#sentAtMonoMs) return;
     const targets = this.#detector.takeRefused().slice(0, PROBE_AGAIN_MAX);
-    for (const agent of targets.flatMap((target) => this.#agentsElsewhere(target))) this.#toPrompt.add(agent);
+    this.#promptElsewhere(targets);
     if (targets.length === 0 || logVersionOf(state) < PROBE_AGAIN_VERSION) return;
     this.#sentAtMonoMs = monoMs;
     for (const { id } of state.config?.witnesses ?? [])
       if (id !== self) this.#context.send(id, { kind: "probe_again", targets });
+  }
+
+  #promptElsewhere(targets: readonly TargetKey[]): void {
+    for (const agent of targets.flatMap((target) => this.#agentsElsewhere(target))) this.#toPrompt.add(agent);
   }
 
   #agentsElsewhere(target: TargetKey): readonly string[] {
