@@ -34,7 +34,7 @@ const QUICK_MS = 2000;
 /** The same for checks that start a process or write: normally, and while they find a blocking fault. Unit: ms. */
 const SLOW_MS = 20_000;
 const SLOW_BLOCKED_MS = 6000;
-/** A database's check starts a dozen programs, so it leaves this long to the switch that changed its role. Unit: ms. */
+/** Delay of a database's check after a change of role, since its dozen programs would slow the switch. Unit: ms. */
 const SWITCH_MS = 1000;
 /** A check that takes longer is reported. A batch of addresses may wait a second for each one's ping. Unit: ms. */
 const STUCK_MS = 120_000;
