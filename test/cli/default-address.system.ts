@@ -1,11 +1,11 @@
 /** Commands without --address, each on a machine of its own: a network namespace with an empty /var/lib. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { refuse } from "../../src/core/model/admin.js";
 import { startAdminServer } from "../../src/witness/admin/server.js";
-import { temporaryDirectory } from "../support/directories.js";
+import { scratchDirectory, temporaryDirectory } from "../support/directories.js";
 import { skipWithoutNetns } from "../support/netns.js";
 import { SILENT_LOG } from "../support/silent-log.js";
 import { SampleBackend } from "../witness/admin/samples.js";
@@ -25,6 +25,15 @@ function complaintOf(line: string, data = "none"): Promise<string> {
 
 test("invite before init points to init", { skip }, async () => {
   assert.match(await complaintOf("invite witness"), /sudo.*--address.*pointsman init/);
+});
+
+test("beside a stopped witness, the advice is to start it, not to begin again", { skip }, async (t) => {
+  const data = scratchDirectory(t, "default-address");
+  assert.match(await complaintOf("status", data), /pointsman init/);
+  writeFileSync(`${data}/identity.json`, "{}");
+  const text = await complaintOf("status", data);
+  assert.match(text, /not running.*systemctl start.*admin_unreachable/);
+  assert.doesNotMatch(text, /7401|pointsman init/);
 });
 
 test("on a witness's machine, no error names an address that nobody chose", { skip }, async (t) => {

@@ -1,9 +1,11 @@
 /** Connects the command to the client library: builds a client from the options, and maps its errors to exit codes. */
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { AdminClient } from "../../client/admin-client.js";
 import type { Answered, AnswerOf } from "../../client/ask.js";
 import type { AdminConnection } from "../../client/connection.js";
 import { AdminError } from "../../client/error.js";
-import { needsLogin } from "../../client/settings.js";
+import { LOCAL_SOCKET, needsLogin } from "../../client/settings.js";
 import type { AdminRequest, AdminResponse, Refusal } from "../../core/model/admin.js";
 import type { Deadline } from "../../io/net/deadline.js";
 import { cliErrorOf, usageError } from "../exit-codes.js";
@@ -37,11 +39,21 @@ export async function withClient<T>(
     );
   } catch (error) {
     if (!(error instanceof AdminError)) throw error;
-    const hint =
-      " (This is only the default address. On a witness's machine, use sudo; elsewhere, give --address or POINTSMAN_ADDRESS. If there is no cluster yet, begin with `pointsman init`.)";
-    if (isDefault(address) && error.code.startsWith("admin_")) error.message += hint;
+    if (isDefault(address) && error.code.startsWith("admin_")) error.message = withAdvice(error);
     throw cliErrorOf(error);
   }
+}
+
+/** The message for a user who gave no address, and got no answer at the default one. */
+function withAdvice({ code, message }: AdminError): string {
+  return code === "admin_unreachable" && hasStoppedWitness()
+    ? "the witness on this machine is not running: start it with `systemctl start pointsman@NAME`, or ask another witness with --address"
+    : `${message} (This is only the default address. On a witness's machine, use sudo; elsewhere, give --address or POINTSMAN_ADDRESS. If there is no cluster yet, begin with \`pointsman init\`.)`;
+}
+
+/** Whether the standard data directory has a witness's data, but no socket. False if this user cannot read it. */
+function hasStoppedWitness(): boolean {
+  return existsSync(join(dirname(LOCAL_SOCKET), "identity.json")) && !existsSync(LOCAL_SOCKET);
 }
 
 /** Runs `work` on the first witness that can answer; `note` is called for each one that was skipped. */
