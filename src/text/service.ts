@@ -78,9 +78,18 @@ export function unservedLines(status: StatusReport): string[] {
   return unservedHeadlines(all).map(({ headline, evidence }) => `${headline}: ${evidence}`);
 }
 
-/** Also checks the ticket: the `client` check is slow to raise an alarm, but agents let nobody in without a ticket. */
-export function areClientsServed({ clients, group: { ticket } }: GroupReport): boolean {
-  return clients?.state === "served" && !(ticket.status === "revoked" && ticket.lease !== undefined);
+/**
+ * Why the agents let no client in, or null. The `client` check can pass regardless: it is slow to raise an alarm, and
+ * fenced ports admit the witnesses.
+ */
+function whyGatesAreShut({ group: { ticket } }: GroupReport): string | null {
+  if (ticket.lease === undefined) return null;
+  if (ticket.status === "revoked") return "no site is primary";
+  return ticket.unconfirmed === true ? "the agents get no lease until the primary is confirmed" : null;
+}
+
+export function areClientsServed(report: GroupReport): boolean {
+  return report.clients?.state === "served" && whyGatesAreShut(report) === null;
 }
 
 /** The `client` check's result, such as "served (http https://www.example.com/)"; null without such a check. */
@@ -88,7 +97,7 @@ export function formatClients(report: GroupReport): string | null {
   if (report.clients === undefined) return null;
   const { state, forMs, check, message } = report.clients;
   if (areClientsServed(report)) return `served (${check})`;
-  if (state === "served") return "probably not served: no site is primary";
+  if (state === "served") return `probably not served: ${whyGatesAreShut(report)}`;
   if (state !== "not_served") return `${state}: ${message}`;
   return `NOT SERVED${forMs === null ? "" : ` for at least ${span(forMs)}`} (${check})`;
 }

@@ -18,7 +18,7 @@ import { dataPoints, withoutDataReasons } from "../../text/data.js";
 import { shortTarget } from "../../text/matrix.js";
 import { observedOf } from "../../text/observing.js";
 import { renderOutage } from "../../text/readiness.js";
-import { formatClients } from "../../text/service.js";
+import { areClientsServed, formatClients } from "../../text/service.js";
 import { formatPolicyStatus } from "../../text/status.js";
 import { listed, span } from "../../text/words.js";
 import { groupFacts, INTERRUPTING } from "./group-facts.js";
@@ -121,7 +121,7 @@ function clientsPoint(report: GroupReport): Point | null {
   const [text, state] = [formatClients(report), report.clients?.state];
   if (text === null) return null;
   return {
-    tone: state === "served" ? "fine" : state === "not_served" ? "down" : "unknown",
+    tone: areClientsServed(report) ? "fine" : state === "not_served" ? "down" : "unknown",
     text: sentence(text),
     notes: [],
   };
