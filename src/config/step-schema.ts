@@ -20,7 +20,7 @@ import {
 const hookOptions = {
   rehearse: optional(
     command,
-    "A dry run of `exec` that you provide: it should change nothing, and fail if `exec` would fail. Every witness runs it in its [preflight checks](guides/hooks.md#rehearse-a-hook).",
+    "A dry run of `exec` that you provide: it should change nothing, and fail if `exec` would fail. Every witness runs it in its [preflight checks](guides/hooks.md#dry-runs).",
   ),
   timeout: optional(
     timeLimit,

@@ -21,8 +21,9 @@ import {
 import type { Machine } from "./harness/lab/machine.js";
 import { type Command, commandsOf, invitationOf, play, transcriptsOf } from "./harness/lab/transcript.js";
 
-const [INIT = [], WITNESSES = [], OBSERVE = [], ENABLE = [], AGENTS = [], , HAND_OVER = []] =
+const [INIT = [], WITNESSES = [], OBSERVE = [], AGENTS = [], ENABLE = [], ...REST] =
   transcriptsOf("start/first-cluster");
+const HAND_OVER = REST.at(-1) ?? [];
 const [ADD_API = [], ENABLE_API = [], ADD_DB = [], ENABLE_DB = [], ...UNTESTED] =
   transcriptsOf("start/add-service");
 const [LEAVE_API = [], LEAVE_ALL = [], ...UNTESTED_LEAVES] = transcriptsOf("operate/leave");
@@ -78,7 +79,7 @@ test("services are added, fail over and leave, and their customers notice only t
     };
 
     await step("the shop is set up", () =>
-      follow([...INIT, ...WITNESSES, ...OBSERVE, ...ENABLE.slice(-1), ...AGENTS]),
+      follow([...INIT, ...WITNESSES, ...OBSERVE, ...AGENTS, ...ENABLE.slice(-1)]),
     );
     await step("the api is added and enabled, with the same certificates and the same worker", async () => {
       const look = (): Promise<string[]> =>
@@ -187,7 +188,7 @@ test("add is interrupted at each step, and never lets two sites serve", OPTIONS,
     const api = await startApi(lab);
     const [a, webA, webB] = [lab.machine("a"), lab.machine("web-a"), lab.machine("web-b")];
     const overlaps = watchWorker([webA, webB]);
-    await play(lab, [...INIT, ...WITNESSES, ...ENABLE.slice(-1), ...AGENTS]);
+    await play(lab, [...INIT, ...WITNESSES, ...AGENTS, ...ENABLE.slice(-1)]);
     const pid = await workerPid(webA);
     const flags = "--sites a,b --check :8080/health --standby 10.2.0.10 --key-file /etc/pointsman/tsig.key";
     const add = (): ReturnType<Machine["type"]> =>

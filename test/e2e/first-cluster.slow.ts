@@ -10,8 +10,8 @@ import type { Machine } from "./harness/lab/machine.js";
 import { type Command, commandsOf, play, transcriptsOf } from "./harness/lab/transcript.js";
 
 const BLOCKS = transcriptsOf("start/first-cluster");
-const [INIT = [], WITNESSES = [], OBSERVE = [], ENABLE = [], AGENTS = [], REPLACE = [], ...REST] = BLOCKS;
-const [HAND_OVER = [], ...UNTESTED] = REST;
+const [INIT = [], WITNESSES = [], OBSERVE = [], AGENTS = [], ENABLE = [], ...REST] = BLOCKS;
+const [BREAK = [], LOOK = [], REPAIR = [], REPLACE = [], HAND_OVER = [], ...UNTESTED] = REST;
 const OPTIONS = { skip: skipLab(), timeout: 600_000 };
 const HOOK = "/etc/pointsman/hooks/note";
 const HOOK_LOG = "/var/lib/pointsman/hook.log";
@@ -69,7 +69,7 @@ test("the page needs few commands, and none that edits a file", () => {
   assert.ok([INIT, WITNESSES, OBSERVE, ENABLE].flat().length <= 12);
   assert.ok(AGENTS.length <= 5);
   assert.equal(REPLACE.length, 2);
-  for (const { line } of BLOCKS.slice(0, -1).flat())
+  for (const { line } of [INIT, WITNESSES, OBSERVE, AGENTS, ENABLE, REPLACE].flat())
     assert.match(line, /^(sudo )?pointsman (?!config)[\w .@…-]+$/);
 });
 
@@ -91,24 +91,35 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
         );
       }
     });
-    await act(t, "only the drill moves the customer", async () => {
+    const askStandby = (): Promise<string> => lab.machine("web-a").run(`curl -sSm 3 ${MACHINES["web-b"][0]}`);
+    await act(t, "agents join, and block nothing yet", async () => {
+      await follow(AGENTS);
+      await isSound(a);
+      assert.equal(await askStandby(), "b");
+      await lab.undisturbed("a");
+      await keepsKeys(lab);
+    });
+    await act(t, "enabling fences the standby, and only the drill moves the customer", async () => {
       await follow(ENABLE.slice(0, 1));
       await lab.undisturbed("a");
+      await assert.rejects(askStandby());
       await follow(ENABLE.slice(1, 2));
       assert.ok((await lab.servedBy("a")).some(({ site }) => site === "b"));
       await follow(ENABLE.slice(2));
       await isSound(a);
       await lab.undisturbed("a");
     });
-    await act(t, "agents join, and fence the standby", async () => {
-      const askStandby = (): Promise<string> =>
-        lab.machine("web-a").run(`curl -sSm 3 ${MACHINES["web-b"][0]}`);
-      assert.equal(await askStandby(), "b");
-      await follow(AGENTS);
+    await act(t, "the service is stopped, fails over, and is moved back", async () => {
+      const watch = a.type("pointsman watch shop");
+      await follow(BREAK);
+      await lab.servedBy("b");
+      watch.interrupt();
+      await watch.ended;
+      assert.match(watch.output, /failover/);
+      await mailed(lab, /FAILED OVER from a to b/);
+      await follow([...LOOK, ...REPAIR]);
+      await lab.servedBy("a");
       await isSound(a);
-      await assert.rejects(askStandby());
-      await lab.undisturbed("a");
-      await keepsKeys(lab);
     });
     await act(t, "a lost witness is replaced at another address", async () => {
       lab.machine("c").switchOff();
@@ -121,7 +132,7 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
     await act(t, "site a is lost, and the new witness's vote fails it over", async () => {
       for (const name of ["a", "web-a"]) lab.machine(name).switchOff();
       await lab.servedBy("b");
-      await mailed(lab, /FAILED OVER from a to b/);
+      await mailed(lab, /FAILED OVER from a to b.*FAILED OVER from a to b/s);
     });
     await act(t, "site a boots, and is a standby", async () => {
       for (const name of ["a", "web-a"]) await lab.machine(name).switchOn();

@@ -42,9 +42,7 @@ class Scene {
   /** With agents, a `promote` hook, and short pauses. */
   async setUp(): Promise<void> {
     const page = readFileSync(join(THIS, "docs/start/first-cluster.md"), "utf8");
-    const [init, invite, , , agents] = [...page.matchAll(/^```console\n(.*?)^```/gms)].map(
-      ([, text]) => text,
-    );
+    const [init, invite, , agents] = [...page.matchAll(/^```console\n(.*?)^```/gms)].map(([, text]) => text);
     await play(this.lab, commandsOf(`${init}${invite}`));
     this.promoteWith("true");
     for (const one of this.witnesses)
@@ -120,6 +118,8 @@ async function noFailover(t: TestContext, scene: Scene): Promise<void> {
     await webA.run("systemctl stop nginx");
     await b.shows("explain shop", /site a is primary and down/);
     await scene.explains("no-failover", /hold_blocks/);
+    await b.shows("status", /NOT SERVED/);
+    await pages.type(b, "diagnose", "status");
     await pages.type(b, "no-failover", "--primary-down");
     await lab.servedBy("b");
     await pages.type(b, "no-failover", "resume");
@@ -180,7 +180,10 @@ async function lostWitnesses(t: TestContext, scene: Scene): Promise<void> {
   const { a, b, c, webA, webB, witnesses, worker } = scene;
   await act(t, "the last witness takes over, and the others return", async () => {
     for (const one of [a, c, webA]) one.switchOff();
-    await until("it has no leader", async () => /NO LEADER/.test(await pages.type(b, "no-leader", "status")));
+    const look = (): Promise<string> => pages.type(b, "no-leader", "status");
+    await until("it names the command", async () => /NO LEADER.*takeover --to b/s.test(await look()), {
+      everyMs: 1000,
+    });
     await pages.type(b, "no-leader", "takeover");
     await scene.servedBy("b");
     for (const one of [a, c, webA]) await one.switchOn();
@@ -211,6 +214,7 @@ async function lostWitnesses(t: TestContext, scene: Scene): Promise<void> {
     await worker?.putBack(webB);
     await pages.type(webB, "by-hand", "addr del");
     await b.shows("explain shop", /site a is primary and down/);
+    await pages.type(b, "diagnose", "status");
     await pages.type(b, "by-hand", "switchover");
     await b.run("pointsman resume shop");
     await webA.switchOn();
@@ -240,7 +244,8 @@ async function restore(t: TestContext, scene: Scene): Promise<void> {
     await pages.type(webB, "restore", "pointsman-agent");
     await worker?.rebind("shop");
     await scene.atEachWitness("restore", "enable");
-    await a.shows("status", /primary a.*leader w-/s);
+    await a.shows("status", /primary a.*names_differ.*leader w-/s);
+    assert.doesNotMatch(await pages.type(a, "restore", "status"), /clients served/);
     assert.match(await pages.type(a, "restore", "plan"), /would start now/);
     await pages.type(a, "restore", "switchover");
     await pages.type(a, "restore", "resume");

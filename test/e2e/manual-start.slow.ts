@@ -7,16 +7,17 @@ import { test } from "node:test";
 import { until } from "../support/until.js";
 import { installThis, THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
-import { MACHINES, NAME } from "./harness/lab/addresses.js";
-import { KEY_FILE, Lab, packagedDeb, skipLab } from "./harness/lab/lab.js";
+import { NAME } from "./harness/lab/addresses.js";
+import { packagedDeb } from "./harness/lab/debs.js";
+import { KEY_FILE, Lab, skipLab } from "./harness/lab/lab.js";
 import type { Machine } from "./harness/lab/machine.js";
 import { Pages } from "./harness/lab/pages.js";
 import { transcriptsOf } from "./harness/lab/transcript.js";
 
 const VERSION: string = JSON.parse(readFileSync(join(THIS, "package.json"), "utf8")).version;
 const WITNESSES = ["a", "b", "c"] as const;
-const here = (line: string, cwd = THIS): Buffer =>
-  execFileSync("sh", ["-ec", line], { cwd, stdio: "pipe", maxBuffer: 1 << 30 });
+const here = (line: string): Buffer =>
+  execFileSync("sh", ["-ec", line], { cwd: THIS, stdio: "pipe", maxBuffer: 1 << 30 });
 
 /** Makes root's home a checkout. The lab has no network, so npm works from this machine's cache. */
 async function bringCheckout(machine: Machine): Promise<void> {
@@ -55,15 +56,7 @@ test("the commands of the first pages work", { skip: skipLab() }, (t) => {
       await pages.type(own, "from-files", "config check");
       for (const name of WITNESSES)
         await lab.machine(name).run(`install -o pointsman -m 600 ${KEY_FILE} /etc/pointsman`);
-      // The machines have no SSH server.
-      const hosts = WITNESSES.map(
-        (name) => `*@${MACHINES[name][0]}) ${lab.directory}/${name}/shell -c "$2";;`,
-      );
-      const lines = printed.match(/^.*\bssh root@.*/gm) ?? assert.fail(printed);
-      here(
-        `ssh() { case $1 in ${hosts.join(" ")} *) false;; esac; }\n${lines.join("\n")}`,
-        own.outside("/root"),
-      );
+      lab.deploy(own, printed.match(/^.*\bssh root@.*/gm) ?? assert.fail(printed));
       await own.type(/^install .*identity.pem$/m.exec(printed)?.[0] ?? assert.fail(printed)).succeeds();
       await lab.machine("a").shows("status", /ready: would fail over to b/);
       assert.match(await pages.type(own, "from-files", "config adopt"), /primary a/);

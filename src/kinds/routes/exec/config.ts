@@ -39,7 +39,7 @@ const schema = describe(
         ),
         rehearse: optional(
           command,
-          "A [dry run](guides/hooks.md#rehearse-a-hook) of the command, as with a hook.",
+          "A [dry run](guides/hooks.md#dry-runs) of the command, as with a hook.",
         ),
         values: optional(
           named("site", siteValue, siteName),

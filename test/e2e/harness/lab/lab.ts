@@ -2,7 +2,7 @@
  * What a new user starts with: machines with the .deb installed, a live shop on web-a and web-b, BIND with a key, a
  * mail server and a customer. The last three run on the router between the networks; nothing leads out of the lab.
  *
- * `POINTSMAN_DEB` names a package to use instead of building one. `LAB_LOGS` names a folder in which the logs stay.
+ * `LAB_LOGS` names a folder in which the logs stay.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -10,11 +10,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { removeDirectory, temporaryDirectory } from "../../../support/directories.js";
 import { startNameServer, testKey } from "../../../support/name-servers.js";
 import { NetLab } from "../../../support/netns.js";
 import { until } from "../../../support/until.js";
-import { THIS } from "../../../upgrade/packages.js";
 import { Host } from "../tickets/host.js";
 import { skipWithoutSystemd } from "../tickets/systemd.js";
 import {
@@ -29,6 +27,7 @@ import {
   ZONE,
 } from "./addresses.js";
 import { Customer, linesOf } from "./customer.js";
+import { packagedDeb } from "./debs.js";
 import { Machine, ROUTER } from "./machine.js";
 import type { LoggedMail } from "./mail.js";
 import type { Visit } from "./visitor.js";
@@ -42,6 +41,8 @@ export interface LabOptions {
   readonly ttl?: number;
   /** How often a customer asks. Default 50. */
   readonly everyMs?: number;
+  /** The package that the machines install. Default: that of this build. */
+  readonly deb?: Buffer;
 }
 
 /** Where each machine has the output of tsig-keygen. */
@@ -67,25 +68,6 @@ export function skipLab(): string | false {
   );
 }
 
-let deb: Buffer | undefined;
-
-export function packagedDeb(): Buffer {
-  deb ??= buildDeb();
-  return deb;
-}
-
-function buildDeb(): Buffer {
-  const given = process.env["POINTSMAN_DEB"];
-  if (given !== undefined) return readFileSync(given);
-  const folder = temporaryDirectory("deb");
-  try {
-    const line = '.ci/release/deb "$0/$(npm pack --silent --ignore-scripts --pack-destination "$0")" "$0"';
-    return readFileSync(execFileSync("sh", ["-ec", line, folder], { cwd: THIS, encoding: "utf8" }).trim());
-  } finally {
-    removeDirectory(folder);
-  }
-}
-
 export class Lab {
   /** Has terminal.log, client.log, mail.log, and each machine's journal as NAME/units.log. */
   readonly directory = mkdtempSync(join(process.env["LAB_LOGS"] ?? tmpdir(), "pointsman-lab-"));
@@ -100,6 +82,7 @@ export class Lab {
   readonly customer = new Customer(join(this.directory, "client.log"));
   #customers = 0;
   #everyMs = 0;
+  #deb: Buffer | undefined;
 
   /** Runs `body` in a new lab, and removes that. */
   static async with(options: LabOptions, body: (lab: Lab) => Promise<void>): Promise<void> {
@@ -124,6 +107,15 @@ export class Lab {
     return this.machines.get(name) ?? assert.fail(`the lab has no machine ${name}`);
   }
 
+  /** Runs the `ssh` lines that `init` has printed on that machine. The lab has no SSH server, so a function stands in. */
+  deploy(from: Machine, lines: readonly string[]): void {
+    const hosts = [...this.machines.values()].map(
+      ({ name }) => `*@${MACHINES[name][0]}) ${this.directory}/${name}/shell -c "$2";;`,
+    );
+    const script = `ssh() { case $1 in ${hosts.join(" ")} *) false;; esac; }\n${lines.join("\n")}`;
+    execFileSync("sh", ["-ec", script], { cwd: from.outside("/root"), stdio: "pipe" });
+  }
+
   /** Boots a new machine, installs the package, and brings the DNS key. */
   async add(name: MachineName, addresses?: readonly string[]): Promise<Machine> {
     const number = ROUTER + 1 + NAMES.indexOf(name);
@@ -131,7 +123,7 @@ export class Lab {
     const machine = new Machine(name, this.#net, number, host);
     this.machines.set(name, machine);
     await machine.switchOn(addresses);
-    machine.write("/tmp/pointsman.deb", packagedDeb());
+    machine.write("/tmp/pointsman.deb", this.#deb ?? packagedDeb());
     await machine.run("dpkg --install /tmp/pointsman.deb; rm /tmp/pointsman.deb; ! command -v node");
     machine.write(KEY_FILE, this.#key, 0o600);
     machine.write(TRUSTED, readFileSync(join(this.directory, "mail-ca.crt")));
@@ -185,7 +177,8 @@ export class Lab {
     return linesOf(join(this.directory, file));
   }
 
-  async #start({ service, machines, ttl = 30, everyMs = 50 }: LabOptions): Promise<void> {
+  async #start({ service, machines, ttl = 30, everyMs = 50, deb }: LabOptions): Promise<void> {
+    this.#deb = deb;
     this.#everyMs = everyMs;
     const net = this.#net;
     const { directory } = this;

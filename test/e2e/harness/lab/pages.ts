@@ -1,12 +1,20 @@
-/** The commands on pages of the manual: blocks of shell, and `pointsman` commands in the text. */
+/**
+ * The commands on pages of the manual: blocks of shell, and `pointsman` commands in the text. A `text` block is a
+ * sample of their output, in which `…` stands for anything, and numbers and the witnesses' names may differ.
+ */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { THIS } from "../../../upgrade/packages.js";
 import type { Machine } from "./machine.js";
+import { matches } from "./transcript.js";
+
+const general = (text: string): string => text.replace(/\bw-[a-z]\b/g, "w-x").replace(/\d+/g, "0");
 
 export class Pages {
   readonly #commands: { page: string; text: string; isUsed: boolean }[];
+  readonly #samples: { page: string; text: string }[];
+  readonly #outputs: string[] = [];
 
   /** Reads every page in that folder of the manual. */
   constructor(folder: string, except: readonly string[] = []) {
@@ -14,10 +22,12 @@ export class Pages {
     const pages = readdirSync(path)
       .map((file) => file.replace(".md", ""))
       .filter((page) => !except.includes(page));
+    const read = (page: string): string => readFileSync(join(path, `${page}.md`), "utf8");
+    this.#samples = pages.flatMap((page) =>
+      [...read(page).matchAll(/```text\n(.*?)```/gs)].map(([, text = ""]) => ({ page, text })),
+    );
     this.#commands = pages.flatMap((page) => {
-      const found = readFileSync(join(path, `${page}.md`), "utf8").matchAll(
-        /```(?:sh|console)\n(.*?)```|`((?:sudo )?pointsman [^`]*)`/gs,
-      );
+      const found = read(page).matchAll(/```(?:sh|console)\n(.*?)```|`((?:sudo )?pointsman [^`]*)`/gs);
       return [...found].map(([, block, inline]) => ({
         page,
         text: (block ?? inline ?? "").trim(),
@@ -45,14 +55,24 @@ export class Pages {
       (all, [from, to]) => all.replaceAll(from, to),
       this.take(page, part),
     );
-    return machine
-      .type(`set -e\n${text}`, (line) => (/\[y\/N\]|\[Y\/n\]/.test(line) ? "y" : undefined))
-      .succeeds();
+    const terminal = machine.type(`set -e\n${text}`, (line) =>
+      /\[y\/N\]|\[Y\/n\]/.test(line) ? "y" : undefined,
+    );
+    return terminal.succeeds().finally(() => this.#outputs.push(general(terminal.output)));
   }
 
+  /** Every command must have been taken, and every sample printed by one of them. */
   expectAllUsed(): void {
     assert.deepEqual(
       this.#commands.filter(({ isUsed }) => !isUsed),
+      [],
+    );
+    const isPrinted = (sample: string): boolean =>
+      this.#outputs.some((output) =>
+        sample.split("\n").every((line) => matches(output, general(line.trim()))),
+      );
+    assert.deepEqual(
+      this.#samples.filter(({ text }) => !isPrinted(text)),
       [],
     );
   }

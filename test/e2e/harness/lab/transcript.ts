@@ -35,7 +35,7 @@ export function transcriptsOf(page: string): readonly (readonly Command[])[] {
   return [...text.matchAll(/^```console\n(.*?)^```/gms)].map(([, block = ""]) => commandsOf(block));
 }
 
-function matches(printed: string, shown: string): boolean {
+export function matches(printed: string, shown: string): boolean {
   const plain = (text: string): string => text.replace(/[\d.]+ m?s\b/g, "0 s").replace(/\s+/g, " ");
   return new RegExp(
     plain(shown)
