@@ -11,7 +11,7 @@ import { type Command, commandsOf, play, transcriptsOf } from "./harness/lab/tra
 
 const BLOCKS = transcriptsOf("start/first-cluster");
 const [INIT = [], WITNESSES = [], OBSERVE = [], AGENTS = [], ENABLE = [], ...REST] = BLOCKS;
-const [BREAK = [], LOOK = [], REPAIR = [], REPLACE = [], HAND_OVER = [], ...UNTESTED] = REST;
+const [BREAK = [], LOOK = [], REPAIR = [], BACK = [], REPLACE = [], HAND_OVER = [], ...UNTESTED] = REST;
 const OPTIONS = { skip: skipLab(), timeout: 600_000 };
 const HOOK = "/etc/pointsman/hooks/note";
 const HOOK_LOG = "/var/lib/pointsman/hook.log";
@@ -118,6 +118,8 @@ test("the page protects a live name without disturbing a customer", OPTIONS, (t)
       assert.match(watch.output, /failover/);
       await mailed(lab, /FAILED OVER from a to b/);
       await follow([...LOOK, ...REPAIR]);
+      await a.shows("status", /ready: would fail over to a/);
+      await follow(BACK);
       await lab.servedBy("a");
       await isSound(a);
     });
