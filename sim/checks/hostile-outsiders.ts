@@ -55,12 +55,13 @@ export function watchHostileOutsiders(world: World, hosts: Hosts): () => void {
 function watchLeader(world: World): () => void {
   let term = 0;
   let leader = 0;
-  let handedOverIn = 0;
+  // A former leader that has not heard of its successor yet may repeat its offer after that one has made its own.
+  const handedOverIn = new Set<number>();
   let broken: string | null = null;
   watchRaftMessages(world, ({ id }, message) => {
-    if (message.type === "MsgTimeoutNow") handedOverIn = message.term;
+    if (message.type === "MsgTimeoutNow") handedOverIn.add(message.term);
     if (!isSentByLeader(message) || message.term <= term) return;
-    if (leader !== 0 && handedOverIn !== term)
+    if (leader !== 0 && !handedOverIn.has(term))
       broken ??= `${id} leads in term ${message.term} in place of node ${leader}`;
     term = message.term;
     leader = message.from;
