@@ -150,17 +150,29 @@ export class GapCheck {
   #isRecorded({ host, group, reported }: Watched, shut: Interval, history: readonly AuditRecord[]): boolean {
     // The agent learns the time once per tick.
     const slackMs = 2 * this.#world.options.config.timings.tickMs;
-    const forMs = shut.untilMs - shut.fromMs;
-    if (forMs < slackMs) return true;
-    const gap = [...reported.values()].find(
-      ({ fromMs, untilMs }) => fromMs <= shut.fromMs + slackMs && untilMs >= shut.untilMs - slackMs,
-    );
-    if (gap === undefined) return false;
-    if (gap.isEpochOver && forMs < BEFORE_SWITCH_MS) return true;
-    const length = gap.isEpochOver || gap.isFromStart ? "" : ` for ${formatGapLength(gap.forMs)} `;
-    const parts = [`${group} at ${host.site} `, length, gap.cause];
-    return history.some(
-      ({ epoch, message }) => epoch === gap.epoch && parts.every((one) => message.includes(one)),
-    );
+    if (shut.untilMs - shut.fromMs < slackMs) return true;
+    const gaps = gapsCovering(shut, reported.values(), slackMs);
+    if (gaps.length === 0) return false;
+    return gaps.every((gap) => {
+      if (gap.isEpochOver && shut.untilMs - Math.max(shut.fromMs, gap.fromMs) < BEFORE_SWITCH_MS) return true;
+      const length = gap.isEpochOver || gap.isFromStart ? "" : ` for ${formatGapLength(gap.forMs)} `;
+      const parts = [`${group} at ${host.site} `, length, gap.cause];
+      return history.some(
+        ({ epoch, message }) => epoch === gap.epoch && parts.every((one) => message.includes(one)),
+      );
+    });
   }
+}
+
+/** The gaps that together cover the time, or none. There are several if the gate opened between two samples. */
+function gapsCovering<T extends Interval>(shut: Interval, reported: Iterable<T>, slackMs: number): T[] {
+  const gaps: T[] = [];
+  let startsByMs = shut.fromMs + slackMs;
+  for (const gap of reported) {
+    if (gap.fromMs > startsByMs || gap.untilMs < shut.fromMs) continue;
+    gaps.push(gap);
+    if (gap.untilMs >= shut.untilMs - slackMs) return gaps;
+    startsByMs = Math.max(startsByMs, gap.untilMs + SAMPLE_MS);
+  }
+  return [];
 }
