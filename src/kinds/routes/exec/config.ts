@@ -37,10 +37,7 @@ const schema = describe(
           command,
           "Run by the leader as a [hook](guides/hooks.md), with `records` in its JSON.",
         ),
-        rehearse: optional(
-          command,
-          "A [dry run](guides/hooks.md#dry-runs) of the command, as with a hook.",
-        ),
+        rehearse: optional(command, "A [dry run](guides/hooks.md#dry-runs) of the command, as with a hook."),
         values: optional(
           named("site", siteValue, siteName),
           "For each site, what the provider calls it. `command` and `rehearse` get the new site's in `POINTSMAN_VALUE`.",
