@@ -107,7 +107,7 @@ export class Lab {
     return this.machines.get(name) ?? assert.fail(`the lab has no machine ${name}`);
   }
 
-  /** Runs the `ssh` lines that `init` has printed on that machine. The lab has no SSH server, so a function stands in. */
+  /** Runs the `ssh` lines that `init` printed on that machine. The lab has no SSH server, so a function stands in. */
   deploy(from: Machine, lines: readonly string[]): void {
     const hosts = [...this.machines.values()].map(
       ({ name }) => `*@${MACHINES[name][0]}) ${this.directory}/${name}/shell -c "$2";;`,
