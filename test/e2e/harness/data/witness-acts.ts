@@ -20,17 +20,22 @@ const QUIET_MS = 65_000;
 const TRAILING_MAX = 2;
 
 /** Pauses the writers, and waits until the log has stopped growing. */
-export async function assertLogRests({ on, writers }: DataScene): Promise<void> {
+export async function assertLogRests(scene: DataScene): Promise<void> {
+  const { on, writers } = scene;
   writers.run([]);
   const length = async (): Promise<number> => (await on.status("c")).raft.applied;
   const first = await length();
   for (let [last, sinceMs] = [first, clockMs()]; clockMs() < sinceMs + QUIET_MS; await sleep(1000)) {
     const now = await length();
+    if (now === last) continue;
+    [last, sinceMs] = [now, clockMs()];
+    const told = (await scene.history(first)).map(({ message }) => message).join("; ");
+    // The end of the previous case's fault is logged some seconds after the group is ready.
+    const leftOver = told.includes("is ready for a failover again") ? 1 : 0;
     assert.ok(
-      now - first <= TRAILING_MAX,
-      `the log has grown by ${now - first} entries since the last write`,
+      now - first <= TRAILING_MAX + leftOver,
+      `the log has grown by ${now - first} entries since the last write: ${told}`,
     );
-    if (now > last) [last, sinceMs] = [now, clockMs()];
   }
 }
 
