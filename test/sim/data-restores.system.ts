@@ -4,7 +4,7 @@ import { backUp } from "../../sim/faults/data.js";
 import { takeOver } from "../../sim/world/takeover-command.js";
 import { siteId } from "../../src/core/base/ids.js";
 import { DataScene, LOSS } from "./data-fixture.js";
-import { LEASE_MS, scenario } from "./failsafe-fixture.js";
+import { LEASE_MS, STRAY_MS, scenario } from "./failsafe-fixture.js";
 
 const RESUME = { kind: "resume", group: "shop", by: "ann" } as const;
 const ACCEPT = { kind: "rejoin", group: "shop", site: siteId("a"), acceptRestore: true, by: "ann" } as const;
@@ -69,6 +69,23 @@ for (const loss of ["none", LOSS] as const)
       assert.equal(scene.group()?.notedCode, "all_down");
     });
   }
+
+scenario("C8: an older copy that starts before the standby's report arrives still gives way", (seed) => {
+  const scene = new DataScene(seed, LOSS).settlesAt("a");
+  scene.world.outside.whileStopped = () => null;
+  scene.hold();
+  const restore = snapshot(scene, "a");
+  const lift = scene.deaf("a-1");
+  scene.world.run(450);
+  const last = scene.at("b").log.at(-1);
+  restore();
+  scene.world.run(400);
+  lift();
+  staysReadOnly(scene);
+  scene.insist(RESUME);
+  scene.settlesAt("b");
+  assert.ok(scene.at("a").has(last));
+});
 
 scenario("C8: the log alone shows that a host is older by over a minute", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");
@@ -327,6 +344,8 @@ for (const loss of ["none", 1000 * LOSS] as const)
 scenario("C8: restored witnesses that have missed a move do not take silence for an answer", (seed) => {
   const scene = afterMissedMove(seed, "none");
   scene.host("b-1").powerOff();
+  // A report that is still on its way would reach the restarted witnesses.
+  scene.world.run(STRAY_MS);
   scene.stopWitnesses()();
   scene.world.run(8000);
   assert.match(refusalOf(scene, RESUME), /missed a switch.*--accept-restore/);

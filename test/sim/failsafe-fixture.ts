@@ -30,7 +30,7 @@ export const LEASE_MS = 1000;
 /** Far longer than any failover takes. */
 const PATIENCE_MS = 20_000;
 /** No packet is later than this (sim/world/network.ts). */
-const STRAY_MS = 2100;
+export const STRAY_MS = 2100;
 
 export type Edit = (config: ClusterConfig) => ClusterConfig;
 type Lift = () => void;

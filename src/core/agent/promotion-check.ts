@@ -173,6 +173,21 @@ function expectedOf({ data, reading, isSuccessor }: Known): Expected {
   return {
     ...expected,
     reached: longest(expected.reached, reading?.branches ?? []),
-    ...(isSuccessor && { elsewhere: [] }),
+    elsewhere: isSuccessor ? [] : longest(expected.elsewhere, confirmedByAll(expected, reading)),
   };
+}
+
+/**
+ * What every standby had confirmed at the source's last reading, if one of them can take over. Their own reports come
+ * through the leader, so a server that restarts quickly would be compared with outdated ones.
+ */
+function confirmedByAll(expected: Expected, reading: SourceReading | undefined): readonly Branch[] {
+  const head = reading?.branches?.at(-1);
+  if (reading === undefined || head === undefined) return [];
+  if (expected.elsewhere.length === 0 || expected.confirmed.length === 0) return [];
+  const lags = expected.confirmed.map(
+    ({ site }) => reading.position - (reading.followers.find((one) => one.site === site)?.position ?? 0),
+  );
+  const length = head.length - Math.max(0, ...lags);
+  return length > 0 ? [{ id: head.id, length }] : [];
 }

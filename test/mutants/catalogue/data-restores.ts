@@ -194,4 +194,11 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "only briefly",
     agent("database", " && this.#restartingAtMonoMs === null", ""),
   ),
+  bug(
+    "Z89",
+    "C8: the source is compared only with what the leader has heard from the standby",
+    BACK,
+    "before the standby's report arrives",
+    agent("promotion-check", ", confirmedByAll(expected, reading)", ""),
+  ),
 ];
