@@ -60,6 +60,12 @@ interface Served {
   readonly isSteady: boolean;
 }
 
+interface Shut {
+  readonly sinceMonoMs: number;
+  /** When a leader last said that the agent may serve. */
+  readonly allowedAtMonoMs: number;
+}
+
 /** Serving for this many leases without a break cannot be luck on a slow host. */
 const STEADY_LEASES = 2;
 /** With quick silence, a witness waits this multiple of the longest gap between two reports. */
@@ -74,7 +80,7 @@ export class AgentWatch {
   /** Under which epoch an agent lets traffic in or last did, and since when; by agent and group. */
   readonly #served = new Map<string, Served>();
   /** Since when an agent has let nothing in although a leader says that it may, by agent and group. */
-  readonly #shut = new Map<string, number>();
+  readonly #shut = new Map<string, Shut>();
   /** By configured agent: why this witness refused it, unless it has reported since. */
   readonly refusals = new Map<string, string>();
   /** Since when this witness has been listening without interruption. */
@@ -160,8 +166,9 @@ export class AgentWatch {
       const place = placeOf(agent, group);
       const served = this.#served.get(place);
       const mayServe = served?.isSteady === true && held === served.epoch && serve && !isMoving(group);
+      const sinceMonoMs = this.#shut.get(place)?.sinceMonoMs ?? monoMs;
       if (!mayServe || this.claimOf(agent, group)?.serving !== null) this.#shut.delete(place);
-      else if (!this.#shut.has(place)) this.#shut.set(place, monoMs);
+      else this.#shut.set(place, { sinceMonoMs, allowedAtMonoMs: monoMs });
     }
   }
 
@@ -318,8 +325,11 @@ export class AgentWatch {
     const shared =
       claim.data?.facts.member === "spare" && this.#leadersTrouble(neighbours, group, monoMs - timeoutMs);
     if (shared) return { opinion: "down", evidence: evidence("definite", shared) };
+    const shut = this.#shut.get(placeOf(agent, group));
+    // A lost leader's last reply may arrive late. Blaming the agent from then on would block a takeover for its site.
+    const isRenewed = shut !== undefined && heard.atMonoMs - shut.allowedAtMonoMs <= timeoutMs;
     // Measured up to its last report: what it has done since is unknown here.
-    const shutMs = heard.atMonoMs - (this.#shut.get(placeOf(agent, group)) ?? monoMs);
+    const shutMs = isRenewed ? heard.atMonoMs - shut.sinceMonoMs : 0;
     if (shutMs > timeoutMs + terms.renewEveryMs) {
       const text = `agent ${agent} is reporting, but has let no traffic in for ${formatMs(shutMs)} although its site holds the ticket: its host is too slow, or does not hear the leader`;
       return { opinion: "down", evidence: evidence("definite", text) };

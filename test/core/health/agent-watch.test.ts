@@ -71,6 +71,7 @@ class Holder {
   monoMs = 0;
   ask = 0;
   isMoving = false;
+  hasLeader = true;
 
   pass(forMs: number, serving: boolean, word: Partial<AgentGroupReply> = {}): void {
     for (const endMs = this.monoMs + forMs; this.monoMs < endMs; this.monoMs += 500) {
@@ -78,6 +79,7 @@ class Holder {
       const claims = groups.map((one) => ({ ...one, serving: serving ? epoch(1) : null }));
       this.watch.evaluate(document, this.monoMs);
       this.watch.onReport({ ...rest, groups: claims }, this.monoMs);
+      if (!this.hasLeader) continue;
       const granted = { held: epoch(1), over: epoch(0), renewed: this.ask, serve: true, coming: null };
       const reply = { group: "shop", ...granted, primary: siteId("a"), orders: [], ...word };
       const terms = { leaseMs: 3000, renewEveryMs: 500, maxClockDrift: 0.01 };
@@ -102,6 +104,18 @@ test("an agent that is renewed and lets nothing in for longer than a lease is do
   assert.match(holder.opinion, /^down: agent a is reporting, but has let no traffic in for 5 s/);
   holder.pass(500, true);
   assert.match(holder.opinion, /^up/);
+});
+
+test("a late reply from a lost leader does not leave an agent down for its shut gate", () => {
+  const holder = new Holder();
+  holder.pass(10_000, true);
+  holder.watch.onNewLeader();
+  holder.pass(500, false);
+  holder.hasLeader = false;
+  for (let reports = 0; reports < 40; reports++) {
+    holder.pass(500, false);
+    assert.match(holder.opinion, /^up/);
+  }
 });
 
 test("an agent that need not serve, or could not while nobody led, is not down for it", () => {

@@ -1,5 +1,5 @@
 /** Family O: takeovers, and the return of the lost machines. Those without a scenario are found by random seeds. */
-import { agent, type Edit, type Mutant, plan, policy, stateMachine, witness } from "../mutant.js";
+import { agent, type Edit, health, type Mutant, plan, policy, stateMachine, witness } from "../mutant.js";
 
 const NEEDLESS = "S1 NoNeedlessTakeover";
 const STOPS = "S1 SupersededStops";
@@ -115,6 +115,12 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "S5 HoldLasts",
     "timed hold",
     witness("takeover/generations", "clock.restart(after.clusterTimeMs, monoMs);", ""),
+  ],
+  [
+    "an agent is down for a gate that is shut only because there is no leader",
+    ENDS,
+    "a learner takes over in turn",
+    health("agent-watch", " && heard.atMonoMs - shut.allowedAtMonoMs <= timeoutMs", ""),
   ],
 ];
 
