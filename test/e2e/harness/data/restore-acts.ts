@@ -11,7 +11,7 @@ import { LEASE_MS } from "./acts.js";
 import { boot, powerOff, stopDatabase } from "./faults.js";
 import type { Act } from "./play.js";
 import { assertServesAll, assertSetAside, missingAt, written } from "./rows.js";
-import { type DataScene, dataAt } from "./scene.js";
+import { type DataScene, dataAt, other } from "./scene.js";
 import { type Extent, snapshot } from "./snapshot.js";
 import { whenCaughtUp } from "./standby-acts.js";
 import { assertLogRests } from "./witness-acts.js";
@@ -40,6 +40,7 @@ class Restore {
   ): Promise<Restore> {
     await scene.order({ kind: "hold", group: GROUP, by: "operator", reason: "restore" });
     const putBack = await snapshot(scene, site, extent);
+    if (extent === "host") await recoversFromPause(scene, site);
     const { lossBytes } = scene.setup;
     if (lossBytes !== null && age === "beyond loss") await scene.servers[site].fill(1.2 * lossBytes);
     // The witnesses hear a position with the next renewal.
@@ -94,6 +95,16 @@ class Restore {
     await assertServesAll(scene, to);
     await scene.allowNoLoss();
   }
+}
+
+/** A slow snapshot outlasts the paused agent's lease. The primary then restarts, and may go on without its standby. */
+async function recoversFromPause(scene: DataScene, primary: HostName): Promise<void> {
+  await sleep(LEASE_MS / 2);
+  const [standby, row] = [other(primary), await written(scene, primary, 1)];
+  await scene.see(
+    "the standby is fit after the snapshot",
+    (report) => dataAt(report, standby)?.unfit === null && scene.servers[standby].has(row.id),
+  );
 }
 
 /** The agent may stop the server before it answers, so the caller waits for the outcome instead. */
