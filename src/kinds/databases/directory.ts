@@ -6,6 +6,7 @@ import { DatabaseError } from "./error.js";
 import { finder, type RunOptions, run } from "./programs.js";
 
 const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+const END_OF_INPUT = "pointsman-end-of-input";
 
 interface Owner {
   readonly name: string;
@@ -30,6 +31,15 @@ export async function readPart(path: string, offset: number, length: number): Pr
   const file = await open(path, READ).catch(nullIfMissing);
   if (file === null) return null;
   return (await file.read(Buffer.alloc(length), 0, length, offset).finally(() => file.close())).buffer;
+}
+
+/**
+ * Runs the script only once `END_OF_INPUT` has arrived. A script outlives an agent that is killed, and would otherwise
+ * take the closed pipe for the end of its text, and replace a file with an empty one.
+ */
+function afterWholeInput(script: string): string {
+  const read = `sent=$(cat); case $sent in *${END_OF_INPUT}) ;; *) exit 1;; esac`;
+  return `${read}; printf %s "\${sent%${END_OF_INPUT}}" | { ${script}\n}`;
 }
 
 export class DataDirectory {
@@ -72,7 +82,12 @@ export class DataDirectory {
     options: RunOptions = {},
   ): Promise<string> {
     const { prefix } = await this.owner();
-    return run(what, [...prefix, "sh", "-ec", `umask 027; cd "$0"; ${script}`, this.#data, ...args], options);
+    const { stdinText } = options;
+    const body = stdinText ? afterWholeInput(script) : script;
+    return run(what, [...prefix, "sh", "-ec", `umask 027; cd "$0"; ${body}`, this.#data, ...args], {
+      ...options,
+      ...(stdinText && { stdinText: stdinText + END_OF_INPUT }),
+    });
   }
 
   async bytes(name: string): Promise<Buffer | null> {

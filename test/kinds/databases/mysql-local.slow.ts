@@ -1,6 +1,6 @@
 /** What replication does not carry, and settings that somebody else changes, against real servers. */
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DATABASE_SLOW_QUERY_MS_MAX } from "../../../src/io/limits/databases.js";
 import { Session } from "../../../src/kinds/databases/mysql/session.js";
@@ -161,4 +161,21 @@ alone("with readOnlyFile, only a managed server starts read-only", async ({ a })
   await a.lead();
   assert.match(await a.must({ kind: "release" }), /starts writable/);
   assert.equal(await startsWritable(), true);
+});
+
+paired("an empty marker file is named, and its remedies work", async ({ a, b }) => {
+  for (const site of [a, b]) {
+    writeFileSync(site.file(".pointsman"), "");
+    await site.reopen();
+    await site.reads(({ problem }) =>
+      /\.pointsman is damaged: on the primary, delete it/.test(problem ?? ""),
+    );
+  }
+  rmSync(a.file(".pointsman"));
+  await a.lead();
+  await a.insert(1);
+  await b.kill();
+  for (const name of readdirSync(b.file("."))) rmSync(b.file(name), { recursive: true });
+  await b.join(a);
+  await b.equals(a);
 });

@@ -213,7 +213,16 @@ export class Server extends Service {
   }
 
   async mark(): Promise<Mark> {
-    return JSON.parse((await this.text(MARK)) ?? "{}");
+    const text = await this.text(MARK);
+    try {
+      return JSON.parse(text ?? "{}");
+    } catch {
+      // The file may have said that the database is half rebuilt, so it cannot count as missing.
+      throw new DatabaseError(
+        `${this.path(MARK)} is damaged: on the primary, delete it; on a standby, stop the server and move everything out of that directory`,
+        "database_setup",
+      );
+    }
   }
 
   async setMark(mark: Mark): Promise<void> {
