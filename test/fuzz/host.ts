@@ -184,7 +184,6 @@ export const readers = [
       lines: (size) => run("\n", size),
     },
     limit: NFT_ANSWER_MAX,
-    withinMs: AGENT_MS,
   }),
   reader({
     name: "what nft prints",
