@@ -6,6 +6,8 @@ import { isTimeout, retryLost } from "./kept-process.js";
 import { NftShell, oneLine } from "./nft-shell.js";
 
 const TRIAL = "pointsman-trial";
+/** All that `nft` prints for a transaction that it accepts. Bounded, so that a huge answer is not read to its end. */
+const ACCEPTED = /^\s{0,256}$/;
 
 /** Each needs a hook and an expression; `lo` is on every host. */
 const EGRESS = trial("netdev", 'type filter hook egress device "lo" priority 0', "accept");
@@ -40,9 +42,9 @@ export function askNft(shell: NftShell, line: string, tries?: number): Promise<s
 
 /** Rejects with `hands_no_nft` when nftables cannot be used at all. */
 export async function gateFeatures(shell: NftShell): Promise<GateFeatures> {
-  const works = async (line: string): Promise<boolean> => (await askNft(shell, line)).trim() === "";
+  const works = async (line: string): Promise<boolean> => ACCEPTED.test(await askNft(shell, line));
   const plain = await askNft(shell, `add table inet ${TRIAL}; delete table inet ${TRIAL}`);
-  if (plain.trim() !== "") throw refusedHost(plain);
+  if (!ACCEPTED.test(plain)) throw refusedHost(plain);
   const features = { egress: await works(EGRESS), time: await works(TIME) };
   return (await works(FIB)) ? features : { ...features, lacksFib: true };
 }
@@ -56,7 +58,7 @@ export async function canReset(): Promise<boolean> {
   const shell = new NftShell();
   const answer = await askNft(shell, RESET).catch(() => null);
   shell.close();
-  return answer?.trim() === "";
+  return answer !== null && ACCEPTED.test(answer);
 }
 
 /**

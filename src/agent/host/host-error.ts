@@ -114,10 +114,5 @@ export class HostError extends Error {
 
 /** The first line of what a tool wrote, for a message; "no output" if it printed nothing. */
 export function firstLine(output: string): string {
-  return (
-    output
-      .split("\n")
-      .map((line) => line.trim())
-      .find((line) => line !== "") ?? "no output"
-  );
+  return output.trimStart().split("\n", 1)[0]?.trimEnd() || "no output";
 }
