@@ -54,7 +54,7 @@ export async function libraryCalls(root: string, cluster: Cluster): Promise<Answ
     plan: () => client.plan({ group, to: "a" }),
     switchover: () => switchOver(client, group, "a"),
     hold: () => client.hold({ group, reason: "a program" }),
-    explain: () => client.explain({ group }),
+    explain: () => explainHeld(client),
     resume: () => client.resume({ group }),
     beginMaintenance: () => client.setMaintenance({ site: "b", active: true }),
     status: () => client.status({ linearizable: true }),
@@ -87,6 +87,15 @@ export async function libraryCalls(root: string, cluster: Cluster): Promise<Answ
       return error.kind === "refused";
     });
   return answers;
+}
+
+/** Since 0.3.0, a hold's times are absent until the leader has started its clock, a moment after the hold. */
+function explainHeld(client: library.AdminClient): Promise<library.Explanation> {
+  const hasTimes = "holdFor" in client;
+  return until("the hold's clock has started", async () => {
+    const explanation = await client.explain({ group: GROUP });
+    return !hasTimes || explanation.report.group.hold !== undefined ? explanation : null;
+  });
 }
 
 /** Every audit record so far, as events. */
