@@ -87,6 +87,31 @@ scenario("C8: an older copy that starts before the standby's report arrives stil
   assert.ok(scene.at("a").has(last));
 });
 
+for (const { what, slowMs } of [
+  { what: "directory", slowMs: 2500 },
+  { what: "host", slowMs: 8000 },
+])
+  scenario(`C8: a restored ${what} that is slow to answer still gives way`, (seed) => {
+    const scene = new DataScene(seed, LOSS).settlesAt("a");
+    scene.world.outside.whileStopped = () => null;
+    scene.hold();
+    const restore = snapshot(scene, "a", what === "host");
+    scene.world.run(300);
+    const last = scene.at("b").log.at(-1);
+    const lift = scene.deaf("a-1");
+    restore();
+    scene.world.run(what === "host" ? 2000 : 300);
+    scene.at("a").ailments.add("unreadable");
+    lift();
+    scene.world.run(slowMs);
+    assert.equal(reportOf(scene).data?.sites[1]?.unfit, null);
+    scene.at("a").ailments.clear();
+    staysReadOnly(scene);
+    scene.insist(RESUME);
+    scene.settlesAt("b");
+    assert.ok(scene.at("a").has(last));
+  });
+
 scenario("C8: the log alone shows that a host is older by over a minute", (seed) => {
   const scene = new DataScene(seed, "none").settlesAt("a");
   scene.world.run(3000);

@@ -91,8 +91,10 @@ export class Database {
   #needsStop: boolean;
   /** A `promote` job has succeeded, and it has not been seen read-only since, or has remained a spare. */
   #isPromoted = false;
-  /** Its last answer since it was seen stopped; null once it is promoted, or has been silent for long. */
+  /** Its last answer as a stopped or read-only server; null once it is promoted, or has been silent for long. */
   #restartingAtMonoMs: number | null = null;
+  /** A `stop` job has succeeded, and it has been neither promoted nor seen writable since. */
+  #staysReadOnly = false;
   /** Another server leads this site. */
   #isSpare = false;
   /** The last epoch during which it was a spare. */
@@ -137,7 +139,8 @@ export class Database {
 
   /** A server starts read-only, so one that does not answer yet is not taken for the primary. */
   get #mayBeWriting(): boolean {
-    return this.#facts !== UNREAD && mayBeWritable(this.#facts) && this.#restartingAtMonoMs === null;
+    if (this.#facts === UNREAD || this.#staysReadOnly) return false;
+    return mayBeWritable(this.#facts) && this.#restartingAtMonoMs === null;
   }
 
   get isFenced(): boolean {
@@ -325,10 +328,11 @@ export class Database {
   }
 
   #noteRestart(role: DataFacts["role"], monoMs: number): void {
-    const isRestarting = role === "stopped" || monoMs - (this.#restartingAtMonoMs ?? PAST) < TIMEOUT_MS;
-    if (!isRestarting || role === "primary" || this.#jobs.running?.kind === "promote")
+    if (role === "primary" || this.#jobs.running?.kind === "promote") {
       this.#restartingAtMonoMs = null;
-    else if (role !== "unknown") this.#restartingAtMonoMs = monoMs;
+      this.#staysReadOnly = false;
+    } else if (role !== "unknown") this.#restartingAtMonoMs = monoMs;
+    else if (monoMs - (this.#restartingAtMonoMs ?? PAST) >= TIMEOUT_MS) this.#restartingAtMonoMs = null;
   }
 
   #endPrimary(): void {
@@ -360,7 +364,10 @@ export class Database {
     if (job.kind === "promote") this.#isPromoted = true;
     if (job.kind === "promote" && !this.#isSpare) this.#check.onPromoted();
     if (job.kind === "sync") this.#synced.onSyncDone(facts);
-    if (job.kind === "stop") this.#needsStop = false;
+    if (job.kind === "stop") {
+      this.#needsStop = false;
+      this.#staysReadOnly = true;
+    }
     if (job.kind === "rejoin") this.#upstream.onFollowing(job.from, monoMs);
     if (job.kind === "release") this.#setDeadline(UNMANAGED);
   }

@@ -201,4 +201,18 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "before the standby's report arrives",
     agent("promotion-check", ", confirmedByAll(expected, reading)", ""),
   ),
+  bug(
+    "Z90",
+    "C8: a server that restarts between two readings, and is then slow, passes for the primary",
+    BACK,
+    "directory that is slow",
+    agent("database", 'else if (role !== "unknown")', 'else if (role === "stopped")'),
+  ),
+  bug(
+    "Z91",
+    "C8: a server that the agent has stopped passes for the primary once it is silent for long",
+    BACK,
+    "host that is slow",
+    agent("database", " || this.#staysReadOnly", ""),
+  ),
 ];
