@@ -174,7 +174,8 @@ it("lets a slow client go with the place to resume from, and a resume loses noth
   );
   stream.on("error", () => undefined);
   await until("it subscribed", () => backend.listeners.size === 1);
-  // Nothing reads the stream: flow control fills, then the queue.
+  // grpc-js buffers without limit until the first read. After this one, flow control fills, then the queue.
+  stream.read(0);
   const bulky = (index: number): AuditRecord => ({ ...record(index, 0), detail: ["x".repeat(8_000)] });
   let appended = 0;
   while (backend.listeners.size === 1) {
