@@ -5,7 +5,6 @@ import { nextBelow, type RandomState } from "../../../../src/core/base/random.js
 import type { StepName } from "../../../../src/core/model/state.js";
 import { PLACE, PLACES, type Place } from "../tickets/deployment.js";
 import { HOSTS } from "../tickets/network.js";
-import { GROUP } from "../tickets/scene.js";
 import * as acts from "./acts.js";
 import { cutOff, HOOK } from "./faults.js";
 import { frozenServerChecked } from "./frozen-check.js";
@@ -64,7 +63,7 @@ function unclear(role: "primary" | "standby"): Act {
     assert.equal((await scene.report()).group.plan, null);
     assert.deepEqual(scene.writers.acks, []);
     for (const site of HOSTS) assert.equal(await scene.servers[site].isWritable(), role === "primary");
-    await scene.pointsman("switchover", GROUP, "--to", "b", "--despite-checks");
+    await scene.forceSwitchover("b");
     await scene.writers.served("b");
   };
 }

@@ -197,7 +197,7 @@ async function forceIfUnfit(scene: DataScene, site: HostName): Promise<void> {
     const data = dataAt(report, site);
     return (data?.facts?.role === "standby" || data?.facts?.role === "primary") && data;
   });
-  if (unfit !== null) await scene.pointsman("switchover", GROUP, "--to", site, "--despite-checks");
+  if (unfit !== null) await scene.forceSwitchover(site);
 }
 
 /** While the standby is away, the restored primary outgrows it in bytes and in transactions. */

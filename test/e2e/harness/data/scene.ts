@@ -155,6 +155,17 @@ export class DataScene {
     return stdout;
   }
 
+  /** Even a forced switchover needs a site that is up and stable, which takes a moment after its database starts. */
+  async forceSwitchover(site: HostName, ...flags: string[]): Promise<void> {
+    const words = ["switchover", GROUP, "--to", site, "--despite-checks", ...flags];
+    const { exit, stdout, stderr } = await until(`site ${site} is up and stable`, async () => {
+      const ended = await this.on.command("c", words);
+      assert.doesNotMatch(ended.stderr, /\[not_eligible\]/);
+      return ended;
+    });
+    assert.equal(exit, 0, `pointsman ${words.join(" ")}: ${stdout}${stderr}`);
+  }
+
   /** Quicker than the command. The request must be accepted. */
   async order(request: AdminRequest): Promise<void> {
     const answer = await until("the leader takes the request", async () => {

@@ -59,7 +59,7 @@ export const witnessesRestored: Act = async (scene, { primary: outdated, standby
   if (exit === 0) await assertServesAll(scene, await writers.servedAnywhere());
   const remedy = ["switchover", GROUP, "--to", newest, "--despite-checks"];
   assert.match((stdout + stderr).replace(/\s+/g, " "), new RegExp(remedy.join(" ")));
-  await scene.pointsman(...remedy, "--wait");
+  await scene.forceSwitchover(newest, "--wait");
   await scene.pointsman("resume", GROUP);
   await assertServesAll(scene, await writers.servedAnywhere());
   await scene.allowNoLoss();
