@@ -184,8 +184,20 @@ function ping({ address, interface: device }: VirtualAddress): Promise<Launched>
 
 /** Whether this host reaches the address on that interface without a gateway, from an address of its own. */
 export async function isNear({ address, interface: device }: VirtualAddress): Promise<boolean> {
-  const { hasFailed, output } = await ipBatch([`route get fibmatch ${address} oif ${device}`]);
-  return !hasFailed && !/"gateway":|"via":| via /.test(output);
+  const to = `${address} oif ${device}`;
+  const [route, path] = await Promise.all([
+    ipBatch([`route get fibmatch ${to}`]),
+    ipBatch([`route get ${to}`]),
+  ]);
+  if (route.hasFailed || /"gateway":|"via":| via /.test(route.output)) return false;
+  // This host has the address itself.
+  if (/"type":"local"|^local /m.test(route.output)) return true;
+  // A route alone proves nothing: that of a removed IPv6 address stays until its lifetime would have ended.
+  const network = /(?:"dst":"|^)([\w.:/]+)/m.exec(route.output)?.[1];
+  const source = /(?:"prefsrc":"| src )([\w.:]+)/.exec(path.output)?.[1];
+  if (network === undefined || source === undefined) return false;
+  const own = await ipBatch([`addr show dev ${device} to ${network}`]);
+  return own.output.includes(`"local":"${source}"`);
 }
 
 function pause(ms: number): Promise<void> {

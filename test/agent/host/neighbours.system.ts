@@ -135,7 +135,28 @@ test("a host without an address of its own in the network hears who has the addr
   t.after(() =>
     sh(1, "ip link del m0; ip addr add 10.77.0.1/24 dev eth0; ip addr add fd77::1/64 dev eth0 nodad"),
   );
-  await refuses(t);
+  sh(1, "ip -6 route flush fd77::/64");
+  await t.test("without a route to the network", (t) => refuses(t));
+  // An earlier lease leaves such a route for IPv6, and an administrator may add one.
+  sh(1, "ip route add 10.77.0.0/24 dev eth0; ip -6 route add fd77::/64 dev eth0 expires 60");
+  t.after(() =>
+    sh(1, "ip route del 10.77.0.0/24 dev eth0 proto boot; ip -6 route del fd77::/64 dev eth0 proto boot"),
+  );
+  await t.test("with such a route", (t) => refuses(t));
+});
+
+test("a host with addresses of its own in the network takes those that answer no ping", {
+  skip,
+}, async (t) => {
+  const drop = "icmp type echo-request drop; icmpv6 type echo-request drop";
+  segment.run(2, "nft", [`table inet mute { chain c { type filter hook input priority 0; ${drop}; }; }`]);
+  t.after(() => sh(2, "nft delete table inet mute"));
+  const agent = await startAgent(t);
+  await agent.serve({ forMs: 60_000 });
+  for (const address of [V4, V6]) assert.match(sh(1, "ip addr show dev eth0"), new RegExp(address));
+  assert.deepEqual(new Set(agent.problems.map(({ code }) => code)), new Set(["hands_address_doubtful"]));
+  await agent.call("close");
+  await until("the addresses are given up", () => !hasAddress());
 });
 
 test("an arping that is another program than that of iputils is reported", { skip }, async (t) => {
