@@ -191,10 +191,10 @@ export async function isNear({ address, interface: device }: VirtualAddress): Pr
   ]);
   if (route.hasFailed || /"gateway":|"via":| via /.test(route.output)) return false;
   // This host has the address itself.
-  if (/"type":"local"|^local /m.test(route.output)) return true;
+  if (route.output.includes('"type":"local"')) return true;
   // A route alone proves nothing: that of a removed IPv6 address stays until its lifetime would have ended.
-  const network = /(?:"dst":"|^)([\w.:/]+)/m.exec(route.output)?.[1];
-  const source = /(?:"prefsrc":"| src )([\w.:]+)/.exec(path.output)?.[1];
+  const network = /"dst":"([\w.:/]+)"/.exec(route.output)?.[1];
+  const source = /"prefsrc":"([\w.:]+)"/.exec(path.output)?.[1];
   if (network === undefined || source === undefined) return false;
   const own = await ipBatch([`addr show dev ${device} to ${network}`]);
   return own.output.includes(`"local":"${source}"`);
