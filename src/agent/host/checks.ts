@@ -112,6 +112,17 @@ export async function wrongToolFault(tool: Tool): Promise<HostFault | null> {
   return unusable(tool, "this program is not the one from iputils, and cannot announce an address");
 }
 
+/** Whether `ndptool` is too old to name an address, as in Debian 11. Rejects with a HostError when it cannot be run. */
+export async function oldToolFault(tool: Tool): Promise<HostFault | null> {
+  if (tool !== "ndptool") return null;
+  const { output } = await runTool(tool, ["--help"]);
+  if (!output.includes("--msg-type") || output.includes("--target")) return null;
+  return warning(
+    "hands_no_tool",
+    `this version lacks the option --target: install ${TOOL_PACKAGES[tool]} 1.8 or later. Until then, ${NOT_ANNOUNCED}, and another host that has an IPv6 address may go unnoticed`,
+  );
+}
+
 /** Calls that need the same privileges as the real ones, but change nothing and stay on this host. */
 const TRIALS: Readonly<Record<Tool, readonly string[]>> = {
   ip: ["link", "set", "dev", "lo"],

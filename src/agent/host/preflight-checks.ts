@@ -30,6 +30,7 @@ import {
   listedName,
   missingNftFault,
   missingToolFault,
+  oldToolFault,
   prefixFaults,
   socketFault,
   toolsOf,
@@ -181,13 +182,14 @@ export function routeChecks(groups: readonly GroupResources[]): Check[] {
   );
 }
 
-/** Runs the programs: each needs a privilege, and two have several implementations under one name. */
+/** Runs the programs: each needs a privilege, and some lack options in other implementations or versions. */
 export function toolChecks(groups: readonly GroupResources[]): Check[] {
   return usersOf(groups, (group) => ownAddresses(group).flatMap(toolsOf)).map(([tool, users]) =>
     check(`program ${tool}`, users, async () => {
       if ((await missingToolFault(tool)) !== null) return null;
       return (
-        (await deniedToolFault(tool)) ?? (tool === "ip" || tool === "arping" ? wrongToolFault(tool) : null)
+        (await deniedToolFault(tool)) ??
+        (tool === "ip" || tool === "arping" ? wrongToolFault(tool) : oldToolFault(tool))
       );
     }),
   );

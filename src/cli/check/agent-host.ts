@@ -18,6 +18,7 @@ import {
   keepalivedFault,
   listedName,
   missingToolFault,
+  oldToolFault,
   prefixFaults,
   socketFault,
   toolsOf,
@@ -188,7 +189,9 @@ async function checkTool(tool: Tool): Promise<HostFinding> {
   try {
     const fault =
       (await missingToolFault(tool)) ?? (await deniedToolFault(tool)) ?? (await wrongToolFault(tool));
-    return findingOf(what, fault, isNeeded);
+    return fault === null
+      ? findingOf(what, await oldToolFault(tool), false)
+      : findingOf(what, fault, isNeeded);
   } catch (thrown) {
     return { what, problem: messageOf(thrown), isNeeded };
   }

@@ -75,6 +75,16 @@ test("another arping than the one of iputils is no use", { skip }, () => {
   );
 });
 
+test("an ndptool that cannot name an address is a warning", { skip }, () => {
+  const group = '{ addresses: [{ address: "fd77::50/64", interface: eth0 }] }';
+  assert.equal(check(group)["program ndptool"], undefined);
+  const ndptool = `printf '%s\\n' "ndptool [options] command" "-t --msg-type=TYPE" "-i --ifname=IFNAME"`;
+  assert.match(
+    check(group, { tools: { ndptool } })["program ndptool"] ?? "",
+    /^\? this version lacks the option --target: install libndp-tools 1\.8/,
+  );
+});
+
 test("an address is looked at where it will be", { skip }, () => {
   segment.run(1, "ip", ["addr", "add", "10.77.0.51/32", "dev", "eth0"]);
   segment.run(1, "ip", ["addr", "add", "10.98.0.1/24", "dev", "lo"]);
