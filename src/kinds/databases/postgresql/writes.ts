@@ -11,15 +11,19 @@ const STATE = `pg_current_wal_flush_lsn() AS flushed,
   AND (SELECT source NOT IN ('user', 'database', 'database user') FROM pg_settings
     WHERE name = 'default_transaction_read_only') AS "isReadOnly"`;
 
+const TABLESPACES =
+  "quote_ident(spcname) AS name FROM pg_tablespace WHERE oid IN (SELECT dattablespace FROM pg_database)";
+
 /**
- * Writes a temporary file beside each database, and prints the error, if any, without losing the connection. A commit
- * would prove less: the log has its space in advance, and the server crashes when that runs out.
+ * Writes a temporary file in a tablespace, and prints the error, if any, without losing the connection. A commit would
+ * prove less: the log has its space in advance, and the server crashes when that runs out.
+ *
+ * `\gexec` cannot run this for each tablespace: psql 18 does not put its errors in LAST_ERROR_MESSAGE.
  */
-const SPILL = `\\set ON_ERROR_STOP off
+const spill = (tablespace: string): string => `\\set ON_ERROR_STOP off
 \\set LAST_ERROR_MESSAGE ''
-SELECT format('SET LOCAL temp_tablespaces = %I; SET LOCAL work_mem = 64; SET LOCAL temp_file_limit = -1;
-  SELECT FROM generate_series(1, 20000) n WHERE n = 0', spcname)
-FROM pg_tablespace WHERE oid IN (SELECT dattablespace FROM pg_database) \\gexec
+SET LOCAL temp_tablespaces = ${tablespace} \\; SET LOCAL work_mem = 64 \\; SET LOCAL temp_file_limit = -1 \\;
+  SELECT FROM generate_series(1, 20000) n WHERE n = 0;
 \\set ON_ERROR_STOP on
 \\echo :LAST_ERROR_MESSAGE
 `;
@@ -40,9 +44,11 @@ export class Writes {
   }
 
   async whyNone(hasDiskFailed: boolean): Promise<string | null> {
-    const error = hasDiskFailed ? await this.#session.run(SPILL) : "";
-    // The name of the temporary file would change the text each time.
-    if (error !== "") return error.replace(/ ".*"/, "");
+    for (const { name } of hasDiskFailed ? await this.#session.rows<{ name: string }>(TABLESPACES) : []) {
+      const error = await this.#session.run(spill(name));
+      // The name of the temporary file would change the text each time.
+      if (error !== "") return error.replace(/ ".*"/, "");
+    }
     const { flushed, wait, isReadOnly } = await this.#session.row<State>(
       `${STATE} WHERE NOT pg_is_in_recovery()`,
     );
