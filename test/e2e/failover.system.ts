@@ -16,6 +16,16 @@ test("three witnesses, two sites of three services, and a BIND", {
 }, async (t) => {
   await withFirstPrimary("bind", async (scene) => {
     const { cluster, lab } = scene;
+    // A silence that ends before it counts as down is taken for packet loss, which would slow the later failover.
+    const standbySeenDown = () =>
+      until("the other end of the cut sees the standby down", async () => {
+        const record = (await cluster.status("w-c")).witnesses.find(({ witness }) => witness === "w-a");
+        const seen = Object.entries(record?.observations ?? {});
+        return (
+          seen.filter(([target, { opinion }]) => target.startsWith(`${GROUP}/b/`) && opinion === "down")
+            .length === 3
+        );
+      });
 
     await act(
       t,
@@ -29,6 +39,7 @@ test("three witnesses, two sites of three services, and a BIND", {
             ([target, { opinion }]) => target.startsWith(`${GROUP}/a/`) && opinion === "down",
           );
         });
+        await standbySeenDown();
         await expectAt(scene, "a", 1);
         lab.heal();
         await cluster.leader();
@@ -48,15 +59,7 @@ test("three witnesses, two sites of three services, and a BIND", {
             ([target, { opinion }]) => target.startsWith(`${GROUP}/a/`) && opinion === "down",
           );
         });
-        // A silence that ends before it counts as down is taken for packet loss, which would slow the later failover.
-        await until("the other end of the cut sees the standby down", async () => {
-          const record = (await cluster.status("w-c")).witnesses.find(({ witness }) => witness === "w-a");
-          const seen = Object.entries(record?.observations ?? {});
-          return (
-            seen.filter(([target, { opinion }]) => target.startsWith(`${GROUP}/b/`) && opinion === "down")
-              .length === 3
-          );
-        });
+        await standbySeenDown();
         await expectAt(scene, "a", 1);
         lab.heal();
         await cluster.calm("w-c");
