@@ -362,6 +362,8 @@ test("every message that can be sent arrives as it was", () => {
       const got = decodeFrame(encodeFrame(sent));
       assert.equal(got.kind, "ok", JSON.stringify(got));
       if (got.kind === "ok") assert.deepEqual(positiveZero(got.value), positiveZero(sent));
+      // Few mutated frames survive, so a shape that `checkFrame` lacks would rarely show in the next test.
+      checkFrame(sent);
     }),
     { numRuns: scaled(500) },
   );
@@ -501,7 +503,9 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
       const { session, ...write } = body.message.write;
       assert.ok(body.message.request.length > 0 && isCount(body.message.term));
       if (session !== undefined) assert.ok(session.id.length > 0 && isCount(session.sequence));
-      return checkStrings(write);
+      if (write.kind !== "leave") return checkStrings(write);
+      assert.ok(write.groups.every(({ epoch }) => isCount(epoch)));
+      return checkStrings({ ...write, groups: write.groups.map(({ group }) => group) });
     }
     case "refused":
       assert.ok(["other_disk", "no_member"].includes(body.message.code));
