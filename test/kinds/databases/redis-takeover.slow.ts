@@ -151,6 +151,15 @@ const CASES: Record<string, (a: Site, b: Site, t: TestContext) => Promise<void>>
     assert.match(await cautions(b), /users could not be checked/);
   },
 
+  "the order of a user's commands is no difference, but their signs are": async (a, b) => {
+    const rules = "-get +set +del -ttl +incr +config|get +client|id +ping".split(" ");
+    await a.call(`ACL SETUSER app on +@read ${rules.join(" ")}`);
+    await b.call(`ACL SETUSER app on +@read ${rules.reverse().join(" ")}`);
+    assert.equal(await told(b), "");
+    await b.call("ACL SETUSER app +get");
+    assert.match(await cautions(b), /differ \(app has .*-get only at a\)/);
+  },
+
   "the standby names a module and databases that it lacks": async (a, b) => {
     const source = `int RedisModule_OnLoad(int (**context)(const char *, void *)) {
       void (*describe)(void *, const char *, int, int);

@@ -39,10 +39,19 @@ interface User {
   readonly hashes: string;
 }
 
+/** Adjacent rules for single commands. A category ends the run, because it overrides the rules before it. */
+const COMMAND_RULES = /(?<= )[+-][^@ )]+(?: [+-][^@ )]+)+/g;
+
+/** Redis 7.0 lists commands in an order that changes with every start, and later versions in the order given. */
+function sortCommands(line: string): string {
+  const byName = (a: string, b: string): number => (a.slice(1) < b.slice(1) ? -1 : 1);
+  return line.replace(COMMAND_RULES, (run) => run.split(" ").sort(byName).join(" "));
+}
+
 async function usersOf(session: Session): Promise<Map<string, User>> {
   const users = new Map<string, User>();
   for (const line of await session.call<string[]>("ACL", "LIST")) {
-    const [, name = "", ...words] = line.split(" ");
+    const [, name = "", ...words] = sortCommands(line).split(" ");
     const hashes = words.filter((word) => word.startsWith("#"));
     const rules = words.filter((word) => !hashes.includes(word) && !IMPLIED_RULES.includes(word));
     users.set(name, { rules: rules.join(), hashes: hashes.sort().join() });
