@@ -61,6 +61,7 @@ export class Rejoining {
   async #join(): Promise<string> {
     const [server, signal, { from }] = [this.#server, this.#signal, this.#job];
     if ((await server.contents()) !== "database") return this.#copy();
+    const wasRunning = await server.isRunning();
     const before = await server.start(signal).catch(async (error: DatabaseError) => {
       if (signal.aborted || error.code !== "database_failed" || (await server.isRunning())) throw error;
       return null;
@@ -74,7 +75,8 @@ export class Rejoining {
     const [readOnly, mark] = [await server.start(signal), await server.mark()];
     const { upstream } = readOnly;
     const hasGap = mark.source?.site === from && lacksOwn(readOnly, mark, theirs);
-    if (!hasGap && followedSite(readOnly, mark) === from) return "";
+    // A server that has just started shows its old position, and a running receiver, until the source refuses it.
+    if (wasRunning && !hasGap && followedSite(readOnly, mark) === from) return "";
     // What it has received from an earlier source may exist nowhere else.
     if (upstream !== null && !isWithin(upstream.received, (await this.#readSource()).executed))
       await applyAll(server, signal);
