@@ -45,7 +45,11 @@ echo '*:*:*:replicator:rep-pass' | su - postgres -c 'umask 077; cat > .pgpass'
 systemctl start etcd; systemctl start patroni@15-main`);
   const edit = `patronictl -c ${FILE} edit-config --force -p max_slot_wal_keep_size=10GB`;
   await until("the cluster exists", () => host.run(edit).then(() => true), { everyMs: 2000 });
-  if (site === "a") await sql(on, site, `${GRANTS} CREATE TABLE orders (id int); CHECKPOINT`);
+  if (site === "a") {
+    await sql(on, site, `${GRANTS} CREATE TABLE orders (id int); CHECKPOINT`);
+    // As `agent check` advises once the cluster exists.
+    await host.run(`sed -i '/^bootstrap:/,/^postgresql:/{/^postgresql:/!d}' ${FILE}`);
+  }
   appendFileSync(on.host(site).outside("/etc/pointsman/agent.yaml"), DATABASE);
   await host.run("pointsman agent units");
 }

@@ -60,17 +60,20 @@ const templates = new Map<string, Promise<string>>();
 
 async function makeTemplate({ kind, bin }: InstancePlace): Promise<string> {
   const directory = temporaryDirectory("mysql");
-  process.on("exit", () => removeDirectory(directory));
+  // A starting MariaDB deletes all temporary tables in its `tmpdir`, including those of another server.
+  const scratch = temporaryDirectory("mysql");
+  process.on("exit", () => [directory, scratch].forEach(removeDirectory));
   const {
     initialize: [program, ...words],
     small,
   } = PRODUCTS[kind];
-  await exec(["chown", "mysql:", directory]);
+  await exec(["chown", "mysql:", directory, scratch]);
   await exec([
     ...AS_OWNER,
     join(bin, program),
     "--no-defaults",
     `--datadir=${directory}`,
+    `--tmpdir=${scratch}`,
     `--${small.split(" ")[0]}`,
     ...words,
   ]);
