@@ -189,8 +189,11 @@ test("three groups that depend on each other", async (t) => {
     await act(t, "if one cannot go, `plan` and `status` say so, and none moves", async () => {
       down.add("web/a");
       await allAt(scene, "b", "not_ready");
+      const plan = async (): Promise<string> => (await run("plan", "database", "--to", "a")).stdout;
+      // The groups are also not ready while the witnesses still disagree about the site.
+      await until("a majority sees the site down", async () => /site a is down/.test(await plan()));
       assert.match(
-        (await run("plan", "database", "--to", "a")).stdout,
+        await plan(),
         /web cannot move now: site a is down.*it would be refused now: database moves together with web/s,
       );
       down.add("database/b");
