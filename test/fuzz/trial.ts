@@ -3,10 +3,11 @@
  * are findings like others, with their seed and the smallest input that shows them.
  */
 import { type ChildProcess, fork } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { cpuMsOfProcess } from "../support/cpu-time.js";
 import { type Finding, type Order, tryInputs, type Word } from "./attempts.js";
 import type { Reader } from "./reader.js";
 
@@ -82,11 +83,12 @@ class Process {
         this.#hear = () => {};
         resolve(isWell);
       };
-      const wait = (tries = 10, before = this.#workedMs()): void => {
+      const wait = (tries = 10, before = cpuMsOfProcess(this.#child.pid)): void => {
         clearTimeout(timer);
         timer = setTimeout(() => {
           // On a busy machine it may hardly have had its turn.
-          if (tries > 1 && this.#workedMs() - before < silenceMs / 2) return wait(tries - 1, before);
+          if (tries > 1 && cpuMsOfProcess(this.#child.pid) - before < silenceMs / 2)
+            return wait(tries - 1, before);
           settle(false);
           this.#child.kill("SIGKILL");
           this.end = `it was not over after ${silenceMs / 1000} s`;
@@ -100,17 +102,6 @@ class Process {
       wait();
       if (this.end !== null) settle(false);
     });
-  }
-
-  /** Its time on a processor, where Linux tells it; else infinite. Unit: ms. */
-  #workedMs(): number {
-    try {
-      const fields = readFileSync(`/proc/${this.#child.pid}/stat`, "latin1").split(") ")[1]?.split(" ") ?? [];
-      // utime and stime, in hundredths of a second (proc(5)).
-      return (Number(fields[11]) + Number(fields[12])) * 10;
-    } catch {
-      return Number.POSITIVE_INFINITY;
-    }
   }
 
   tell(order: Order): void {

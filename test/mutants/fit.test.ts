@@ -7,7 +7,8 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { MUTANTS } from "./catalogue.js";
 import { copyWith } from "./copy.js";
-import { edited, FAMILIES } from "./mutant.js";
+import { edited, FAMILIES, familyOf } from "./mutant.js";
+import { SAMPLE } from "./sample.js";
 
 const DIST = new URL("../../", import.meta.url);
 
@@ -35,7 +36,13 @@ test("a mutant whose patch no longer fits the code is reported by name", () => {
 test("two mutants have one name, or one has no family", () => {
   const ids = MUTANTS.map(({ id }) => id);
   assert.deepEqual(ids, [...new Set(ids)]);
-  for (const id of ids) assert.ok(FAMILIES[id[0] ?? ""] !== undefined, `${id} has no family`);
+  for (const id of ids) assert.ok(FAMILIES[familyOf(id)] !== undefined, `${id} has no family`);
+});
+
+test("the sample lacks a family, or names a mutant that does not exist", () => {
+  const sampled = MUTANTS.filter(({ id }) => SAMPLE.includes(id));
+  assert.equal(sampled.length, SAMPLE.length);
+  assert.deepEqual(new Set(sampled.map(({ id }) => familyOf(id))), new Set(Object.keys(FAMILIES)));
 });
 
 test("the copy that contains a mutant lacks something that its hunt needs", () => {

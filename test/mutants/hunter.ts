@@ -3,10 +3,11 @@
  * clean with the code as it is. Where it is not, the simulator has found a bug that nobody planted.
  */
 import { spawn } from "node:child_process";
-import { setPriority } from "node:os";
+import { getPriority, setPriority } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
+import { cpuMsOfProcess } from "../support/cpu-time.js";
 import type { ArenaName, Found } from "./arenas.js";
 import { copyWith } from "./copy.js";
 import type { Told } from "./hunt.js";
@@ -22,10 +23,15 @@ export interface Budget {
   readonly enough: number;
 }
 
-/** A run that takes longer is an endless loop: no run of sound code takes a tenth of that, on any machine. */
+/** A run that takes more CPU time is an endless loop: no run of sound code takes a tenth of that. */
 const ENDLESS_MS = 180_000;
 /** Hunts longer than this are for idle machines. Unit: s. */
 const SHORT_SECONDS = 20;
+
+/** Never raises the priority: the hunt may already run at a lower one. */
+function lowerPriority(pid: number | undefined, priority: number): void {
+  if (pid !== undefined && priority > getPriority()) setPriority(pid, priority);
+}
 
 /** Plays on in the copy at `path` from where `before` stopped. */
 export function hunt(
@@ -40,25 +46,25 @@ export function hunt(
   const child = spawn(process.execPath, [join(path, "test/mutants/hunt.js"), ...args], {
     stdio: ["ignore", "pipe", "inherit"],
   });
-  if (child.pid !== undefined) setPriority(child.pid, seconds > SHORT_SECONDS ? 15 : 5);
+  lowerPriority(child.pid, seconds > SHORT_SECONDS ? 15 : 5);
   const found: Found[] = [...before.found];
   let { runs } = before;
   let isEndless = false;
-  const end = (): void => {
-    isEndless = true;
-    child.kill("SIGKILL");
-  };
-  let timer = setTimeout(end, ENDLESS_MS);
+  let runBeganMs = 0;
+  const timer = setInterval(() => {
+    const runMs = cpuMsOfProcess(child.pid) - runBeganMs;
+    // The time of a process that has just ended is unknown.
+    if (Number.isFinite(runMs) && runMs > ENDLESS_MS) isEndless = child.kill("SIGKILL");
+  }, 1000);
   createInterface({ input: child.stdout }).on("line", (line) => {
     const told = JSON.parse(line) as Told;
     runs = told.seed;
     if (told.found !== null) found.push(told.found);
-    clearTimeout(timer);
-    timer = setTimeout(end, ENDLESS_MS);
+    runBeganMs = cpuMsOfProcess(child.pid);
   });
   return new Promise((resolve, reject) => {
     child.on("close", (code) => {
-      clearTimeout(timer);
+      clearInterval(timer);
       if (isEndless) {
         runs++;
         found.push({ seed: runs, checker: "I20 NoThrow", what: "the run does not end", atMs: 0 });
@@ -83,7 +89,7 @@ export async function playWritten(
   const child = spawn(process.execPath, [join(path, "test/mutants/written.js"), word, name, ...files], {
     stdio: ["ignore", "pipe", "inherit"],
   });
-  if (child.pid !== undefined) setPriority(child.pid, 5);
+  lowerPriority(child.pid, 5);
   return JSON.parse(await text(child.stdout)) as Failed | null;
 }
 

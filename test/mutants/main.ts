@@ -14,7 +14,7 @@
  *   --recheck        like --resume, but first repeats what caught each mutant, and hunts anew where that fails
  *   --written WORD   of the written tests, only the files whose path contains WORD
  *   --table          prints what FILE has as a table in Markdown, and hunts nothing
- *   --sample         ten mutants that few seeds of the simulator find, for .ci/long
+ *   --sample         rechecks one mutant of each family (sample.ts) without touching FILE, for .ci/long
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -23,13 +23,13 @@ import { ARENAS, type ArenaName } from "./arenas.js";
 import { MUTANTS } from "./catalogue.js";
 import { copyWith } from "./copy.js";
 import { type Budget, Control, hunt, playSeed, playWritten } from "./hunter.js";
-import type { Mutant } from "./mutant.js";
+import { familyOf, type Mutant } from "./mutant.js";
 import { blank, isCaught, isFound, medianRuns, type Result, readResults, writeResults } from "./results.js";
+import { SAMPLE } from "./sample.js";
 import { page } from "./table.js";
 import type { Failed } from "./written.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
-const SAMPLE = ["A2", "A7", "A8", "B5", "B37", "P1", "P2", "P5", "P13b", "P23"];
 const options = readOptions(import.meta.url, {
   only: { type: "string", default: "" },
   arena: { type: "string", default: "system,raft,written" },
@@ -80,7 +80,7 @@ async function isStillCaught(
 /** Goes on from `before` in the mutant's copy at `path`. */
 async function huntAll(mutant: Mutant, path: string, before: Result, control: Control): Promise<Result> {
   const searches = { ...before.searches };
-  const arenas = (options.sample ? "system" : options.arena).split(",");
+  const arenas = options.arena.split(",");
   const isRaft = filesOf(mutant).every((file) => file.startsWith("src/core/raft/"));
   for (const arena of arenas.filter(isArena)) {
     if ((arena === "raft" && !isRaft) || searches[arena].found.length >= budget.enough) continue;
@@ -100,7 +100,7 @@ async function huntAll(mutant: Mutant, path: string, before: Result, control: Co
 async function judge(mutant: Mutant, known: Result, control: Control): Promise<Result> {
   const { path, remove } = copyWith(mutant.edits);
   try {
-    if (!options.recheck) return await huntAll(mutant, path, known, control);
+    if (!options.recheck && !options.sample) return await huntAll(mutant, path, known, control);
     if (await isStillCaught(mutant, path, known, control)) return known;
     return await huntAll(mutant, path, blank(mutant), control);
   } finally {
@@ -126,20 +126,12 @@ function line({ id, what }: Mutant, result: Result): string {
   return `${isCaught(result) ? "caught  " : "SURVIVES"} ${id.padEnd(4)} ${what}\n              ${told.join("; ")}`;
 }
 
-/** Forgets what was found, and starts at the seed that found it: the sample must not depend on the machine's speed. */
-function atKnownSeed({ id, patch, searches }: Result): Result {
-  const runs = (searches.system.found[0]?.seed ?? 1) - 1;
-  return { id, patch, searches: { system: { runs, found: [] }, raft: { runs: 0, found: [] } } };
-}
-
 function chosen(): readonly Mutant[] {
   if (options.sample) return MUTANTS.filter(({ id }) => SAMPLE.includes(id));
   if (options.only === "") return MUTANTS;
   const words = options.only.split(",");
   return MUTANTS.filter(({ id, what }) =>
-    words.some(
-      (word) => id === word || id.replace(/\d.*/, "") === word || (word.length > 3 && what.includes(word)),
-    ),
+    words.some((word) => id === word || familyOf(id) === word || (word.length > 3 && what.includes(word))),
   );
 }
 
@@ -157,7 +149,7 @@ async function main(): Promise<void> {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const before = results.get(mutant.id);
       if (before === undefined) continue;
-      const result = await judge(mutant, options.sample ? atKnownSeed(before) : before, control);
+      const result = await judge(mutant, before, control);
       results.set(mutant.id, result);
       if (keepsResults) writeResults(file, results.values());
       process.stdout.write(`${line(mutant, result)}\n`);

@@ -42,7 +42,7 @@ export interface Mutant {
   readonly scenario?: { readonly file: string; readonly name: string };
 }
 
-/** The families by letter, in the order of the table. */
+/** The families by their letters, in the order of the table. */
 export const FAMILIES: Readonly<Record<string, string>> = {
   A: "Elections, votes, terms",
   B: "Replication and commit",
@@ -55,11 +55,14 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   J: "Cold standbys",
   Y: "Readiness",
   T: "Tickets and agents",
+  TM: "Agents that are added, removed, restored or cloned",
+  TL: "Leaving",
   S: "The failsafe",
   X: "Services under the lease",
-  GP: "gaps",
+  GP: "Gaps in a primary's service",
   Z: "Databases",
   I: "Observed groups, and new agents on a live service",
+  ES: "Estimates of the failover time",
   O: "Takeovers",
   H: "Hostile services, name servers, strangers and clients",
   U: "Upgrades, and members of two releases",
@@ -72,6 +75,8 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   V: "Heartbeats, degraded sites, and processes that agents watch",
   L: "Holds that end by themselves",
 };
+
+export const familyOf = (id: string): string => id.replace(/\d.*/, "");
 
 const edit =
   (folder: string) =>

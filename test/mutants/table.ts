@@ -1,6 +1,6 @@
 /** The planted bugs and who found each, as a page in Markdown. */
 import type { Found } from "./arenas.js";
-import { FAMILIES, type Mutant } from "./mutant.js";
+import { FAMILIES, familyOf, type Mutant } from "./mutant.js";
 import { isCaught, isFound, medianMs, medianRuns, type Result, type Search } from "./results.js";
 
 const INTRODUCTION = `# Planted bugs
@@ -19,7 +19,7 @@ export function page(mutants: readonly Mutant[], results: ReadonlyMap<string, Re
   ];
   for (const [letter, name] of Object.entries(FAMILIES)) {
     const rows = mutants
-      .filter(({ id }) => id.startsWith(letter))
+      .filter(({ id }) => familyOf(id) === letter)
       .map((mutant) => row(mutant, results.get(mutant.id)));
     if (rows.length === 0) continue;
     parts.push(

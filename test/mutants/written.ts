@@ -6,6 +6,7 @@
  * then the changed files, as the catalogue names them.
  */
 import { readdirSync } from "node:fs";
+import { constants, getPriority } from "node:os";
 import { dirname, join } from "node:path";
 import { run } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -19,8 +20,8 @@ export interface Failed {
   readonly what?: string;
 }
 
-/** A file that takes longer is left out. */
-const FILE_MS_MAX = 300_000;
+/** A file that takes longer is left out. At the lowest priority it may get hardly any CPU for a long time. */
+const FILE_MS_MAX = getPriority() === constants.priority.PRIORITY_LOW ? 3_600_000 : 300_000;
 const WHAT_MAX = 100;
 const SUFFIX = /\.(test|system|slow)\.js$/;
 

@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { drawPlan } from "../../sim/random-plan.js";
 import { runSimulation } from "../../sim/run.js";
+import { TEST_SEED } from "../support/rotation.js";
 import { scaled } from "../support/scale.js";
 
 export function playDrawn(): void {
   let left = scaled(8);
-  for (let seed = 1; left > 0; seed++) {
+  for (let seed = TEST_SEED; left > 0; seed++) {
     const plan = drawPlan(seed);
     if (plan.firstRelease !== true) continue;
     left--;

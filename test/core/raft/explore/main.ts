@@ -11,7 +11,7 @@ import { EXPLORATIONS } from "./explorations.js";
 import { DEFAULTS, type Finding, PLANTS, replay, run, type Settings } from "./run.js";
 
 const HELP = `npm run prove -- explore [options]
-  --seconds N       how long (60); each exploration of the list gets its share
+  --seconds N       CPU time (60); each exploration of the list gets its share
   --members N  --timeouts N  --heartbeats N  --proposals N  --crashes N  --lags N  --drops N
   --spares N  --changes N  --snapshots N
   --duplicates N|any  --prevote  --checkquorum  --entries-per-append N  --apply-apart  --from new|led
@@ -108,18 +108,24 @@ interface Report {
   readonly finding: Finding | null;
 }
 
+/** The budget is CPU time, so that a busy machine explores as much as an idle one. */
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
 async function explorations(
   list: readonly { readonly name: string; readonly settings: Settings }[],
   options: { readonly seconds: number; readonly seed: number; readonly maxStates: number },
 ): Promise<readonly Report[]> {
   const reports: Report[] = [];
-  const start = performance.now();
+  const start = cpuMs();
   for (const [i, { name, settings }] of list.entries()) {
-    const begun = performance.now();
+    const begun = cpuMs();
     const left = options.seconds * 1000 - (begun - start);
     const until = begun + left / (list.length - i);
     const result = await run(settings, {
-      expired: () => performance.now() >= until,
+      expired: () => cpuMs() >= until,
       maxStates: options.maxStates,
       maxDepth: Number.POSITIVE_INFINITY,
       seed: options.seed,
@@ -131,7 +137,7 @@ async function explorations(
       },
     });
     if (process.stderr.isTTY) process.stderr.write("\n");
-    reports.push({ name, ...result, seconds: (performance.now() - begun) / 1000 });
+    reports.push({ name, ...result, seconds: (cpuMs() - begun) / 1000 });
     if (result.finding !== null) break;
   }
   return reports;
