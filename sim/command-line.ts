@@ -12,9 +12,22 @@ type Values<T extends Options> = ReturnType<typeof parseArgs<{ options: T }>>["v
 
 /** The options given to the program whose `import.meta.url` is `program`; exits on `--help` and on usage errors. */
 export function readOptions<const T extends Options>(program: string, options: T): Values<T> {
+  return readArguments(program, options, false).values;
+}
+
+/** Like `readOptions`, for a program that also takes words that are not options. */
+export function readArguments<const T extends Options>(
+  program: string,
+  options: T,
+  allowPositionals = true,
+): { readonly values: Values<T>; readonly positionals: readonly string[] } {
   try {
-    const { values } = parseArgs({ options: { ...options, help: { type: "boolean" } } });
-    if ((values as { readonly help?: boolean }).help !== true) return values as Values<T>;
+    const { values, positionals } = parseArgs({
+      options: { ...options, help: { type: "boolean" } },
+      allowPositionals,
+    });
+    if ((values as { readonly help?: boolean }).help !== true)
+      return { values: values as Values<T>, positionals };
     console.log(helpOf(program));
     process.exit(0);
   } catch (error) {

@@ -12,7 +12,9 @@ const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const WIDTH = 120;
 
 /** Started as programs: what package.json names, and tests. */
-const PROGRAMS = ["package.json", "Dockerfile"].map((file) => readFileSync(join(ROOT, file), "utf8")).join();
+const PROGRAMS = ["package.json", "Dockerfile", ".ci/long"]
+  .map((file) => readFileSync(join(ROOT, file), "utf8"))
+  .join();
 /** Where the page of a run begins, in a browser: sim/page/page.ts puts it there. */
 const PAGE_SCRIPT = "sim/page/browser/viewer.ts";
 /** Exported for tests alone, and why. */

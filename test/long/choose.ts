@@ -1,0 +1,44 @@
+/** Turns the names on the command line, and what the run remembers, into the jobs to play. */
+import type { Job, Order } from "./job.js";
+import { type Attempt, standingOf } from "./record.js";
+import { GROUPS } from "./stages.js";
+
+/** What a name selects: a group, a stage, a case that has failed, or else the jobs whose name contains it. */
+export function select(name: string, jobs: readonly Job[], attempts: readonly Attempt[]): Order[] {
+  const whole = (matches: (job: Job) => boolean): Order[] =>
+    jobs.filter(matches).map((job) => ({ job, cases: [] }));
+  const stages = Object.hasOwn(GROUPS, name) ? (GROUPS[name] ?? []) : [name];
+  const byStage = whole(({ stage }) => stages.includes(stage));
+  if (byStage.length > 0 || name === "") return byStage;
+  const byCase = jobs
+    .filter((job) => attempts.some((attempt) => attempt.job === job.name && attempt.failed?.includes(name)))
+    .map((job) => ({ job, cases: [name] }));
+  return byCase.length > 0 ? byCase : whole((job) => job.load !== "benchmark" && job.name.includes(name));
+}
+
+/** One order for each job, in the order of `jobs`. */
+export function merge(orders: readonly Order[], jobs: readonly Job[]): Order[] {
+  return jobs.flatMap((job) => {
+    const own = orders.filter((order) => order.job === job);
+    if (own.length === 0) return [];
+    const isWhole = own.some(({ cases }) => cases.length === 0);
+    return [{ job, cases: isWhole ? [] : [...new Set(own.flatMap(({ cases }) => cases))] }];
+  });
+}
+
+/** What still fails. */
+export function failures(jobs: readonly Job[], attempts: readonly Attempt[]): Order[] {
+  return jobs.flatMap((job) => {
+    const { verdict, failed } = standingOf(job.name, attempts);
+    return verdict === "failed" ? [{ job, cases: failed ?? [] }] : [];
+  });
+}
+
+/** What has no verdict on this code: jobs not yet played, and failures of an earlier commit. Nothing is retried. */
+export function outstanding(jobs: readonly Job[], attempts: readonly Attempt[], commit: string): Order[] {
+  return jobs.flatMap((job) => {
+    const { verdict, failed, attempts: own } = standingOf(job.name, attempts);
+    if (verdict === "waiting") return [{ job, cases: [] }];
+    return verdict === "failed" && own.at(-1)?.commit !== commit ? [{ job, cases: failed ?? [] }] : [];
+  });
+}

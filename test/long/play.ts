@@ -1,0 +1,73 @@
+/** Plays one job in a process group of its own, with its output in a log. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, existsSync, openSync, readFileSync, rmSync } from "node:fs";
+import type { Load, Order } from "./job.js";
+import type { Attempt } from "./record.js";
+
+/** A job that takes longer hangs. A proof may get hardly any CPU for a long time, so its real limit is CPU time. */
+const MINUTES_MAX: Readonly<Record<Load, number>> = {
+  cluster: 30,
+  component: 30,
+  proof: 240,
+  benchmark: 240,
+};
+const PROOF_CPU_SECONDS_MAX = 3600;
+/** How much longer a job may take when every case is played. */
+const ALL_FACTOR = 6;
+/** Lets a test file report its own timeout, and covers what surrounds it. */
+const GRACE_MINUTES = 15;
+
+export interface Setting {
+  readonly root: string;
+  readonly variables: Readonly<Record<string, string>>;
+  readonly signal: AbortSignal;
+}
+
+/** The command that plays the order by hand, in the root of a built checkout. */
+export function commandOf({ job, cases }: Order): string[] {
+  return [...job.command, ...cases.flatMap((name) => ["--case", name])];
+}
+
+/** What runs the command at the job's priority. Tests never rely on a raised one, which many hosts forbid. */
+function priorityOf(load: Load): string[] {
+  if (load === "proof") return ["nice", "-n", "19", "prlimit", `--cpu=${PROOF_CPU_SECONDS_MAX}`];
+  if (load === "benchmark" || process.getuid?.() !== 0) return [];
+  return ["setpriv", "--inh-caps=-sys_nice", "--bounding-set=-sys_nice"];
+}
+
+/** Null: the run was interrupted, so there is no verdict. */
+export async function play(
+  order: Order,
+  log: string,
+  { root, variables, signal }: Setting,
+): Promise<Pick<Attempt, "failed"> | null> {
+  const { load, isTestFile } = order.job;
+  const minutes = MINUTES_MAX[load] * (variables["TEST_ALL"] === "1" ? ALL_FACTOR : 1);
+  const report = `${log}.json`;
+  rmSync(report, { force: true });
+  // `timeout` makes the process group, and passes signals on to all of it. It keeps the job in this session:
+  // Linux may share the CPU equally between sessions, whatever their priority.
+  const words = [
+    ...["--verbose", "--kill-after=30", `${minutes + GRACE_MINUTES}m`],
+    ...priorityOf(load),
+    ...commandOf(order),
+    ...(isTestFile ? ["--minutes", `${minutes}`, "--report", report] : []),
+  ];
+  const output = openSync(log, "w");
+  const child = spawn("timeout", words, {
+    cwd: root,
+    env: { ...process.env, ...variables },
+    stdio: ["ignore", output, output],
+  });
+  closeSync(output);
+  const stop = (): void => void child.kill("SIGTERM");
+  signal.addEventListener("abort", stop);
+  const [code] = (await once(child, "exit")) as [number | null];
+  signal.removeEventListener("abort", stop);
+  const named = existsSync(report) ? (JSON.parse(readFileSync(report, "utf8")) as string[] | null) : null;
+  rmSync(report, { force: true });
+  if (signal.aborted) return null;
+  if (code === 0) return { failed: isTestFile ? named : [] };
+  return { failed: named !== null && named.length > 0 ? named : null };
+}
