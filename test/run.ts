@@ -41,6 +41,13 @@ function tell({ file, passed, skipped, failures, output, seconds }: Report): voi
   for (const { name, error } of failures) console.log(`${name}\n${withSourceLines(error)}`);
 }
 
+/** Leaves a trace for .ci/long, in case it interrupts the file. */
+function onFailure(name: string, error: string): void {
+  if (reportFile === undefined) return;
+  writeFileSync(reportFile, "null");
+  console.log(`failed: ${name}\n${withSourceLines(error)}`);
+}
+
 /** Runs the files, so many at a time. */
 async function runAll(files: readonly string[], atOnce: number): Promise<Report[]> {
   const waiting = [...files];
@@ -48,7 +55,7 @@ async function runAll(files: readonly string[], atOnce: number): Promise<Report[
   const work = async (): Promise<void> => {
     for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
       const maySkip = !file.endsWith(".test.js") && process.env["CI"] !== "true";
-      const report = { file, ...(await runFile(join(root, file), { cases, maySkip, limitMs })) };
+      const report = { file, ...(await runFile(join(root, file), { cases, maySkip, limitMs, onFailure })) };
       reports.push(report);
       tell(report);
     }

@@ -3,6 +3,9 @@ import type { Job, Order } from "./job.js";
 import { type Attempt, standingOf } from "./record.js";
 import { GROUPS } from "./stages.js";
 
+/** Names a case of one file; several servers play cases of the same name. */
+export const caseName = (job: Job, name: string): string => `${job.name}::${name}`;
+
 /** What a name selects: a group, a stage, a case that has failed, or else the jobs whose name contains it. */
 export function select(name: string, jobs: readonly Job[], attempts: readonly Attempt[]): Order[] {
   const whole = (matches: (job: Job) => boolean): Order[] =>
@@ -10,10 +13,13 @@ export function select(name: string, jobs: readonly Job[], attempts: readonly At
   const stages = Object.hasOwn(GROUPS, name) ? (GROUPS[name] ?? []) : [name];
   const byStage = whole(({ stage }) => stages.includes(stage));
   if (byStage.length > 0 || name === "") return byStage;
-  const byCase = jobs
-    .filter((job) => attempts.some((attempt) => attempt.job === job.name && attempt.failed?.includes(name)))
-    .map((job) => ({ job, cases: [name] }));
-  return byCase.length > 0 ? byCase : whole((job) => job.load !== "benchmark" && job.name.includes(name));
+  const byCase = jobs.flatMap((job) => {
+    const failed = attempts.flatMap((attempt) => (attempt.job === job.name && attempt.failed) || []);
+    const found = failed.find((one) => one === name || caseName(job, one) === name);
+    return found === undefined ? [] : [{ job, cases: [found] }];
+  });
+  if (byCase.length > 0) return byCase;
+  return whole((job) => job.load !== "benchmark" && job.name.includes(name.replace(/^\.\/(?=.)/, "")));
 }
 
 /** One order for each job, in the order of `jobs`. */

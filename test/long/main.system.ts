@@ -45,6 +45,14 @@ test("an interrupted job has no verdict, and its children end too", async () => 
   );
 });
 
+test("a case that failed before an interruption stays on the record", async () => {
+  const interruption = new AbortController();
+  const result = shell('echo null >"$3"; touch failed; sleep 1000', "cluster", true, interruption.signal);
+  await until("the case has failed", () => existsSync(join(folder, "failed")));
+  interruption.abort();
+  assert.deepEqual(await result, { failed: null });
+});
+
 test("a second start plays nothing again, unless it is told to repeat", () => {
   const long = (...words: string[]) => {
     const env = { ...process.env, LONG_DIR: folder };

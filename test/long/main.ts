@@ -2,8 +2,8 @@
  * .ci/long [OPTION...] [NAME...]: the tests that take too long for every change, on the last commit.
  *
  * It remembers each verdict, and plays only what has none, so the same command continues an interrupted run.
- * A NAME is a group, a stage, part of a test file's path, or a case that has failed. The default is every group but
- * `benchmarks`.
+ * A NAME is a group, a stage, part of a test file's path, or an outermost case that has failed (CASE or FILE::CASE).
+ * The default is every group but `benchmarks`.
  *
  *   --status        show the verdicts and times so far, and play nothing
  *   --repeat        play the names again; without names, what has failed. The result is marked as a repeat
@@ -13,7 +13,7 @@
  * Exit code 0: everything named has passed. 1: something failed or has not been played. 2: wrong usage.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { readArguments } from "../../sim/command-line.js";
 import { THIS } from "../upgrade/packages.js";
@@ -40,26 +40,31 @@ const { values, positionals: names } = readArguments(import.meta.url, {
   all: { type: "boolean", default: false },
 });
 const runs = join(process.env["LONG_DIR"] ?? refuse("start this program with .ci/long"), "runs");
+const git = (...words: string[]): string =>
+  spawnSync("git", words, { cwd: process.env["LONG_FROM"] ?? THIS, encoding: "utf8" }).stdout.trim();
 const commit = execFileSync("git", ["rev-parse", "HEAD"], { cwd: THIS, encoding: "utf8" }).trim();
+/** This commit and its ancestors, the newest first. */
+const history = git("rev-list", commit).split("\n");
 const runOf = (hash: string): string => (values.all ? `${hash}-all` : hash);
 
-function openRecord(): RunRecord {
-  if (values.after === undefined) return new RunRecord(runs, runOf(commit));
-  const words = ["rev-parse", "--verify", "--quiet", "--end-of-options", `${values.after}^{commit}`];
-  const earlier = spawnSync("git", words, {
-    cwd: process.env["LONG_FROM"] ?? THIS,
-    encoding: "utf8",
-  }).stdout.trim();
-  if (earlier === "") refuse(`--after is "${values.after}", but must name a commit`);
-  if (values.status) return new RunRecord(runs, runOf(earlier));
-  const problem = RunRecord.link(runs, runOf(commit), runOf(earlier));
-  if (problem !== null) refuse(`--after ${values.after}: ${problem}`);
-  return new RunRecord(runs, runOf(commit));
+function resolve(name: string): string {
+  const hash = git("rev-parse", "--verify", "--quiet", "--end-of-options", `${name}^{commit}`);
+  if (!history.includes(hash)) refuse(`--after is "${name}", but must name this commit or an ancestor`);
+  if (!existsSync(join(runs, runOf(hash))))
+    refuse(`--after is "${name}", but ${runs} has no run of that commit`);
+  return hash;
 }
 
-const record = openRecord();
+const continued = values.after === undefined ? commit : resolve(values.after);
+const record = new RunRecord(runs, runOf(continued), (hash) => history.includes(hash));
+const lastRun = history.find((hash) => existsSync(join(runs, runOf(hash))));
+if (record.attempts.length === 0 && lastRun !== undefined && lastRun !== continued) {
+  const hint = `this commit has no run yet; to continue the last one, add --after ${short(lastRun)}`;
+  if (values.repeat) refuse(`nothing to repeat: ${hint}`);
+  console.log(hint);
+}
 const seed = seedOf(record.firstCommit);
-const variables = { TEST_SCALE: "1", TEST_SEED: `${seed}`, ...(values.all && { TEST_ALL: "1" }) };
+const variables = { CI: "true", TEST_SCALE: "1", TEST_SEED: `${seed}`, ...(values.all && { TEST_ALL: "1" }) };
 const jobs = allJobs(seed);
 
 function selected(name: string): Order[] {
@@ -76,6 +81,12 @@ function selected(name: string): Order[] {
 const named = merge((names.length > 0 ? names : DEFAULT_GROUPS).flatMap(selected), jobs);
 const scope = named.map(({ job }) => job);
 
+// .ci/long asks this before it installs and builds, so that wrong usage is refused at once.
+if (process.env["LONG_ONLY_CHECK"] === "1") process.exit(0);
+const problem =
+  values.status || continued === commit ? null : RunRecord.link(runs, runOf(commit), runOf(continued));
+if (problem !== null) refuse(`--after ${values.after}: ${problem}`);
+
 function chosen(): Order[] {
   if (values.status) return [];
   if (!values.repeat) return outstanding(scope, record.attempts, commit);
@@ -84,6 +95,8 @@ function chosen(): Order[] {
 
 const interruption = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interruption.abort());
+// Whoever read the output has gone.
+process.stdout.on("error", () => interruption.abort());
 // Settings of the caller's would change what the record claims to have played.
 for (const name of ["TEST_ALL", "RAFT_SEED", "POINTSMAN_DEB", "POINTSMAN_OLD_DEB"]) delete process.env[name];
 
@@ -92,7 +105,8 @@ let done = 0;
 
 async function playAndRecord(order: Order): Promise<void> {
   const { job, cases } = order;
-  const [startMs, log] = [Date.now(), record.nextLog(job.name)];
+  const startMs = Date.now();
+  const log = record.logOf(job.name, startMs);
   const result = await play(order, log, { root: THIS, variables, signal: interruption.signal });
   if (result === null) return;
   const endMs = Date.now();
@@ -110,7 +124,8 @@ console.log(`run of ${short(record.firstCommit)}, seed ${seed}, kept in ${record
 if (!values.status) console.log(`${orders.length} of ${scope.length} jobs to play on ${short(commit)}`);
 await schedule(orders, playAndRecord, interruption.signal);
 console.log(`\n${summary(scope, record.attempts, variables)}`);
-if (interruption.signal.aborted) console.log("\nInterrupted. Run .ci/long again to continue.");
+if (interruption.signal.aborted)
+  console.log("\nInterrupted. The same command continues, unless it has --repeat.");
 const verdicts = scope.map(({ name }) => standingOf(name, record.attempts).verdict);
 const isOpen = interruption.signal.aborted || verdicts.includes("failed") || verdicts.includes("waiting");
 process.exitCode = isOpen ? 1 : 0;

@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, readFileSync, rmSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Load, Order } from "./job.js";
 import type { Attempt } from "./record.js";
 
@@ -17,6 +18,9 @@ const PROOF_CPU_SECONDS_MAX = 3600;
 const ALL_FACTOR = 6;
 /** Lets a test file report its own timeout, and covers what surrounds it. */
 const GRACE_MINUTES = 15;
+const CLEAN_UP_MS = 3000;
+/** The exit code of `timeout`. */
+const TIMED_OUT = 124;
 
 export interface Setting {
   readonly root: string;
@@ -26,7 +30,7 @@ export interface Setting {
 
 /** The command that plays the order by hand, in the root of a built checkout. */
 export function commandOf({ job, cases }: Order): string[] {
-  return [...job.command, ...cases.flatMap((name) => ["--case", name])];
+  return [...job.command, ...cases.map((name) => `--case=${name}`)];
 }
 
 /** What runs the command at the job's priority. Tests never rely on a raised one, which many hosts forbid. */
@@ -36,7 +40,22 @@ function priorityOf(load: Load): string[] {
   return ["setpriv", "--inh-caps=-sys_nice", "--bounding-set=-sys_nice"];
 }
 
-/** Null: the run was interrupted, so there is no verdict. */
+/** Ends what a job has left behind in its process group. */
+function sweep(pid: number | undefined): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, "SIGKILL");
+  } catch {
+    // It left nothing.
+  }
+}
+
+/** The failed cases, as test/run.ts has reported them so far. */
+function readReport(file: string): string[] | null | undefined {
+  const text = existsSync(file) ? readFileSync(file, "utf8") : "";
+  return text === "" ? undefined : (JSON.parse(text) as string[] | null);
+}
+
+/** Null: the run was interrupted before anything had failed, so there is no verdict. */
 export async function play(
   order: Order,
   log: string,
@@ -45,29 +64,38 @@ export async function play(
   const { load, isTestFile } = order.job;
   const minutes = MINUTES_MAX[load] * (variables["TEST_ALL"] === "1" ? ALL_FACTOR : 1);
   const report = `${log}.json`;
-  rmSync(report, { force: true });
   // `timeout` makes the process group, and passes signals on to all of it. It keeps the job in this session:
   // Linux may share the CPU equally between sessions, whatever their priority.
   const words = [
-    ...["--verbose", "--kill-after=30", `${minutes + GRACE_MINUTES}m`],
+    ...["--pdeathsig", "TERM"],
+    ...["timeout", "--verbose", "--kill-after=30", `${minutes + GRACE_MINUTES}m`],
     ...priorityOf(load),
     ...commandOf(order),
     ...(isTestFile ? ["--minutes", `${minutes}`, "--report", report] : []),
   ];
   const output = openSync(log, "w");
-  const child = spawn("timeout", words, {
+  const child = spawn("setpriv", words, {
     cwd: root,
     env: { ...process.env, ...variables },
     stdio: ["ignore", output, output],
   });
   closeSync(output);
-  const stop = (): void => void child.kill("SIGTERM");
+  let hadFailed = false;
+  const stop = (): void => {
+    // Read first: the signal itself makes cases fail.
+    hadFailed = readReport(report) === null;
+    child.kill("SIGTERM");
+  };
   signal.addEventListener("abort", stop);
   const [code] = (await once(child, "exit")) as [number | null];
   signal.removeEventListener("abort", stop);
-  const named = existsSync(report) ? (JSON.parse(readFileSync(report, "utf8")) as string[] | null) : null;
+  const wasStopped = signal.aborted;
+  // A job that was stopped may still be removing its namespaces and servers.
+  if (wasStopped || code === TIMED_OUT) await sleep(CLEAN_UP_MS);
+  sweep(child.pid);
+  const named = readReport(report) ?? null;
   rmSync(report, { force: true });
-  if (signal.aborted) return null;
+  if (wasStopped) return hadFailed ? { failed: null } : null;
   if (code === 0) return { failed: isTestFile ? named : [] };
   return { failed: named !== null && named.length > 0 ? named : null };
 }

@@ -67,6 +67,7 @@ test("a name selects a group, a stage, a failed case or a file", () => {
   assert.deepEqual(named("databases"), ["three"]);
   assert.deepEqual(named("clusters"), ["one", "two"]);
   assert.deepEqual(named("y", "thr", "sync/x"), ["two y sync/x", "three"]);
+  assert.deepEqual(named("two::y", "one::y", "./one"), ["one", "two y"]);
   assert.deepEqual(named("y", "two"), ["two"]);
   assert.deepEqual(named("", "constructor", "four"), []);
 });
@@ -80,8 +81,8 @@ test("the summary shows each stage's worst verdict, and how to repeat a failed c
   const text = summary(JOBS, attempts, { TEST_SEED: "7" });
   assert.match(text, /^ {2}clusters +FAILED +1 of 2 +1 s +aaa$/m);
   assert.match(text, /^ {2}mysql +ok after a repeat +1 of 1/m);
-  assert.ok(text.includes(String.raw`.ci/long --repeat 'it'\''s x'`), text);
-  assert.match(text, /by hand: TEST_SEED=7 node run.js one --case/);
+  assert.ok(text.includes(String.raw`.ci/long --repeat 'one::it'\''s x'`), text);
+  assert.match(text, /by hand: TEST_SEED=7 node run.js one '--case=it/);
 });
 
 test("jobs that overlap count once, and the pause before a resumed run not at all", () => {
@@ -99,19 +100,18 @@ test("the record survives half a line, and later commits continue it under its f
   t.after(() => removeDirectory(runs));
   const record = new RunRecord(runs, "aaa");
   assert.equal(existsSync(record.folder), false);
-  const log = record.nextLog("test/one");
+  assert.notEqual(record.logOf("test/one", 1), record.logOf("test/one", 2));
   record.add(attempt("test/one", null));
-  assert.notEqual(record.nextLog("test/one"), log);
   appendFileSync(join(record.folder, "attempts.jsonl"), '\n{"job":"tw');
-  record.add(attempt("three", []));
+  record.add(attempt("three", [], { commit: "bbb" }));
 
   assert.equal(RunRecord.link(runs, "bbb", "aaa"), null);
   assert.equal(RunRecord.link(runs, "ccc", "bbb"), null);
   assert.equal(RunRecord.link(runs, "ccc", "aaa"), null);
   const continued = new RunRecord(runs, "ccc");
   assert.deepEqual([continued.firstCommit, continued.attempts], ["aaa", record.attempts]);
+  assert.equal(new RunRecord(runs, "aaa", (commit) => commit === "aaa").attempts.length, 1);
 
-  new RunRecord(runs, "ddd").nextLog("one");
+  new RunRecord(runs, "ddd").logOf("one", 1);
   assert.match(RunRecord.link(runs, "ddd", "aaa") ?? "", /already has a run/);
-  assert.match(RunRecord.link(runs, "eee", "fff") ?? "", /no run of fff/);
 });

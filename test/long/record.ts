@@ -63,25 +63,28 @@ export class RunRecord {
   readonly firstCommit: string;
   readonly attempts: Attempt[] = [];
 
-  /** `name` starts with a commit's hash. Reading creates nothing. */
-  constructor(runs: string, name: string) {
+  /**
+   * `name` starts with a commit's hash. Attempts on commits for which `counts` is false are left out, because a pass
+   * says nothing of code that lacks its fix. Reading creates nothing.
+   */
+  constructor(runs: string, name: string, counts: (commit: string) => boolean = () => true) {
     const path = join(runs, name);
     this.folder = existsSync(path) ? realpathSync(path) : path;
     this.firstCommit = basename(this.folder).replace(/-.*/, "");
     if (!existsSync(this.#file)) return;
     for (const line of readFileSync(this.#file, "utf8").split("\n")) {
       try {
-        this.attempts.push(JSON.parse(line) as Attempt);
+        const attempt = JSON.parse(line) as Attempt;
+        if (counts(attempt.commit)) this.attempts.push(attempt);
       } catch {
         // A full disk or a power cut may leave half a line. Its job counts as not played.
       }
     }
   }
 
-  /** Lets the run `name` continue the run `earlier`. Returns why it cannot, or null. */
+  /** Lets the run `name` continue the existing run `earlier`. Returns why it cannot, or null. */
   static link(runs: string, name: string, earlier: string): string | null {
     const [path, target] = [join(runs, name), join(runs, earlier)];
-    if (!existsSync(target)) return `${runs} has no run of ${earlier}`;
     if (!existsSync(path)) symlinkSync(basename(realpathSync(target)), path);
     if (realpathSync(path) === realpathSync(target)) return null;
     return `this commit already has a run of its own; to discard it, remove ${path}`;
@@ -91,11 +94,10 @@ export class RunRecord {
     return join(this.folder, "attempts.jsonl");
   }
 
-  /** Where the next attempt at the job writes its output. */
-  nextLog(job: string): string {
+  /** Where an attempt at the job writes its output. */
+  logOf(job: string, startMs: number): string {
     mkdirSync(this.folder, { recursive: true });
-    const number = this.attempts.filter((attempt) => attempt.job === job).length + 1;
-    return join(this.folder, `${job.replaceAll("/", "-")}.${number}.log`);
+    return join(this.folder, `${job.replaceAll("/", "-")}.${startMs}.log`);
   }
 
   add(attempt: Attempt): void {

@@ -1,4 +1,5 @@
 /** What a long run has shown so far, as text. */
+import { caseName } from "./choose.js";
 import type { Job, Order } from "./job.js";
 import { commandOf } from "./play.js";
 import { type Attempt, hasFailed, type Standing, standingOf, type Verdict } from "./record.js";
@@ -67,7 +68,7 @@ function details(job: Job, standing: Standing, variables: Readonly<Record<string
   if (verdict !== "failed") return lines;
   return [
     ...lines,
-    `  repeat:  .ci/long ${variables["TEST_ALL"] === "1" ? "--all " : ""}--repeat ${(failed ?? [job.name]).map(quoted).join(" ")}`,
+    `  repeat:  .ci/long ${variables["TEST_ALL"] === "1" ? "--all " : ""}--repeat ${(failed?.map((name) => caseName(job, name)) ?? [job.name]).map(quoted).join(" ")}`,
     `  by hand: ${byHand({ job, cases: failed ?? [] }, variables)}`,
   ];
 }

@@ -56,6 +56,12 @@ test("a file that stops early fails as a whole, also with exit code 0 or after a
   }
 });
 
+test("a file that plays nothing fails, and so does an error after its case has ended", () => {
+  const late = `test("a", fail); test("b", () => void setTimeout(fail, 1)); test("c", async () => { ${LATER} });`;
+  for (const source of ["", 'test("a", () => process.exit(0));', late])
+    assert.equal(reportOf(source).failedCases, null, source);
+});
+
 test("a skipped case fails where none may skip", () => {
   assert.match(reportOf('test("a", { skip: "no root" }, () => {});').failures[0]?.name ?? "", /no root/);
 });

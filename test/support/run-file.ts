@@ -22,6 +22,8 @@ export interface FileOptions {
   readonly cases: readonly string[];
   readonly maySkip: boolean;
   readonly limitMs: number;
+  /** Hears of each failure at once, since the run may be interrupted before the file ends. */
+  readonly onFailure?: (name: string, error: string) => void;
 }
 
 /** What the test threw, without the runner's wrapping. */
@@ -32,7 +34,8 @@ function errorText(error: unknown): string {
 
 const exactly = (name: string): RegExp => new RegExp(`^${name.replace(/[$()*+./?[\\\]^{|}]/g, "\\$&")}$`);
 
-export async function runFile(path: string, { cases, maySkip, limitMs }: FileOptions): Promise<FileReport> {
+export async function runFile(path: string, options: FileOptions): Promise<FileReport> {
+  const { cases, maySkip, limitMs, onFailure } = options;
   const report: FileReport = {
     passed: 0,
     skipped: [],
@@ -45,8 +48,12 @@ export async function runFile(path: string, { cases, maySkip, limitMs }: FileOpt
   const keep = ({ message }: { readonly message: string }): void => {
     report.output = (report.output + message).slice(-OUTPUT_MAX);
   };
-  const failFile = (name: string, error: string): void => {
+  const fail = (name: string, error: string): void => {
     report.failures.push({ name, error });
+    onFailure?.(name, error);
+  };
+  const failFile = (name: string, error: string): void => {
+    fail(name, error);
     report.failedCases = null;
   };
   const unfinished = new Set<string>();
@@ -60,7 +67,8 @@ export async function runFile(path: string, { cases, maySkip, limitMs }: FileOpt
   stream.on("test:stderr", keep);
   // What happened after a test had ended.
   stream.on("test:diagnostic", ({ message }) => {
-    if (/^(Warning|Error)/.test(message)) keep({ message: `${message}\n` });
+    if (/^(Warning|Error).*asynchronous activity/.test(message)) failFile("the file itself", message);
+    else if (/^(Warning|Error)/.test(message)) keep({ message: `${message}\n` });
   });
   stream.on("test:enqueue", ({ name, nesting }) => {
     if (nesting === 0 && name !== path && (cases.length === 0 || cases.includes(name))) unfinished.add(name);
@@ -85,8 +93,7 @@ export async function runFile(path: string, { cases, maySkip, limitMs }: FileOpt
       report.failedCases?.push(name);
     }
     // A suite fails with its tests, which have already said why.
-    if (details.type !== "suite" || report.failures.length === 0)
-      report.failures.push({ name, error: errorText(details.error) });
+    if (details.type !== "suite" || report.failures.length === 0) fail(name, errorText(details.error));
   });
   for await (const _event of stream);
   // Node.js says nothing of a process that dies after a failed case, or exits early with code 0.
@@ -94,6 +101,8 @@ export async function runFile(path: string, { cases, maySkip, limitMs }: FileOpt
     failFile("the file itself", `it ended before these cases did: ${[...unfinished].join("; ")}`);
   for (const name of cases)
     if (!played.has(name) && !unfinished.has(name)) failFile(name, "the file has no case with this name");
+  if (report.passed + report.failures.length + report.skipped.length === 0)
+    failFile("the file itself", "it played no case");
   report.seconds = (performance.now() - startedAt) / 1000;
   return report;
 }
