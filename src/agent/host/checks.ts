@@ -22,7 +22,7 @@ import type { HostCode } from "./host-error.js";
 import { hasIpv6, hasNeighbours, linkState, readInterfaces } from "./interface.js";
 import { IP_ARGS, ipShow } from "./ip-shell.js";
 import { answersDirectly, findStrangers, isNear, plain } from "./neighbours.js";
-import { runTool, TOOL_PACKAGES, type Tool, tryTool } from "./tools.js";
+import { isNotStarted, runTool, TOOL_PACKAGES, type Tool, tryTool } from "./tools.js";
 
 /** The fault of one of several addresses that were checked together. */
 export type AddressFault = readonly [VirtualAddress, HostFault];
@@ -134,7 +134,8 @@ const TRIALS: Readonly<Record<Tool, readonly string[]>> = {
 /** Whether an installed program starts, and has the privileges for its work. Other failures of a trial mean nothing. */
 export async function deniedToolFault(tool: Tool): Promise<HostFault | null> {
   const { exitCode, output, spawnError } = await tryTool(tool, TRIALS[tool]);
-  if (exitCode === 127) return unusable(tool, "it lacks a library or a program that it needs");
+  if (exitCode !== null && isNotStarted(exitCode))
+    return unusable(tool, "it lacks a library or a program that it needs");
   // A packet that the firewall drops on `lo` fails with the same error.
   const refusal =
     /^(?!.*(?:send|Command failed)).*(?:not permitted|permission denied|family not supported)/im;

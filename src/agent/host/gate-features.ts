@@ -1,5 +1,6 @@
 /** What nftables can do on this host, detected with a transaction that undoes its own changes. */
 import type { GroupResources } from "../../config/host-config.js";
+import { isNotInPath } from "../../io/exec/search-path.js";
 import { type GateFeatures, GateRules, removeTables } from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
 import { isTimeout, retryLost } from "./kept-process.js";
@@ -78,10 +79,12 @@ export function refusedHost(answer: string): HostError {
   const said = firstLine(answer);
   const because = (reason: string): HostError =>
     new HostError("hands_no_nft", `${reason} (nft said: ${said})`);
-  if (/not found|ENOENT/.test(answer)) {
+  const isDenied = /not permitted|denied/i.test(answer);
+  // The shell that starts nft may have been denied a folder of PATH.
+  if (/not found|ENOENT/.test(answer) || (isDenied && isNotInPath("nft"))) {
     return because("the program nft is missing: install the package nftables");
   }
-  if (/not permitted|denied/i.test(answer)) {
+  if (isDenied) {
     return because("nftables needs root or the capability CAP_NET_ADMIN: run the agent with one of them");
   }
   if (/not supported|interactive/i.test(answer)) {

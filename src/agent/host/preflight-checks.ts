@@ -14,7 +14,7 @@ import {
 } from "../../config/host-config.js";
 import type { AgentGroupReply } from "../../core/model/agent.js";
 import type { HostFault } from "../../core/model/readiness.js";
-import { placesOf } from "../../io/exec/start-fault.js";
+import { placesOf } from "../../io/exec/search-path.js";
 import {
   type AddressFault,
   birdProtocol,

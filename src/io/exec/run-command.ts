@@ -15,6 +15,7 @@ import type { Readable } from "node:stream";
 import { commandRefusal } from "../allow/guard.js";
 import { OUTPUT_BURST } from "../limits/host.js";
 import { redact } from "../log/redact.js";
+import { isNotInPath } from "./search-path.js";
 
 export interface CommandOptions {
   /** Program and arguments, at least the program. Looked up in the PATH of `env`. */
@@ -69,7 +70,10 @@ export interface CommandResult {
   /** Total bytes written while its output was being read. */
   readonly outputBytes: number;
   readonly durationMs: number;
-  /** It never ran: no such program, not executable, out of processes. Code as node names it, such as ENOENT. */
+  /**
+   * It never ran: no such program, not executable, out of processes. Code as node names it; always ENOENT for a program
+   * that is not in PATH.
+   */
   readonly spawnError: { readonly code: string; readonly message: string } | null;
 }
 
@@ -143,13 +147,13 @@ class Run {
         detached: true,
       });
     } catch (error) {
-      this.#finish(describeSpawnError(error));
+      this.#finish(describeSpawnError(error, program, env));
       return;
     }
     this.#child = child;
     child.on("error", (error) => {
       // Also raised when a kill fails; only a child without a process id never ran.
-      if (child.pid === undefined) this.#finish(describeSpawnError(error));
+      if (child.pid === undefined) this.#finish(describeSpawnError(error, program, env));
     });
     child.on("exit", (exitCode, exitSignal) => this.#onExit(exitCode, exitSignal));
     child.on("close", () => this.#finish(null));
@@ -298,7 +302,14 @@ class Tail {
   }
 }
 
-function describeSpawnError(error: unknown): { code: string; message: string } {
+function describeSpawnError(
+  error: unknown,
+  program: string,
+  env: CommandOptions["env"],
+): { code: string; message: string } {
   const code = (error as NodeJS.ErrnoException)?.code ?? "UNKNOWN";
+  // These may be about an entry of PATH that is closed, or is no folder.
+  if ((code === "EACCES" || code === "ENOTDIR") && isNotInPath(program, env))
+    return { code: "ENOENT", message: `spawn ${program} ENOENT` };
   return { code, message: error instanceof Error ? error.message : String(error) };
 }

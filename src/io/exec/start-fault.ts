@@ -6,9 +6,9 @@
  */
 import { constants } from "node:fs";
 import { access, open, stat } from "node:fs/promises";
-import { basename, delimiter, join } from "node:path";
+import { basename } from "node:path";
 import { commandAsList } from "./command-as-list.js";
-import { baseEnvironment } from "./run-command.js";
+import { isVisible, placesOf } from "./search-path.js";
 
 /** What is wrong with a program, and what to do. */
 export interface StartFault {
@@ -36,16 +36,10 @@ async function faultOf(program: string, interpretersLeft: number): Promise<Start
     const found = await faultOfFile(place, interpretersLeft);
     // One further down the PATH is started instead.
     if (found === null) return null;
-    if (found !== "absent") fault ??= found;
+    // A folder of PATH that cannot be searched is no sign that the program is in it.
+    if (found !== "absent" && (place === program || isVisible(place))) fault ??= found;
   }
   return fault ?? absent(program);
-}
-
-/** The files that `spawn` would try for the program, in order. */
-export function placesOf(program: string): readonly string[] {
-  if (program.includes("/")) return [program];
-  const path = baseEnvironment()["PATH"] ?? "/usr/bin:/bin";
-  return path.split(delimiter).map((directory) => join(directory === "" ? "." : directory, program));
 }
 
 function absent(program: string): StartFault {
@@ -68,8 +62,15 @@ async function faultOfFile(file: string, interpretersLeft: number): Promise<"abs
     }
     await access(file, constants.X_OK);
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
+    const { code, syscall } = error as NodeJS.ErrnoException;
     if (code === "ENOENT" || code === "ENOTDIR") return "absent";
+    if (code === "EACCES" && syscall === "stat") {
+      const message = `the path ${file} leads through a folder that this user may not enter`;
+      return {
+        message,
+        remedy: `install the program elsewhere, or open that folder (namei -l ${file} shows it)`,
+      };
+    }
     const message = `${file} may not be run by this user (${code})`;
     return { message, remedy: `allow it, for example with chmod 755 ${file}` };
   }

@@ -1,5 +1,6 @@
 /** Starts and ends a server that is one process in its data directory, with or without a systemd unit. */
 import { join } from "node:path";
+import { isVisible } from "../../io/exec/search-path.js";
 import { exists } from "../../io/files.js";
 import type { ServerConfig } from "./contract.js";
 import { DataDirectory } from "./directory.js";
@@ -35,8 +36,10 @@ export class Service extends DataDirectory {
     const { bin } = this.#config;
     const directories =
       bin === null ? [...(process.env["PATH"] ?? "").split(":"), "/usr/sbin"] : [bin, join(bin, "../sbin")];
+    // A folder of PATH that cannot be searched is passed over; if it is `bin`, that is the fault to report.
+    const isThere = bin === null ? isVisible : exists;
     for (const directory of directories.filter((one) => one.startsWith("/")))
-      if (await exists(join(directory, name))) return join(directory, name);
+      if (await isThere(join(directory, name))) return join(directory, name);
     throw new DatabaseError(
       `${name} was not found${bin === null ? "" : ` in ${bin}`}: install ${this.product.name}, or set \`bin\` to the directory of its programs`,
       "database_setup",
