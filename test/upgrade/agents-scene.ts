@@ -7,7 +7,15 @@ import { TEST_OPTIONS } from "../e2e/harness/tickets/timings.js";
 import { Writers } from "../e2e/harness/writers.js";
 import { until } from "../support/until.js";
 import { METRICS_PORT } from "./metrics.js";
-import { expectNothingLost, named, primaries, type Rolling, WRITTEN } from "./rolling.js";
+import {
+  CALM,
+  expectNothingLost,
+  named,
+  primaries,
+  type Rolling,
+  untilEnoughWrites,
+  WRITTEN,
+} from "./rolling.js";
 
 /** Two more groups beside the one that agents fence: one that only DNS moves, and one that is written to. */
 function withNames(document: Section, { lab }: TicketsNetwork): Section {
@@ -48,7 +56,8 @@ export async function withAgents(
     ...TEST_OPTIONS,
     ...options,
     // Long enough for elections that nobody wins, and for a busy machine: neither is a fault of an upgrade.
-    timings: { ...TEST_OPTIONS.timings, lease: "10s" },
+    timings: { ...TEST_OPTIONS.timings, lease: "10s", viewTimeout: CALM.timings.viewTimeout },
+    probes: CALM.probes,
     root: rolling.root,
     document: (first, network) => document(withNames(first, network), network),
   });
@@ -100,7 +109,7 @@ export async function expectUndisturbed(scene: TicketsScene, change: () => Promi
   const writers = new Writers(cluster, WRITTEN);
   try {
     await change();
-    await until("enough writes are acknowledged", () => writers.ledger.acknowledged > 20);
+    await untilEnoughWrites(writers);
   } finally {
     await writers.stop();
   }

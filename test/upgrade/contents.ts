@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as epochFiles from "../../src/agent/epoch-file.js";
 import type * as noteFiles from "../../src/agent/handover-file.js";
+import type * as leftFiles from "../../src/agent/leave/record.js";
 import type * as memberFiles from "../../src/agent/members-file.js";
 import type { readBackup } from "../../src/client/backup-file.js";
 import { witnessId } from "../../src/core/base/ids.js";
@@ -110,6 +111,15 @@ async function learnedMembers(root: string, dataDir: string): Promise<unknown> {
   return plain(members ?? assert.fail(`${path} is ignored`));
 }
 
+/** The groups that have left an agent's host, or have begun to. */
+async function departures(root: string, dataDir: string): Promise<unknown> {
+  const { leftGroups } = await moduleOf<typeof leftFiles>(root, "agent/leave/record.js");
+  const { cluster, agent } = JSON.parse(readFileSync(join(dataDir, "epochs.json"), "utf8"));
+  const left = leftGroups({ cluster, agent, dataDir });
+  assert.ok(left.size > 0, `the records in ${dataDir} are ignored`);
+  return plain(Object.fromEntries(left));
+}
+
 /** For each key of a sample's `contents.json`: its path in the archive, and how it is read. */
 export const SAMPLE_PARTS = {
   witness: { path: "witness", read: directoryContents },
@@ -120,6 +130,7 @@ export const SAMPLE_PARTS = {
   pins: { path: "agent", read: pinnedWitnesses },
   members: { path: "agent", read: learnedMembers },
   note: { path: "agent", read: handoverNote },
+  left: { path: "agent", read: departures },
   primary: { path: "primary", read: agentContents },
   primaryNote: { path: "primary", read: handoverNote },
 } as const;

@@ -22,6 +22,14 @@ function modules(root: string): readonly string[] {
   return files.filter((file) => /\.(js|d\.ts)$/.test(file));
 }
 
+/** Programs may import any file of 0.1.0 and 0.2.0. `root`: as in `testContract`. */
+export function testModules(release: Released, root: () => string): void {
+  test(`every module of ${release.version} is still there`, { skip: skipWithoutHistory(release) }, () => {
+    const present = [...modules(root()), ...(release === RELEASES["0.1.0"] ? DELETED : [])];
+    assert.deepEqual(lacking(modules(installReleased(release).root), present), []);
+  });
+}
+
 /** `root` gives the folder of this build, unless the tests are skipped. `changeEvery`: as in `compareDocuments`. */
 export function testContract(release: Released, root: () => string, changeEvery = 1): void {
   const { version } = release;
@@ -51,11 +59,7 @@ export function testContract(release: Released, root: () => string, changeEvery 
   );
 
   // Later releases promise only their entry points (docs/reference/client.md).
-  if (isFirst || release === RELEASES["0.2.0"])
-    test(`every module of ${version} is still there`, options, () => {
-      const present = [...modules(root()), ...(isFirst ? DELETED : [])];
-      assert.deepEqual(lacking(modules(installReleased(release).root), present), []);
-    });
+  if (isFirst || release === RELEASES["0.2.0"]) testModules(release, root);
 
   test(`a witness and an agent start with every document that ${version} started with`, options, async () => {
     const { taken, refused } = await compareDocuments(release, root(), changeEvery);

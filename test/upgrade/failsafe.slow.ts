@@ -17,7 +17,7 @@ import { GROUP, skipTickets } from "../e2e/harness/tickets/scene.js";
 import { clockMs } from "../e2e/harness/tickets/watched.js";
 import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
-import { installReleased, RECENT, RELEASES, skipWithoutHistory } from "./released.js";
+import { installReleased, RELEASES, skipWithoutHistory, WITH_INIT } from "./released.js";
 import { keepDataInMemory } from "./rolling.js";
 
 keepDataInMemory();
@@ -110,7 +110,7 @@ test(`a cluster of ${RELEASE.version} gets the failsafe by upgrading, and status
   });
 });
 
-for (const release of RECENT.filter((one) => one !== RELEASE))
+for (const release of WITH_INIT.filter((one) => one !== RELEASE))
   test(`without a leader, agents of ${release.version} hand over to this build, and the primary keeps serving`, {
     skip: skipWithoutHistory(release) || skipTickets(),
     timeout: 600_000,

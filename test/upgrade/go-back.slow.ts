@@ -19,7 +19,7 @@ import { GROUP, skipTickets } from "../e2e/harness/tickets/scene.js";
 import { clockMs } from "../e2e/harness/tickets/watched.js";
 import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
-import { installReleased, RECENT, skipWithoutHistory } from "./released.js";
+import { installReleased, skipWithoutHistory, WITH_INIT } from "./released.js";
 import { keepDataInMemory } from "./rolling.js";
 
 keepDataInMemory();
@@ -49,7 +49,7 @@ async function pointsman(on: Deployment, ...words: string[]): Promise<string> {
   return stdout;
 }
 
-for (const release of RECENT)
+for (const release of WITH_INIT)
   test(`an upgraded cluster goes back to ${release.version}, and the backup's outdated primary does not serve`, {
     skip: skipWithoutHistory(release) || skipTickets(),
     timeout: 600_000,

@@ -1,23 +1,29 @@
 /**
- * Sets PostgreSQL up with the latest release's .deb and its own guide, and upgrades each machine while a client writes.
+ * Sets PostgreSQL up with a release's .deb and its own guide, and upgrades each machine while a client writes.
  * `npm run release` runs this with the packages that it has made.
  */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { LOG_VERSION } from "../../src/core/model/log-version.js";
 import { act } from "../e2e/harness/act.js";
 import { MACHINES, VIP } from "../e2e/harness/lab/addresses.js";
 import { packagedDeb, releasedDeb } from "../e2e/harness/lab/debs.js";
 import { Lab, skipLab } from "../e2e/harness/lab/lab.js";
 import type { Machine } from "../e2e/harness/lab/machine.js";
+import { scratchDirectory } from "../support/directories.js";
 import { skipWithout } from "../support/programs.js";
 import { until } from "../support/until.js";
-import { LATEST, skipWithoutHistory } from "./released.js";
+import { THIS } from "./packages.js";
+import { LATEST, type Released, skipWithoutHistory, WITH_INIT } from "./released.js";
 
 const UNIT = "postgresql@15-main";
 const CLIENT = `psql -h ${VIP} -U shop -q -v ON_ERROR_STOP=1 postgres`;
 const SLOWLY = { everyMs: 500 };
-const skip = skipLab() || skipWithout("/usr/bin/pg_createcluster") || skipWithoutHistory(LATEST);
+const skip = skipLab() || skipWithout("/usr/bin/pg_createcluster");
+/** The latest release, and also an earlier one for as long as only that makes the log's version rise. */
+const FROM = new Set([WITH_INIT.findLast(({ logVersion }) => logVersion < LOG_VERSION) ?? LATEST, LATEST]);
 
 const sql = (host: Machine, query: string): Promise<string> =>
   host.run(`cd /; runuser -u postgres -- psql -qAtc "${query}"`);
@@ -41,8 +47,14 @@ async function installPostgresql(host: Machine): Promise<void> {
     systemctl enable --now ${UNIT}`);
 }
 
-test(`a database of ${LATEST.version} is upgraded under a writing client`, { skip }, (t) => {
-  const [released, next] = [releasedDeb(), packagedDeb()];
+function debOf(release: Released, t: TestContext): Buffer {
+  if (release === LATEST) return releasedDeb();
+  const words = [scratchDirectory(t, "deb"), release.version];
+  return readFileSync(execFileSync(`${THIS}/.ci/release/old-deb`, words, { encoding: "utf8" }).trim());
+}
+
+function upgradeFrom(release: Released, t: TestContext): Promise<void> {
+  const [released, next] = [debOf(release, t), packagedDeb()];
   return Lab.with({ service: VIP, machines: ["c"], deb: released }, async (lab) => {
     const [a, b, c] = [lab.machine("web-a"), lab.machine("web-b"), lab.machine("c")];
     const [both = "", atA = "", atB = "", init = "", data, database, units = ""] = await guideOn(c);
@@ -51,7 +63,7 @@ test(`a database of ${LATEST.version} is upgraded under a writing client`, { ski
     let rows = 0;
     const writeOneMore = async (): Promise<void> => {
       const insert = `INSERT INTO orders VALUES (${++rows}) ON CONFLICT DO NOTHING`;
-      await until("a client writes", () => c.run(`timeout 5 ${CLIENT} -c '${insert}'`), SLOWLY);
+      await until("a client writes", () => c.run(`timeout 15 ${CLIENT} -c '${insert}'`), SLOWLY);
     };
     const hasAllRows = (host: Machine): Promise<boolean> =>
       until(
@@ -93,7 +105,7 @@ test(`a database of ${LATEST.version} is upgraded under a writing client`, { ski
       await c.shows("status", /ready: would fail over to b/);
       await writeOneMore();
       await lab.servedBy("a");
-      assert.equal(await a.run("pointsman --version"), LATEST.version);
+      assert.equal(await a.run("pointsman --version"), release.version);
     });
 
     await act(t, "the standby's host is upgraded, and goes back", async () => {
@@ -114,10 +126,13 @@ test(`a database of ${LATEST.version} is upgraded under a writing client`, { ski
         `bash <<'END'\nwhile sleep 5; do echo .; done &\n{ ${inserts}; echo $row > /tmp/rows; } | ${CLIENT}; code=$?; kill $!; exit $code\nEND`,
       );
       for (const host of [c, b, a]) await upgrade(host);
-      await c.shows("history", new RegExp(`can read log version (?!${LATEST.logVersion}\\b)`));
+      if (release.logVersion < LOG_VERSION)
+        await c.shows("history", new RegExp(`can read log version (?!${release.logVersion}\\b)`));
+      const isEnough = async (): Promise<boolean> =>
+        Number(await sql(a, "SELECT count(*) FROM orders")) > rows + 100;
+      await until("the client has written enough", isEnough, SLOWLY);
       await c.run("touch /tmp/enough");
       await writer.succeeds();
-      assert.ok(Number(c.read("/tmp/rows")) > rows + 100);
       rows = Number(c.read("/tmp/rows"));
       for (const host of [a, b]) await hasAllRows(host);
       assert.deepEqual(await servers(), before);
@@ -142,4 +157,13 @@ test(`a database of ${LATEST.version} is upgraded under a writing client`, { ski
       await hasAllRows(a);
     });
   });
-});
+}
+
+for (const release of FROM)
+  test(
+    `a database of ${release.version} is upgraded under a writing client`,
+    {
+      skip: skip || skipWithoutHistory(release),
+    },
+    (t) => upgradeFrom(release, t),
+  );

@@ -7,6 +7,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseDocument, stringify } from "yaml";
+import type * as leftFiles from "../../src/agent/leave/record.js";
 import type { AdminClient } from "../../src/index.js";
 import type { Cluster } from "../e2e/harness/cluster.js";
 import { command } from "../e2e/harness/command.js";
@@ -16,6 +17,7 @@ import { temporaryDirectory } from "../support/directories.js";
 import { until } from "../support/until.js";
 import { withAgents } from "./agents-scene.js";
 import { SAMPLE_PARTS } from "./contents.js";
+import { moduleOf } from "./contract.js";
 import { changePriority, clientOf, switchOver } from "./library.js";
 import { commandIn, THIS } from "./packages.js";
 import { LATEST, samplesOf } from "./released.js";
@@ -47,7 +49,7 @@ function withFeatures(document: Section): Section {
 /** Puts many kinds of command into the log. */
 async function operate(scene: TicketsScene, client: AdminClient): Promise<void> {
   const { cluster } = scene;
-  for (const group of ["images", "partner"]) await cluster.settled("w-a", "a", group);
+  for (const group of ["images", "partner", "guest"]) await cluster.settled("w-a", "a", group);
   await client.adoptConfig();
   const document = parseDocument(readFileSync(cluster.configFile, "utf8"));
   document.setIn(["groups", "files", "sites", "a", "records", NAME, "A"], "192.0.2.11");
@@ -60,6 +62,8 @@ async function operate(scene: TicketsScene, client: AdminClient): Promise<void> 
   const invitation = { id: "0".repeat(64), name: "witness/w-d", key: "1".repeat(64), host: "192.0.2.4" };
   for (const stage of ["open", "used", "withdrawn"] as const)
     await client.recordInvitation({ ...invitation, stage });
+  const { lastEpoch } = await cluster.group(await cluster.leader(), "guest");
+  await client.leave({ groups: [{ group: "guest", epoch: lastEpoch }] });
   // One group fails over; another is on hold, and is then switched away from the dead site.
   await client.hold({ group: "files", reason: "a sample" });
   await cluster.kill("service-a");
@@ -82,6 +86,14 @@ async function storeAgent(cluster: Cluster, id: string, name: string): Promise<v
   process.kill(cluster.pid(id), "SIGUSR2");
   await until(`${id} has handed over`, () => !cluster.isRunning(id));
   cpSync(join(cluster.directory, id), at(name), { recursive: true });
+}
+
+/** A real departure would change this host's units, so the release's module writes the records without its agent. */
+async function storeDepartures(dataDir: string): Promise<void> {
+  const { recordLeft } = await moduleOf<typeof leftFiles>(root, "agent/leave/record.js");
+  const { cluster, agent } = JSON.parse(readFileSync(join(dataDir, "epochs.json"), "utf8"));
+  await recordLeft({ cluster, agent, dataDir }, "gone", { role: "standby", isDone: true });
+  await recordLeft({ cluster, agent, dataDir }, "going", { role: "primary", isDone: false });
 }
 
 /** Starts w-c again, and fills the log until it compacts it. */
@@ -120,6 +132,7 @@ try {
     await storeWitness(cluster, "compacted");
     await storeAgent(cluster, "agent-b", "agent");
     await storeAgent(cluster, "agent-a", "primary");
+    await storeDepartures(at("agent"));
     await restore(cluster);
   });
   // Each is read from a copy: reading may write.

@@ -57,7 +57,7 @@ for (const at of ["port", "socket"] as const) {
   });
 }
 
-for (const release of RECENT.filter((one) => one !== RELEASE))
+for (const release of RECENT)
   test(`the AdminClient of ${release.version} passes a new role and code through`, {
     skip: skipWithoutHistory(release),
   }, async (t) => {

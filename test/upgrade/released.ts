@@ -39,12 +39,22 @@ export const RELEASES = {
     build:
       "tsc -b --noCheck src src/dashboard/page && node dist/src/former-paths.js && tsc -p src/tsconfig.types.json",
   },
+  "0.4.0": {
+    version: "0.4.0",
+    commit: "4878d00750a175c595b36f7e05bfdad0f49a238f",
+    logVersion: 14,
+    build:
+      "tsc -b --noCheck src src/dashboard/page && node dist/src/former-paths.js && node dist/src/bundle.js && tsc -p src/tsconfig.types.json",
+  },
 } as const satisfies Record<string, Released>;
 
-export const LATEST: Released = RELEASES["0.3.0"];
+export const LATEST: Released = RELEASES["0.4.0"];
 
-/** All but the first, which had no TLS, library or `init`. The gate upgrades from these. */
-export const RECENT: readonly Released[] = Object.values(RELEASES).slice(1);
+/** All but the first, which had no TLS, library or `init`. */
+export const WITH_INIT: readonly Released[] = Object.values(RELEASES).slice(1);
+
+/** The gate upgrades only from these, so that it does not grow with every release. The slow tier has the others. */
+export const RECENT: readonly Released[] = Object.values(RELEASES).slice(-2);
 
 /** The archive of files that the release wrote. */
 export function samplesOf({ commit }: Released): string {

@@ -24,6 +24,15 @@ export type Turn = "leader" | "follower";
 /** The group that clients write to; its decisions wait for them. The others are free to move. */
 export const WRITTEN = "notes";
 
+/**
+ * These tests assert that nothing moves, and who leads. On a busy machine a process can stand still for seconds, which
+ * must pass neither for a failed service nor for a lost leader.
+ */
+export const CALM = {
+  timings: { profile: "fast", electionMin: "3s", electionMax: "6s", viewTimeout: "15s" },
+  probes: { interval: "250ms", timeout: "3s" },
+} as const;
+
 /** Waits until every witness's own name server gives the address of the site. */
 export async function named(servers: readonly string[], site: SiteName): Promise<void> {
   for (const server of servers)
@@ -179,11 +188,19 @@ export async function expectSameStates(cluster: Cluster): Promise<void> {
   for (const other of others) assert.deepEqual(other, first);
 }
 
+/** Fewer acknowledged writes would prove little. */
+const WRITES_MIN = 20;
+
+/** Call it before the writers are stopped: how many writes fit into an upgrade depends on the machine. */
+export async function untilEnoughWrites({ ledger }: Writers): Promise<void> {
+  await until("enough writes are acknowledged", () => ledger.acknowledged > WRITES_MIN);
+}
+
 /** Every acknowledged write stands once in the history of every witness, and nothing was decided twice. */
 export async function expectNothingLost(cluster: Cluster, writers: Writers): Promise<void> {
   const heard = await testimonies(cluster, WITNESSES);
   assert.deepEqual(writers.ledger.compare(heard), []);
-  assert.ok(writers.ledger.acknowledged > 20, writers.summary);
+  assert.ok(writers.ledger.acknowledged > WRITES_MIN, writers.summary);
   await expectSameStates(cluster);
 }
 

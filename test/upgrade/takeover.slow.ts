@@ -14,13 +14,13 @@ import { type Written, withDeployment } from "../e2e/harness/tickets/deployment.
 import { GROUP, skipTickets } from "../e2e/harness/tickets/scene.js";
 import { until } from "../support/until.js";
 import { THIS } from "./packages.js";
-import { installReleased, RECENT, RELEASES, skipWithoutHistory } from "./released.js";
+import { installReleased, RELEASES, skipWithoutHistory, WITH_INIT } from "./released.js";
 
 function edit(document: Written): void {
   document.groups[GROUP] = { ...document.groups[GROUP], stability: "1s", holdDown: "1s" };
 }
 
-for (const release of RECENT)
+for (const release of WITH_INIT)
   test(`witnesses and agents of ${release.version} yield to a takeover, and rejoin`, {
     skip: skipWithoutHistory(release) || skipTickets(),
     timeout: 600_000,

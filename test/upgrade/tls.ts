@@ -8,7 +8,7 @@ import type { TicketsScene } from "../e2e/harness/tickets/scene.js";
 import { clockMs } from "../e2e/harness/tickets/watched.js";
 import { Writers } from "../e2e/harness/writers.js";
 import { until } from "../support/until.js";
-import { expectNothingLost, primaries, type Rolling } from "./rolling.js";
+import { expectNothingLost, primaries, type Rolling, untilEnoughWrites } from "./rolling.js";
 
 /** With one member on the released build, whoever leads and whoever is asked. */
 export async function expectNoGrant(scene: TicketsScene, { builds }: Rolling): Promise<void> {
@@ -79,6 +79,7 @@ export async function changeOverAndBack(scene: TicketsScene, rolling: Rolling, g
     await roll("prefer");
     await until("they know that none does", () => pins() === 0);
     await roll(null);
+    await untilEnoughWrites(writers);
   } finally {
     await writers.stop();
   }

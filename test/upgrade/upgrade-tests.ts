@@ -19,6 +19,7 @@ import { commandIn, installThis } from "./packages.js";
 import { everyVerb, expectAll } from "./programs.js";
 import { installReleased, RELEASES, type Released, skipWithoutHistory } from "./released.js";
 import {
+  CALM,
   expectNoErrors,
   expectNothingLost,
   expectSameStates,
@@ -27,6 +28,7 @@ import {
   primaries,
   Rolling,
   type Turn,
+  untilEnoughWrites,
   WRITTEN,
 } from "./rolling.js";
 
@@ -41,6 +43,7 @@ function onLoopback({ root }: Rolling): ClusterOptions {
     machines: { "w-a": machine, "w-b": machine, "w-c": machine },
     serviceMachines: { a: LOOPBACK, b: LOOPBACK },
     embeddedDns: true,
+    extra: CALM,
   };
 }
 
@@ -71,7 +74,12 @@ export function upgradeTests(release: Released): void {
         const servers = cluster.witnesses.map(({ dns }) => dns ?? "");
         const writers = new Writers(cluster, WRITTEN);
         const atFirst = await primaries(cluster);
-        await rolling.change(cluster, "this", order).finally(() => writers.stop());
+        try {
+          await rolling.change(cluster, "this", order);
+          await untilEnoughWrites(writers);
+        } finally {
+          await writers.stop();
+        }
         t.diagnostic(writers.summary);
         assert.deepEqual(await primaries(cluster), atFirst, "nothing moved");
         await expectNothingLost(cluster, writers);

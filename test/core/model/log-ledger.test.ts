@@ -15,8 +15,8 @@ import * as shapes from "../../../src/core/model/shape.js";
 
 /** The newest released log version, and the SHA-256 of the sorted lines up to it. Only a release changes this. */
 const RELEASED = {
-  logVersion: 11,
-  sha256: "8dadf71723ecc48417a6fee61eb592e469d2fb9c8efbfb4f3c7672defad1040a",
+  logVersion: 14,
+  sha256: "927c32766fcca579b79756423cc94fe7b65a6db6a98a0c6b05c508633cd5b658",
 };
 
 const FILE = "test/core/model/log-ledger.txt";

@@ -9,7 +9,7 @@ notify:
     {
       webhook: { url: "http://127.0.0.1:1/in", secretEnv: SAMPLE_SECRET },
       groups: [shop],
-      events: [switch_done],
+      events: [switch_done, data_set_aside, gate_gap],
     }
   robot:
     dingtalk: { secretEnv: SAMPLE_URL, sign: { secretEnv: SAMPLE_SECRET } }
@@ -75,6 +75,21 @@ groups:
           targets: &cold { up: *pass, db: { tcp: 127.0.0.1:1, interval: 5s, required: primary } },
         }
       b: { agents: db-b, targets: *cold }
+  # Nor do those of these two.
+  ledger:
+    fence: agent
+    data: { loss: none, strict: true }
+    sites:
+      a: { agents: ledger-a, targets: *cold }
+      b: { agents: ledger-b, targets: *cold }
+  archive:
+    mode: observe
+    fence: { agent: { stop: 5s } }
+    sites:
+      a: { agents: archive-a, targets: { up: *pass } }
+      b: { agents: archive-b, targets: { up: *pass } }
+  # This one leaves.
+  guest: { sites: *up }
   # This one never gets a primary.
   catalogue:
     priority: 5
