@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { StepName } from "../../../../src/core/model/state.js";
-import { until } from "../../../support/until.js";
 import { PLACE, PLACES } from "../tickets/deployment.js";
 import { HOSTS, type HostName } from "../tickets/network.js";
-import { boot, cutOff, powerOff, setHook, stallTestWrite, strike } from "./faults.js";
-import { type Act, settleAndJudge } from "./play.js";
-import { type DataScene, dataAt, other } from "./scene.js";
+import type { Unit } from "../tickets/unit.js";
+import { Barrier } from "./barrier.js";
+import { boot, cutOff, powerOff, setHook } from "./faults.js";
+import type { Act } from "./play.js";
+import { type DataScene, dataAt } from "./scene.js";
 
 export const LEASE_MS = 3000;
-const STRIKES_MAX = 8;
 
 export const switchover: Act = async (scene, { standby }) => {
   await scene.beginMove(standby);
@@ -77,43 +77,51 @@ export const witnessesLost: Act = async ({ on, writers }, { primary }) => {
   assert.equal(streak(), before, "the primary's writes were interrupted");
 };
 
-/** The victim is restarted as its unit says. A kill that came too late for the step is repeated in another switch. */
+/** The leader is held where it learns that the step has begun. The victim is restarted as its unit says. */
 export function killedIn(
   step: StepName,
   victim: "leader" | "old-agent" | "new-agent",
   isPlanned = true,
 ): Act {
-  return async (scene, { primary: first }) => {
+  return async (scene, { primary, standby }) => {
     const { on, servers } = scene;
-    for (let [tries, primary] = [0, first]; tries < STRIKES_MAX; tries++) {
-      const [standby, leader] = [other(primary), await on.leader()];
-      const unit =
-        victim === "leader" ? on.witness(leader) : on.agent(victim === "old-agent" ? primary : standby);
-      const cause = (): Promise<void> | undefined =>
-        isPlanned ? scene.beginMove(standby) : void servers[primary].kill();
-      // After a quick test write, the step is too short to hit.
-      const repair = step === "verify" && tries > 0 ? stallTestWrite(scene, standby) : undefined;
-      if (await strike(scene, { step, leader, cause, fault: () => unit.crash().finally(repair) })) return;
-      if (!isPlanned) await settleAndJudge(scene);
-      primary = await scene.settle();
-    }
-    assert.fail(`none of ${STRIKES_MAX} kills fell into ${step}`);
+    const leader = await on.leader();
+    const unit =
+      victim === "leader" ? on.witness(leader) : on.agent(victim === "old-agent" ? primary : standby);
+    const { lastEpoch } = (await scene.report()).group;
+    const barrier = new Barrier(on.host(leader), new RegExp(`"step_begun".*: ${step} begun`));
+    // The barrier or the kill may take the answer with it.
+    if (isPlanned) scene.beginMove(standby).catch(() => {});
+    else servers[primary].kill();
+    await barrier.reached();
+    await crashAt(barrier, unit);
+    await scene.see(
+      "the switch ends",
+      ({ group: { plan } }) => plan !== null && plan.epoch > lastEpoch && plan.status !== "running",
+    );
   };
 }
 
-/** The agent dies after its job has taken effect, so its successor runs the job a second time. */
+/** The signal is sent before the barrier is lifted, and the restart comes after that. */
+function crashAt(barrier: Barrier, unit: Unit): Promise<void> {
+  const restarted = unit.crash();
+  barrier.lift();
+  return restarted;
+}
+
+/** Holds that site's agent when the job has succeeded, before it can tell the leader. */
+function beforeReport({ on }: DataScene, site: HostName, job: "drain" | "promote"): Barrier {
+  return new Barrier(on.host(site), new RegExp(`database: ${job}( to \\w+)? is done`));
+}
+
+/** The agent dies after its job has taken effect, and at the latest when it ends. So its successor runs it again. */
 export function agentKilledDuring(activity: "shutdown" | "promotion"): Act {
   return async (scene, { primary, standby }) => {
     const site = activity === "shutdown" ? primary : standby;
-    const killed = scene.servers[site].during(activity).then(() => scene.on.agent(site).crash());
+    const barrier = beforeReport(scene, site, activity === "shutdown" ? "drain" : "promote");
+    const killed = scene.servers[site].during(activity).then(() => crashAt(barrier, scene.on.agent(site)));
     await Promise.all([killed, scene.beginMove(standby)]);
-    await assertRunning(scene, activity === "shutdown" ? "drain" : "promote");
   };
-}
-
-async function assertRunning(scene: DataScene, step: StepName): Promise<void> {
-  const { plan } = (await scene.report()).group;
-  assert.equal(plan?.steps[plan.cursor]?.step, step, "the fault came too late");
 }
 
 async function rolledBack(scene: DataScene, to: HostName): Promise<void> {
@@ -138,15 +146,11 @@ export const promotionFails: Act = async (scene, { primary, standby }) => {
 
 /** The new site is promoted, but nobody hears of it. Both sites then branch off the same history. */
 export const promotionUnseen: Act = async (scene, { primary, standby }) => {
-  const [agent, server] = [scene.on.agent(standby), scene.servers[standby]];
-  await Promise.all([
-    server.during("promotion").then(() => agent.signal("SIGSTOP")),
-    scene.beginMove(standby),
-  ]);
-  await until("the new site is promoted", () => server.isPromoted?.() ?? server.isWritable());
-  await assertRunning(scene, "promote");
+  const barrier = beforeReport(scene, standby, "promote");
+  await scene.beginMove(standby);
+  await barrier.reached();
   cutOff(scene, standby, true);
-  agent.signal("SIGCONT");
+  barrier.lift();
   await rolledBack(scene, primary);
   cutOff(scene, standby, false);
 };

@@ -1,13 +1,11 @@
 /** Faults of hosts, lines and processes, whatever the kind of database. */
-import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AuditRecord, StepName } from "../../../../src/core/model/state.js";
+import type { StepName } from "../../../../src/core/model/state.js";
 import { until } from "../../../support/until.js";
-import { PLACE, PLACES, type Place } from "../tickets/deployment.js";
+import { PLACE, PLACES } from "../tickets/deployment.js";
 import { type HostName, VIP } from "../tickets/network.js";
-import { GROUP } from "../tickets/scene.js";
 import { type DataScene, other } from "./scene.js";
 
 /** Cuts a site off from the other sites and from its clients, or ends every cut. */
@@ -25,14 +23,6 @@ export function breakReplication({ on, kind }: DataScene, standby: HostName): ()
   const rule = `ip saddr ${lab.address(PLACE[other(standby)])} tcp sport ${kind.port} ip length > 60 drop`;
   nft(`table ip broken { chain in { type filter hook input priority 0; ${rule}; }; }`);
   return () => nft("delete table ip broken");
-}
-
-/** Keeps a host's own test write from reaching the virtual address. Returns the repair. */
-export function stallTestWrite({ on, kind }: DataScene, site: HostName): () => void {
-  const nft = (input: string): void => void on.network.lab.run(PLACE[site], "nft", ["-f", "-"], { input });
-  const rule = `iif lo ip daddr ${VIP} tcp dport ${kind.port} drop`;
-  nft(`table ip stalled { chain in { type filter hook input priority 0; ${rule}; }; }`);
-  return () => nft("delete table ip stalled");
 }
 
 /** Ends every process of the host, and resets what its kernel held. Unflushed writes survive, unlike in a power cut. */
@@ -85,43 +75,4 @@ export function setHook(
     writeFileSync(`${file}.new`, how);
     renameSync(`${file}.new`, file);
   }
-}
-
-export interface Strike {
-  readonly step: StepName;
-  readonly leader: Place;
-  /** Starts the switch. */
-  readonly cause: () => Promise<unknown> | undefined;
-  /** Must take effect before its first `await`. */
-  readonly fault: () => Promise<void>;
-}
-
-/** Causes a fault in a step of the next switch. Returns whether the history confirms that it fell into that step. */
-export async function strike(scene: DataScene, { step, leader, cause, fault }: Strike): Promise<boolean> {
-  const connection = await scene.on.connect(leader);
-  let begun: AuditRecord | undefined;
-  let atMs = 0;
-  try {
-    for await (const event of connection.watch({ group: GROUP, since: null }, AbortSignal.timeout(60_000))) {
-      // The fault may take the answer with it.
-      if (event.kind === "started") cause()?.catch(() => {});
-      if (event.kind !== "audit" || event.record.kind !== "step_begun" || event.record.step !== step)
-        continue;
-      const ended = fault();
-      [begun, atMs] = [event.record, Date.now()];
-      await ended;
-      break;
-    }
-  } finally {
-    connection.close();
-  }
-  const { index, epoch } = begun ?? assert.fail(`${step} never began`);
-  await scene.see(
-    "the switch ends",
-    ({ group: { plan } }) => plan !== null && plan.epoch >= (epoch ?? 0) && plan.status !== "running",
-  );
-  const records = await scene.history(index);
-  // A record has the time of the leader's last tick, so a hit may count as a miss, but no miss as a hit.
-  const finished = records.find((one) => one.kind === "step_finished" && one.step === step);
-  return finished === undefined || finished.wallMs > atMs;
 }

@@ -99,8 +99,6 @@ export interface Server {
   fill(bytes: number): Promise<void>;
   /** Resolves when it is next in the middle of that. */
   during(activity: Activity): Promise<void>;
-  /** For a kind that stays read-only while it holds commits. Default: `isWritable`. */
-  isPromoted?(): Promise<boolean>;
   /** These three reject if it does not answer. */
   isWritable(): Promise<boolean>;
   has(id: number): Promise<boolean>;

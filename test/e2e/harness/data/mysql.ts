@@ -130,10 +130,6 @@ class Mysql extends Instance implements Server {
     }).finally(() => connection?.destroy());
   }
 
-  async isPromoted(): Promise<boolean> {
-    return (await this.sql("SHOW REPLICA STATUS")).length === 0;
-  }
-
   async has(id: number): Promise<boolean> {
     return (await this.sql(`SELECT id FROM shop.numbers WHERE id = ${id}`)).length > 0;
   }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { until } from "../../../support/until.js";
 import type { Host } from "../tickets/host.js";
 import type { HostName } from "../tickets/network.js";
-import type { Activity, Defect, ServerPlace } from "./kind.js";
+import type { Defect, ServerPlace } from "./kind.js";
 import { DATA, HOME, OWN, PASSWORD, POSTGRESQL, Postgresql, REQUIRED } from "./postgresql.js";
 import { PORT } from "./postgresql-client.js";
 import { other } from "./scene.js";
@@ -198,12 +198,6 @@ export class PatroniMember extends Postgresql {
     await this.patch({ pause: true });
     await super.impair(defect);
     return () => this.patch({ pause: null });
-  }
-
-  override async during(activity: Activity): Promise<void> {
-    await super.during(activity);
-    // An agent that is frozen now cannot wake the server, which would sleep until after the lease.
-    if (activity === "promotion") this.sql("SELECT pg_reload_conf()").catch(() => {});
   }
 
   control(...words: string[]): Promise<void> {

@@ -14,6 +14,7 @@ import { Deployment, PLACE, PLACES, type Place, THIRD_SITE } from "../tickets/de
 import { HOSTS, type HostName, type TicketsNetwork } from "../tickets/network.js";
 import { GROUP } from "../tickets/scene.js";
 import { clockMs } from "../tickets/watched.js";
+import { heedBarriers } from "./barrier.js";
 import { Disk } from "./disk.js";
 import type { Kind, Server } from "./kind.js";
 import { Writers } from "./writers.js";
@@ -82,6 +83,7 @@ export class DataScene {
     const servers = {} as Record<HostName, Server>;
     const setUp = async (on: Deployment): Promise<void> => {
       const { lab } = on.network;
+      for (const place of PLACES) heedBarriers(on.host(place));
       const addresses = {} as Record<HostName, string>;
       for (const site of sites) addresses[site] = lab.address(PLACE[site]);
       for (const site of sites) {
