@@ -1,7 +1,8 @@
 /**
- * `npm run bench -- data KIND`: whether a database keeps its data through faults. Real witnesses, agents and servers in
- * network namespaces, 10 ms apart, with profile `wan` and a tcp check with `confirm: 300ms`. Numbered rows are written
- * through the virtual address, and inside each site past the gate. Needs root, and what .ci/long installs.
+ * `npm run bench -- data KIND`: how long faults keep a database from taking writes. It plays the cases of the tests in
+ * test/e2e/databases: real witnesses, agents and servers in network namespaces, 10 ms apart, with profile `wan` and a
+ * tcp check with `confirm: 300ms`. Numbered rows are written through the virtual address, and inside each site past the
+ * gate. Needs root, and what .ci/long installs.
  *
  *   --cases WORDS   with commas: the cases whose names start with one, such as sync/; a wrong word lists them
  *   --version NAME  debian (default), newest, or the directory with the server's programs
@@ -10,9 +11,7 @@
  *   --root DIR      deploy another built checkout, or a release such as 0.3.0
  *   --bail          stop at the first case that fails
  *
- * After each case, no acknowledged row may be missing, except after an asynchronous failover whose report and rejoin
- * account for it. Two databases never acknowledge writes at once, and both end equal. The only repair is
- * `rejoin --discard`, except under restore/ and hazard/, which play an administrator's mishaps and their remedies.
+ * A case that loses a row without account, or lets two databases acknowledge at once, fails and gives no figures.
  * Outages are printed and not checked. scale/large needs 10 GB of disk in TMPDIR; POINTSMAN_E2E_MEGABYTES resizes it.
  * The last line is one JSON object. Exit code 1: a case failed. POINTSMAN_E2E_KEEP names a folder for the logs.
  */
@@ -20,13 +19,13 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { readOptions } from "../../sim/command-line.js";
 import { randomState } from "../../src/core/base/random.js";
-import { type Case, casesOf, inapplicableTo, randomCase } from "../e2e/harness/data/cases.js";
+import { type Case, casesOf, inapplicableTo, randomCases } from "../e2e/harness/data/cases.js";
 import { MARIADB, MYSQL } from "../e2e/harness/data/mysql.js";
 import { PATRONI } from "../e2e/harness/data/patroni.js";
-import { type Played, play } from "../e2e/harness/data/play.js";
+import type { Played } from "../e2e/harness/data/play.js";
 import { POSTGRESQL } from "../e2e/harness/data/postgresql.js";
 import { REDIS, VALKEY } from "../e2e/harness/data/redis.js";
-import { DataScene } from "../e2e/harness/data/scene.js";
+import { exitSoon, Stage } from "../e2e/harness/data/stage.js";
 import { netnsAvailable } from "../support/netns.js";
 import { THIS } from "../upgrade/packages.js";
 import { checkout, count, refuse, say } from "./options.js";
@@ -47,9 +46,10 @@ const values = readOptions(import.meta.url, {
 function chosenCases(): Case[] {
   if (values.rounds !== undefined) {
     if (values.cases !== "") refuse("give --cases or --rounds, not both");
-    const random = randomState(count("seed", values.seed), "faults");
-    return Array.from({ length: count("rounds", values.rounds) }, (_, at) =>
-      randomCase(kind, random, at + 1),
+    return randomCases(
+      kind,
+      randomState(count("seed", values.seed), "faults"),
+      count("rounds", values.rounds),
     );
   }
   const all = casesOf(kind);
@@ -78,23 +78,19 @@ const inapplicable = inapplicableTo(kind);
 for (const [name, why] of Object.entries(inapplicable)) say(`${name} does not apply: ${why}`);
 const cases: Record<string, Played> = {};
 const broken: string[] = [];
-let scene: DataScene | null = null;
-for (const [at, { name, setup, act, leader }] of chosen.entries()) {
-  scene ??= await DataScene.create(kind, bin, setup, root);
+const stage = new Stage(kind, bin, root);
+for (const one of chosen) {
   try {
-    cases[name] = await play(scene, act, leader);
-    say(`${name}: ${JSON.stringify(cases[name])}`);
-    if (chosen[at + 1]?.setup === setup) continue;
+    cases[one.name] = await stage.play(one);
+    say(`${one.name}: ${JSON.stringify(cases[one.name])}`);
   } catch (error) {
-    console.error(scene.on.tails(), "\n", error);
-    broken.push(`${name}: ${(error as Error).message}`);
+    console.error(error);
+    broken.push(`${one.name}: ${(error as Error).message}`);
     say(`BROKEN: ${broken.at(-1)}`);
+    if (values.bail) break;
   }
-  await scene.destroy();
-  scene = null;
-  if (values.rounds !== undefined || (values.bail && broken.length > 0)) break;
 }
+await stage.clear();
 console.log(JSON.stringify({ kind: kind.name, bin, root, cases, inapplicable, broken }));
 process.exitCode = broken.length > 0 ? 1 : 0;
-// A broken case may have left a timer or a connection behind.
-setTimeout(() => process.exit(), 2000).unref();
+exitSoon();

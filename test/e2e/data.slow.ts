@@ -1,4 +1,4 @@
-/** The writers and the judge of `npm run bench -- data` notice real harm, done here behind Pointsman's back. */
+/** The writers and the judge of the database cases notice real harm, done here behind Pointsman's back. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { skipWithout } from "../support/programs.js";

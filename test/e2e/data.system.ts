@@ -1,4 +1,4 @@
-/** The guides' paths for PostgreSQL and Redis, on real servers. `npm run bench -- data` plays the other cases. */
+/** The guides' paths for PostgreSQL and Redis, on real servers. The other cases are in the folder databases. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-/** The cases of `npm run bench -- data`, by name. Neighbours with the same `setup` share a deployment. */
+/** The database cases, by name. Neighbours with the same `setup` share a deployment, but each also passes alone. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { nextBelow, type RandomState } from "../../../../src/core/base/random.js";
@@ -144,7 +144,6 @@ const ASYNC_CASES: readonly Case[] = [
   }),
   ...on("hooks", HOOKS, {
     "rollback-after-writes": acts.rollbackAfterWrites,
-    // Without a hook, the route step is too short to hit.
     ...killsIn("route", "announce"),
   }),
 ];
@@ -199,8 +198,12 @@ export function casesOf(kind: Kind): Case[] {
     .sort((one, other) => placeOf(one) - placeOf(other));
 }
 
-/** One random fault with the smallest loss that the kind can keep. Only the agents start databases here. */
-export function randomCase(kind: Kind, random: RandomState, round: number): Case {
+/** Random faults with the smallest loss that the kind can keep. Only the agents start databases here. */
+export function randomCases(kind: Kind, random: RandomState, rounds: number): Case[] {
+  return Array.from({ length: rounds }, (_, at) => randomCase(kind, random, at + 1));
+}
+
+function randomCase(kind: Kind, random: RandomState, round: number): Case {
   const pick = <T>(list: readonly T[]): T => list[nextBelow(random, list.length)] as T;
   const role = pick<keyof Roles>(["primary", "standby"]);
   const [forMs, afterMs] = [nextBelow(random, 2 * acts.LEASE_MS), nextBelow(random, 1000)];
@@ -237,5 +240,5 @@ export function randomCase(kind: Kind, random: RandomState, round: number): Case
     ...IN_FAILOVER,
   };
   const [name, act] = pick(Object.entries(pick([kills, cuts, moves, IN_STEPS])));
-  return { name: `${round}/${name}`, setup: strictest(kind), act, leader: pick(PLACES) };
+  return { name: `round-${round}/${name}`, setup: strictest(kind), act, leader: pick(PLACES) };
 }

@@ -17,7 +17,8 @@ import { assertServesAll } from "./rows.js";
 import { type DataScene, dataAt, type Setup } from "./scene.js";
 
 /** Before each switch, so that the servers have changed pages to write. */
-const LOAD_MS = 20_000;
+const LOAD_MS_MAX = 20_000;
+const LOAD_MS_PER_MEGABYTE = 20;
 const REBUILD_MS = 600_000;
 
 export interface Workload {
@@ -97,15 +98,16 @@ function faultOf({ setup }: DataScene): "site cut off" | "server killed" {
   return setup.lossBytes === null ? "site cut off" : "server killed";
 }
 
-async function phases(scene: DataScene, { rejoined }: Workload): Promise<Record<string, Phase>> {
+async function phases(scene: DataScene, workload: Workload): Promise<Record<string, Phase>> {
+  const loadMs = Math.min(LOAD_MS_MAX, LOAD_MS_PER_MEGABYTE * megabytesOf(workload));
   const { on, writers } = scene;
   const copy = await timed(scene, () => firstCopy(scene));
   await on.lead("c");
   await ready(scene, "a");
-  const undisturbed = await timed(scene, () => sleep(LOAD_MS));
+  const undisturbed = await timed(scene, () => sleep(loadMs));
   const move = await timed(scene, () => scene.beginMove("b").then(() => writers.served("b")));
   const follow = await timed(scene, () => rejoin(scene, "a"));
-  await sleep(LOAD_MS);
+  await sleep(loadMs);
   await ready(scene, "b");
   const log = (): string => readFileSync(on.agent("b").log, "utf8");
   const { length } = log();
@@ -119,7 +121,7 @@ async function phases(scene: DataScene, { rejoined }: Workload): Promise<Record<
   if (isCut) cutOff(scene, "b", false);
   const rebuild = await timed(scene, () => rejoin(scene, "b"));
   await ready(scene, "a");
-  assert.match(log().slice(length), rejoined);
+  assert.match(log().slice(length), workload.rejoined);
   return { copy, undisturbed, move, follow, failover, rebuild };
 }
 

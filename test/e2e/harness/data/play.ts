@@ -93,7 +93,7 @@ export async function settleAndJudge(
 
 /** Gives the last rows time to reach the standby. */
 function finalContents({ servers, sites }: DataScene): Promise<Evidence["contents"]> {
-  const endMs = clockMs() + 10_000;
+  const endMs = clockMs() + 60_000;
   return until("all databases answer", async () => {
     const entries = await Promise.all(sites.map(async (site) => [site, await servers[site].contents()]));
     const contents: Evidence["contents"] = Object.fromEntries(entries);

@@ -154,7 +154,6 @@ const subscriberContinues: Act = async (scene, roles) => {
       await until(
         "the subscriber has the primary's rows",
         async () => (await subscriber.sql(rows)) === (await at(scene, primary).sql(rows)),
-        { timeoutMs: 30_000 },
       );
       writers.run();
     }

@@ -11,7 +11,7 @@ import { GROUP } from "../tickets/scene.js";
 import { switchover } from "./acts.js";
 import { type Case, on as casesOn, SYNC } from "./cases.js";
 import { powerOff, startPointsman } from "./faults.js";
-import type { Act } from "./play.js";
+import { type Act, type Roles, settleAndJudge } from "./play.js";
 import type { Postgresql } from "./postgresql.js";
 import type { DataScene, Servers } from "./scene.js";
 import { rejoinAtOnce } from "./standby-acts.js";
@@ -150,11 +150,25 @@ const adopted: Act = async (scene, roles) => {
   await moved(scene, roles);
 };
 
+/** As after `adopted`. Site b, whose agent knows of TLS only from the hand-made standby, gets that role first. */
+function withBAs(role: keyof Roles, act: Act): Act {
+  return async (scene, roles) => {
+    setTls(scene.on, "a");
+    await scene.on.agent("a").reload();
+    await scene.settle();
+    if (roles[role] === "b") return act(scene, roles);
+    await switchover(scene, roles);
+    await settleAndJudge(scene);
+    await scene.settle();
+    await act(scene, { primary: roles.standby, standby: roles.primary });
+  };
+}
+
 export const TLS_CASES: readonly Case[] = [
   ...casesOn("tls", { ...SYNC, databases: configured }, TLS_ACTS),
   ...casesOn(
     "tls",
     { ...SYNC, databases: handMade },
-    { adopted, "adopted-rewind": rewound, "adopted-copy": copied },
+    { adopted, "adopted-rewind": withBAs("primary", rewound), "adopted-copy": withBAs("standby", copied) },
   ),
 ];

@@ -30,7 +30,7 @@ export async function assertLogRests(scene: DataScene): Promise<void> {
     if (now === last) continue;
     [last, sinceMs] = [now, clockMs()];
     const told = (await scene.history(first)).map(({ message }) => message).join("; ");
-    // The end of the previous case's fault is logged some seconds after the group is ready.
+    // The end of a fault is logged some seconds after the group is ready.
     const leftOver = told.includes("is ready for a failover again") ? 1 : 0;
     assert.ok(
       now - first <= TRAILING_MAX + leftOver,

@@ -1,0 +1,4 @@
+/** MariaDB: random faults in a row. */
+import { testCasesOf } from "./suite.js";
+
+testCasesOf(import.meta.url);

@@ -1,0 +1,4 @@
+/** Patroni: switchovers, failovers and rejoins. */
+import { testCasesOf } from "./suite.js";
+
+testCasesOf(import.meta.url);

@@ -1,0 +1,4 @@
+/** Patroni: restores and full disks. */
+import { testCasesOf } from "./suite.js";
+
+testCasesOf(import.meta.url);

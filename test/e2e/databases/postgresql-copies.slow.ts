@@ -1,0 +1,4 @@
+/** Debian's PostgreSQL: tablespaces, backups, slots, three sites and a large database. */
+import { testCasesOf } from "./suite.js";
+
+testCasesOf(import.meta.url);

@@ -1,0 +1,4 @@
+/** Debian's PostgreSQL: switchovers, failovers and rejoins with asynchronous replication. */
+import { testCasesOf } from "./suite.js";
+
+testCasesOf(import.meta.url);

@@ -1,0 +1,4 @@
+/** Debian's PostgreSQL: restores and full disks. */
+import { testCasesOf } from "./suite.js";
+
+testCasesOf(import.meta.url);
