@@ -5,9 +5,7 @@ import type { Database } from "../../../src/kinds/databases/contract.js";
 import { until } from "../../support/until.js";
 
 export function reported({ database }: { database: Database }): Promise<readonly Branch[]> {
-  return until("it reports a history", async () => (await database.read()).history?.branches, {
-    timeoutMs: 30_000,
-  });
+  return until("it reports a history", async () => (await database.read()).history?.branches);
 }
 
 /** Fails unless the verdict on the fingerprints in `expected` is `isRewritten`. */

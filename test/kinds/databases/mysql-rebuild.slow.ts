@@ -45,6 +45,26 @@ async function impair(site: Site, program: string, pattern: string): Promise<voi
   await site.reopen();
 }
 
+/** Run at each login, it holds a replica that has connected and not yet asked for the log, but only one at a time. */
+const HOLD_REPLICA = `DO IF(EXISTS (SELECT 1 FROM performance_schema.session_account_connect_attrs
+  WHERE processlist_id = CONNECTION_ID() AND attr_name = '_client_role'), IF(GET_LOCK('held', 0), SLEEP(600), 0), 0)`;
+
+paired(
+  "a replica that starts after a purge does not pass for joined before the source has answered",
+  async ({ a, b }) => {
+    await outrun(a, b);
+    await a.sql(`SET GLOBAL init_connect = "${HOLD_REPLICA}"`);
+    const holdOnlyFirst = async (): Promise<void> => {
+      await until("the replica is held", async () => `${await a.sql("SELECT IS_FREE_LOCK('held')")}` === "0");
+      await a.sql("SET GLOBAL init_connect = ''");
+    };
+    const [message] = await Promise.all([b.must(rejoinJob(a)), holdOnlyFirst()]);
+    assert.match(message, /after a copy/);
+    await b.equals(a);
+  },
+  ["mysql"],
+);
+
 paired("the old database and the logs outlast interrupted copies", async ({ a, b }) => {
   await outrun(a, b);
   const logs = "logs/slow host-slow.log error.log.1.gz";

@@ -87,7 +87,7 @@ export class Site extends Instance {
       const facts = await this.database.read();
       return holds(facts) ? facts : assert.fail(JSON.stringify(facts));
     };
-    return until(`${this.id} reads ${holds}`, look, { timeoutMs: 20_000 });
+    return until(`${this.id} reads ${holds}`, look);
   }
 
   /** What the core would remember. */
@@ -150,9 +150,7 @@ export class Site extends Instance {
   async equals(source: Site): Promise<void> {
     await this.receives(source);
     await this.reads(({ applyMs, problem }) => applyMs === 0 && problem === undefined);
-    await until("equal tables", async () => (await this.checksums()) === (await source.checksums()), {
-      timeoutMs: 20_000,
-    });
+    await until("equal tables", async () => (await this.checksums()) === (await source.checksums()));
   }
 
   async checksums(): Promise<string> {

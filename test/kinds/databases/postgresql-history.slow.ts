@@ -144,9 +144,7 @@ for (const [version, bin] of Object.entries(BINS)) {
       const recover = `${bin}/postgres --single -D "$0" -c archive_mode=on -c archive_command=false postgres </dev/null`;
       await whileStopped(a, `${RESTORE}; rm "$0/standby.signal"; ${recover}`);
       await a.must({ ...RESUME, abandons });
-      await until("it is unfit", async () => (await b.database.read()).problem?.includes("overwritten"), {
-        timeoutMs: 30_000,
-      });
+      await until("it is unfit", async () => (await b.database.read()).problem?.includes("overwritten"));
       assert.match((await b.attempt(rejoinJob(a))).message, /cannot be counted/);
     },
   );

@@ -37,9 +37,7 @@ async function consume(t: TestContext, site: Site, slot: string, isLogical: bool
 }
 
 async function upkeep(site: Site): Promise<string> {
-  await until("a reading asks for upkeep", async () => (await site.database.read()).needsUpkeep, {
-    timeoutMs: 30_000,
-  });
+  await until("a reading asks for upkeep", async () => (await site.database.read()).needsUpkeep);
   const message = await site.must({ kind: "upkeep" });
   assert.equal(await site.must({ kind: "upkeep" }), "nothing was due");
   return message;

@@ -133,9 +133,7 @@ export class Site {
 
   async equals(other: Site): Promise<void> {
     const rows = "SELECT count(*), sum(n) FROM t";
-    await until("equal tables", async () => (await this.sql(rows)) === (await other.sql(rows)), {
-      timeoutMs: 30_000,
-    });
+    await until("equal tables", async () => (await this.sql(rows)) === (await other.sql(rows)));
   }
 
   sql(...statements: string[]): Promise<string> {

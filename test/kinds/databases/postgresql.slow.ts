@@ -10,7 +10,8 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { getPriority, setPriority } from "node:os";
+import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
 import { until } from "../../support/until.js";
 import { asPostgres, exec, preparePrimary, rejoinJob, type Site } from "./postgresql.fixture.js";
 import {
@@ -474,16 +475,21 @@ paired("segments that were allocated in advance do not make the log unreadable",
 });
 
 alone("a server that the agent starts has neither its priority nor its OOM score", async ({ a }, t) => {
-  const [priority, score] = [getPriority(), readFileSync("/proc/self/oom_score_adj")];
+  const [priority, score] = [os.getPriority(), readFileSync("/proc/self/oom_score_adj")];
+  // Few hosts let a test raise its priority. If it only seems raised, the server ends up lower by as much.
+  const raised = t.mock.method(os, "getPriority", () => -1);
+  syncBuiltinESMExports();
   t.after(() => {
-    setPriority(priority);
+    raised.mock.restore();
+    syncBuiltinESMExports();
     writeFileSync("/proc/self/oom_score_adj", score);
   });
-  setPriority(-1);
   writeFileSync("/proc/self/oom_score_adj", "7");
   await a.must(STOP);
   await a.must(RESUME);
-  assert.deepEqual([getPriority(a.pid), readFileSync(`/proc/${a.pid}/oom_score_adj`, "utf8")], [0, "0\n"]);
+  raised.mock.restore();
+  assert.equal(os.getPriority(a.pid), Math.min(priority + 1, os.constants.priority.PRIORITY_LOW));
+  assert.equal(readFileSync(`/proc/${a.pid}/oom_score_adj`, "utf8"), "0\n");
 });
 
 paired(

@@ -250,8 +250,8 @@ const CASES: Record<string, (a: Site, b: Site, t: TestContext) => Promise<void>>
     const why = (): Promise<string | null> => a.database.whyNoWrites(false);
     await a.call("CONFIG SET busy-reply-threshold 7000");
     const script = a.call("EVAL while(1)do\tend 0").catch(() => {});
-    await until("it is silent", async () => (await why())?.includes("no answer"), { timeoutMs: 20_000 });
-    await until("it says that it is busy", async () => (await why()) === null, { timeoutMs: 20_000 });
+    await until("it is silent", async () => (await why())?.includes("no answer"));
+    await until("it says that it is busy", async () => (await why()) === null);
     await a.call("SCRIPT KILL");
     await script;
   },
