@@ -13,7 +13,7 @@ import { select } from "./selection.js";
 
 /** A case that takes longer hangs, and must leave the others their time. */
 const CASE_MS_MAX = (PLAYS_ALL ? 15 : 8) * 60_000;
-/** The size for `scale/large`, at which a copy still takes long enough to show its progress. */
+/** The size for `scale/large`, unless everything is played. */
 const MEGABYTES = 256;
 
 /** `url`: that of the calling file, whose name says which server plays which part. */

@@ -16,13 +16,27 @@ export function cutOff({ on: { network } }: DataScene, site: HostName, isCut: bo
 }
 
 /** Drops what a standby's database receives from the primary's. Checks and agents still pass. Returns the repair. */
-export function breakReplication({ on, kind }: DataScene, standby: HostName): () => void {
+export function breakReplication(scene: DataScene, standby: HostName): () => void {
+  // A handshake has no payload, so it is shorter.
+  return dropFromPrimary(scene, standby, "broken", "ip length > 60");
+}
+
+/** Lets a standby receive at most 8 MB a second from the primary's database. Returns the repair. */
+export function throttleReplication(scene: DataScene, standby: HostName): () => void {
+  return dropFromPrimary(scene, standby, "throttled", "ip length > 1000 limit rate over 8 mbytes/second");
+}
+
+function dropFromPrimary(
+  { on, kind }: DataScene,
+  standby: HostName,
+  table: string,
+  which: string,
+): () => void {
   const { lab } = on.network;
   const nft = (input: string): void => void lab.run(PLACE[standby], "nft", ["-f", "-"], { input });
-  // A handshake has no payload, so it is shorter.
-  const rule = `ip saddr ${lab.address(PLACE[other(standby)])} tcp sport ${kind.port} ip length > 60 drop`;
-  nft(`table ip broken { chain in { type filter hook input priority 0; ${rule}; }; }`);
-  return () => nft("delete table ip broken");
+  const rule = `ip saddr ${lab.address(PLACE[other(standby)])} tcp sport ${kind.port} ${which} drop`;
+  nft(`table ip ${table} { chain in { type filter hook input priority 0; ${rule}; }; }`);
+  return () => nft(`delete table ip ${table}`);
 }
 
 /** Ends every process of the host, and resets what its kernel held. Unflushed writes survive, unlike in a power cut. */

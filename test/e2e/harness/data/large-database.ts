@@ -10,7 +10,7 @@ import { until } from "../../../support/until.js";
 import type { HostName } from "../tickets/network.js";
 import { clockMs } from "../tickets/watched.js";
 import { type Case, on as casesOn } from "./cases.js";
-import { cutOff } from "./faults.js";
+import { cutOff, throttleReplication } from "./faults.js";
 import { outageMs } from "./judge.js";
 import type { Server } from "./kind.js";
 import { assertServesAll } from "./rows.js";
@@ -19,6 +19,7 @@ import { type DataScene, dataAt, type Setup } from "./scene.js";
 /** Before each switch, so that the servers have changed pages to write. */
 const LOAD_MS_MAX = 20_000;
 const LOAD_MS_PER_MEGABYTE = 20;
+const SMALL_MEGABYTES = 1024;
 const REBUILD_MS = 600_000;
 
 export interface Workload {
@@ -55,20 +56,17 @@ async function timed({ writers }: DataScene, work: () => Promise<unknown>): Prom
   return { tookMs: Math.round(clockMs() - fromMs), gapMs: outageMs(writers.acks, fromMs) };
 }
 
-/** Waits until the site could take over, and returns the progress that it has reported meanwhile. */
-async function rejoin(scene: DataScene, site: HostName): Promise<string[]> {
-  const progress = new Set<string>();
+/** Waits until the site could take over. */
+async function rejoin(scene: DataScene, site: HostName): Promise<void> {
   const { facts } = await until(
     `${site} is a fit standby`,
     async () => {
       const data = dataAt(await scene.report(), site);
-      if (data?.facts?.progress !== undefined) progress.add(data.facts.progress);
       return (data?.facts?.diverged?.isWaiting || (data?.facts?.following && data.unfit === null)) && data;
     },
     { everyMs: 250, timeoutMs: REBUILD_MS },
   );
   assert.ok(!facts?.diverged?.isWaiting, `${site} waits for a person: ${JSON.stringify(facts?.diverged)}`);
-  return [...progress];
 }
 
 /** `settle` waits for the very latest row, which an asynchronous standby under load may never have. */
@@ -81,13 +79,22 @@ async function ready(scene: DataScene, primary: HostName): Promise<void> {
   );
 }
 
-async function firstCopy(scene: DataScene): Promise<void> {
+/** A small copy could end before anybody has looked, so it is slowed down until its progress has been seen. */
+async function firstCopy(scene: DataScene, isSmall: boolean): Promise<void> {
+  const repair = isSmall ? throttleReplication(scene, "b") : null;
+  const seen = new Set<string>();
+  const hasAdvanced = async (): Promise<boolean> => {
+    const progress = dataAt(await scene.report(), "b")?.facts?.progress;
+    if (progress?.startsWith("copying: ")) seen.add(progress);
+    return seen.size > 1;
+  };
   const isShown = async (): Promise<boolean> => /copying: .+ of /.test(await scene.pointsman("status"));
-  const [progress] = await Promise.all([
-    rejoin(scene, "b"),
+  await Promise.all([
+    until("the copy reports its progress", hasAdvanced, { everyMs: 250 }),
     until("status shows the copy", isShown, { everyMs: 500 }),
   ]);
-  assert.ok(progress.filter((text) => text.startsWith("copying: ")).length > 1, `no progress: ${progress}`);
+  repair?.();
+  await rejoin(scene, "b");
 }
 
 /**
@@ -101,7 +108,7 @@ function faultOf({ setup }: DataScene): "site cut off" | "server killed" {
 async function phases(scene: DataScene, workload: Workload): Promise<Record<string, Phase>> {
   const loadMs = Math.min(LOAD_MS_MAX, LOAD_MS_PER_MEGABYTE * megabytesOf(workload));
   const { on, writers } = scene;
-  const copy = await timed(scene, () => firstCopy(scene));
+  const copy = await timed(scene, () => firstCopy(scene, megabytesOf(workload) < SMALL_MEGABYTES));
   await on.lead("c");
   await ready(scene, "a");
   const undisturbed = await timed(scene, () => sleep(loadMs));
