@@ -10,7 +10,7 @@ import { REDIS, VALKEY } from "../harness/data/redis.js";
 type Parts = Readonly<Record<string, readonly string[]>>;
 
 export interface TestedServer {
-  /** Its files are `<name>-<part>.slow.ts`, and `<name>-rounds.slow.ts` if it plays random rounds. */
+  /** Its files are named `<name>-<part>`. The random rounds are a further part, `rounds`. */
   readonly name: string;
   readonly kind: Kind;
   /** A key of the kind's `versions`. */

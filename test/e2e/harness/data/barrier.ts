@@ -1,5 +1,5 @@
 /**
- * Holds a witness or an agent at a line of its log, so that a fault falls into a step however short that is, and however
+ * Holds a witness or an agent at a line of its log, so that a fault falls into a step, however short the step or
  * busy the machine. The process does nothing more until the barrier is lifted: see barrier-preload.ts.
  */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Plays cases one after another, for the tests and for the benchmark. Neighbours with the same `setup` share a scene. */
+/** Plays cases in turn, for the tests and for the benchmark. Neighbours with the same `setup` share a scene. */
 import type { Case } from "./cases.js";
 import type { Kind } from "./kind.js";
 import { type Played, play } from "./play.js";
