@@ -27,6 +27,11 @@ test("the gate's files are played again only if the full scale lengthens them, a
   assert.ok(viaHelper.length > 0 && viaHelper.every((file) => names.includes(`test/${file}`)));
 });
 
+test("the tests that force a MySQL rejoin after a purge and a restored primary's missed reading are always played", () => {
+  for (const file of ["kinds/databases/mysql-rebuild.slow.ts", "sim/data-restores.system.ts"])
+    assert.ok(names.includes(`test/${file}`), file);
+});
+
 test("every program that a job starts is listed", () => {
   for (const { command } of jobs.filter(({ command }) => command[1] === "dist/test/launch.js"))
     assert.ok(

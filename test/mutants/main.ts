@@ -46,7 +46,7 @@ const options = readOptions(import.meta.url, {
 });
 
 const budget: Budget = options.sample
-  ? { runs: 60, seconds: 30, enough: 1 }
+  ? { runs: 300, seconds: 120, enough: 1 }
   : { runs: Number(options.seeds), seconds: Number(options.seconds), enough: Number(options.enough) };
 
 const keepsResults = options.resume || options.recheck;
