@@ -14,6 +14,7 @@ import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { AdminClient } from "../../src/index.js";
 import { temporaryDirectory } from "../support/directories.js";
+import { claimDemoPorts } from "../support/ports.js";
 import { skipWithout } from "../support/programs.js";
 import { until } from "../support/until.js";
 import { pack } from "../upgrade/packages.js";
@@ -117,6 +118,7 @@ async function expectSeenInPage(dashboard: string, service: number): Promise<voi
 
 it("an installed package brings up the demo, shows a killed service in its dashboard, and ends on Ctrl-C", async (test) => {
   if (skipped(test)) return;
+  await claimDemoPorts(test);
   const demo: ChildProcess = spawn(command, ["demo"], { cwd: directory, stdio: ["ignore", "pipe", "pipe"] });
   let printed = "";
   for (const stream of [demo.stdout, demo.stderr])

@@ -2,10 +2,12 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
+import { claimDemoPorts } from "../../support/ports.js";
 import { until } from "../../support/until.js";
 import { startDemo } from "./fixture.js";
 
 test("an interrupted demo stops waiting for its script, and leaves nothing behind", async (t) => {
+  await claimDemoPorts(t);
   const demo = startDemo(t);
   await until("the script has begun", () => demo.stdout().includes("1 of 5"));
   demo.child.kill("SIGINT");

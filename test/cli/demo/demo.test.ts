@@ -5,10 +5,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Lab } from "../../../src/cli/demo/lab.js";
 import { scratchDirectory } from "../../support/directories.js";
+import { claimDemoPorts } from "../../support/ports.js";
 import { start } from "../command.js";
 import { startDemo } from "./fixture.js";
 
 test("the script fails over, finishes a switchover whose leader is killed, and leaves nothing behind", async (t) => {
+  await claimDemoPorts(t);
   const { done, directory } = startDemo(t);
   const { exit, stdout, stderr } = await done;
   assert.equal(exit, 0, stdout + stderr);
