@@ -7,14 +7,13 @@ import { until } from "../support/until.js";
 import { withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
 import { WITNESSES } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
-import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
+import { skipTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
-
-const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
+import { withAgents } from "./harness/with-agents.js";
 
 test("a member is revoked only by force, and `tls check` then names it", () =>
-  withCluster({ machines, embeddedDns: true, tls: true }, async (cluster) => {
+  withCluster({ machines: ON_LOOPBACK, embeddedDns: true, tls: true }, async (cluster) => {
     const leader = await cluster.leader();
     await cluster.settled(leader, "a");
     const name = `witness/${WITNESSES.find((id) => id !== leader)}`;
@@ -47,10 +46,9 @@ test("a member is revoked only by force, and `tls check` then names it", () =>
 test("a cluster without TLS on a network is founded, says so loudly, and takes a replacement", {
   skip: skipTickets(),
 }, async () => {
-  const scene = await TicketsScene.create(TEST_OPTIONS);
-  const { cluster } = scene;
-  const address = ["--address", cluster.place("w-a").admin];
-  try {
+  await withAgents(TEST_OPTIONS, async (scene) => {
+    const { cluster } = scene;
+    const address = ["--address", cluster.place("w-a").admin];
     await scene.calm();
     assert.ok(
       (await cluster.logLines("w-a")).some(({ level, code }) => level === "error" && code === "no_tls"),
@@ -62,7 +60,5 @@ test("a cluster without TLS on a network is founded, says so loudly, and takes a
     await cluster.startWitness("w-c");
     const { exit, stderr } = await command(["members", "replace", "w-c", "--force", "--wait", ...address]);
     assert.equal(exit, 0, stderr);
-  } finally {
-    await scene.destroy();
-  }
+  });
 });

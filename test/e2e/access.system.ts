@@ -7,12 +7,10 @@ import { until } from "../support/until.js";
 import { withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
 import { WITNESSES } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
-
-const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 test("a follower holds callers to their roles, and a revocation outlasts the restart of all witnesses", () =>
-  withCluster({ machines, embeddedDns: true, tls: true }, async (cluster) => {
+  withCluster({ machines: ON_LOOPBACK, embeddedDns: true, tls: true }, async (cluster) => {
     const leader = await cluster.leader();
     await cluster.settled(leader, "a");
     const follower = WITNESSES.find((id) => id !== leader) ?? "";

@@ -8,7 +8,7 @@ import { until } from "../support/until.js";
 import { type Cluster, withCluster } from "./harness/cluster.js";
 import { command, type Ended } from "./harness/command.js";
 import { GROUP, WITNESSES } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 const ROUNDS = 2;
 const ROUNDS_MAX = 10;
@@ -45,8 +45,7 @@ async function loseLeaderWithWrite(cluster: Cluster, reason: string): Promise<En
 test("a write whose leader is killed with it ends with its true outcome, and is applied once", {
   timeout: 600_000,
 }, async (t) => {
-  const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
-  await withCluster({ machines, embeddedDns: true }, async (cluster) => {
+  await withCluster({ machines: ON_LOOPBACK, embeddedDns: true }, async (cluster) => {
     let struck = 0;
     for (let round = 1; struck < ROUNDS && round <= ROUNDS_MAX; round++) {
       const reason = `round ${round} of the lost leader`;

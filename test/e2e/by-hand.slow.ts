@@ -18,14 +18,13 @@ test("an operator restores the service, and two hosts never serve at once", {
   const { cluster, network } = scene;
 
   async function pointsman(verb: string, ...words: string[]): Promise<void> {
-    const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
     const { exit, stdout, stderr } = await command([
       verb,
       GROUP,
       ...words,
       "--patience",
       "60s",
-      ...addresses,
+      ...cluster.addressWords,
     ]);
     assert.equal(exit, 0, stdout + stderr);
   }

@@ -14,7 +14,7 @@ import { until } from "../support/until.js";
 import { withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
 import { ZONE } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 /** The shop is closed for 2 s on the way to b, or until the way back if the file `broken` is there. */
 const PROMOTE = `cd "$0"; if [ "$POINTSMAN_TO" = b ]; then touch closed; sleep 2; [ -e broken ] && exit 0; fi; rm -f closed`;
@@ -41,7 +41,7 @@ test("what clients see is measured, reported, and reported without a leader", as
     route: [{ embedded: ZONE }],
   };
   const options = {
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     groups: { shop },
     startServices: false,
     extra: {

@@ -18,7 +18,7 @@ import { COMMAND, withCluster } from "./harness/cluster.js";
 import { command, type Ended } from "./harness/command.js";
 import { config, edited } from "./harness/config-file.js";
 import { ADDRESS, GROUP, WITNESSES } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 const ZONE = "servers.test";
 const NAME = `www.${ZONE}`;
@@ -45,7 +45,7 @@ test("the configuration is changed while the cluster runs", {
     key: { name, algorithm, secretEnv: SECRET },
   };
   const options = {
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     groups: { [GROUP]: { holdDown: "0s", stability: "300ms", route: [{ rfc2136 }] } },
     names: { [GROUP]: NAME },
     environment: { [SECRET]: secret.toString("base64") },
@@ -219,10 +219,7 @@ test("the configuration is changed while the cluster runs", {
       );
       await cluster.stop("w-c");
       cluster.startProgram("w-c", machine, [COMMAND, "run", "--local", own, "--data", data]);
-      await until("w-c leads", async () => {
-        await cluster.ask("w-a", { kind: "transfer", to: "w-c" as never });
-        return (await cluster.leader()) === "w-c";
-      });
+      await cluster.lead("w-c");
       await cluster.kill("a/web");
       const { plan } = await cluster.settled("w-c", "b");
       assert.equal(plan?.steps.find(({ step }) => step === "route")?.by, "w-c");

@@ -9,7 +9,7 @@ import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
 import { Cluster } from "./harness/cluster.js";
 import { GROUP, type WitnessName } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 /** As in the document of the tests. */
 const ELECTION_MS = 1000;
@@ -23,7 +23,7 @@ test("the disk of a witness stands still under load, first the leader's, then a 
   const disk = mountFrozenDisk(t);
   if (disk === null) return;
   const cluster = await Cluster.start({
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     embeddedDns: true,
     dataOf: { [STALLED]: `${disk.path}/data` },
   });
@@ -48,7 +48,7 @@ async function play(t: TestContext, cluster: Cluster, disk: FrozenDisk): Promise
     "an idle follower's disk stands still: the group is not ready until it writes again",
     async () => {
       const readiness = async () => (await cluster.status("w-b")).groups[0]?.readiness;
-      await lead(cluster, "w-b");
+      await cluster.lead("w-b");
       await until("the group is ready", async () => (await readiness())?.state === "ready");
       disk.freeze();
       await until("readiness names the disk", async () =>
@@ -60,7 +60,7 @@ async function play(t: TestContext, cluster: Cluster, disk: FrozenDisk): Promise
   );
 
   await act(t, "the leader's disk stands still: another one leads, and the group goes on", async () => {
-    await lead(cluster, STALLED);
+    await cluster.lead(STALLED);
     const lines = (await cluster.logLines(STALLED)).length;
     disk.freeze();
     // The first write that hangs; what becomes of it is for the next leader to say.
@@ -80,7 +80,7 @@ async function play(t: TestContext, cluster: Cluster, disk: FrozenDisk): Promise
 
   await act(t, "a follower's disk stands still: writes go on, and it stands out in the status", async () => {
     const leader = "w-b";
-    await lead(cluster, leader);
+    await cluster.lead(leader);
     const lines = (await cluster.logLines(STALLED)).length;
     disk.freeze();
     await accepted(cluster, leader, "while the disk of a follower stands still");
@@ -102,14 +102,6 @@ async function play(t: TestContext, cluster: Cluster, disk: FrozenDisk): Promise
       );
       return gone !== undefined && gone.silentMs !== null && gone.slowMs === null;
     });
-  });
-}
-
-/** Makes a witness the leader. */
-async function lead(cluster: Cluster, id: WitnessName): Promise<void> {
-  await until(`${id} leads`, async () => {
-    const answer = await cluster.ask("w-b", { kind: "transfer", to: id as never });
-    return answer.kind === "accepted" && (await cluster.leader()) === id;
   });
 }
 

@@ -7,7 +7,7 @@ import { withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
 import { ADDRESS, GROUP, NAME, ZONE } from "./harness/document.js";
 import { startWebhookReceiver } from "./harness/listeners.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 test("a forced failover skips the drain and a lost name server, and a failover that cannot route pages", {
   skip: skipNameServer("bind"),
@@ -30,20 +30,19 @@ test("a forced failover skips the drain and a lost name server, and a failover t
     retry: { limit: 2, backoff: "100ms" },
   };
   const options = {
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     groups: { [GROUP]: group },
     environment: { KEY: primary.key.secret.toString("base64") },
     extra: { notify: { pager: { webhook: pager.url, events: "switch_blocked", gather: "100ms" } } },
   };
   await withCluster(options, async (cluster) => {
     const run = async (verb: string, ...words: string[]): Promise<string> => {
-      const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
       const { exit, stdout, stderr } = await command([
         verb,
         GROUP,
         ...words,
         ...(verb === "plan" ? [] : ["--patience", "60s"]),
-        ...addresses,
+        ...cluster.addressWords,
       ]);
       assert.equal(exit, 0, stdout + stderr);
       return stdout;
@@ -89,26 +88,28 @@ test("abort refuses to take a forced failover back to the dead site", async () =
     fence: { exec: ["/bin/false"] },
     steps: { fence: { limit: 100 } },
   };
-  const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
-  await withCluster({ machines, embeddedDns: true, groups: { [GROUP]: group } }, async (cluster) => {
-    const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
-    const run = (verb: string, ...words: string[]) => command([verb, GROUP, ...words, ...addresses]);
-    const untilAccepted = (verb: string, ...words: string[]) =>
-      until(`${verb} is accepted`, async () => (await run(verb, ...words)).exit === 0);
-    await untilAccepted("approve", "--to", "a");
-    await cluster.settled("w-c", "a");
-    await cluster.kill("a/web");
-    await untilAccepted("switchover", "--to", "b", "--primary-down");
-    await until("the fence has begun", async () => {
-      const { plan } = await cluster.group(await cluster.leader(), GROUP);
-      return plan?.steps.some(({ step, attempt }) => step === "fence" && attempt > 0) === true;
-    });
-    const { exit, stderr } = await run("abort");
-    assert.notEqual(exit, 0);
-    assert.match(stderr, /cannot go back to site a, which has not recovered/);
+  await withCluster(
+    { machines: ON_LOOPBACK, embeddedDns: true, groups: { [GROUP]: group } },
+    async (cluster) => {
+      const run = (verb: string, ...words: string[]) =>
+        command([verb, GROUP, ...words, ...cluster.addressWords]);
+      const untilAccepted = (verb: string, ...words: string[]) =>
+        until(`${verb} is accepted`, async () => (await run(verb, ...words)).exit === 0);
+      await untilAccepted("approve", "--to", "a");
+      await cluster.settled("w-c", "a");
+      await cluster.kill("a/web");
+      await untilAccepted("switchover", "--to", "b", "--primary-down");
+      await until("the fence has begun", async () => {
+        const { plan } = await cluster.group(await cluster.leader(), GROUP);
+        return plan?.steps.some(({ step, attempt }) => step === "fence" && attempt > 0) === true;
+      });
+      const { exit, stderr } = await run("abort");
+      assert.notEqual(exit, 0);
+      assert.match(stderr, /cannot go back to site a, which has not recovered/);
 
-    await cluster.startService("a/web");
-    await untilAccepted("abort");
-    assert.equal((await cluster.settled("w-c", "a")).plan?.kind, "rollback");
-  });
+      await cluster.startService("a/web");
+      await untilAccepted("abort");
+      assert.equal((await cluster.settled("w-c", "a")).plan?.kind, "rollback");
+    },
+  );
 });

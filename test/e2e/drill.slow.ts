@@ -15,7 +15,7 @@ import { until } from "../support/until.js";
 import { withCluster } from "./harness/cluster.js";
 import { type CommandOptions, command, type Ended } from "./harness/command.js";
 import { type Section, ZONE } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 /** Takes 300 ms, and longer while the file `GROUP-TO.hold` is there; fails while `GROUP-TO.fail` is. */
 const PROMOTE = `#!/bin/sh
@@ -71,7 +71,7 @@ test("a drill moves there and back, and says where the group stands when it cann
     };
   };
   const options = {
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     groups: Object.fromEntries(GROUPS.map((name) => [name, groupOf(name)])),
     startServices: false,
     // Commands start all the time, on a machine that may have two cores.
@@ -83,11 +83,21 @@ test("a drill moves there and back, and says where the group stands when it cann
   };
   await withCluster(options, async (cluster) => {
     const client = new AdminClient({ address: cluster.adminAddresses, by: "bob" });
-    const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
     /** After a stall of the machine, site b is briefly not stable; a drill that is refused for that is repeated. */
     const drill = (group: string, words: readonly string[] = [], more: CommandOptions = {}): Promise<Ended> =>
       until(`the drill of ${group} begins`, async () => {
-        const all = ["drill", group, "--to", "b", "--by", "ann", "--patience", "60s", ...words, ...addresses];
+        const all = [
+          "drill",
+          group,
+          "--to",
+          "b",
+          "--by",
+          "ann",
+          "--patience",
+          "60s",
+          ...words,
+          ...cluster.addressWords,
+        ];
         const ended = await command(all, more);
         return !/did not begin.*(neither up nor down|has been up for)/s.test(ended.stderr) && ended;
       });

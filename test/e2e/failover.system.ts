@@ -6,9 +6,9 @@
 import { test } from "node:test";
 import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
-import { GROUP } from "./harness/document.js";
+import { GROUP, SERVICES, type SiteName, type WitnessName } from "./harness/document.js";
 import { expectAt, withFirstPrimary } from "./harness/failover-scene.js";
-import { lead, PLACE, skipSites } from "./harness/sites.js";
+import { PLACE, skipSites } from "./harness/sites.js";
 
 test("three witnesses, two sites of three services, and a BIND", {
   skip: skipSites("bind"),
@@ -16,55 +16,31 @@ test("three witnesses, two sites of three services, and a BIND", {
 }, async (t) => {
   await withFirstPrimary("bind", async (scene) => {
     const { cluster, lab } = scene;
-    // A silence that ends before it counts as down is taken for packet loss, which would slow the later failover.
-    const standbySeenDown = () =>
-      until("the other end of the cut sees the standby down", async () => {
-        const record = (await cluster.status("w-c")).witnesses.find(({ witness }) => witness === "w-a");
-        const seen = Object.entries(record?.observations ?? {});
-        return (
-          seen.filter(([target, { opinion }]) => target.startsWith(`${GROUP}/b/`) && opinion === "down")
-            .length === 3
+    /** Waits until the tie-breaker knows that a witness sees all three services of a site down. */
+    const seesDown = (id: WitnessName, site: SiteName) =>
+      until(`${id} sees site ${site} down`, async () => {
+        const record = (await cluster.status("w-c")).witnesses.find(({ witness }) => witness === id);
+        const down = Object.entries(record?.observations ?? {}).filter(
+          ([target, { opinion }]) => target.startsWith(`${GROUP}/${site}/`) && opinion === "down",
         );
+        return down.length === SERVICES.length;
       });
 
-    await act(
-      t,
-      "one witness is cut from the primary site, where the leader is: it is outvoted",
-      async () => {
-        await lead(scene, "w-a");
+    for (const [leader, where] of [
+      ["w-a", "where the leader is"],
+      ["w-c", "and the leader hears it"],
+    ] as const)
+      await act(t, `one witness is cut from the primary site, ${where}: it is outvoted`, async () => {
+        await cluster.lead(leader);
         lab.cutBoth(PLACE.a, PLACE.b);
-        await until("what the cut witness sees reaches the leader through the tie-breaker", async () => {
-          const record = (await cluster.status("w-c")).witnesses.find(({ witness }) => witness === "w-b");
-          return Object.entries(record?.observations ?? {}).some(
-            ([target, { opinion }]) => target.startsWith(`${GROUP}/a/`) && opinion === "down",
-          );
-        });
-        await standbySeenDown();
+        await seesDown("w-b", "a");
+        // A silence that ends before it counts as down is taken for packet loss, which would slow the later failover.
+        await seesDown("w-a", "b");
         await expectAt(scene, "a", 1);
         lab.heal();
         await cluster.leader();
         await cluster.calm("w-c");
-      },
-    );
-
-    await act(
-      t,
-      "one witness is cut from the primary site, and the leader hears it: it is outvoted",
-      async () => {
-        await lead(scene, "w-c");
-        lab.cutBoth(PLACE.a, PLACE.b);
-        await until("the cut witness sees the primary down", async () => {
-          const record = (await cluster.status("w-c")).witnesses.find(({ witness }) => witness === "w-b");
-          return Object.entries(record?.observations ?? {}).some(
-            ([target, { opinion }]) => target.startsWith(`${GROUP}/a/`) && opinion === "down",
-          );
-        });
-        await standbySeenDown();
-        await expectAt(scene, "a", 1);
-        lab.heal();
-        await cluster.calm("w-c");
-      },
-    );
+      });
 
     await act(t, "one of three services of the primary is killed: dig shows the standby", async () => {
       await cluster.kill("a/api");

@@ -26,7 +26,7 @@ import { act } from "./harness/act.js";
 import { Cluster, COMMAND } from "./harness/cluster.js";
 import { ADDRESS, GROUP, NAME, type Section, WITNESSES, ZONE } from "./harness/document.js";
 import { startWebhookReceiver, type WebhookReceiver } from "./harness/listeners.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 /** Zone at the real name server; the embedded ones have ZONE. */
 const UPDATED = "servers.test";
@@ -68,7 +68,7 @@ async function start(t: TestContext): Promise<{ cluster: Cluster; around: Surrou
   const embedded = { route: [{ embedded: ZONE }] };
   const endless = `trap '' TERM; : ${around.endless}; while :; do sleep 1; done`;
   const cluster = await Cluster.start({
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     embeddedDns: true,
     // Thirty targets: a calmer pace, or the probes alone would keep two cores busy.
     extra: { probes: { interval: "600ms", timeout: "500ms" } },
@@ -392,10 +392,9 @@ async function killAll(cluster: Cluster): Promise<void> {
     assert.equal(state.ticket.site, "a");
   }
   // The same through the command line, as a person would look.
-  const addresses = cluster.adminAddresses.flatMap((address) => ["--address", address]);
   const text = execFileSync(
     process.execPath,
-    [COMMAND, "history", "--json", "--limit", "1000", ...addresses],
+    [COMMAND, "history", "--json", "--limit", "1000", ...cluster.addressWords],
     {
       encoding: "utf8",
     },

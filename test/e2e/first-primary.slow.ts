@@ -14,8 +14,9 @@ import { command } from "./harness/command.js";
 import { ADDRESS, GROUP, type Section } from "./harness/document.js";
 import { LOOPBACK } from "./harness/machine.js";
 import { HOST, VIP } from "./harness/tickets/network.js";
-import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { type SceneOptions, skipTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
+import { withAgents } from "./harness/with-agents.js";
 
 const options = { skip: skipNameServer("bind"), timeout: 180_000 };
 
@@ -122,21 +123,16 @@ test("where the name has the addresses of both sites, a person chooses", options
 });
 
 test("the first primary is the site whose host has the address", { skip: skipTickets() }, async () => {
-  const scene = await TicketsScene.create({
+  const setup: SceneOptions = {
     ...TEST_OPTIONS,
     group: {},
     hooks: {},
     prepare: ({ lab }) => void lab.run(HOST.b, "ip", ["addr", "add", `${VIP}/24`, "dev", "lan0"]),
-  });
-  try {
+  };
+  await withAgents(setup, async (scene) => {
     assert.equal(await scene.calm(), "b");
     const decisions = (await scene.history()).filter(({ kind }) => kind === "decision");
     assert.match(decisions[0]?.message ?? "", /the host of agent b has [\d.]+ on lan0/);
     assert.equal(decisions.length, 1, "nothing was moved");
-  } catch (error) {
-    process.stderr.write(`${scene.agentTails()}\n${await scene.cluster.tails()}\n`);
-    throw error;
-  } finally {
-    await scene.destroy();
-  }
+  });
 });

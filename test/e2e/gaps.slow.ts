@@ -18,8 +18,7 @@ const TOLERANCE_MS = 200;
 const PLAIN = { timings: { profile: "wan" }, probes: TEST_OPTIONS.probes };
 
 async function pointsman({ cluster }: TicketsScene, line: string): Promise<string> {
-  const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
-  const { exit, stdout, stderr } = await command([...line.split(" "), ...addresses]);
+  const { exit, stdout, stderr } = await command([...line.split(" "), ...cluster.addressWords]);
   assert.equal(exit, 0, stderr);
   return stdout;
 }

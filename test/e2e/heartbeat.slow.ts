@@ -12,9 +12,8 @@ import { until } from "../support/until.js";
 import { type Cluster, withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
 import { SITES } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
-const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
 const EVERY_MS = 1000;
 
 test("a site is left when its job stops sending beats", async (t) => {
@@ -30,7 +29,7 @@ test("a site is left when its job stops sending beats", async (t) => {
     document.setIn(["groups", "shop", "mode"], "hold");
     writeFileSync(configFile, String(document));
   };
-  await withCluster({ machines, embeddedDns: true, tls: true, beforeStart }, async (cluster) => {
+  await withCluster({ machines: ON_LOOPBACK, embeddedDns: true, tls: true, beforeStart }, async (cluster) => {
     const address = cluster.witnesses.map(({ admin }) => admin);
     const caFile = join(cluster.tlsFolder, "ca.crt");
     const admin = new AdminClient({ address, identity: cluster.identityFile, patienceMs: 60_000 });

@@ -3,17 +3,17 @@
  * Where the services run is read from the kernel's control groups, not from Pointsman.
  */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { parse, stringify } from "yaml";
 import { always, until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
-import { type Deployment, PLACE, withDeployment } from "./harness/tickets/deployment.js";
+import { coldStandby, listServices, webUnit } from "./harness/cold-standby.js";
+import { type Deployment, withDeployment } from "./harness/tickets/deployment.js";
 import { HOSTS, type HostName } from "./harness/tickets/network.js";
 import { GROUP, skipTickets } from "./harness/tickets/scene.js";
-import { INSTALLED, skipWithoutSystemd } from "./harness/tickets/systemd.js";
-import { clockMs, HTTP_PORT, PORT } from "./harness/tickets/watched.js";
+import { skipWithoutSystemd } from "./harness/tickets/systemd.js";
+import { clockMs } from "./harness/tickets/watched.js";
 
 const UNITS = ["worker.service", "web.service"];
 /** Long enough for an election, or an agent's restart, on a busy machine. */
@@ -67,32 +67,17 @@ function scene(name: string, body: (sites: Sites, t: TestContext) => Promise<voi
     withDeployment(
       {
         root: THIS,
-        edit: (document, { lab }) => {
-          const targets = (address: string): object => ({
-            host: { icmp: address },
-            web: { http: `http://${address}:${HTTP_PORT}/`, required: "primary" },
-          });
-          document.timings = { lease: `${LEASE_MS}ms` };
-          document.groups[GROUP] = {
-            ...document.groups[GROUP],
-            sites: Object.fromEntries(
-              HOSTS.map((host) => [host, { targets: targets(lab.address(PLACE[host])) }]),
-            ),
-            fence: { agent: { stop: `${STOP_MS}ms` } },
-            stability: "1s",
-            holdDown: "1s",
-          };
-        },
+        edit: coldStandby(LEASE_MS, STOP_MS),
         underSystemd: async (on, site) => {
-          const file = on.host(site).outside("/etc/pointsman/agent.yaml");
-          const document = parse(readFileSync(file, "utf8"));
-          document.groups[GROUP].services = UNITS.map((unit) => ({ unit, stop: "1s" }));
-          writeFileSync(file, stringify(document));
+          listServices(
+            on,
+            site,
+            UNITS.map((unit) => ({ unit, stop: "1s" })),
+          );
           const host = on.systemd(site);
-          const web = `node ${INSTALLED}/dist/test/e2e/harness/tickets/service.js ${site} ${PORT} ${HTTP_PORT}`;
           await host.addUnits({
             "worker.service": `[Service]\nExecStart=/bin/sleep infinity\n${WANTED}`,
-            "web.service": `[Service]\nExecStart=${web}\n${WANTED}`,
+            "web.service": `${webUnit(site)}\n${WANTED}`,
           });
           // The standby's units are enabled, so only `leave` keeps them from starting at its next boot.
           await host.run(`systemctl ${site === "b" ? "start" : "enable"} ${UNITS.join(" ")}`);

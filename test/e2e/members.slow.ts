@@ -13,7 +13,7 @@ import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
 import { type Cluster, withCluster } from "./harness/cluster.js";
 import { command, type Ended } from "./harness/command.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { LOOPBACK, ON_LOOPBACK } from "./harness/machine.js";
 import { seed } from "./harness/seed.js";
 import { testimonies } from "./harness/testimony.js";
 import { Writers } from "./harness/writers.js";
@@ -93,7 +93,7 @@ test("members come and go under load with a state of 50 MB, and no acknowledged 
   timeout: 900_000,
 }, async (t) => {
   const options = {
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     embeddedDns: true,
     startServices: false,
     // Calmer than the other scenes: a loaded machine takes seconds of processor time for each state of 50 MB.

@@ -6,13 +6,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { withCluster } from "./harness/cluster.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 import { VIP } from "./harness/tickets/network.js";
-import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { type SceneOptions, skipTickets } from "./harness/tickets/scene.js";
+import { withAgents } from "./harness/with-agents.js";
 
 test("with `confirm`, a killed service is left although it is probed only once an hour", async () => {
   const options = {
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     embeddedDns: true,
     extra: { probes: { interval: "1h", timeout: "2s", confirm: "300ms" } },
   };
@@ -35,21 +36,19 @@ test("a site is left when a process ends that its agent watches, although its se
     removeDirectory(directory);
   });
   for (const [host, { pid }] of Object.entries(watched)) writeFileSync(join(directory, host), `${pid}\n`);
-  const scene = await TicketsScene.create({
+  const setup: SceneOptions = {
     timings: { profile: "wan" },
     probes: {},
     holds: (host) => ({
       addresses: { address: `${VIP}/24`, interface: "lan0" },
       watch: { pidFile: join(directory, host) },
     }),
-  });
-  try {
+  };
+  await withAgents(setup, async (scene) => {
     assert.equal(await scene.calm(), "a");
     watched.a.kill("SIGKILL");
     await scene.served("b");
     const decision = (await scene.history()).findLast(({ kind }) => kind === "decision");
     assert.match(decision?.detail.join("\n") ?? "", new RegExp(`process ${watched.a.pid} of \\S+ has ended`));
-  } finally {
-    await scene.destroy();
-  }
+  });
 });

@@ -10,7 +10,7 @@ import { command } from "./harness/command.js";
 import { GROUP, WITNESSES, ZONE } from "./harness/document.js";
 import { Hooks } from "./harness/hooks.js";
 import { startWebhookReceiver, type WebhookReceiver } from "./harness/listeners.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 /** The events that a webhook was notified of, as `event subject`. */
 function eventsAt({ received }: WebhookReceiver): string[] {
@@ -56,8 +56,13 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
   // Site b can never be promoted.
   const promote = { exec: ["sh", "-c", `${hooks.command[0]} && test "$POINTSMAN_TO" = a`], timeout: "5s" };
   const group = { promote, route: [{ embedded: ZONE }], steps: { promote: { limit: 5, backoff: "50ms" } } };
-  const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
-  const options = { machines, tls: true, embeddedDns: true, groups: { [GROUP]: group }, extra: { notify } };
+  const options = {
+    machines: ON_LOOPBACK,
+    tls: true,
+    embeddedDns: true,
+    groups: { [GROUP]: group },
+    extra: { notify },
+  };
 
   await withCluster(options, async (cluster) => {
     const ask = (witness: string, ...words: string[]) =>

@@ -22,7 +22,7 @@ import { Cluster } from "./harness/cluster.js";
 import { launchBrowser, skipBrowser } from "./harness/dashboard/browser.js";
 import { GROUP, WITNESSES, ZONE } from "./harness/document.js";
 import { examplesOf, prepare } from "./harness/examples.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
@@ -202,7 +202,7 @@ describe("a new user follows docs/guides/api.md", {
   before(async () => {
     if (offline !== null) return;
     cluster = await Cluster.start({
-      machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+      machines: ON_LOOPBACK,
       groups: { [GROUP]: { route: [{ embedded: ZONE }], stability: "300ms", holdDown: "0s" } },
       embeddedDns: true,
       tls: true,

@@ -12,13 +12,12 @@ import { command } from "./harness/command.js";
 import { GROUP, type Section, ZONE } from "./harness/document.js";
 import { Hooks } from "./harness/hooks.js";
 import { startWebhookReceiver } from "./harness/listeners.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 /** Types `pointsman COMMAND shop …` until it is not refused for something that passes, and gives its answer. */
 async function type(cluster: Cluster, verb: string, ...words: readonly string[]) {
-  const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
   const options = ["--by", "ann", "--json", "--patience", "60s", "--timeout", "20s"];
-  const ended = await command([verb, GROUP, ...words, ...options, ...addresses]);
+  const ended = await command([verb, GROUP, ...words, ...options, ...cluster.addressWords]);
   // With --json the answer is JSON, whatever became of it.
   JSON.parse(ended.stdout);
   return ended;
@@ -43,8 +42,7 @@ test("nothing moves before a person approves it, and a plan that is stopped goes
   const rest = { promote: hooks.section("60s"), route, announce };
   const group = { mode: "approve", stability: "500ms", holdDown: "0s", ...rest };
   const groups: Record<string, Section> = { [GROUP]: group };
-  const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
-  await withCluster({ machines, groups, embeddedDns: true }, async (cluster) => {
+  await withCluster({ machines: ON_LOOPBACK, groups, embeddedDns: true }, async (cluster) => {
     await proposed(cluster, "a");
     const word = { group: GROUP, by: "ann", reason: "" };
     const first = await cluster.ask("w-c", { kind: "approve", to: null, ...word });

@@ -8,7 +8,7 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer, type Server } from "node:http";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { siteId, witnessId } from "../../src/core/base/ids.js";
+import { siteId } from "../../src/core/base/ids.js";
 import type { Readiness } from "../../src/core/model/readiness.js";
 import { temporaryDirectory } from "../support/directories.js";
 import { skipHaproxy, startHaproxy } from "../support/haproxy.js";
@@ -166,10 +166,7 @@ test("status names each broken means of a switch, and a failover does what it sa
   };
   const cli = (...words: string[]) => command([...words, "-a", cluster.place("w-b").admin]);
   await untilAll(cluster, "all groups are ready", rows, isReady);
-  await until(`${LEADER} leads`, async () => {
-    await cluster.ask("w-b", { kind: "transfer", to: witnessId(LEADER) });
-    return (await cluster.leader()) === LEADER;
-  });
+  await cluster.lead(LEADER);
 
   await setAll(true);
   const brokenAtMs = performance.now();

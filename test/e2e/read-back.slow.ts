@@ -3,20 +3,18 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { witnessId } from "../../src/core/base/ids.js";
 import { fileProvider } from "../kinds/routes/file-provider.js";
 import { until } from "../support/until.js";
 import { withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
 import { GROUP } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 test("a live address is kept, moved, repaired and reported", { timeout: 280_000 }, async (t) => {
   const { exec, set, value, calls } = await fileProvider(t, "42");
   set("read", "echo denied >&2; exit 1");
-  const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
   await withCluster(
-    { machines, groups: { [GROUP]: { route: [{ exec }], holdDown: "0s" } } },
+    { machines: ON_LOOPBACK, groups: { [GROUP]: { route: [{ exec }], holdDown: "0s" } } },
     async (cluster) => {
       const run = async (...words: string[]): Promise<string> => {
         const { stdout, stderr } = await command([
@@ -49,7 +47,7 @@ test("a live address is kept, moved, repaired and reported", { timeout: 280_000 
         assert.match(await run(...words), /does not point to the primary, b/);
 
       const former = await cluster.leader();
-      await cluster.ask(former, { kind: "transfer", to: witnessId(former === "w-a" ? "w-b" : "w-a") });
+      await cluster.lead(former === "w-a" ? "w-b" : "w-a");
       await until("only the new leader reads and reports", async () => {
         const leader = await cluster.leader();
         assert.deepEqual((await group())?.readiness?.obstacles[0]?.witnesses, [leader]);

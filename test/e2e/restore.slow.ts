@@ -3,8 +3,6 @@
  * majority that becomes a cluster of its own and is joined by another one again.
  */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -12,36 +10,20 @@ import { parse, stringify } from "yaml";
 import type { GroupState } from "../../src/core/model/state.js";
 import { until } from "../support/until.js";
 import { act } from "./harness/act.js";
-import { type Cluster, COMMAND, withCluster } from "./harness/cluster.js";
+import { type Cluster, withCluster } from "./harness/cluster.js";
+import { command, type Ended } from "./harness/command.js";
 import { GROUP, WITNESSES } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
-const MACHINES = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
 const LEFT_OUT = 1000;
 /** Calm: elections are not what is tested here, and other tests take the processor away. */
 const OPTIONS = {
-  machines: MACHINES,
+  machines: ON_LOOPBACK,
   embeddedDns: true,
   extra: { timings: { profile: "fast", electionMin: "2s", electionMax: "4s", viewTimeout: "10s" } },
 };
 
-interface Ended {
-  readonly exit: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-async function run(...args: readonly string[]): Promise<Ended> {
-  const child = spawn(process.execPath, [COMMAND, ...args], { stdio: ["ignore", "pipe", "pipe"] });
-  const output = { stdout: "", stderr: "" };
-  for (const name of ["stdout", "stderr"] as const) {
-    child[name].setEncoding("utf8").on("data", (text: string) => {
-      output[name] += text;
-    });
-  }
-  const [exit] = (await once(child, "close")) as [number | null];
-  return { exit, ...output };
-}
+const run = (...words: readonly string[]): Promise<Ended> => command(words);
 
 async function must(...args: readonly string[]): Promise<Ended> {
   const ended = await run(...args);

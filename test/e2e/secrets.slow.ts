@@ -17,7 +17,7 @@ import { scaled } from "../support/scale.js";
 import { until } from "../support/until.js";
 import { type Cluster, withCluster } from "./harness/cluster.js";
 import { GROUP, WITNESSES, ZONE } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 const random = (bytes: number) => randomBytes(bytes).toString("base64url");
 const SECRETS = {
@@ -120,7 +120,7 @@ test("no configured secret comes back from outside text", { timeout: 1_200_000 }
     writeFileSync(configFile, stringify(document));
   };
   const options = {
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     embeddedDns: true,
     groups,
     names: { broken: "www.p.test", signed: "www.s.test" },

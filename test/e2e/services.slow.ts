@@ -3,12 +3,11 @@
  * Where they run is read from the kernel's control groups and mount tables, not from Pointsman or systemd.
  */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { parse, stringify } from "yaml";
 import { always, until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
+import { coldStandby, listServices, webUnit } from "./harness/cold-standby.js";
 import {
   type Deployment,
   type DeploymentOptions,
@@ -16,10 +15,10 @@ import {
   PLACES,
   withDeployment,
 } from "./harness/tickets/deployment.js";
-import { HOSTS, type HostName } from "./harness/tickets/network.js";
+import type { HostName } from "./harness/tickets/network.js";
 import { GROUP, skipTickets } from "./harness/tickets/scene.js";
-import { INSTALLED, type Systemd, skipWithoutSystemd } from "./harness/tickets/systemd.js";
-import { clockMs, HTTP_PORT, PORT } from "./harness/tickets/watched.js";
+import { type Systemd, skipWithoutSystemd } from "./harness/tickets/systemd.js";
+import { clockMs } from "./harness/tickets/watched.js";
 
 const DISK = "/srv/shop";
 /** Leaves a grace period of 4 s. */
@@ -133,33 +132,14 @@ function scene(name: string, leaseMs: number, body: (sites: Sites, t: TestContex
     await withDeployment(
       {
         root: THIS,
-        edit: (document, { lab }) => {
-          const { groups } = document;
-          document.timings = { lease: `${leaseMs}ms` };
-          const targets = (address: string): object => ({
-            host: { icmp: address },
-            web: { http: `http://${address}:${HTTP_PORT}/`, required: "primary" },
-          });
-          groups[GROUP] = {
-            ...groups[GROUP],
-            sites: Object.fromEntries(
-              HOSTS.map((host) => [host, { targets: targets(lab.address(PLACE[host])) }]),
-            ),
-            fence: { agent: { stop: `${STOP_MS}ms` } },
-            stability: "1s",
-            holdDown: "1s",
-          };
-        },
+        edit: coldStandby(leaseMs, STOP_MS),
         underSystemd: async (on, site) => {
           const host = on.systemd(site);
-          const file = on.host(site).outside("/etc/pointsman/agent.yaml");
-          const document = parse(readFileSync(file, "utf8"));
-          document.groups[GROUP].services = SERVICES;
-          writeFileSync(file, stringify(document));
+          listServices(on, site, SERVICES);
           await host.run(`echo 'tmpfs ${DISK} tmpfs noauto' > /etc/fstab`);
           await host.addUnits({
             "worker.service": WORKER,
-            "web.service": `[Service]\nExecStart=node ${INSTALLED}/dist/test/e2e/harness/tickets/service.js ${site} ${PORT} ${HTTP_PORT}`,
+            "web.service": webUnit(site),
           });
           if (site === "b") {
             await host.run("systemctl start srv-shop.mount worker web");
@@ -301,10 +281,7 @@ test("an observed group leaves enabled services alone, and `enable` binds them w
     },
     underSystemd: async (on, site) => {
       const host = on.systemd(site);
-      const file = on.host(site).outside("/etc/pointsman/agent.yaml");
-      const document = parse(readFileSync(file, "utf8"));
-      document.groups[GROUP].services = ["worker"];
-      writeFileSync(file, stringify(document));
+      listServices(on, site, ["worker"]);
       await host.addUnits({
         "worker.service": "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target",
       });

@@ -7,12 +7,13 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { removeDirectory, temporaryDirectory } from "../support/directories.js";
+import { scratchDirectory } from "../support/directories.js";
 import { other } from "./harness/tickets/acts.js";
 import type { HostName } from "./harness/tickets/network.js";
-import { skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { type SceneOptions, skipTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 import { clockMs } from "./harness/tickets/watched.js";
+import { withAgents } from "./harness/with-agents.js";
 
 /** The leases of the profiles; elections as calm as the other tests of agents have them. */
 const PLAYED = [
@@ -39,18 +40,18 @@ done | ${nft} -i
 for (const { profile, seconds, leaseMs, renewEvery } of PLAYED)
   test(`a site whose gate takes ${seconds} s to change is left, profile: ${profile}`, {
     skip: skipTickets(),
-  }, async () => {
-    const directory = temporaryDirectory("slow");
+  }, async (t) => {
+    const directory = scratchDirectory(t, "slow");
     writeFileSync(join(directory, "nft"), wrapper(directory, seconds));
     chmodSync(join(directory, "nft"), 0o755);
-    const scene = await TicketsScene.create({
+    const setup: SceneOptions = {
       ...TEST_OPTIONS,
       timings: { ...TEST_OPTIONS.timings, profile, lease: `${leaseMs}ms`, renewEvery },
       environment: { PATH: `${directory}:${process.env["PATH"]}` },
       group: {},
       hooks: {},
-    });
-    try {
+    };
+    await withAgents(setup, async (scene) => {
       const at: HostName = await scene.calm();
       // Only a site that has served for two leases is left for this.
       await scene.served(at, clockMs() + 2 * leaseMs + 2000);
@@ -64,11 +65,5 @@ for (const { profile, seconds, leaseMs, renewEvery } of PLAYED)
         decision?.detail.join("\n") ?? "",
         /agent \w+ is reporting, but has let no traffic in for \d/,
       );
-    } catch (error) {
-      process.stderr.write(`${scene.agentTails()}\n${await scene.cluster.tails()}\n`);
-      throw error;
-    } finally {
-      await scene.destroy();
-      removeDirectory(directory);
-    }
+    });
   });

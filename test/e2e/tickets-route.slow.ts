@@ -11,8 +11,9 @@ import { fileURLToPath } from "node:url";
 import { act } from "./harness/act.js";
 import { type ActReport, serviceKilled, switchedOver } from "./harness/tickets/acts.js";
 import { HOST, TicketsNetwork } from "./harness/tickets/network.js";
-import { type SceneOptions, skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { type SceneOptions, skipTickets, type TicketsScene } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
+import { withAgents } from "./harness/with-agents.js";
 
 const HELPER = fileURLToPath(new URL("../../src/agent/host/exabgp-helper.js", import.meta.url));
 const ROUTED = "10.50.0.1";
@@ -60,8 +61,7 @@ async function moves(
   options: SceneOptions,
   acts: readonly (readonly [string, (scene: TicketsScene) => Promise<ActReport>])[],
 ): Promise<void> {
-  const scene = await TicketsScene.create(options);
-  try {
+  await withAgents(options, async (scene) => {
     for (const [name, play] of acts) {
       await act(t, name, async () => {
         const report = await play(scene);
@@ -69,12 +69,7 @@ async function moves(
         assert.ok(report.switches >= 1, "nothing moved");
       });
     }
-  } catch (error) {
-    process.stderr.write(`${scene.agentTails()}\n${await scene.cluster.tails()}\n`);
-    throw error;
-  } finally {
-    await scene.destroy();
-  }
+  });
 }
 
 test("a host route follows the ticket between BIRD and ExaBGP", { skip: skipTickets() }, async (t) => {

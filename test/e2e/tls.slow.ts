@@ -12,9 +12,10 @@ import { command } from "./harness/command.js";
 import { WITNESSES } from "./harness/document.js";
 import { testimonies } from "./harness/testimony.js";
 import { serviceKilled } from "./harness/tickets/acts.js";
-import { FAKETIME, GROUP, skipTickets, TicketsScene } from "./harness/tickets/scene.js";
+import { FAKETIME, GROUP, skipTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 import { clockMs } from "./harness/tickets/watched.js";
+import { withAgents } from "./harness/with-agents.js";
 import { Writers } from "./harness/writers.js";
 
 /** A host that serves this much later has had its lease renewed. */
@@ -24,23 +25,24 @@ test("a cluster with TLS through the life of its certificates", {
   skip: skipTickets(),
   timeout: 600_000,
 }, async (t) => {
-  const scene = await TicketsScene.create({ ...TEST_OPTIONS, tls: true });
-  const { cluster } = scene;
-  const folder = cluster.tlsFolder;
-  const shows = (id: string, what: string, holds: (report: TlsReport) => boolean): Promise<boolean> =>
-    until(`${id}: ${what}`, async () => holds((await cluster.status(id)).tls as TlsReport), { everyMs: 300 });
-  const warns = (id: string, words: RegExp): Promise<boolean> =>
-    shows(id, String(words), ({ warnings }) => warnings.some(({ message }) => words.test(message)));
-  const locally = async (id: string, ...words: string[]): Promise<string> => {
-    const { exit, stdout, stderr } = await command([
-      ...words,
-      "--address",
-      join(cluster.place(id).data, "admin.sock"),
-    ]);
-    assert.equal(exit, 0, stderr);
-    return stdout;
-  };
-  try {
+  await withAgents({ ...TEST_OPTIONS, tls: true }, async (scene) => {
+    const { cluster } = scene;
+    const folder = cluster.tlsFolder;
+    const shows = (id: string, what: string, holds: (report: TlsReport) => boolean): Promise<boolean> =>
+      until(`${id}: ${what}`, async () => holds((await cluster.status(id)).tls as TlsReport), {
+        everyMs: 300,
+      });
+    const warns = (id: string, words: RegExp): Promise<boolean> =>
+      shows(id, String(words), ({ warnings }) => warnings.some(({ message }) => words.test(message)));
+    const locally = async (id: string, ...words: string[]): Promise<string> => {
+      const { exit, stdout, stderr } = await command([
+        ...words,
+        "--address",
+        join(cluster.place(id).data, "admin.sock"),
+      ]);
+      assert.equal(exit, 0, stderr);
+      return stdout;
+    };
     assert.equal(await scene.calm(), "a");
     await scene.lead("w-a");
 
@@ -137,10 +139,5 @@ test("a cluster with TLS through the life of its certificates", {
         assert.equal(await scene.calm(), "a");
       },
     );
-  } catch (error) {
-    process.stderr.write(`${scene.agentTails()}\n${await cluster.tails()}\n`);
-    throw error;
-  } finally {
-    await scene.destroy();
-  }
+  });
 });

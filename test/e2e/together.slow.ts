@@ -14,7 +14,7 @@ import { act } from "./harness/act.js";
 import { type Cluster, withCluster } from "./harness/cluster.js";
 import { command, type Ended } from "./harness/command.js";
 import type { Section, SiteName } from "./harness/document.js";
-import { LOOPBACK } from "./harness/machine.js";
+import { ON_LOOPBACK } from "./harness/machine.js";
 
 /** Writes its name down; waits while `NAME.hold` is there, and fails while `NAME.fail` is. */
 const HOOK = `#!/bin/sh
@@ -71,7 +71,7 @@ async function withGroups(
     ...links[name],
   });
   const options = {
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     groups: Object.fromEntries(Object.keys(links).map((name) => [name, groupOf(name)])),
     startServices: false,
     extra: { probes: { interval: "500ms", timeout: "2s" } },
@@ -83,8 +83,7 @@ async function withGroups(
       read += lines.length;
       return lines;
     };
-    const run = (...words: string[]): Promise<Ended> =>
-      command([...words, ...cluster.adminAddresses.flatMap((address) => ["-a", address])]);
+    const run = (...words: string[]): Promise<Ended> => command([...words, ...cluster.addressWords]);
     const client = new AdminClient({ address: cluster.adminAddresses, by: "e2e" });
     await play({ cluster, client, down, file, journal, run });
   });

@@ -49,10 +49,7 @@ async function begin(t: TestContext): Promise<{ readonly cluster: Cluster; reado
   });
   t.after(() => cluster.destroy());
   await cluster.settled("w-b", "a");
-  await until("w-a leads", async () => {
-    const answer = await cluster.ask("w-b", { kind: "transfer", to: "w-a" as never });
-    return answer.kind === "accepted" && (await cluster.leader()) === "w-a";
-  });
+  await cluster.lead("w-a");
   return { cluster, bind };
 }
 

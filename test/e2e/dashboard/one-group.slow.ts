@@ -9,7 +9,7 @@ import { command } from "../harness/command.js";
 import { launchBrowser, skipBrowser } from "../harness/dashboard/browser.js";
 import { addToWitnesses } from "../harness/dashboard/scene.js";
 import { ZONE } from "../harness/document.js";
-import { LOOPBACK } from "../harness/machine.js";
+import { ON_LOOPBACK } from "../harness/machine.js";
 
 test("the front page is the group's, and leads with what clients see", { skip: skipBrowser() }, async (t) => {
   const [port, entryPort] = [await freePort(), await freePort()];
@@ -18,7 +18,7 @@ test("the front page is the group's, and leads with what clients see", { skip: s
   await once(entry.listen(entryPort, "127.0.0.1"), "listening");
   t.after(() => entry.close().closeAllConnections());
   const cluster = await Cluster.start({
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     embeddedDns: true,
     groups: { shop: { route: [{ embedded: ZONE }], client: { http: `http://127.0.0.1:${entryPort}/` } } },
     beforeStart: async ({ configFile }) =>

@@ -17,7 +17,7 @@ import { until } from "../../support/until.js";
 import { Cluster } from "../harness/cluster.js";
 import { addToWitnesses } from "../harness/dashboard/scene.js";
 import { WITNESSES } from "../harness/document.js";
-import { LOOPBACK } from "../harness/machine.js";
+import { ON_LOOPBACK } from "../harness/machine.js";
 
 const GRAFANA = JSON.parse(
   readFileSync(new URL("../../../../examples/grafana/pointsman.json", import.meta.url), "utf8"),
@@ -37,7 +37,7 @@ before(async () => {
   const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
   for (const id of WITNESSES) addresses.set(id, { dashboard: await address(), metrics: await address() });
   cluster = await Cluster.start({
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     embeddedDns: true,
     startWitnesses: false,
     beforeStart: async ({ configFile }) => addToWitnesses(configFile, (id) => addresses.get(id) ?? {}),

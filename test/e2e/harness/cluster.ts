@@ -17,6 +17,7 @@ import { parse, stringify } from "yaml";
 import { loadConfigOrThrow } from "../../../src/cli/load-config.js";
 import { createFolder } from "../../../src/cli/setup/tls-folder.js";
 import { type AdminConnection, connectAdmin } from "../../../src/client/connection.js";
+import { witnessId } from "../../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, StatusReport } from "../../../src/core/model/admin.js";
 import type { AuditRecord, GroupState } from "../../../src/core/model/state.js";
 import { readIdentityFile } from "../../../src/io/tls/credentials.js";
@@ -210,6 +211,11 @@ export class Cluster {
     return this.witnesses.map(({ admin }) => admin);
   }
 
+  /** The options that make a `pointsman` command ask all witnesses. */
+  get addressWords(): string[] {
+    return this.adminAddresses.flatMap((address) => ["-a", address]);
+  }
+
   place(id: string): WitnessPlace {
     const found = this.witnesses.find((witness) => witness.id === id);
     if (found === undefined) throw new Error(`no witness ${id}`);
@@ -356,6 +362,15 @@ export class Cluster {
       return agree && leader !== undefined ? (leader.witness as string as WitnessName) : null;
     };
     return until(`one of ${ids.join(", ")} leads and the others follow`, look, { everyMs: 150 });
+  }
+
+  /** Gives the lead to that witness. */
+  async lead(id: string): Promise<void> {
+    await until(`${id} leads`, async () => {
+      const leader: string = await this.leader();
+      if (leader !== id) await this.ask(leader, { kind: "transfer", to: witnessId(id) });
+      return leader === id;
+    });
   }
 
   /** The group as a witness has it. */

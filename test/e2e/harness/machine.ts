@@ -25,6 +25,9 @@ export const LOOPBACK: Machine = {
   spawn,
 };
 
+/** All three witnesses on this machine. */
+export const ON_LOOPBACK = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK } as const;
+
 /** A site of a lab that has management links. */
 export function siteMachine(lab: NetLab, site: number): Machine {
   return {

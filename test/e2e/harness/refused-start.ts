@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { TestContext } from "node:test";
 import { Cluster, COMMAND } from "./cluster.js";
-import { LOOPBACK } from "./machine.js";
+import { ON_LOOPBACK } from "./machine.js";
 
 /** What `pointsman run` came to. */
 interface Start {
@@ -49,9 +49,8 @@ export function expectRefused(start: Start, exit: number, code: string, words: R
 
 /** A document of three witnesses of which none runs. */
 export async function idle(t: TestContext): Promise<Cluster> {
-  const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
   const cluster = await Cluster.start({
-    machines,
+    machines: ON_LOOPBACK,
     embeddedDns: true,
     startWitnesses: false,
     startServices: false,

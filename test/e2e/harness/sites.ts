@@ -65,11 +65,8 @@ export interface Scene extends Stage {
 }
 
 /** Makes a witness the leader. */
-export async function lead({ cluster }: Scene, id: WitnessName): Promise<void> {
-  await until(`${id} leads`, async () => {
-    const answer = await cluster.ask("w-c", { kind: "transfer", to: id as never });
-    return answer.kind === "accepted" && (await cluster.leader()) === id;
-  });
+export function lead({ cluster }: Scene, id: WitnessName): Promise<void> {
+  return cluster.lead(id);
 }
 
 /** Plays a scenario; when it fails, the ends of the logs are printed with it. */

@@ -15,7 +15,7 @@ import { queryDns } from "../../../src/io/dns-client/query.js";
 import { until } from "../../support/until.js";
 import { Cluster } from "./cluster.js";
 import { ADDRESS, SITES, type SiteName, WITNESSES, ZONE } from "./document.js";
-import { LOOPBACK } from "./machine.js";
+import { ON_LOOPBACK } from "./machine.js";
 import { Ledger, type Testimony } from "./soak-ledger.js";
 
 const GROUPS = ["shop", "files"] as const;
@@ -49,7 +49,7 @@ export interface SoakOptions {
 export async function soak(options: SoakOptions): Promise<SoakResult> {
   const embedded = { route: [{ embedded: ZONE }], stability: "300ms", holdDown: "0s" };
   const cluster = await Cluster.start({
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     embeddedDns: true,
     groups: Object.fromEntries(GROUPS.map((group) => [group, embedded])),
     names: Object.fromEntries(GROUPS.map((group) => [group, nameOf(group)])),

@@ -11,7 +11,7 @@ import { until } from "../../../support/until.js";
 import { Cluster } from "../cluster.js";
 import { type Section, WITNESSES, ZONE } from "../document.js";
 import { Hooks } from "../hooks.js";
-import { LOOPBACK } from "../machine.js";
+import { ON_LOOPBACK } from "../machine.js";
 
 export interface SceneOptions {
   /** Without TLS, the witnesses let a browser on this machine act. */
@@ -61,7 +61,7 @@ export async function startScene({
   const ports = new Map<string, number>();
   for (const id of WITNESSES) ports.set(id, await freePort());
   const cluster = await Cluster.start({
-    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    machines: ON_LOOPBACK,
     groups,
     names: Object.fromEntries(Object.keys(groups).map((id) => [id, `${id}.${ZONE}`])),
     // A browser beside them takes the processor away for seconds.
