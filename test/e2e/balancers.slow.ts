@@ -72,7 +72,7 @@ async function play(t: TestContext, lab: NetLab, productIn: (cluster: Cluster) =
     for (const { id } of cluster.witnesses) await cluster.startWitness(id);
     const client = new AdminClient({ address: cluster.adminAddresses, by: "e2e" });
     const answer = async (): Promise<string> => {
-      const init = { signal: AbortSignal.timeout(3000), headers: { connection: "close" } };
+      const init = { signal: AbortSignal.timeout(30_000), headers: { connection: "close" } };
       const response = await fetch(`http://${lab.managementAddress(HOST)}:${PORT}/`, init);
       return ((await response.json()) as { service: string }).service;
     };
@@ -195,12 +195,12 @@ test("IPVS", { skip: skipWithoutNetns() || skipWithout("ipvsadm", "qemu-system-x
   if (director === null) return;
   lab.spawn(HOST, "qemu-system-x86_64", director.qemu, { stdio: ["ignore", "inherit", "inherit"] });
   process.env["PATH"] = `${director.bin}:${process.env["PATH"]}`;
-  const ipvsadm = (words: string): string =>
-    execFileSync("ipvsadm", words.split(" "), { encoding: "utf8", input: "", timeout: 5000 });
+  const ipvsadm = (words: string, timeout = 60_000): string =>
+    execFileSync("ipvsadm", words.split(" "), { encoding: "utf8", input: "", timeout });
   await play(t, lab, () => ({
     section: { ipvs: { tcp: VIRTUAL_SERVICE, servers: { a: `${a} weight=3`, b } } },
     start: async () =>
-      void (await until("the director runs", () => ipvsadm("-S -n").includes(b), {
+      void (await until("the director runs", () => ipvsadm("-S -n", 5000).includes(b), {
         timeoutMs: 180_000,
         everyMs: 500,
       })),

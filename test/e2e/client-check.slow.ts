@@ -45,7 +45,6 @@ test("what clients see is measured, reported, and reported without a leader", as
     groups: { shop },
     startServices: false,
     extra: {
-      timings: { profile: "fast", electionMin: "2s", electionMax: "3s", viewTimeout: "8s" },
       probes: { interval: "1s", timeout: "3s" },
       notify: { pager: { webhook: `${url}/pager`, events: ["switch_failed"], gather: "100ms" } },
     },

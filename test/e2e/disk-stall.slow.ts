@@ -12,7 +12,7 @@ import { GROUP, type WitnessName } from "./harness/document.js";
 import { ON_LOOPBACK } from "./harness/machine.js";
 
 /** As in the document of the tests. */
-const ELECTION_MS = 1000;
+const ELECTION_MS = 2000;
 /** The witness whose disk stands still. Not the one beside the primary, which gives the lead away by itself. */
 const STALLED = "w-c";
 const OTHERS: readonly WitnessName[] = ["w-a", "w-b"];

@@ -76,7 +76,6 @@ test("a drill moves there and back, and says where the group stands when it cann
     startServices: false,
     // Commands start all the time, on a machine that may have two cores.
     extra: {
-      timings: { profile: "fast", electionMin: "2s", electionMax: "3s", viewTimeout: "8s" },
       probes: { interval: "1s", timeout: "3s" },
     },
     embeddedDns: true,

@@ -78,8 +78,6 @@ test("HAProxy and PowerDNS are moved by a switchover and by a failover, and thei
     },
     groups: { [GROUP]: group },
     environment: { PDNS_KEY: powerdns.key },
-    // A service that is killed says so at once; one on a busy machine may take its time.
-    extra: { probes: { interval: "200ms", timeout: "2s" } },
   };
   await withCluster(options, async (cluster) => {
     await act(t, "the first primary is chosen, and both point at it", async () => {

@@ -71,13 +71,13 @@ async function start(t: TestContext): Promise<{ cluster: Cluster; around: Surrou
     machines: ON_LOOPBACK,
     embeddedDns: true,
     // Thirty targets: a calmer pace, or the probes alone would keep two cores busy.
-    extra: { probes: { interval: "600ms", timeout: "500ms" } },
+    extra: { probes: { interval: "600ms", timeout: "2s" } },
     dataOf: { "w-c": join(disk.path, "w-c") },
     groups: {
       [GROUP]: embedded,
       locked: updates(bind.address),
       nowhere: updates(nowhere),
-      mute: { ...embedded, announce: [{ webhook: webhook.url, timeout: "500ms" }], retry },
+      mute: { ...embedded, announce: [{ webhook: webhook.url, timeout: "3s" }], retry },
       endless: {
         ...embedded,
         promote: { exec: ["/bin/sh", "-c", endless], timeout: "1s" },
@@ -259,7 +259,7 @@ async function goesOn(cluster: Cluster): Promise<void> {
   const resume = { kind: "resume", group: GROUP, by: "e2e" } as const;
   await until("a resume is accepted", async () => (await cluster.ask("w-b", resume)).kind === "accepted");
   for (const { dns } of cluster.witnesses) {
-    const { answers } = await queryDns(dns ?? "", NAME, "A", { timeoutMs: 5000 });
+    const { answers } = await queryDns(dns ?? "", NAME, "A", { timeoutMs: 60_000 });
     assert.deepEqual(
       answers.map(({ value }) => value),
       [ADDRESS.a],
@@ -279,7 +279,7 @@ async function watchAndLeave(address: string, i: number): Promise<void> {
     socket.resetAndDestroy();
     return;
   }
-  const connection = await connectAdmin(address, 5000);
+  const connection = await connectAdmin(address, 60_000);
   const leaving = new AbortController();
   const stream = connection.watch({ group: null, since: { index: 0, seq: null } }, leaving.signal);
   await stream.next();

@@ -55,8 +55,8 @@ class Props {
   }
 
   additions(nameServer: Stage["nameServer"]): Additions {
-    // The next leader waits until the time of a hook is up that a killed one had started.
-    const hook = this.hooks.section("4s");
+    // A held hook must outlast the test's reaction, but the next leader waits for all of this time.
+    const hook = this.hooks.section("10s");
     return {
       route: { server: this.proxy.address, timeout: "30s" },
       group: {

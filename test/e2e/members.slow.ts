@@ -19,13 +19,14 @@ import { testimonies } from "./harness/testimony.js";
 import { Writers } from "./harness/writers.js";
 
 const FILLING = { records: 900, recordBytes: 58_000 };
-const WAITING = ["--wait", "--wait-timeout", "5m"];
+/** A witness that writes or reads a state of 50 MB may answer later than the command usually waits. */
+const WAITING = ["--wait", "--wait-timeout", "5m", "--patience", "3m"];
 
 /** A `pointsman members` command, asked of whoever runs. */
 function members(cluster: Cluster, ...words: readonly string[]): Promise<Ended> {
   const running = cluster.witnesses.filter(({ id }) => cluster.isRunning(id));
   const addresses = running.flatMap(({ admin }) => ["-a", admin]);
-  return command(["members", ...words, ...addresses]);
+  return command(["members", ...words, "--timeout", "1m", ...addresses]);
 }
 
 /** Where a witness is reached, as the command wants it. */
@@ -96,8 +97,8 @@ test("members come and go under load with a state of 50 MB, and no acknowledged 
     machines: ON_LOOPBACK,
     embeddedDns: true,
     startServices: false,
-    // Calmer than the other scenes: a loaded machine takes seconds of processor time for each state of 50 MB.
-    extra: { timings: { profile: "fast", electionMin: "2s", electionMax: "4s", viewTimeout: "10s" } },
+    // Calmer still than the other scenes: a loaded machine takes seconds of processor time for each state of 50 MB.
+    extra: { timings: { profile: "fast", electionMin: "4s", electionMax: "6s", viewTimeout: "16s" } },
     beforeStart: async (cluster: Cluster) => void (await seed(cluster, FILLING)),
   };
   await withCluster(options, async (cluster) => {

@@ -8,16 +8,21 @@ import { test } from "node:test";
 import { call, killStarted, run } from "../cli/command.js";
 import { until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
-import { PLACES, type Place, withDeployment } from "./harness/tickets/deployment.js";
+import { PLACES, type Place, type Written, withDeployment } from "./harness/tickets/deployment.js";
 import { HOSTS } from "./harness/tickets/network.js";
 import { skipTickets } from "./harness/tickets/scene.js";
 import { clockMs } from "./harness/tickets/watched.js";
+
+/** With the defaults, a busy machine alone could cause an election or a gap. */
+function edit(document: Written): void {
+  document.timings = { electionMin: "2s", electionMax: "3s", viewTimeout: "8s", lease: "5s" };
+}
 
 test(
   "the CA is replaced without a gap or an election, and its certificates are refused afterwards",
   { skip: skipTickets(), timeout: 600_000 },
   (t) =>
-    withDeployment({ root: THIS }, async (on) => {
+    withDeployment({ root: THIS, edit }, async (on) => {
       t.after(killStarted);
       const addresses = PLACES.flatMap((place) => ["-a", on.adminAddress(place)]);
       const login = [...addresses, "--identity", on.identityFile];

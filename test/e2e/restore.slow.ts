@@ -16,12 +16,7 @@ import { GROUP, WITNESSES } from "./harness/document.js";
 import { ON_LOOPBACK } from "./harness/machine.js";
 
 const LEFT_OUT = 1000;
-/** Calm: elections are not what is tested here, and other tests take the processor away. */
-const OPTIONS = {
-  machines: ON_LOOPBACK,
-  embeddedDns: true,
-  extra: { timings: { profile: "fast", electionMin: "2s", electionMax: "4s", viewTimeout: "10s" } },
-};
+const OPTIONS = { machines: ON_LOOPBACK, embeddedDns: true };
 
 const run = (...words: readonly string[]): Promise<Ended> => command(words);
 

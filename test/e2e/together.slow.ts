@@ -53,7 +53,8 @@ async function withGroups(
   await once(service, "listening");
   t.after(() => service.close().closeAllConnections());
   const base = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
-  const hook = { exec: [file("hook")], timeout: "2s" };
+  // The next leader waits for all of this time, if a killed one had begun the hook.
+  const hook = { exec: [file("hook")], timeout: "5s" };
   const groupOf = (name: string): Section => ({
     sites: Object.fromEntries(
       ["a", "b"].map((site) => [site, { targets: { up: { http: `${base}/${name}/${site}` } } }]),
@@ -64,7 +65,7 @@ async function withGroups(
       fence: hook,
       promote: hook,
       announce: [hook],
-      route: [{ exec: { command: hook.exec, timeout: "2s" } }],
+      route: [{ exec: { command: hook.exec, timeout: hook.timeout } }],
     },
     // Preflight checks send no POST, so the journal shows only the step.
     verify: { probe: { http: { url: `${base}/${name}-verify`, method: "POST" } }, timeout: "5s" },

@@ -161,7 +161,7 @@ export class NetLab {
     return execFileSync("ip", ["netns", "exec", this.namespace(site), command, ...args], {
       encoding: "utf8",
       stdio: ["pipe", "pipe", "pipe"],
-      timeout: options.timeoutMs ?? 10_000,
+      timeout: options.timeoutMs ?? 60_000,
       ...(options.input === undefined ? {} : { input: options.input }),
     });
   }

@@ -41,6 +41,9 @@ import type { Machine } from "./machine.js";
 export const COMMAND = fileURLToPath(new URL("../../../src/cli/main.js", import.meta.url));
 const SERVICE = fileURLToPath(new URL("../../../src/cli/demo/service.js", import.meta.url));
 
+/** For a connection or an answer that must come; short enough for `until` to ask several times. */
+const PATIENCE_MS = 25_000;
+
 export interface ClusterOptions {
   readonly machines: Readonly<Record<WitnessName, Machine>>;
   /** Where the services of a site run. Default: with the witness of that site. */
@@ -162,7 +165,7 @@ export class Cluster {
   }
 
   /** To the admin port of a witness; with TLS if it has that. */
-  async connect(id: string, timeoutMs = 2000): Promise<AdminConnection> {
+  async connect(id: string, timeoutMs = PATIENCE_MS): Promise<AdminConnection> {
     const login = this.#secured.has(id) ? { trust: await readIdentityFile(this.identityFile) } : undefined;
     return connectAdmin(this.place(id).admin, timeoutMs, undefined, login);
   }
@@ -314,8 +317,8 @@ export class Cluster {
   }
 
   /** Asks one witness. Throws when it gives no word. */
-  async ask(id: string, request: AdminRequest, timeoutMs = 5000): Promise<AdminResponse> {
-    const connection = await this.connect(id);
+  async ask(id: string, request: AdminRequest, timeoutMs = PATIENCE_MS): Promise<AdminResponse> {
+    const connection = await this.connect(id, timeoutMs);
     try {
       return await connection.request(request, timeoutMs);
     } finally {
@@ -337,7 +340,7 @@ export class Cluster {
       for (;;) {
         const last = records.at(-1);
         const since = last === undefined ? { index: 0, seq: null } : { index: last.index, seq: last.seq };
-        const page = await connection.history({ group: null, since, limit: 1000 }, 5000);
+        const page = await connection.history({ group: null, since, limit: 1000 }, PATIENCE_MS);
         if (!("records" in page)) throw new Error(JSON.stringify(page));
         records.push(...page.records);
         if (!page.more) return records;

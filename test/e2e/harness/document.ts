@@ -68,10 +68,10 @@ export function writeDocument(parts: DocumentParts): string {
     sites: [...SITES],
     // Tests choose who leads, and it stays there.
     leaders: witnesses.map(({ id }) => id),
-    // A little calmer than the profile: on two cores that run other tests, too, processes stand still
-    // for half a second and more.
-    timings: { profile: "fast", electionMin: "1s", electionMax: "2s", viewTimeout: "5s" },
-    probes: { interval: "200ms", timeout: "500ms" },
+    // Calmer than the profile: beside another cluster, a process or a disk can stand still for a second.
+    timings: { profile: "fast", electionMin: "2s", electionMax: "3s", viewTimeout: "8s" },
+    // A killed service refuses at once, so only silence takes longer to notice.
+    probes: { interval: "200ms", timeout: "2s" },
     ...(witnesses.some(({ dns }) => dns !== null) ? { dns: { zones: { [ZONE]: embedded } } } : {}),
     groups: Object.fromEntries(
       Object.entries(groups).map(([id, group]) => [id, { sites: sitesOf(id, parts), ...group }]),

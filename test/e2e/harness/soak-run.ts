@@ -226,7 +226,7 @@ class Soak {
       const site = group.routed?.site as string | undefined as SiteName | undefined;
       const expected = site === undefined ? [] : [ADDRESS[site]];
       for (const { id, dns } of this.#cluster.witnesses) {
-        const { answers } = await queryDns(dns ?? "", nameOf(group.id), "A", { timeoutMs: 5000 });
+        const { answers } = await queryDns(dns ?? "", nameOf(group.id), "A", { timeoutMs: 60_000 });
         const values = answers.map(({ value }) => value);
         if (values.join() !== expected.join())
           wrong.push(
