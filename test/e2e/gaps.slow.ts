@@ -14,7 +14,16 @@ import { type SceneOptions, skipTickets, TicketsScene } from "./harness/tickets/
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 import { clockMs, FROM_WALL_MS, PORT } from "./harness/tickets/watched.js";
 
-const TOLERANCE_MS = 200;
+/**
+ * A drain or a promotion takes so long that a gap which counts either wrongly stands out from any delay of a busy
+ * machine. test/sim/gaps.system.ts checks the length to within 60 ms.
+ */
+const HOOK_MS = 3000;
+const HOOK = { exec: ["/bin/sleep", String(HOOK_MS / 1000)], timeout: "10s" };
+const SLOW_HOOKS = {
+  group: { fence: { agent: { drain: "10s", promote: "10s" } } },
+  hooks: { drain: HOOK, promote: HOOK },
+};
 const PLAIN = { timings: { profile: "wan" }, probes: TEST_OPTIONS.probes };
 
 async function pointsman({ cluster }: TicketsScene, line: string): Promise<string> {
@@ -70,7 +79,7 @@ test("an agent that is frozen under a hold leaves a record, a count and one noti
 
 const DRILLS: Record<string, SceneOptions> = {
   "a virtual address": PLAIN,
-  "hooks and a slow link": { ...TEST_OPTIONS, ...PLAIN, fakeClocks: false, delayMs: 40 },
+  "a slow link": { ...PLAIN, delayMs: 40 },
   "gated ports": {
     ...PLAIN,
     address: "own",
@@ -81,7 +90,7 @@ const DRILLS: Record<string, SceneOptions> = {
 
 for (const [name, options] of Object.entries(DRILLS))
   test(`a drill reports the gap that the client saw, with ${name}`, { skip: skipTickets() }, async (t) => {
-    const scene = await TicketsScene.create(options);
+    const scene = await TicketsScene.create({ ...options, ...SLOW_HOOKS });
     t.after(() => scene.destroy());
     const home = await scene.calm();
     const { there, back }: DrillResult = JSON.parse(await pointsman(scene, "drill shop --stay 3s --json"));
@@ -93,6 +102,6 @@ for (const [name, options] of Object.entries(DRILLS))
       });
       const figures = `reported ${gapMs} ms, seen ${seenMs} ms`;
       t.diagnostic(figures);
-      assert.ok(Math.abs((gapMs ?? Infinity) - seenMs) <= TOLERANCE_MS, figures);
+      assert.ok(Math.abs((gapMs ?? Infinity) - seenMs) < HOOK_MS / 2, figures);
     }
   });

@@ -38,6 +38,15 @@ class Sites {
     return existsSync(this.on.systemd(host).outside(`/var/lib/pointsman-agent/left-${GROUP}`));
   }
 
+  /** Holds a host in the middle of its part, by the lock that the agent's helper needs, until `holder` is stopped. */
+  async holdPart(host: HostName): Promise<void> {
+    const systemd = this.on.systemd(host);
+    await systemd.run("systemd-run -u holder flock /var/lib/pointsman-agent sleep infinity");
+    await until("the lock is taken", () =>
+      systemd.run("! flock -n /var/lib/pointsman-agent true && echo taken"),
+    );
+  }
+
   async type(exit: number, ...words: string[]): Promise<string> {
     const ended = await this.on.command("c", words);
     const text = ended.stdout + ended.stderr;
@@ -159,7 +168,7 @@ scene("a leave that is interrupted at each step never lets the standby serve", a
   const { on } = sites;
   const [standby, primary] = [on.systemd("a"), on.systemd("b")];
   const whenBegun = (host: HostName): Promise<unknown> =>
-    until(`${host} has begun to leave`, () => sites.hasBegun(host), { everyMs: 2 });
+    until(`${host} has begun to leave`, () => sites.hasBegun(host));
   await act(t, "the command ends while the standby is frozen, and the primary is not freed", async () => {
     const { lastEpoch } = (await on.ready()).group;
     await standby.run("systemctl kill -s STOP pointsman-agent");
@@ -180,16 +189,18 @@ scene("a leave that is interrupted at each step never lets the standby serve", a
     assert.equal(sites.hasBegun("b"), false);
   });
   await act(t, "the standby loses power in the middle of its part", async () => {
-    await Promise.all([standby.run("systemctl kill -s CONT pointsman-agent"), whenBegun("a")]);
+    await sites.holdPart("a");
+    await standby.run("systemctl kill -s CONT pointsman-agent");
+    await whenBegun("a");
     standby.powerOff();
     await always("the primary waits", 3000, async () => !sites.hasBegun("b"));
   });
   await act(t, "the primary's agent is killed in the middle of its part", async () => {
     const fromMs = clockMs();
-    const booted = standby.boot();
+    await sites.holdPart("b");
+    await standby.boot();
     await whenBegun("b");
-    await primary.run("systemctl kill -s KILL pointsman-agent");
-    await booted;
+    await primary.run("systemctl kill -s KILL pointsman-agent; systemctl stop holder");
     await sites.staysAtPrimary();
     assert.equal(await on.unansweredMs({ fromMs, toMs: clockMs() }), 0);
   });

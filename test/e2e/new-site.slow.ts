@@ -1,11 +1,13 @@
-/** The standby's agent dies around a switchover, on real hosts with the configuration that `init` writes. */
+/** The standby's agent dies around a switchover, on real hosts that `init` has set up. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { siteId } from "../../src/core/base/ids.js";
+import { scratchDirectory } from "../support/directories.js";
+import { until } from "../support/until.js";
 import { THIS } from "../upgrade/packages.js";
 import { act } from "./harness/act.js";
-import { withDeployment } from "./harness/tickets/deployment.js";
+import { Hooks } from "./harness/hooks.js";
+import { type Written, withDeployment } from "./harness/tickets/deployment.js";
 import { GROUP, skipTickets } from "./harness/tickets/scene.js";
 import { clockMs } from "./harness/tickets/watched.js";
 
@@ -13,7 +15,13 @@ test("the old site gets the group back when the new site's agent dies", {
   skip: skipTickets(),
   timeout: 600_000,
 }, async (t) => {
-  await withDeployment({ root: THIS, delayMs: 15 }, async (on) => {
+  const hooks = new Hooks(scratchDirectory(t, "new-site"));
+  const edit = (document: Written): void => {
+    // A switchover to a dead agent's site is accepted only until the agent has been silent for a lease.
+    document.timings = { lease: "8s" };
+    document.groups[GROUP] = { ...document.groups[GROUP], promote: hooks.section("60s") };
+  };
+  await withDeployment({ root: THIS, delayMs: 15, edit }, async (on) => {
     const switchover = () =>
       on.ask("c", { kind: "switchover", group: GROUP, to: siteId("b"), by: "ann", reason: "" });
     /** Returns the kind of the plan that ended it. */
@@ -34,24 +42,23 @@ test("the old site gets the group back when the new site's agent dies", {
       return group.plan?.kind;
     };
 
-    await act(t, "half a second before the switchover: nothing is fenced", async () => {
+    await act(t, "just before the switchover: nothing is fenced", async () => {
       const kind = await play(async () => {
         await on.agent("b").powerOff();
-        await sleep(500);
         assert.equal((await switchover()).kind, "accepted");
       });
       assert.equal(kind, "rollback");
       assert.match((await on.ready()).group.plan?.reason ?? "", /precheck failed/);
     });
-    await act(t, "once the fence has begun", async () => {
-      await play(async (epoch) => {
+    await act(t, "when the old site is fenced, and the new one does not serve yet", async () => {
+      const kind = await play(async (epoch) => {
+        hooks.hold("promote");
         assert.equal((await switchover()).kind, "accepted");
-        await on.report(
-          "the fence has begun",
-          ({ group: { ticket } }) => ticket.status === "revoked" || ticket.epoch === epoch,
-        );
+        await until("the promote hook runs", () => hooks.entries(epoch).length > 0);
         await on.agent("b").powerOff();
+        hooks.release("promote");
       });
+      assert.equal(kind, "rollback");
     });
     await act(t, "right after the switchover: no hold-down delays the failover", async () => {
       const kind = await play(async (epoch) => {

@@ -370,7 +370,9 @@ onHost("a restart that is due does not outlive the lease, or fail a start", asyn
   for (const end of [() => host.order(0), () => host.order("start", "stop")]) {
     await host.run("echo 0 > /run/exit");
     await host.order(HOUR, "start");
-    await until("it waits", () => host.run("systemctl show -p SubState worker | grep auto-restart"));
+    // If the test has missed the pause, the worker ends once more.
+    const waits = "systemctl show -p SubState worker | grep auto-restart || ! echo 0 > /run/exit";
+    await until("it waits", () => host.run(waits));
     await end();
     await until("it is given up", async () => /=inactive|=failed/.test(await host.workerState()));
     await always("it stays down", 3500, async () => host.isIdle);
