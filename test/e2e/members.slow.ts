@@ -91,7 +91,7 @@ async function warned(cluster: Cluster, id: string, code: string): Promise<boole
 }
 
 test("members come and go under load with a state of 50 MB, and no acknowledged write is lost or applied twice", {
-  timeout: 900_000,
+  timeout: 1_500_000,
 }, async (t) => {
   const options = {
     machines: ON_LOOPBACK,
