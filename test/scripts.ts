@@ -13,8 +13,8 @@ export const SCRIPTS: Readonly<Record<string, readonly Program[]>> = {
   bench: [
     {
       name: "changes",
-      file: new URL("./e2e/harness/config-changes.js", import.meta.url),
-      summary: "random configuration changes while a group fails over and leaders die",
+      file: new URL("./bench/changes.js", import.meta.url),
+      summary: "how long `config apply` takes with a thousand groups",
     },
     {
       name: "cost",
@@ -35,11 +35,6 @@ export const SCRIPTS: Readonly<Record<string, readonly Program[]>> = {
       name: "harm",
       file: new URL("./bench/harm.js", import.meta.url),
       summary: "what restarts, upgrades and lost witnesses cost clients; needs root and 45 minutes",
-    },
-    {
-      name: "hostile",
-      file: new URL("./e2e/harness/hostile.js", import.meta.url),
-      summary: "witnesses among hostile services, name servers and strangers, also with --tls; needs root",
     },
     {
       name: "postgresql",
@@ -65,11 +60,6 @@ export const SCRIPTS: Readonly<Record<string, readonly Program[]>> = {
       name: "start",
       file: new URL("./bench/start.js", import.meta.url),
       summary: "how long `status` and an agent take to start, beside the latest release; needs root",
-    },
-    {
-      name: "tickets",
-      file: new URL("./e2e/harness/tickets/main.js", import.meta.url),
-      summary: "what faults cost the clients of a group with agents; needs root",
     },
   ],
   prove: [

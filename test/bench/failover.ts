@@ -4,7 +4,7 @@
  * the DNS parts need `named`. Lists take commas.
  *
  *   --only PARTS   agents (a virtual address moves), dns (names at a BIND), silent (the same, and the site is cut off),
- *                  loss (nothing may move), estimate (the time that `status` expects, beside the real one).
+ *                  loss (whether anything moves), estimate (the time that `status` expects, beside the real one).
  *                  Default: agents; with --rounds, --minutes or --loss, all
  *   --against DIR  a built checkout, or a release's version. In agents it replaces the latest release; in dns the
  *                  two take turns, without loss
@@ -20,25 +20,24 @@
  *
  * For the other parts:
  *   --rounds N     failovers measured without loss, and again under loss (default 10 each)
- *   --minutes N    of loss between all sites, during which nothing may move (default 5)
+ *   --minutes N    of loss between all sites, in which moves are counted (default 5)
  *   --loss N       per cent (default 30)
  *
  * A round of dns kills one service of the present primary and ends when the name server gives the other site's address;
  * those of agents end when a client is answered by the other host. The last line is one JSON object. Exit code 1: two
- * hosts of Pointsman served at once, something moved that must not, an estimate missed the median by more than both
- * 30 % and a second, or a failover exceeded its worst case. POINTSMAN_E2E_KEEP names a folder for the logs of agents
- * and loss; bench.log there has the time of each fault and of the client's answers around it.
+ * hosts of Pointsman served at once. POINTSMAN_E2E_KEEP names a folder for the logs of agents and loss; bench.log there
+ * has the time of each fault and of the client's answers around it.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
-import { SERVICES, type SiteName } from "../e2e/harness/document.js";
 import { lead, PLACE, type Scene, skipSites, withSites } from "../e2e/harness/sites.js";
 import { skipTickets } from "../e2e/harness/tickets/scene.js";
 import { SETUPS } from "../support/guided-settings.js";
 import { skipWithout } from "../support/programs.js";
 import { benchAgents, CONTESTANTS, SETTINGS } from "./agents.js";
 import { benchEstimate } from "./failover/estimate.js";
+import { atRest, decisions, failOver, phases, type Series, series } from "./failover/names.js";
 import { median } from "./failover/report.js";
 import { CASES } from "./failover/turns.js";
 import { benchLoss } from "./lossy-lines.js";
@@ -82,70 +81,6 @@ const reason =
   (hasKeepalived && skipWithout("keepalived", "curl"));
 if (reason !== false) refuse(`cannot measure here: ${reason}`);
 
-/**
- * Parts of a failover, ms: until the majority's last observation, until the decision, until the route step,
- * until it was done.
- */
-interface Phases {
-  readonly detect: number;
-  readonly agree: number;
-  readonly before: number;
-  readonly route: number;
-}
-
-/** From the audit records of the newest failover; all processes are on one machine, so their wall clocks agree. */
-async function phases(scene: Scene, killedWallMs: number): Promise<Phases> {
-  const records = (await scene.cluster.history("w-c")).filter(({ wallMs }) => wallMs >= killedWallMs);
-  const at = (kind: string, step: string | null): number =>
-    records.find((record) => record.kind === kind && record.step === step)?.wallMs ?? Number.NaN;
-  const decidedMs = at("decision", null);
-  const seenMs =
-    records.findLast(({ kind, wallMs }) => kind === "observation" && wallMs <= decidedMs)?.wallMs ??
-    decidedMs;
-  const begunMs = at("step_begun", "route");
-  return {
-    detect: Math.round(seenMs - killedWallMs),
-    agree: Math.round(decidedMs - seenMs),
-    before: Math.round(begunMs - decidedMs),
-    route: Math.round(at("step_finished", "route") - begunMs),
-  };
-}
-
-/** The failovers of one cluster so far, and where its primary is. Times in ms, from the kill to the new answer. */
-interface Series {
-  readonly scene: Scene;
-  readonly label: string;
-  readonly times: number[];
-  readonly parts: Phases[];
-  at: SiteName;
-}
-
-function series(scene: Scene, label: string, at: SiteName = "a"): Series {
-  return { scene, label, times: [], parts: [], at };
-}
-
-/** Kills one service at the site that is primary, and starts it again after the failover. */
-async function failOver(of: Series, round: number): Promise<void> {
-  const { scene, label, at } = of;
-  const { cluster } = scene;
-  const to: SiteName = at === "a" ? "b" : "a";
-  const service = `${at}/${SERVICES[round % SERVICES.length]}`;
-  const killedAtMs = performance.now();
-  const killedWallMs = Date.now();
-  await cluster.kill(service);
-  await scene.named(to);
-  const tookMs = Math.round(performance.now() - killedAtMs);
-  of.times.push(tookMs);
-  say(`${label}, round ${round + 1}: ${service} killed, the name moved to ${to} after ${tookMs} ms`);
-  await cluster.settled("w-c", to);
-  const part = await phases(scene, killedWallMs);
-  of.parts.push(part);
-  say(`  ${JSON.stringify(part)}`);
-  await cluster.startService(service);
-  of.at = to;
-  await cluster.calm("w-c");
-}
-
 /** Plays all rounds, in each cluster in turn. */
 async function measure(...all: readonly Series[]): Promise<void> {
   for (let round = 0; round < rounds; round++)
@@ -165,12 +100,9 @@ async function highestTerm(scene: Scene): Promise<number> {
   return Math.max(...terms);
 }
 
-async function decisions(scene: Scene): Promise<number> {
-  return (await scene.cluster.history("w-c")).filter(({ kind }) => kind === "decision").length;
-}
-
 function summary({ times, parts }: Pick<Series, "times" | "parts">): object {
-  const part = (name: keyof Phases): number | null => median(parts.map((each) => each[name]));
+  const part = (name: keyof Series["parts"][number]): number | null =>
+    median(parts.map((each) => each[name]));
   return {
     median: median(times),
     max: Math.max(...times),
@@ -184,13 +116,6 @@ function summary({ times, parts }: Pick<Series, "times" | "parts">): object {
 const extra = { timings: { profile: "fast" }, probes: { interval: "100ms", timeout: "250ms" } };
 
 const SCENARIO = { nameServer: "bind", prepare: async () => ({ extra }) } as const;
-
-async function atRest(scene: Scene): Promise<void> {
-  await scene.cluster.settled("w-c", "a");
-  await scene.cluster.calm("w-c");
-  await scene.named("a");
-  await sleep(2000);
-}
 
 async function compare(mine: Scene, theirs: Scene): Promise<object> {
   await Promise.all([atRest(mine), atRest(theirs)]);
@@ -219,7 +144,6 @@ async function measureNames(scene: Scene): Promise<object> {
   const lossy = series(scene, `${loss} % loss`, clean.at);
   await measure(lossy);
   lab.heal();
-  if (moved > 0) process.exitCode = 1;
   return {
     lossPercent: loss,
     minutes,
@@ -270,7 +194,6 @@ const plays = (part: string): boolean => other === null && wants(part);
 const silent = plays("silent") ? { silentSiteMs: await measureSilence() } : {};
 const agents = wants("agents") ? await benchAgents(contest, say) : {};
 const lossy = plays("loss") ? await benchLoss(loss, minutes, say) : null;
-if (Object.values(lossy ?? {}).some(({ moves, overlapMs }) => moves + overlapMs > 0)) process.exitCode = 1;
+if (Object.values(lossy ?? {}).some(({ overlapMs }) => overlapMs > 0)) process.exitCode = 1;
 const estimate = plays("estimate") ? await benchEstimate(setups, contest.rounds, say) : undefined;
-if (estimate?.some(({ ok }) => !ok)) process.exitCode = 1;
 console.log(JSON.stringify({ ...names, ...silent, ...agents, ...(lossy && { loss: lossy }), estimate }));

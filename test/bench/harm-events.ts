@@ -4,10 +4,13 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, symlinkSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Dice } from "../../sim/dice.js";
 import { type Deployment, PLACE, PLACES, type Place } from "../e2e/harness/tickets/deployment.js";
 import { clockMs } from "../e2e/harness/tickets/watched.js";
+import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import type { FrozenDisk } from "../support/frozen-disk.js";
 import { bursts } from "./lossy-lines.js";
 
@@ -18,19 +21,30 @@ export interface Props {
   /** The root of a copy of the build. */
   readonly copy: string;
   readonly outageMs: number;
+  readonly dice: Dice;
 }
 
 export interface HarmEvent {
   /** Who must lead when it begins. Default: the tie-breaker. */
   readonly leader?: Place;
   /** It may cost time and cause a failover. */
-  readonly hasNoLimit?: true;
-  /** Its limit also holds with the profile `fast`. */
+  readonly mayHarm?: true;
+  /** It is also measured with the profile `fast`. */
   readonly isFreeWhenFast?: true;
-  /** No play may cost anything. */
-  readonly isAlwaysFree?: true;
   readonly isPlayedOnce?: true;
   readonly play: (on: Deployment, props: Props) => Promise<unknown>;
+}
+
+/** Copies the files that the package has; the dependencies stay shared. */
+export function copyOfBuild(root: string): string {
+  const copy = temporaryDirectory("copy");
+  process.once("exit", () => removeDirectory(copy));
+  const { files } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
+  for (const file of ["package.json", ...files.filter((one) => !one.startsWith("!"))])
+    cpSync(join(root, file), join(copy, file), { recursive: true });
+  const inside = join(root, "node_modules");
+  symlinkSync(existsSync(inside) ? inside : dirname(root), join(copy, "node_modules"));
+  return copy;
 }
 
 function allWitnesses(on: Deployment, action: "start" | "stop" | "restart"): Promise<unknown> {
@@ -110,12 +124,11 @@ async function upgrade(on: Deployment, { copy }: Props): Promise<void> {
   }
 }
 
-export const EVENTS: Readonly<Record<string, HarmEvent>> = {
+export const EVENTS = {
   "agent-reloaded": { isFreeWhenFast: true, play: (on) => on.agent("a").reload() },
   "agent-restarted": { play: (on) => on.agent("a").restart() },
   "agent-crashed": { play: (on) => on.agent("a").crash() },
   "agent-dead-1s": {
-    isAlwaysFree: true,
     async play(on) {
       await on.agent("a").powerOff();
       await sleep(1000);
@@ -156,25 +169,25 @@ export const EVENTS: Readonly<Record<string, HarmEvent>> = {
       }),
   },
   "bursts-25s": {
-    hasNoLimit: true,
-    async play({ network: { lab } }) {
-      await bursts(lab, 30, clockMs() + 25_000);
+    mayHarm: true,
+    async play({ network: { lab } }, { dice }) {
+      await bursts(lab, 30, clockMs() + 25_000, dice);
       lab.heal();
     },
   },
   "agent-stopped-and-started": {
-    hasNoLimit: true,
+    mayHarm: true,
     async play(on) {
       await on.agent("a").stop();
       await on.agent("a").start();
     },
   },
   "agent-crashed-without-leader": {
-    hasNoLimit: true,
+    mayHarm: true,
     play: (on) =>
       withoutWitnesses(on, async () => {
         await on.agent("a").crash();
         await sleep(10_000);
       }),
   },
-};
+} satisfies Record<string, HarmEvent>;

@@ -12,11 +12,7 @@ import {
 } from "../e2e/harness/tickets/deployment.js";
 import { clockMs } from "../e2e/harness/tickets/watched.js";
 
-export interface Fault {
-  /** The longest median that is allowed, from that of the other build. Unit: ms. */
-  readonly limitMs: (otherMs: number, leaseMs: number) => number;
-  readonly begin: (on: Deployment) => Promise<void> | void;
-}
+export type Fault = (on: Deployment) => Promise<void> | void;
 
 export interface Failover {
   /** From the fault until the other site answers the client. Unit: ms. */
@@ -36,19 +32,42 @@ function cutFromWitnesses({ network: { lab } }: Deployment): void {
   lab.run(PLACE.a, "nft", ["-f", "-"], { input });
 }
 
-const aTenthLonger = (otherMs: number): number => Math.round(otherMs * 1.1);
+export const FAULTS = {
+  "service-killed": (on) => on.service("a").powerOff(),
+  "site-cut-off": (on) => on.network.lab.isolate(PLACE.a),
+  // The fence must wait out the last promise, so a lease comes on top of what a cut-off site takes.
+  "site-reaches-only-standby": cutFromWitnesses,
+} satisfies Record<string, Fault>;
 
-export const FAULTS: Readonly<Record<string, Fault>> = {
-  "service-killed": { limitMs: aTenthLonger, begin: (on) => on.service("a").powerOff() },
-  "site-cut-off": { limitMs: aTenthLonger, begin: (on) => on.network.lab.isolate(PLACE.a) },
-  // The fence must wait out the last promise, so the lease comes on top of what a cut-off site may take.
-  "site-reaches-only-standby": {
-    limitMs: (otherMs, leaseMs) => aTenthLonger(otherMs) + leaseMs,
-    begin: cutFromWitnesses,
-  },
-};
+/** One play on each deployment, in their order. All rest until their turn, and until the end. */
+export async function failOverEach(
+  fault: Fault,
+  deployments: readonly Deployment[],
+  pauseMs: number,
+  leaseMs: number,
+): Promise<Failover[]> {
+  for (const on of deployments) {
+    assert.equal((await on.ready()).group.ticket.site, "a");
+    await on.lead("c");
+  }
+  // A new leader could not end a fence in its first lease.
+  await sleep(leaseMs);
+  const plays = [];
+  for (const on of deployments) {
+    await sleep(pauseMs);
+    const fromMs = clockMs();
+    await fault(on);
+    plays.push({ on, fromMs, servedMs: (await on.served("b", fromMs)).atMs });
+  }
+  // A gate that is still open, or opens again, shows within a lease.
+  await sleep(leaseMs);
+  return plays.map(({ on, fromMs, servedMs }) => ({
+    tookMs: Math.round(servedMs - fromMs),
+    overlapMs: on.overlapMs({ fromMs, toMs: clockMs() }),
+  }));
+}
 
-/** One play on each of two deployments, the first one first. Both rest until their turn, and until the end. */
+/** The same on two new deployments. */
 export function failOverInTurns(
   fault: Fault,
   options: readonly [DeploymentOptions, DeploymentOptions],
@@ -56,25 +75,6 @@ export function failOverInTurns(
   leaseMs: number,
 ): Promise<Failover[]> {
   return withDeployment(options[0], (one) =>
-    withDeployment(options[1], async (other) => {
-      for (const on of [one, other]) {
-        assert.equal((await on.ready()).group.ticket.site, "a");
-        await on.lead("c");
-      }
-      const plays = [];
-      for (const on of [one, other]) {
-        // Also lets a new leader outlast its first lease, in which it could not end a fence.
-        await sleep(pauseMs + (on === one ? leaseMs : 0));
-        const fromMs = clockMs();
-        await fault.begin(on);
-        plays.push({ on, fromMs, servedMs: (await on.served("b", fromMs)).atMs });
-      }
-      // A gate that is still open, or opens again, shows within a lease.
-      await sleep(leaseMs);
-      return plays.map(({ on, fromMs, servedMs }) => ({
-        tookMs: Math.round(servedMs - fromMs),
-        overlapMs: on.overlapMs({ fromMs, toMs: clockMs() }),
-      }));
-    }),
+    withDeployment(options[1], (other) => failOverEach(fault, [one, other], pauseMs, leaseMs)),
   );
 }

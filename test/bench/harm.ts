@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- harm`: what ordinary events cost the clients of a healthy service, and whether real faults still
- * fail over as quickly as in release 0.2.0. Real processes in network namespaces, 15 ms apart, with the files and
+ * `npm run bench -- harm`: what ordinary events cost the clients of a healthy service, and how long real faults take to
+ * fail over, beside the latest release. Real processes in network namespaces, 15 ms apart, with the files and
  * certificates that `pointsman init` writes, started as the supplied units say. A client connects every 20 ms. Needs
  * root, `ip`, `nft`, `ping`, `arping`, perl, /dev/net/tun, overlayfs, a loop device and the git history.
  *
@@ -10,32 +10,25 @@
  *   --outage N      seconds without any witness in the long outage, which is played once (default 300)
  *   --profile NAME  wan or fast. Default: wan, and then the reloads and the upgrade with fast
  *   --root DIR      measure another built checkout
- *   --against DIR   compare the failovers with this built checkout instead of release 0.2.0
+ *   --against DIR   compare the failovers with this built checkout, or a release such as 0.2.0
  *
- * An event may cost 200 ms in the median, and no play may cause a failover; three events are only reported, and one
- * may cost nothing in any play. With `fast`, only reloads have a limit. A failover may take a tenth longer than in the
- * other build, and one lease more if the site still reaches the standby's agent. Two hosts may never serve at once.
- * The last line is one JSON object. Exit code 1: a limit was broken. POINTSMAN_E2E_KEEP names a folder for the logs.
+ * The last line is one JSON object. Exit code 1: two hosts served at once. POINTSMAN_E2E_KEEP names a folder for the
+ * logs. The tests in test/e2e/ordeals play the same events, and judge them.
  */
-import { cpSync, existsSync, readFileSync, symlinkSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
+import { Dice } from "../../sim/dice.js";
 import { Deployment, type DeploymentOptions } from "../e2e/harness/tickets/deployment.js";
-import { HOSTS } from "../e2e/harness/tickets/network.js";
-import { clockMs } from "../e2e/harness/tickets/watched.js";
-import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { mountFrozenDisk } from "../support/frozen-disk.js";
 import { upperMedian } from "../support/median.js";
 import { netnsAvailable } from "../support/netns.js";
 import { THIS } from "../upgrade/packages.js";
-import { installReleased, RELEASES } from "../upgrade/released.js";
-import { EVENTS, type HarmEvent, type Props } from "./harm-events.js";
+import { installReleased, LATEST } from "../upgrade/released.js";
+import { copyOfBuild, EVENTS, type HarmEvent, type Props } from "./harm-events.js";
 import { FAULTS, type Failover, type Fault, failOverInTurns } from "./harm-failovers.js";
+import { type Play, playOnce } from "./harm-play.js";
 import { checkout, count, refuse, say } from "./options.js";
 
 const DELAY_MS = 15;
-const LIMIT_MS = 200;
 const LEASE_MS = { wan: 3000, fast: 1000 } as const;
 type Profile = keyof typeof LEASE_MS;
 
@@ -67,7 +60,7 @@ const against = values.against === undefined ? null : checkout(values.against);
 const obstacle = netnsAvailable();
 if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
 
-/** The broken limits, in words. */
+/** The plays in which two hosts served at once. */
 const broken: string[] = [];
 
 function sum(numbers: readonly number[]): number {
@@ -86,49 +79,6 @@ function optionsOf(from: string, profile: Profile): DeploymentOptions {
   return { root: from, delayMs: DELAY_MS, edit: profile === "wan" ? undefined : edit };
 }
 
-/** Copies the files that the package has; the dependencies stay shared. */
-function copyOfBuild(): string {
-  const copy = temporaryDirectory("copy");
-  process.once("exit", () => removeDirectory(copy));
-  const { files } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
-  for (const file of ["package.json", ...files.filter((one) => !one.startsWith("!"))])
-    cpSync(join(root, file), join(copy, file), { recursive: true });
-  const inside = join(root, "node_modules");
-  symlinkSync(existsSync(inside) ? inside : dirname(root), join(copy, "node_modules"));
-  return copy;
-}
-
-interface Play {
-  readonly costMs: number;
-  readonly failovers: number;
-  readonly overlapMs: number;
-}
-
-async function playOnce(
-  on: Deployment,
-  event: HarmEvent,
-  props: Props,
-  leaseMs: number,
-  pause: number,
-): Promise<Play> {
-  const before = (await on.ready()).group;
-  if (before.ticket.site !== "a") throw new Error("the group has moved between two plays");
-  await sleep(pause);
-  await on.lead(event.leader ?? "c");
-  const fromMs = clockMs();
-  await event.play(on, props);
-  for (const host of HOSTS) await on.heard(host);
-  // A lease from before the event's end could hide that nobody renews it.
-  await sleep(leaseMs);
-  // A failover may still be waiting for a stable standby, so the play lasts until nothing holds one back.
-  const { group } = await on.report("the group is ready, or has moved", ({ group, readiness }) =>
-    group.lastEpoch === before.lastEpoch ? readiness?.state === "ready" : group.plan?.status === "done",
-  );
-  const span = { fromMs, toMs: (await on.served(group.ticket.site === "a" ? "a" : "b")).atMs };
-  const failovers = group.lastEpoch - before.lastEpoch;
-  return { costMs: await on.unansweredMs(span), failovers, overlapMs: on.overlapMs(span) };
-}
-
 /** All plays share one cluster, until one of them moves the group. */
 async function measureHarm(profile: Profile, events: [string, HarmEvent][], props: Props): Promise<object> {
   const result: Record<string, object> = {};
@@ -140,26 +90,19 @@ async function measureHarm(profile: Profile, events: [string, HarmEvent][], prop
         on ??= await Deployment.create({ ...optionsOf(root, profile), diskOfC: props.disk?.path });
         const one = await playOnce(on, event, props, LEASE_MS[profile], pauseMs(play));
         all.push(one);
-        say(`${profile}, ${name}, play ${play}: ${JSON.stringify(one)}`);
+        say(`${profile}, ${name}, play ${play}: ${JSON.stringify({ ...one, span: undefined })}`);
         if (one.failovers === 0) continue;
         await on.destroy();
         on = null;
       }
       const costsMs = all.map(({ costMs }) => costMs);
-      const isLimited = !event.hasNoLimit && (profile === "wan" || event.isFreeWhenFast === true);
       const summary = {
         medianMs: upperMedian(costsMs),
-        limitMs: isLimited ? LIMIT_MS : null,
         costsMs,
         failovers: sum(all.map((one) => one.failovers)),
         overlapMs: sum(all.map((one) => one.overlapMs)),
       };
       result[name] = summary;
-      if (isLimited && summary.medianMs > LIMIT_MS)
-        broken.push(`${profile}, ${name}: costs ${summary.medianMs} ms`);
-      if (isLimited && event.isAlwaysFree && sum(costsMs) > 0)
-        broken.push(`${profile}, ${name}: costs up to ${Math.max(...costsMs)} ms`);
-      if (isLimited && summary.failovers > 0) broken.push(`${profile}, ${name}: caused a failover`);
       if (summary.overlapMs > 0) broken.push(`${profile}, ${name}: two hosts served at once`);
     }
     return result;
@@ -173,7 +116,7 @@ async function measureHarm(profile: Profile, events: [string, HarmEvent][], prop
 
 async function measureFailovers(profile: Profile, name: string, fault: Fault): Promise<object> {
   const here = optionsOf(root, profile);
-  const there = optionsOf(against ?? installReleased(RELEASES["0.2.0"]).root, profile);
+  const there = optionsOf(against ?? installReleased(LATEST).root, profile);
   const [ours, theirs]: [Failover[], Failover[]] = [[], []];
   for (let play = 1; play <= failovers; play++) {
     const isFirst = play % 2 === 1;
@@ -195,14 +138,11 @@ async function measureFailovers(profile: Profile, name: string, fault: Fault): P
     return { medianMs: upperMedian(tookMs), tookMs, overlapMs: sum(all.map((one) => one.overlapMs)) };
   };
   const [summary, other] = [summaryOf(ours), summaryOf(theirs)];
-  const limitMs = fault.limitMs(other.medianMs, LEASE_MS[profile]);
-  if (summary.medianMs > limitMs)
-    broken.push(`${profile}, ${name}: takes ${summary.medianMs} ms, not ${limitMs} ms`);
   if (summary.overlapMs > 0) broken.push(`${profile}, ${name}: two hosts served at once`);
-  return { ...summary, limitMs, other };
+  return { ...summary, other };
 }
 
-const events = Object.entries(EVENTS).filter(([name]) => names.includes(name));
+const events = Object.entries<HarmEvent>(EVENTS).filter(([name]) => names.includes(name));
 const cleanUps: (() => Promise<void>)[] = [];
 const owner = {
   after: (cleanUp: () => Promise<void>) => void cleanUps.push(cleanUp),
@@ -210,8 +150,9 @@ const owner = {
 };
 const props: Props = {
   disk: names.includes("leader-disk-stalls-10s") ? mountFrozenDisk(owner) : null,
-  copy: names.includes("rolling-upgrade") ? copyOfBuild() : root,
+  copy: names.includes("rolling-upgrade") ? copyOfBuild(root) : root,
   outageMs,
+  dice: new Dice(Date.now() % 1e9, "bursts"),
 };
 const harm: Partial<Record<Profile, object>> = {};
 try {
@@ -226,5 +167,5 @@ for (const [name, fault] of Object.entries(FAULTS))
   if (names.includes(name)) compared[name] = await measureFailovers(chosen, name, fault);
 
 for (const line of broken) say(`BROKEN: ${line}`);
-console.log(JSON.stringify({ harm, failovers: compared, broken }));
+console.log(JSON.stringify({ harm, failovers: compared, against: values.against ?? LATEST.version, broken }));
 process.exitCode = broken.length > 0 ? 1 : 0;

@@ -16,10 +16,8 @@
  *   --profile DIR    CPU profiles of the witnesses; one that is killed writes none, so add --leader alive
  *
  * `refused` and `silent` each lose the site that is primary then, and bring it back. POINTSMAN_E2E_KEEP names a
- * directory for the witnesses' logs. Prints a column of Markdown, then one line of JSON. Exit code 1 unless each group
- * moved exactly once for each loss, within the bound of `config check`, and all name servers said so. In `rest`,
- * each log must grow by less than 100 KB a minute, and reading from the leader (`status --json` five times, /metrics,
- * a backup) must cause no election. `300 --phases rest --rest 60` checks only that, in about two minutes.
+ * directory for the witnesses' logs. Prints a column of Markdown, then one line of JSON. Exit code 1: the run did not reach
+ * its end. test/e2e/ordeals/scale.slow.ts plays the same phases, and judges them.
  */
 import { existsSync } from "node:fs";
 import { stat } from "node:fs/promises";
@@ -33,8 +31,8 @@ import { skipHaproxy } from "../support/haproxy.js";
 import { skipNameServer } from "../support/name-servers.js";
 import { skipWithoutNetns } from "../support/netns.js";
 import { Cores } from "./scale/cores.js";
-import { lose, makeLeader, otherSite, restart, start } from "./scale/events.js";
-import { type Figures, problemsOf, tableOf } from "./scale/report.js";
+import { lose, type Moves, makeLeader, otherSite, restart, start } from "./scale/events.js";
+import { type Figures, tableOf } from "./scale/report.js";
 import { measureRest, sizeOf, timed } from "./scale/rest.js";
 import { type Scene, type SceneOptions, withScene } from "./scale/scene.js";
 import { Viewers } from "./scale/viewers.js";
@@ -119,11 +117,16 @@ function boundOf(check: ConfigCheck, withElection: boolean): number {
   return (allMs ?? Math.max(...each)) / 1000;
 }
 
+/** The next phase needs all groups at one site. */
+function requireAll({ moved }: Moves): void {
+  if (moved < groups) throw new Error(`gave up with ${moved} of ${groups} groups moved`);
+}
+
 async function run(scene: Scene): Promise<void> {
   const check = await checkDocument(scene);
   figures.start = await start(scene);
   say("start", figures.start);
-  if (figures.start.moved < groups) return;
+  requireAll(figures.start);
   if (cores !== null) {
     cores.giveTo("w-a", scene);
     await makeLeader(scene, "w-a");
@@ -151,7 +154,7 @@ async function runPhases(scene: Scene, check: ConfigCheck, viewers: Viewers): Pr
         const moves = await lose(scene, primary, phase, leader === "killed");
         figures.losses.push({ how: phase, leader, bound: boundOf(check, leader === "killed"), ...moves });
         say(`site ${primary} lost`, figures.losses.at(-1));
-        if (moves.moved < groups) return;
+        requireAll(moves);
         primary = otherSite(primary);
       }
     }
@@ -159,11 +162,10 @@ async function runPhases(scene: Scene, check: ConfigCheck, viewers: Viewers): Pr
   figures.dataBytesAtEnd = await Promise.all(scene.cluster.witnesses.map(({ data }) => sizeOf(data)));
 }
 
-const failures = await withScene(options, run).then(
+const problems = await withScene(options, run).then(
   () => [],
   (error: Error) => [error.message],
 );
-const problems = [...problemsOf(figures), ...failures];
 for (const problem of problems) console.error(`FAILED ${problem}`);
 console.log(
   `${tableOf(figures)}\n\n${toJson({ ok: problems.length === 0, problems, ...options, ...figures })}`,

@@ -2,7 +2,7 @@
  * Tickets on real processes: witnesses, agents, nftables and a client in network namespaces, through what a lease is
  * made for. In every act the kernels of both hosts are asked every 20 ms whether they would serve: never two.
  *
- * `npm run bench -- tickets --rounds 10` plays all of it longer, prints the numbers, and fails on a needless move.
+ * ordeals/leases.slow.ts plays the other acts, and fails on a needless move.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -60,7 +60,7 @@ test("two hosts never serve at once", { skip: skipTickets() }, async (t) => {
       moves,
     );
   } catch (error) {
-    process.stderr.write(`${scene.agentTails()}\n${await scene.cluster.tails()}\n`);
+    process.stderr.write(`${await scene.tails()}\n`);
     throw error;
   } finally {
     await scene.destroy();

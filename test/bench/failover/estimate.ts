@@ -42,7 +42,8 @@ export interface Comparison extends Play {
   readonly allMs: readonly number[];
   /** The machine's load average over the last minute. */
   readonly load: number;
-  readonly ok: boolean;
+  /** The estimate is close to the median, and no round took longer than the worst case. */
+  readonly isAccurate: boolean;
 }
 
 async function withCluster<T>(setup: SetupName, body: (scene: TicketsScene) => Promise<T>): Promise<T> {
@@ -153,7 +154,7 @@ export async function benchEstimate(
 function compare(setup: SetupName, fault: Fault, plays: readonly Play[]): Comparison {
   const all = (figure: keyof Play): number[] => plays.map((one) => one[figure]);
   const [estimateMs, tookMs] = [median(all("estimateMs")), median(all("tookMs"))];
-  const ok = isClose(estimateMs, tookMs) && plays.every((one) => one.tookMs <= one.worstMs);
+  const isAccurate = isClose(estimateMs, tookMs) && plays.every((one) => one.tookMs <= one.worstMs);
   const [load = 0] = loadavg();
   return {
     setup,
@@ -163,6 +164,6 @@ function compare(setup: SetupName, fault: Fault, plays: readonly Play[]): Compar
     worstMs: median(all("worstMs")),
     allMs: all("tookMs"),
     load,
-    ok,
+    isAccurate,
   };
 }

@@ -9,6 +9,7 @@ import {
   type DeploymentOptions,
   PLACE,
   PLACES,
+  type Written,
 } from "../../e2e/harness/tickets/deployment.js";
 import { HOST, HOSTS } from "../../e2e/harness/tickets/network.js";
 import type { Answer } from "../../e2e/harness/tickets/witnessed.js";
@@ -21,6 +22,8 @@ export interface FleetOptions {
   readonly root: string;
   /** A directory for CPU profiles. */
   readonly profile: string | null;
+  /** Replaces these parts of the document that `init` writes. */
+  readonly settings?: Pick<Written, "timings" | "probes">;
 }
 
 /** By group: the answers to one client, in order. */
@@ -43,7 +46,7 @@ function rewrite(file: string, change: (text: string) => string): void {
   writeFileSync(file, change(readFileSync(file, "utf8")));
 }
 
-export function fleetOf({ groups, interval, root, profile }: FleetOptions): DeploymentOptions {
+export function fleetOf({ groups, interval, root, profile, settings }: FleetOptions): DeploymentOptions {
   const byName = (of: (group: number) => object): Record<string, object> =>
     Object.fromEntries(Array.from({ length: groups }, (_, group) => [nameOf(group), of(group)]));
   const setUp = async (on: Deployment): Promise<void> => {
@@ -71,7 +74,7 @@ export function fleetOf({ groups, interval, root, profile }: FleetOptions): Depl
       const site = (host: number, group: number): object => ({
         targets: { service: { tcp: `${lab.address(host)}:${portOf(group)}`, interval } },
       });
-      Object.assign(document, {
+      Object.assign(document, settings, {
         groups: byName((group) => ({
           sites: { a: site(HOST.a, group), b: site(HOST.b, group) },
           fence: "agent",

@@ -1,8 +1,9 @@
-/** `npm run bench -- scale` is a proof, so it must count rightly and be able to fail. */
+/** The tests of many groups must count rightly and be able to fail. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { problemsOf } from "./judgement.js";
 import { Progress } from "./progress.js";
-import { type LostSite, problemsOf } from "./report.js";
+import type { LostSite } from "./report.js";
 
 const at = (ms: number): string => new Date(ms).toISOString();
 
@@ -34,11 +35,10 @@ test("a site is called down when two witnesses see the same target down, and not
   assert.equal(progress.calledDownAt("shop", "a"), 60);
 });
 
-test("a group that stays, moves twice or late, and a wrong answer each fail the run", () => {
+test("a group that stays or moves twice, and a wrong answer each fail the run", () => {
   const good: LostSite = {
     how: "silent",
     leader: "killed",
-    bound: 10,
     moved: 3,
     afterEvent: { first: 1, median: 2, last: 10 },
     afterVerdict: null,
@@ -53,6 +53,5 @@ test("a group that stays, moves twice or late, and a wrong answer each fail the 
   assert.equal(judge({}), "");
   assert.match(judge({ moved: 2 }), /2 of 3 groups moved/);
   assert.match(judge({ movesPerGroup: [1, 2] }), /1 to 2 times/);
-  assert.match(judge({ bound: 9 }), /after 10 s, and the bound is 9 s/);
   assert.match(judge({ wrongAnswers: 1 }), /wrong or missing/);
 });

@@ -1,4 +1,4 @@
-/** The figures of one run of `npm run bench -- scale`: what is wrong with them, and their column of a table. */
+/** The figures of one run of `npm run bench -- scale`, and their column of a table. */
 import type { Moves, Spread } from "./events.js";
 import type { Answer, Rest, WitnessAtRest } from "./rest.js";
 import type { Loss } from "./services.js";
@@ -8,7 +8,7 @@ export interface LostSite extends Moves {
   readonly how: Loss;
   readonly leader: "killed" | "alive";
   /** What `config check` promised for the last group. Unit: s. */
-  readonly bound: number;
+  readonly bound?: number;
 }
 
 /** Filled in as the run goes; what was not reached is absent. */
@@ -21,39 +21,6 @@ export interface Figures {
   readonly losses: LostSite[];
   restartSeconds?: number;
   dataBytesAtEnd?: readonly number[];
-}
-
-/** A witness that logs this much has not settled. Unit: bytes a minute. */
-const LOG_GROWTH_MAX = 100_000;
-
-function problemsAtRest({ witnesses, elections }: Rest): string[] {
-  const growth = Math.max(...witnesses.map(({ logBytesPerMinute }) => logBytesPerMinute));
-  return [
-    ...(growth >= LOG_GROWTH_MAX ? [`rest: a witness's log grew by ${size([growth])} a minute`] : []),
-    ...(elections > 0 ? ["rest: there was an election, though the leader was only read from"] : []),
-  ];
-}
-
-/** The promises that were broken, one sentence each. */
-export function problemsOf({ groups, start, rest, losses, viewers }: Figures): string[] {
-  const judge = (name: string, moves: Moves, bound = Number.POSITIVE_INFINITY): string[] => {
-    const { moved, movesPerGroup, afterEvent, wrongAnswers } = moves;
-    const last = afterEvent?.last ?? 0;
-    return [
-      moved < groups && `gave up with ${moved} of ${groups} groups moved`,
-      movesPerGroup.some((count) => count !== 1) && `groups moved ${range(movesPerGroup)} times, not once`,
-      last > bound && `the last group moved after ${last} s, and the bound is ${bound} s`,
-      wrongAnswers > 0 && `${wrongAnswers} answers of the name servers were wrong or missing`,
-    ].flatMap((problem) => (problem === false ? [] : [`${name}: ${problem}`]));
-  };
-  return [
-    ...(start === undefined ? [] : judge("start", start)),
-    ...(rest === undefined ? [] : problemsAtRest(rest)),
-    ...losses.flatMap((loss) => judge(titleOf(loss), loss, loss.bound)),
-    ...(viewers !== undefined && electionsWatched(viewers, losses) > 0
-      ? ["there was an election while viewers watched"]
-      : []),
-  ];
 }
 
 type Row = readonly [string, string];
@@ -92,7 +59,7 @@ export function tableOf(figures: Figures): string {
 }
 
 /** Those that no killed leader explains. */
-function electionsWatched({ electionsAtRest }: ViewerFigures, losses: readonly LostSite[]): number {
+export function electionsWatched({ electionsAtRest }: ViewerFigures, losses: readonly LostSite[]): number {
   return losses.reduce(
     (sum, { leader, elections }) => sum + (leader === "alive" ? elections : 0),
     electionsAtRest,
@@ -135,7 +102,7 @@ function restRows(rest: Rest): Row[] {
   ];
 }
 
-const titleOf = ({ how, leader }: LostSite): string => `${how}, leader ${leader}`;
+export const titleOf = ({ how, leader }: LostSite): string => `${how}, leader ${leader}`;
 const answer = ({ seconds, lines }: Answer): string => `${seconds.toFixed(1)} s, ${lines} lines`;
 const cost = ({ cpuSeconds, peakMb }: Moves): string => `${range(cpuSeconds, 1)} s; ${range(peakMb)} MB`;
 const size = (bytes: readonly number[]): string => `${range(bytes.map((each) => each / 1024))} KB`;

@@ -6,37 +6,36 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { loadConfig } from "../../../../src/config/config.js";
-import { failoverBound } from "../../../../src/core/witness/status/failover-bound.js";
+import { until } from "../../../support/until.js";
 import type { Section } from "../document.js";
 import { type Machine, siteMachine } from "../machine.js";
 import { serviceKilled } from "../tickets/acts.js";
 import { HOST, HOSTS, type HostName, type TicketsNetwork } from "../tickets/network.js";
-import { GROUP, TicketsScene } from "../tickets/scene.js";
+import { type TicketsScene, withTickets } from "../tickets/scene.js";
 import { clockMs } from "../tickets/watched.js";
 import { UNIT_ENVIRONMENT } from "../unit-environment.js";
 import { hostileTargets } from "./services.js";
 
-/** What came of it. Times in ms. */
+export interface HostileOptions {
+  readonly failovers: number;
+  /** The time before each failover. Unit: ms. */
+  readonly quietMs: number;
+  /** The cluster requires TLS, and strangers also begin 500 handshakes a second. */
+  readonly tls: boolean;
+  readonly timings: Section;
+  readonly probes: Section;
+}
+
 export interface HostileReport {
-  /** None was missed, no leader changed, and every number is within its bound. */
-  readonly ok: boolean;
   readonly leaderChanges: number;
   /** How often a host let nothing in any more although nothing was to move. */
   readonly leasesLost: number;
   /** The most memory that a witness has taken. Unit: MB. */
   readonly peakMb: number;
-  readonly failovers: number;
-  /** For how long two hosts served at once. */
+  /** For how long two hosts served at once. Unit: ms. */
   readonly overlapMs: number;
-  /** What `pointsman config check` says of a service that is killed. */
-  readonly boundMs: number;
-  readonly longestFailoverMs: number;
-  /** The client's longest time without an answer while nothing was to move. */
-  readonly longestQuietOutageMs: number;
 }
 
-const MEMORY_MB = 150;
 /** Of the lab; everything hostile runs there. */
 const OUTSIDE = 4;
 const [SERVICE_PORT, METRICS_PORT, DNS_PORT] = [8080, 9400, 5353];
@@ -103,7 +102,10 @@ function closures(scene: TicketsScene): number {
 }
 
 async function term(scene: TicketsScene): Promise<number> {
-  const reports = await Promise.all(scene.cluster.witnesses.map(({ id }) => scene.cluster.status(id)));
+  const { cluster } = scene;
+  const reports = await until("every witness answers", () =>
+    Promise.all(cluster.witnesses.map(({ id }) => cluster.status(id))),
+  );
   return Math.max(...reports.map(({ raft }) => raft.term));
 }
 
@@ -129,81 +131,38 @@ function startHostile(scene: TicketsScene, tls: boolean): void {
     ]);
 }
 
-/** Plays it for so long, with a failover after each `quietMs`; `say` is told of each. `tls`: the cluster has TLS. */
-export async function playHostile(
-  forMs: number,
-  quietMs: number,
-  say: (line: string) => void,
-  tls = false,
-): Promise<HostileReport> {
-  const scene = await TicketsScene.create({
-    timings: { profile: "wan" },
-    probes: {},
-    others: 1,
-    tls,
-    document: hostileDocument,
-    environment: UNIT_ENVIRONMENT,
-  });
-  try {
-    return await watchOver(scene, forMs, quietMs, say, tls);
-  } catch (error) {
-    process.stderr.write(`${await scene.cluster.tails()}\n${scene.agentTails()}\n`);
-    throw error;
-  } finally {
-    await scene.destroy();
-  }
+/** `say` is told of each failover. */
+export function playHostile(options: HostileOptions, say: (line: string) => void): Promise<HostileReport> {
+  const { timings, probes, tls } = options;
+  return withTickets(
+    { timings, probes, others: 1, tls, document: hostileDocument, environment: UNIT_ENVIRONMENT },
+    (scene) => watchOver(scene, options, say),
+  );
 }
 
 async function watchOver(
   scene: TicketsScene,
-  forMs: number,
-  quietMs: number,
+  { failovers, quietMs, tls }: HostileOptions,
   say: (line: string) => void,
-  tls: boolean,
 ): Promise<HostileReport> {
-  const loaded = await loadConfig(scene.cluster.configFile);
-  const group = loaded.kind === "accepted" && loaded.config.groups.find(({ id }) => id === GROUP);
-  if (loaded.kind !== "accepted" || !group) throw new Error(JSON.stringify(loaded));
-  const { totalMs, detectMs, detectKilledMs } = failoverBound(loaded.config, group);
-  const boundMs = totalMs - detectMs + detectKilledMs;
   await scene.calm();
   const before = { term: await term(scene), closures: closures(scene) };
   startHostile(scene, tls);
-  say(`everything hostile has begun; a failover may take ${boundMs} ms`);
-  const endMs = clockMs() + forMs;
-  const failoversMs: number[] = [];
-  const outagesMs: number[] = [];
-  while (clockMs() < endMs) {
-    const fromMs = clockMs();
-    await sleep(Math.min(quietMs, endMs - fromMs));
-    const quietOutageMs = scene.outageMs({ fromMs, toMs: clockMs() });
-    const report = await serviceKilled(scene);
-    outagesMs.push(quietOutageMs);
-    failoversMs.push(report.tookMs);
-    const now = { term: await term(scene), closures: closures(scene), peaksMb: peaksMb(scene) };
-    say(JSON.stringify({ ...report, quietOutageMs, ...now }));
+  for (let count = 0; count < failovers; count++) {
+    await sleep(quietMs);
+    say(JSON.stringify({ ...(await serviceKilled(scene)), peaksMb: peaksMb(scene) }));
   }
-  const result = {
+  const report = {
     leaderChanges: (await term(scene)) - before.term,
-    leasesLost: closures(scene) - before.closures - failoversMs.length,
+    leasesLost: closures(scene) - before.closures - failovers,
     peakMb: Math.max(...Object.values(peaksMb(scene))),
-    failovers: failoversMs.length,
     overlapMs: scene.overlapMs({ fromMs: 0, toMs: clockMs() }),
-    boundMs,
-    longestFailoverMs: Math.max(...failoversMs),
-    longestQuietOutageMs: Math.max(...outagesMs),
   };
-  const ok =
-    result.overlapMs === 0 &&
-    result.leaderChanges === 0 &&
-    result.leasesLost === 0 &&
-    result.peakMb < MEMORY_MB &&
-    result.longestFailoverMs <= boundMs;
   // A witness that is restarted gets in among the strangers.
   const leader = await scene.cluster.leader();
   const follower = leader === "w-c" ? "w-b" : "w-c";
   await scene.cluster.stop(follower);
   await scene.cluster.startWitness(follower);
   await scene.cluster.leader();
-  return { ok, ...result };
+  return report;
 }

@@ -1,6 +1,5 @@
 /**
- * What is done to the hosts and the witnesses, act by act; the test plays each once, `npm run bench -- tickets` again
- * and again.
+ * What is done to the hosts and the witnesses, act by act.
  *
  * Every act begins in calm, says what the client and the kernels saw, and ends with everything running again. Who is
  * primary changes from act to act.

@@ -30,6 +30,7 @@ import { temporaryDirectory } from "../../../support/directories.js";
 import { until } from "../../../support/until.js";
 import { commandIn } from "../../../upgrade/packages.js";
 import { command, type Ended } from "../command.js";
+import { tellsOfShutting } from "./gate-log.js";
 import { Host } from "./host.js";
 import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "./network.js";
 import { GROUP } from "./scene.js";
@@ -53,6 +54,7 @@ export const NOBODY = 65534;
 /** The witnesses' file, as far as tests change it. */
 export interface Written {
   timings?: object;
+  probes?: object;
   notify?: object;
   readonly witnesses: Record<string, object>;
   readonly groups: Record<string, object>;
@@ -229,7 +231,7 @@ export class Deployment extends Watched {
   /** The lines in which the agent of a host told that it shut its gate. */
   shuts(host: HostName): string[] {
     const lines = readFileSync(this.agent(host).log, "utf8").split("\n");
-    return lines.filter((line) => line.includes('"event":"gate"') && !line.includes('"epoch":'));
+    return lines.filter(tellsOfShutting);
   }
 
   /** The ends of the logs, for when something went wrong. */

@@ -14,6 +14,7 @@ import { until } from "../../../support/until.js";
 import { Cluster, COMMAND } from "../cluster.js";
 import type { Section } from "../document.js";
 import { builtIn, type Machine, siteMachine } from "../machine.js";
+import { tellsOfOpening, tellsOfShutting } from "./gate-log.js";
 import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "./network.js";
 import { HTTP_PORT, PORT, serviceWords, Watched } from "./watched.js";
 
@@ -164,15 +165,14 @@ export class TicketsScene extends Watched {
   /** How often the gate of a host was opened, and shut, as its agent tells. */
   gates(host: HostName): { readonly opened: number; readonly shut: number } {
     const text = readFileSync(join(this.cluster.directory, `agent-${host}.log`), "utf8");
-    const events = text.split("\n").filter((line) => line.includes('"event":"gate"'));
-    const opened = events.filter((line) => line.includes('"epoch":')).length;
-    return { opened, shut: events.length - opened };
+    const lines = text.split("\n");
+    return { opened: lines.filter(tellsOfOpening).length, shut: lines.filter(tellsOfShutting).length };
   }
 
   /** What the agent of a host logged up to the first time that its gate was shut, for when that was not expected. */
   beforeShut(host: HostName, count = 8): string {
     const lines = readFileSync(join(this.cluster.directory, `agent-${host}.log`), "utf8").split("\n");
-    const end = lines.findIndex((line) => line.includes('"event":"gate"') && !line.includes('"epoch":')) + 1;
+    const end = lines.findIndex(tellsOfShutting) + 1;
     return lines.slice(Math.max(0, end - count), end).join("\n");
   }
 
@@ -251,6 +251,11 @@ export class TicketsScene extends Watched {
     }).join("\n");
   }
 
+  /** The ends of all logs. */
+  async tails(): Promise<string> {
+    return `${this.agentTails()}\n${await this.cluster.tails()}`;
+  }
+
   agentFile(host: HostName): string {
     return join(this.cluster.directory, `agent-${host}.yaml`);
   }
@@ -261,5 +266,21 @@ export class TicketsScene extends Watched {
 
   #clockFile(host: HostName): string {
     return join(this.cluster.directory, `clock-${host}`);
+  }
+}
+
+/** Runs `body` with a scene; when it fails, the ends of the logs are printed with it. */
+export async function withTickets<T>(
+  options: SceneOptions,
+  body: (scene: TicketsScene) => Promise<T>,
+): Promise<T> {
+  const scene = await TicketsScene.create(options);
+  try {
+    return await body(scene);
+  } catch (error) {
+    process.stderr.write(`${await scene.tails()}\n`);
+    throw error;
+  } finally {
+    await scene.destroy();
   }
 }

@@ -2,6 +2,7 @@
  * Two hosts as seen from outside: a client that connects every 20 ms, and a question to each host's own kernel every
  * 20 ms. The scenes build on it.
  */
+import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
@@ -35,6 +36,8 @@ export class Watched {
   readonly kernels: Readonly<Record<HostName, Answer[]>> = { a: [], b: [] };
   /** When the client's attempts without an answer began. */
   readonly #missedMs: number[] = [];
+  /** The answered pings of each machine, with their 16-bit sequence numbers. */
+  readonly #pings = new Map<HostName | number, { readonly sinceMs: number; readonly number: number }[]>();
   readonly #watchers: ChildProcess[] = [];
 
   protected constructor(network: TicketsNetwork) {
@@ -78,6 +81,20 @@ export class Watched {
     return Math.round(unansweredMs(this.answers, this.#missedMs, span));
   }
 
+  /**
+   * How many pings the host's kernel left unanswered in that span, counted at its next answer. The client also gives up
+   * on a service that only waits for a core; a ping is lost only if the gate is shut or the address is gone.
+   */
+  lostPings(host: HostName, { fromMs, toMs }: Span): number {
+    const pings = this.#pings.get(host) ?? [];
+    const first = pings.findLastIndex(({ sinceMs }) => sinceMs < fromMs);
+    const last = pings.findIndex(({ sinceMs }) => sinceMs > toMs);
+    assert.ok(first >= 0 && last >= 0, `host ${host} did not answer pings both before and afterwards`);
+    const numbers = pings.slice(first, last + 1).map(({ number }) => number);
+    const sent = (((numbers.at(-1) ?? 0) - (numbers[0] ?? 0)) & 0xffff) + 1;
+    return sent - new Set(numbers).size;
+  }
+
   /** Asks a further machine's kernel for that address from now on. The list grows with its answers. */
   watchKernel(number: number, address: string): readonly Answer[] {
     const answers: Answer[] = [];
@@ -107,11 +124,15 @@ export class Watched {
     const ping = this.network.spawnClient("ping", ["-D", "-n", "-i", "0.02", "-I", near, address], {
       stdio: ["ignore", "pipe", "ignore"],
     });
+    const pings = this.#pings.get(host) ?? [];
+    this.#pings.set(host, pings);
     this.#listen(ping, (line) => {
-      const match = /^\[(\d+\.\d+)\] \d+ bytes from .* time=([\d.]+) ms/.exec(line);
+      const match = /^\[(\d+\.\d+)\] \d+ bytes from .* icmp_seq=(\d+) .* time=([\d.]+) ms/.exec(line);
       if (match === null) return;
       const atMs = Number(match[1]) * 1000 + FROM_WALL_MS;
-      answers.push({ sinceMs: atMs - Number(match[2]), atMs, from: String(host) });
+      const sinceMs = atMs - Number(match[3]);
+      answers.push({ sinceMs, atMs, from: String(host) });
+      pings.push({ sinceMs, number: Number(match[2]) });
     });
   }
 
