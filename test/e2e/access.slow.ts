@@ -8,9 +8,8 @@ import { withCluster } from "./harness/cluster.js";
 import { command } from "./harness/command.js";
 import { WITNESSES } from "./harness/document.js";
 import { ON_LOOPBACK } from "./harness/machine.js";
-import { skipTickets } from "./harness/tickets/scene.js";
+import { skipTickets, withTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
-import { withAgents } from "./harness/with-agents.js";
 
 test("a member is revoked only by force, and `tls check` then names it", () =>
   withCluster({ machines: ON_LOOPBACK, embeddedDns: true, tls: true }, async (cluster) => {
@@ -46,7 +45,7 @@ test("a member is revoked only by force, and `tls check` then names it", () =>
 test("a cluster without TLS on a network is founded, says so loudly, and takes a replacement", {
   skip: skipTickets(),
 }, async () => {
-  await withAgents(TEST_OPTIONS, async (scene) => {
+  await withTickets(TEST_OPTIONS, async (scene) => {
     const { cluster } = scene;
     const address = ["--address", cluster.place("w-a").admin];
     await scene.calm();

@@ -14,9 +14,8 @@ import { command } from "./harness/command.js";
 import { ADDRESS, GROUP, type Section } from "./harness/document.js";
 import { LOOPBACK } from "./harness/machine.js";
 import { HOST, VIP } from "./harness/tickets/network.js";
-import { type SceneOptions, skipTickets } from "./harness/tickets/scene.js";
+import { type SceneOptions, skipTickets, withTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
-import { withAgents } from "./harness/with-agents.js";
 
 const options = { skip: skipNameServer("bind"), timeout: 180_000 };
 
@@ -129,7 +128,7 @@ test("the first primary is the site whose host has the address", { skip: skipTic
     hooks: {},
     prepare: ({ lab }) => void lab.run(HOST.b, "ip", ["addr", "add", `${VIP}/24`, "dev", "lan0"]),
   };
-  await withAgents(setup, async (scene) => {
+  await withTickets(setup, async (scene) => {
     assert.equal(await scene.calm(), "b");
     const decisions = (await scene.history()).filter(({ kind }) => kind === "decision");
     assert.match(decisions[0]?.message ?? "", /the host of agent b has [\d.]+ on lan0/);

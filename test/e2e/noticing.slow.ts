@@ -8,8 +8,7 @@ import { removeDirectory, temporaryDirectory } from "../support/directories.js";
 import { withCluster } from "./harness/cluster.js";
 import { ON_LOOPBACK } from "./harness/machine.js";
 import { VIP } from "./harness/tickets/network.js";
-import { type SceneOptions, skipTickets } from "./harness/tickets/scene.js";
-import { withAgents } from "./harness/with-agents.js";
+import { type SceneOptions, skipTickets, withTickets } from "./harness/tickets/scene.js";
 
 test("with `confirm`, a killed service is left although it is probed only once an hour", async () => {
   const options = {
@@ -44,7 +43,7 @@ test("a site is left when a process ends that its agent watches, although its se
       watch: { pidFile: join(directory, host) },
     }),
   };
-  await withAgents(setup, async (scene) => {
+  await withTickets(setup, async (scene) => {
     assert.equal(await scene.calm(), "a");
     watched.a.kill("SIGKILL");
     await scene.served("b");

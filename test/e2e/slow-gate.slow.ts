@@ -10,10 +10,9 @@ import { test } from "node:test";
 import { scratchDirectory } from "../support/directories.js";
 import { other } from "./harness/tickets/acts.js";
 import type { HostName } from "./harness/tickets/network.js";
-import { type SceneOptions, skipTickets } from "./harness/tickets/scene.js";
+import { type SceneOptions, skipTickets, withTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 import { clockMs } from "./harness/tickets/watched.js";
-import { withAgents } from "./harness/with-agents.js";
 
 /** The leases of the profiles; elections as calm as the other tests of agents have them. */
 const PLAYED = [
@@ -51,7 +50,7 @@ for (const { profile, seconds, leaseMs, renewEvery } of PLAYED)
       group: {},
       hooks: {},
     };
-    await withAgents(setup, async (scene) => {
+    await withTickets(setup, async (scene) => {
       const at: HostName = await scene.calm();
       // Only a site that has served for two leases is left for this.
       await scene.served(at, clockMs() + 2 * leaseMs + 2000);

@@ -11,9 +11,8 @@ import { fileURLToPath } from "node:url";
 import { act } from "./harness/act.js";
 import { type ActReport, serviceKilled, switchedOver } from "./harness/tickets/acts.js";
 import { HOST, TicketsNetwork } from "./harness/tickets/network.js";
-import { type SceneOptions, skipTickets, type TicketsScene } from "./harness/tickets/scene.js";
+import { type SceneOptions, skipTickets, type TicketsScene, withTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
-import { withAgents } from "./harness/with-agents.js";
 
 const HELPER = fileURLToPath(new URL("../../src/agent/host/exabgp-helper.js", import.meta.url));
 const ROUTED = "10.50.0.1";
@@ -61,7 +60,7 @@ async function moves(
   options: SceneOptions,
   acts: readonly (readonly [string, (scene: TicketsScene) => Promise<ActReport>])[],
 ): Promise<void> {
-  await withAgents(options, async (scene) => {
+  await withTickets(options, async (scene) => {
     for (const [name, play] of acts) {
       await act(t, name, async () => {
         const report = await play(scene);

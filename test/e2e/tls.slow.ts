@@ -12,10 +12,9 @@ import { command } from "./harness/command.js";
 import { WITNESSES } from "./harness/document.js";
 import { testimonies } from "./harness/testimony.js";
 import { serviceKilled } from "./harness/tickets/acts.js";
-import { FAKETIME, GROUP, skipTickets } from "./harness/tickets/scene.js";
+import { FAKETIME, GROUP, skipTickets, withTickets } from "./harness/tickets/scene.js";
 import { TEST_OPTIONS } from "./harness/tickets/timings.js";
 import { clockMs } from "./harness/tickets/watched.js";
-import { withAgents } from "./harness/with-agents.js";
 import { Writers } from "./harness/writers.js";
 
 /** A host that serves this much later has had its lease renewed. */
@@ -25,7 +24,7 @@ test("a cluster with TLS through the life of its certificates", {
   skip: skipTickets(),
   timeout: 600_000,
 }, async (t) => {
-  await withAgents({ ...TEST_OPTIONS, tls: true }, async (scene) => {
+  await withTickets({ ...TEST_OPTIONS, tls: true }, async (scene) => {
     const { cluster } = scene;
     const folder = cluster.tlsFolder;
     const shows = (id: string, what: string, holds: (report: TlsReport) => boolean): Promise<boolean> =>

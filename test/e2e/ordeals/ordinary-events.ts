@@ -52,13 +52,16 @@ async function endure(on: Deployment, name: EventName, disk: FrozenDisk | null):
     dice.between(0, 1000),
   );
   assert.equal(overlapMs, 0, "two hosts served at once");
-  if (event.mayHarm) return failovers > 0;
+  if (event.mayHarm && failovers > 0) return true;
   assert.equal(failovers, 0, "failovers");
-  assert.deepEqual(on.shuts("a").slice(earlier), [], "the primary shut its gate");
   await until("the primary still answers pings", () =>
     on.kernels.a.some(({ sinceMs }) => sinceMs > span.toMs),
   );
-  assert.equal(on.lostPings("a", span), 0, "the primary's address went unanswered");
+  const harm = { shuts: on.shuts("a").slice(earlier), lostPings: on.lostPings("a", span) };
+  // A stop shuts the gate on purpose, which shows that harm would be seen.
+  if (name === "agent-stopped-and-started")
+    assert.ok(harm.shuts.length > 0 && harm.lostPings > 0, JSON.stringify(harm));
+  if (!event.mayHarm) assert.deepEqual(harm, { shuts: [], lostPings: 0 });
   return false;
 }
 
