@@ -10,7 +10,7 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   databases: ["postgresql", "patroni", "mysql", "mariadb", "redis", "valkey", "drivers"],
   slow: ["first", "add", "manual", "compose", "kubernetes", "upgrade", "ordeals", "clusters", "components"],
   proofs: ["sim", "mutants", "simulated", "explore", "storage", "fuzz", "properties"],
-  benchmarks: ["start", "cost", "leases", "failover", "peers", "harm", "scale"],
+  benchmarks: ["start", "cost", "failover", "peers", "harm", "scale", "changes"],
 };
 
 export const DEFAULT_GROUPS: readonly string[] = ["databases", "slow", "proofs"];
@@ -137,7 +137,6 @@ function benchmarkJobs(): Job[] {
   return Object.entries({
     "start/times": "start",
     "cost/witness": `cost --against ${LATEST.version} --turns 2`,
-    "leases/faults": "tickets --rounds 1",
     "failover/times": "failover",
     "failover/loss": "failover --only loss,estimate --minutes 10",
     "peers/patroni": "postgresql",
@@ -145,6 +144,7 @@ function benchmarkJobs(): Job[] {
     "scale/groups": "scale 300",
     "scale/viewers": "scale 300 --viewers 20 --phases rest,refused --leader alive",
     "scale/agents": "scale 100 --agents --minutes 10",
+    "changes/documents": "changes",
   }).map(([name, line]) => program(name, "benchmark", `bench ${line}`));
 }
 
