@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- changes`: how long `pointsman config apply` takes to refuse 40,000 unknown keys, to add many groups,
- * and then to make one change to them. Prints one line of JSON.
+ * `npm run bench -- changes`: how long `pointsman config apply` takes to refuse 40,000 unknown keys, to add many
+ * groups, and then to make one change to them. Prints one line of JSON.
  *
  *   --groups N   default 1000
  */

@@ -16,8 +16,8 @@
  *   --profile DIR    CPU profiles of the witnesses; one that is killed writes none, so add --leader alive
  *
  * `refused` and `silent` each lose the site that is primary then, and bring it back. POINTSMAN_E2E_KEEP names a
- * directory for the witnesses' logs. Prints a column of Markdown, then one line of JSON. Exit code 1: the run did not reach
- * its end. test/e2e/ordeals/scale.slow.ts plays the same phases, and judges them.
+ * directory for the witnesses' logs. Prints a column of Markdown, then one line of JSON. Exit code 1: the run did not
+ * reach its end. test/e2e/ordeals/scale.slow.ts plays the same phases, and judges them.
  */
 import { existsSync } from "node:fs";
 import { stat } from "node:fs/promises";

@@ -1,6 +1,6 @@
 /**
- * Nothing that comes from outside stops a witness, costs a lease or causes an election. The longer run also shows a slow
- * leak.
+ * Nothing that comes from outside stops a witness, costs a lease or causes an election. The longer run also shows a
+ * slow leak.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

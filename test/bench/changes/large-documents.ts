@@ -1,4 +1,4 @@
-/** `config apply` of large documents on a real cluster: one that is refused, many new groups, and one change to them. */
+/** `config apply` of large documents on a real cluster: one that is refused, many new groups, and one change. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { parse, stringify } from "yaml";

@@ -1,6 +1,6 @@
 /**
- * Settings for tests that say "nothing moved", "no lease lapsed" or "nobody was elected" on a real clock. A busy machine
- * holds a process up for a second or two, which these outlast, so that only a bug breaks such a promise.
+ * Settings for tests that say "nothing moved", "no lease lapsed" or "nobody was elected" on a real clock. A busy
+ * machine holds a process up for a second or two, which these outlast, so that only a bug breaks such a promise.
  */
 
 /** Outlasts the start of an agent that gets a fraction of a core. Unit: ms. */

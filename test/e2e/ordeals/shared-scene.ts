@@ -1,6 +1,6 @@
 /**
- * One scene for the tests of a file, because a new cluster takes longer than most of them. It is built when a test first
- * needs it and thrown away when one fails, so each test can run alone, and none fails for another's sake.
+ * One scene for the tests of a file, because a new cluster takes longer than most of them. It is built when a test
+ * first needs it and thrown away when one fails, so each test can run alone, and none fails for another's sake.
  */
 import { after } from "node:test";
 
