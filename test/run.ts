@@ -8,7 +8,7 @@
  *   --except WORD            leaves out the files whose path contains the word; may be repeated
  *   --case NAME              only this case, in the one file that the words select; may be repeated
  *   --minutes N              the limit for each file (default 30)
- *   --report FILE            writes the names of the failed cases there, for .ci/long
+ *   --report FILE            prints each case as it ends, and writes the names of the failed ones there, for .ci/long
  *
  * Failures are printed again at the end, because CI may keep only the end of a log.
  */
@@ -41,6 +41,10 @@ function tell({ file, passed, skipped, failures, output, seconds }: Report): voi
   for (const { name, error } of failures) console.log(`${name}\n${withSourceLines(error)}`);
 }
 
+function onPass(name: string, ms: number): void {
+  if (reportFile !== undefined) console.log(`passed ${(ms / 1000).toFixed(1).padStart(6)} s  ${name}`);
+}
+
 /** Leaves a trace for .ci/long, in case it interrupts the file. */
 function onFailure(name: string, error: string): void {
   if (reportFile === undefined) return;
@@ -55,7 +59,10 @@ async function runAll(files: readonly string[], atOnce: number): Promise<Report[
   const work = async (): Promise<void> => {
     for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
       const maySkip = !file.endsWith(".test.js") && process.env["CI"] !== "true";
-      const report = { file, ...(await runFile(join(root, file), { cases, maySkip, limitMs, onFailure })) };
+      const report = {
+        file,
+        ...(await runFile(join(root, file), { cases, maySkip, limitMs, onPass, onFailure })),
+      };
       reports.push(report);
       tell(report);
     }

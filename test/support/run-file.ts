@@ -22,6 +22,8 @@ export interface FileOptions {
   readonly cases: readonly string[];
   readonly maySkip: boolean;
   readonly limitMs: number;
+  /** Hears of each case that passes. */
+  readonly onPass?: (name: string, ms: number) => void;
   /** Hears of each failure at once, since the run may be interrupted before the file ends. */
   readonly onFailure?: (name: string, error: string) => void;
 }
@@ -35,7 +37,7 @@ function errorText(error: unknown): string {
 const exactly = (name: string): RegExp => new RegExp(`^${name.replace(/[$()*+./?[\\\]^{|}]/g, "\\$&")}$`);
 
 export async function runFile(path: string, options: FileOptions): Promise<FileReport> {
-  const { cases, maySkip, limitMs, onFailure } = options;
+  const { cases, maySkip, limitMs, onPass, onFailure } = options;
   const report: FileReport = {
     passed: 0,
     skipped: [],
@@ -78,7 +80,9 @@ export async function runFile(path: string, options: FileOptions): Promise<FileR
     if (skip === NOT_CHOSEN) return;
     played.add(name);
     if (skip === undefined || skip === false) {
-      if (details.type !== "suite" && name !== path) report.passed++;
+      if (details.type === "suite" || name === path) return;
+      report.passed++;
+      onPass?.(name, details.duration_ms);
       return;
     }
     const what = skip === true ? name : `${name} (${skip})`;
