@@ -271,10 +271,11 @@ export function copyCases(kind: "postgresql" | "patroni"): Case[] {
     ...casesOn("copy", backups, {
       "pgbackrest-replaced": replacedFromBackup,
       "pgbackrest-point-in-time": pointInTime,
-      ...(isPlain && {
-        "pgbackrest-standby-ahead": (scene, roles) => pointInTime(scene, roles, true),
-        "pgbackrest-elsewhere": restoredElsewhere,
-      }),
+      ...(isPlain && { "pgbackrest-standby-ahead": (scene, roles) => pointInTime(scene, roles, true) }),
     }),
+    // A backup's own load can make the standby lag. Without `strict`, the backup would then not name it as synchronous.
+    ...(isPlain
+      ? casesOn("copy", { ...backups, data: { strict: true } }, { "pgbackrest-elsewhere": restoredElsewhere })
+      : []),
   ];
 }
