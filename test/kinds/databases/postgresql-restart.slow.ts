@@ -1,5 +1,9 @@
 /** What a restart must keep, and what it must not bring back, on real servers. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../support/until.js";
 import { asPostgres, exec, type Site } from "./postgresql.fixture.js";
 import { alone, faultsOf, paired, RELOAD, RESUME } from "./postgresql-plays.fixture.js";
@@ -60,6 +64,26 @@ alone("unlogged tables come through a restart whole, or else empty", async ({ a 
     await a.pgCtl("restart", "-m", "immediate");
   });
 });
+
+alone(
+  "an operator's pg_ctl restart succeeds although the agent finds the server still starting",
+  async ({ a }, t) => {
+    await a.sql("CREATE UNLOGGED TABLE u AS SELECT 1", "ALTER SYSTEM SET restore_command = 'false'");
+    await a.must(RESUME);
+    // The start waits for this lock before it saves the unlogged tables.
+    const lock = spawn("flock", [a.data, "sh", "-c", "echo taken; read line"]);
+    t.after(() => lock.stdin.end());
+    await once(lock.stdout, "data");
+    const resumeMeanwhile = async (): Promise<void> => {
+      await until("it is starting", () =>
+        readFileSync(`${a.data}/postmaster.pid`, "utf8").includes("starting"),
+      );
+      await Promise.all([a.must(RESUME), sleep(1000).then(() => lock.stdin.end())]);
+    };
+    await Promise.all([a.pgCtl("restart"), resumeMeanwhile()]);
+    assert.equal(await a.sql("SELECT count(*) FROM u"), "1");
+  },
+);
 
 paired("saved unlogged tables do not outlast another site's turn", async ({ a, b }) => {
   await a.sql("CREATE UNLOGGED TABLE u AS SELECT 1", "ALTER SYSTEM SET restore_command = 'false'");

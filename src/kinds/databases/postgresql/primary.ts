@@ -5,7 +5,7 @@ import type { Promote, Sync } from "../contract.js";
 import { DatabaseError } from "../error.js";
 import { poll } from "../poll.js";
 import { freeTimelines, lastTimeline, leaveTimelines, reserveTimelines } from "./history.js";
-import { PROMOTING } from "./processes.js";
+import { PROMOTING, readPidFile } from "./processes.js";
 import { guardArchive } from "./recovery.js";
 import { type Server, SIGNAL } from "./server.js";
 import {
@@ -31,6 +31,8 @@ const LOCAL_WRITE = `BEGIN; SET LOCAL synchronous_commit = local; ${WRITE}; COMM
 export const NAMES = "SHOW synchronous_standby_names";
 /** An operator's pg_ctl looks every 100 ms, and fails if the server has been stopped again by then. */
 const PG_CTL_MS = 250;
+/** Maximum wait for a start that somebody else began; some never finish. */
+const STARTING_MS_MAX = 5000;
 
 /**
  * Commits wait only once the checkpointer has loaded the setting, which it does between checkpoints. The first of the
@@ -82,6 +84,16 @@ async function prepareFork(
   });
 }
 
+/** Lets an operator's start command report its success, before the server is stopped again. */
+async function letStartFinish(server: Server, signal: AbortSignal): Promise<void> {
+  if (server.config.unit !== null) return server.unitStarted(signal);
+  if ((await server.postmaster()) === null) return;
+  const hasStarted = async (): Promise<boolean> =>
+    (await readPidFile(server)).status !== "starting" || (await server.postmaster()) === null;
+  await poll(hasStarted, signal, STARTING_MS_MAX);
+  await sleep(PG_CTL_MS, null, { signal });
+}
+
 export async function promote(server: Server, job: Promote, signal: AbortSignal): Promise<string> {
   await server.requireDatabase();
   const { sql } = server;
@@ -89,7 +101,7 @@ export async function promote(server: Server, job: Promote, signal: AbortSignal)
   const settings = { ...DETACHED, ...(holdCommits ? { synchronous_standby_names: HOLD } : {}) };
   const abandoned = await lastTimeline(server, job.abandons);
   // The steps below end a server that does not answer yet.
-  if (server.config.unit !== null && (await server.role(signal)) === null) await server.unitStarted(signal);
+  if ((await server.role(signal)) === null) await letStartFinish(server, signal);
   if (abandoned > 0) await prepareFork(server, abandoned, settings, signal);
   // A former primary that was started read-only may never accept connections.
   else if (
@@ -112,7 +124,7 @@ export async function promote(server: Server, job: Promote, signal: AbortSignal)
   ) {
     // It resumes its own timeline: the next number may have been taken by a promotion that nobody saw.
     if (role !== null) {
-      await (server.config.unit === null ? sleep(PG_CTL_MS, null, { signal }) : server.unitStarted(signal));
+      await letStartFinish(server, signal);
       await server.halt(1000, signal);
     }
     remark = await putUnloggedBack(server, signal);
