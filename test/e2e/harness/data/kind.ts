@@ -99,6 +99,8 @@ export interface Server {
   fill(bytes: number): Promise<void>;
   /** Resolves when it is next in the middle of that. */
   during(activity: Activity): Promise<void>;
+  /** For a kind with a manager, from which a rejoin takes the server for a while: waits until it is back. */
+  managed?(): Promise<void>;
   /** These three reject if it does not answer. */
   isWritable(): Promise<boolean>;
   has(id: number): Promise<boolean>;

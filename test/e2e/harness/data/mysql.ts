@@ -126,7 +126,6 @@ class Mysql extends Instance implements Server {
     const everyMs = connection === null ? 10 : 1;
     await until(`a ${activity} at ${this.#place.site}`, signs[activity], {
       everyMs,
-      timeoutMs: 45_000,
     }).finally(() => connection?.destroy());
   }
 

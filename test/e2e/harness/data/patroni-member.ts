@@ -149,7 +149,7 @@ export class PatroniMember extends Postgresql {
       "-c",
       `setsid -f ${this.#bin}/patroni ${FILE} >>${DATA}.log 2>&1`,
     ]);
-    await until("Patroni starts PostgreSQL", () => this.sql("SELECT 1"), { everyMs: 100, timeoutMs: 60_000 });
+    await until("Patroni starts PostgreSQL", () => this.sql("SELECT 1"), { everyMs: 100 });
   }
 
   override async shutDown(): Promise<void> {
@@ -198,6 +198,10 @@ export class PatroniMember extends Postgresql {
     await this.patch({ pause: true });
     await super.impair(defect);
     return () => this.patch({ pause: null });
+  }
+
+  async managed(): Promise<void> {
+    await until(`Patroni runs at ${this.place.site}`, () => this.roles());
   }
 
   control(...words: string[]): Promise<void> {

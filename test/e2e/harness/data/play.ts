@@ -36,6 +36,8 @@ export async function play(scene: DataScene, act: Act, leader: Place | null = "c
   let index = 0;
   if (leader !== null) {
     await on.lead(leader);
+    // The previous case's rejoin may still be running, although the standby streams.
+    for (const site of scene.sites) await scene.servers[site].managed?.();
     primary = await scene.settle();
     index = (await on.status("c")).raft.applied;
   }

@@ -224,7 +224,7 @@ export class Postgresql implements Server {
       rewind: () => hasWritten("pg_rewind"),
       copy: () => hasWritten("pg_basebackup"),
     };
-    await until(`a ${activity} at ${this.place.site}`, signs[activity], { everyMs: 5, timeoutMs: 45_000 });
+    await until(`a ${activity} at ${this.place.site}`, signs[activity], { everyMs: 5 });
   }
 
   async isWritable(): Promise<boolean> {

@@ -43,6 +43,8 @@ export interface Setup {
 
 /** How long a packet takes from one site to another. Unit: ms. */
 export const DELAY_MS = 10;
+/** A site under Patroni can take a minute to rejoin, and longer on a busy machine. */
+const PATIENCE_MS = 180_000;
 
 export const other = (site: HostName): HostName => (site === "a" ? "b" : "a");
 
@@ -136,7 +138,7 @@ export class DataScene {
       const { standing, readiness, data, group } = report;
       return (await look(report)) || assert.fail(JSON.stringify([group.ticket, standing, readiness, data]));
     };
-    return until(what, ask, { everyMs: 100, timeoutMs: 60_000 });
+    return until(what, ask, { everyMs: 100, timeoutMs: PATIENCE_MS });
   }
 
   report(): Promise<GroupReport> {
