@@ -18,7 +18,7 @@ const PROOF_CPU_SECONDS_MAX = 3600;
 const ALL_FACTOR = 6;
 /** Lets a test file report its own timeout, and covers what surrounds it. */
 const GRACE_MINUTES = 15;
-const CLEAN_UP_MS = 3000;
+const CLEAN_UP_MS = 30_000;
 /** The exit code of `timeout`. */
 const TIMED_OUT = 124;
 
@@ -40,13 +40,20 @@ function priorityOf(load: Load): string[] {
   return ["setpriv", "--inh-caps=-sys_nice", "--bounding-set=-sys_nice"];
 }
 
-/** Ends what a job has left behind in its process group. */
-function sweep(pid: number | undefined): void {
+/** False: no process of the job's group is left. */
+function signalGroup(pid: number | undefined, signal: "SIGKILL" | 0): boolean {
   try {
-    if (pid !== undefined) process.kill(-pid, "SIGKILL");
+    return pid !== undefined && process.kill(-pid, signal);
   } catch {
-    // It left nothing.
+    return false;
   }
+}
+
+/** Ends what a job has left behind, after giving it so long to end by itself. */
+async function sweep(pid: number | undefined, graceMs: number): Promise<void> {
+  const endMs = performance.now() + graceMs;
+  while (performance.now() < endMs && signalGroup(pid, 0)) await sleep(100);
+  signalGroup(pid, "SIGKILL");
 }
 
 /** The failed cases, as test/run.ts has reported them so far. */
@@ -91,8 +98,7 @@ export async function play(
   signal.removeEventListener("abort", stop);
   const wasStopped = signal.aborted;
   // A job that was stopped may still be removing its namespaces and servers.
-  if (wasStopped || code === TIMED_OUT) await sleep(CLEAN_UP_MS);
-  sweep(child.pid);
+  await sweep(child.pid, wasStopped || code === TIMED_OUT ? CLEAN_UP_MS : 0);
   const named = readReport(report) ?? null;
   rmSync(report, { force: true });
   if (wasStopped) return hadFailed ? { failed: null } : null;
