@@ -27,7 +27,10 @@ export async function ignoreStraySignals(): Promise<void> {
   if (!process.features.inspector || /--inspect(-brk|-wait)?(=|\s|$)/.test(flags)) return;
   // SIGUSR1 may have arrived while Node itself was starting.
   const inspector = await import("node:inspector");
-  if (inspector.url() !== undefined) inspector.close();
+  if (inspector.url() === undefined) return;
+  // Node asks for the debugger a second time when its event loop next polls, which would open it again.
+  await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
+  inspector.close();
 }
 
 /** Under `nohup` no stream is a terminal, and after `setsid` there is no controlling one. */
