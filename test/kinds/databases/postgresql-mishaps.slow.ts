@@ -1,5 +1,6 @@
-/** A data directory that is moved or damaged behind the agent's back. */
+/** What happens behind the agent's back: a data directory is moved or damaged, or a standby gets stuck. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { until } from "../../support/until.js";
 import { BINS, exec, type Site, skipWithoutServer, startSites } from "./postgresql.fixture.js";
@@ -9,6 +10,11 @@ const RESUME = { kind: "promote", holdCommits: false } as const;
 
 function change({ data }: Site, script: string): Promise<string> {
   return exec("sh", "-ec", script, data);
+}
+
+function hasPendingReload(pid: number): boolean {
+  // SIGHUP is the lowest bit of the mask.
+  return /^ShdPnd:.*[13579bdf]$/m.test(readFileSync(`/proc/${pid}/status`, "utf8"));
 }
 
 for (const [version, bin] of Object.entries(BINS)) {
@@ -41,5 +47,26 @@ for (const [version, bin] of Object.entries(BINS)) {
     const faults = (await b.database.check(true)).map(({ message }) => message).join();
     await t.test("too low", () => assert.match(problem, /max_connections/));
     await t.test("delayed", () => assert.match(faults, /recovery_min_apply_delay = 0/));
+  });
+
+  test(`a rejoin wakes a postmaster that has not started the receiver (${version})`, options, async (t) => {
+    const { a, b } = await startSites(t, bin);
+    await a.lead();
+    await b.join(a);
+    await b.reopen({ hosts: { ...b.config.hosts, a: `localhost:${a.port}` } });
+    // The old receiver is the barrier: replay asks for a new one only after it has exited.
+    const receiver = Number(await b.sql("SELECT pid FROM pg_stat_wal_receiver"));
+    process.kill(receiver, "SIGSTOP");
+    const sleepUntilSignalled = async (): Promise<void> => {
+      await until("replay waits for the old receiver", () =>
+        b.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'WalReceiverExit'").then(Boolean),
+      );
+      process.kill(b.pid, "SIGSTOP");
+      process.kill(receiver, "SIGCONT");
+      await until("the postmaster is signalled", () => hasPendingReload(b.pid)).finally(() =>
+        process.kill(b.pid, "SIGCONT"),
+      );
+    };
+    await Promise.all([b.join(a), sleepUntilSignalled()]);
   });
 }

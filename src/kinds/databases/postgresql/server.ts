@@ -210,10 +210,13 @@ export class Server extends Installation {
       );
   }
 
-  /** Ends what a standby's replay waits for: wal_retrieve_retry_interval, or readers. */
+  /** Ends what a standby's replay waits for: wal_retrieve_retry_interval, the start of a receiver, or readers. */
   async wake(signal: AbortSignal): Promise<void> {
+    // PostgreSQL 15's postmaster can miss a request that comes as the last receiver exits, until the next signal.
+    const lacksReceiver =
+      "wait_event = 'RecoveryWalStream' AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'walreceiver')";
     await this.sql.run(
-      `SELECT pg_reload_conf() FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'; ${END_BLOCKERS}`,
+      `SELECT pg_reload_conf() FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval' OR (${lacksReceiver}); ${END_BLOCKERS}`,
       signal,
     );
   }
