@@ -198,7 +198,7 @@ test("removing a CA closes the connections that it let in, but another cluster's
   appendFileSync(`${old.directory}/ca.crt`, ca.authority.cert);
   await Promise.all([tls.files.read(), old.files.read()]);
   const w2 = await listening(t, tls);
-  agent(t, old, w2.port);
+  const stranger = agent(t, old, w2.port);
   await dialling(t, W1, w2.port);
   const names = (): string =>
     w2.transport
@@ -217,6 +217,8 @@ test("removing a CA closes the connections that it let in, but another cluster's
   writeFileSync(`${tls.directory}/ca.crt`, ca.authority.cert);
   await reload();
   await until("the agent's connections have closed", () => names() === "witness/w1,witness/w1");
+  // The next files would rightly admit the agent again.
+  await stranger.close();
   await foreign.write(tls.directory, "witness/w2");
   await reload();
   assert.equal(names(), "witness/w1,witness/w1");
