@@ -3,7 +3,8 @@
  * `postgresql://USER@HOST`, a visit calls the database's function `visit()`, which must write a row and name its site.
  *
  * The customer has no DNS cache. It is patient, so that a busy machine causes no failure; a brief outage that only
- * drops packets still shows, as a SYN that the kernel had to repeat. So it needs a network namespace of its own.
+ * drops packets still shows, as a visit that waited while the kernel repeated a SYN. The count of those alone proves
+ * nothing: it includes the SYN-ACKs of servers in the same network namespace, and the retry after a stale connection.
  */
 import { Resolver } from "node:dns/promises";
 import { appendFileSync, readFileSync } from "node:fs";
@@ -25,6 +26,8 @@ export interface Visit {
 }
 
 const PATIENCE_MS = 5000;
+/** Just under the kernel's first wait for the answer to a SYN. */
+const SYN_WAIT_MS = 900;
 const [file = "", target = "", everyMs = ""] = process.argv.slice(2);
 const { protocol, hostname: name, port, username } = new URL(target);
 const isWeb = protocol === "http:";
@@ -69,7 +72,12 @@ async function writeRow(host: string, isKept: boolean): Promise<string> {
 async function visit(connection: Visit["connection"]): Promise<void> {
   const ask = async (): Promise<string> => {
     const [host = ""] = isIP(name) ? [name] : await resolver.resolve4(name);
-    return (isWeb ? fetchSite : writeRow)(host, connection === "kept");
+    const [syns, fromMs] = [repeatedSyns(), performance.now()];
+    const site = await (isWeb ? fetchSite : writeRow)(host, connection === "kept");
+    const tookMs = Math.round(performance.now() - fromMs);
+    if (tookMs >= SYN_WAIT_MS && repeatedSyns() !== syns)
+      log({ connection, failure: `a SYN to ${host} was dropped, and the visit took ${tookMs} ms`, waiting });
+    return site;
   };
   waiting++;
   const outcome = await ask().then(
@@ -84,16 +92,7 @@ function repeatedSyns(): number {
   return Number(values.split(" ")[names.split(" ").indexOf("TCPSynRetrans")]);
 }
 
-let syns = repeatedSyns();
-setInterval(
-  () => {
-    const before = syns;
-    syns = repeatedSyns();
-    if (syns !== before) log({ connection: "new", failure: "a SYN was dropped", waiting });
-    void visit("new");
-  },
-  // PostgreSQL starts a process for each connection.
-  Number(everyMs) * (isWeb ? 1 : 10),
-);
+// PostgreSQL starts a process for each connection.
+setInterval(() => void visit("new"), Number(everyMs) * (isWeb ? 1 : 10));
 // With the same period, both kinds of visit could overlap for ever, and none would find the customer idle.
 for (;;) await Promise.all([visit("kept"), sleep(Number(everyMs) - 3)]);
