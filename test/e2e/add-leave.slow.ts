@@ -129,7 +129,12 @@ test("services are added, fail over and leave, and their customers notice only t
       );
     });
     await step("the database fails over, and loses nothing", async () => {
+      // The agent restarts a dead server after 3 s, which may be before the witnesses have confirmed its death.
+      const dropIns = `/run/systemd/system/${DB_UNIT}.service.d`;
+      await dbA.run(`touch /run/broken; mkdir -p ${dropIns}
+        printf '[Service]\\nExecStartPre=test ! -e /run/broken\\n' >${dropIns}/broken.conf; systemctl daemon-reload`);
       await failOver(db, dbA, DB_UNIT);
+      await dbA.run("rm /run/broken");
       await isReady(a, "db", "a");
       const acknowledged = db.visits().filter(({ site }) => site !== undefined).length;
       assert.ok(Number(await sql(dbB, "SELECT count(*) FROM visits")) >= acknowledged);
