@@ -50,6 +50,16 @@ async function expectMoveRefused(on: Deployment): Promise<void> {
   assert.ok(output.includes(DECLARE_OFF), output);
 }
 
+/** Returns the command's output. The leader refuses until it has itself heard nothing for more than a lease. */
+async function declareOff(on: Deployment): Promise<string> {
+  const { exit, output } = await until("the leader counts the host as silent", async () => {
+    const typed = await on.host("a").type(`pointsman ${DECLARE_OFF}`);
+    return !/try again in a few seconds/.test(typed.output) && typed;
+  });
+  assert.equal(exit, 0, output);
+  return output;
+}
+
 /** Site a gets a second host while w-a is down. Then only w-a is left, and the host serves on its own. */
 async function forgetSecondHost(on: Deployment): ReturnType<typeof addSecondHost> {
   await settled(on);
@@ -110,13 +120,7 @@ test(
       await on.served("a", clockMs() + 2 * LEASE_MS);
       assert.match(await typeAt(on, "a", "status --check", 2), /CRITICAL.*agent a2.*agent_stray/);
       await expectMoveRefused(on);
-      // A new leader counts the silence from its own start, and refuses until then.
-      const declared = await until("the stray is declared off", async () => {
-        const { exit, output } = await on.host("a").type(`pointsman ${DECLARE_OFF}`);
-        return !/try again in a few seconds/.test(output) && { exit, output };
-      });
-      assert.equal(declared.exit, 0, declared.output);
-      assert.match(declared.output, /silent stray too: agent a2/);
+      assert.match(await declareOff(on), /silent stray too: agent a2/);
       await switchToB(on, second.kernel);
     }),
 );
@@ -178,7 +182,7 @@ test(
       );
 
       await expectMoveRefused(on);
-      assert.match(await typeAt(on, "a", DECLARE_OFF), /now: a2\b/);
+      assert.match(await declareOff(on), /now: a2\b/);
       assert.equal((await settled(on)).group.lastEpoch, epoch);
       await on.served("a");
       assert.deepEqual(on.shuts("a"), []);
