@@ -63,9 +63,11 @@ test("an Elastic IP stays with the primary", { skip: skipWithoutNetns() || skipW
     await act(t, "an outdated order is undone", async () => {
       await assign("b");
       await eventually("the address is back", () => isAt("a"));
+      await eventually("the repair is reported", async () => (await readiness()).includes("route_repeated"));
     });
     await pointsman("hold", GROUP, "--reason", "maintenance");
-    await eventually("nothing is reported", async () => !(await readiness()).includes(interfaces.b));
+    // Until then the leader may be verifying its repair, and would take the next change for a failure of that.
+    await eventually("nothing is reported", async () => !(await readiness()).includes("route_"));
     await act(t, "on hold, a wrong assignment is only reported", async () => {
       await assign("b");
       await eventually("it is reported", async () => (await readiness()).includes(interfaces.b));
