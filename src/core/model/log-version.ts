@@ -27,7 +27,7 @@ import type { State } from "./state.js";
  *  13  former sources are remembered (state-machine/loss-claims.ts), and a resume that skips epochs no longer
  *      vouches for the synced sites (state-machine/apply-group.ts)
  */
-const BEHAVIOUR_VERSION = 13;
+const BEHAVIOUR_VERSION = 15;
 
 const ADDED = entryPaths().filter(({ since }) => since > 0);
 
