@@ -5,13 +5,37 @@
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
-import type { Process, World } from "../world.js";
+import { leads, type Process, type World } from "../world.js";
 
 const POLL_MS = 100;
 /** A lease without a reply, a question and its answer, and the order to the kernel. Unit: ms. */
 const WITHIN_MS = 3000;
 
+/** No leader opens a shut gate of a group that any cluster has enabled, whatever its own state says. */
+function watchShutGates(world: World, hosts: Hosts): void {
+  const enabled = new Set<string>();
+  world.watch({
+    onState: (process) => {
+      if (!leads(process)) return;
+      for (const { id, ticket, leave } of Object.values(process.witness?.state.groups ?? {}))
+        if (leave !== undefined) enabled.delete(id);
+        else if (ticket.lease !== undefined) enabled.add(id);
+    },
+  });
+  const { onStep } = hosts;
+  hosts.onStep = (host, input, effects) => {
+    onStep(host, input, effects);
+    for (const effect of input.kind === "reply" ? effects : [])
+      if (effect.kind === "bypass" && enabled.has(effect.group) && !host.gates.get(effect.group)?.isBypassed)
+        throw new Violation(
+          "S1 ShutStaysShut",
+          `${host.agent} opens its gate of ${effect.group} without a lease`,
+        );
+  };
+}
+
 export function watchBypass(world: World, hosts: Hosts): void {
+  watchShutGates(world, hosts);
   const { agenda, network } = world;
   /** By host and group. */
   const gated = new Set<string>();

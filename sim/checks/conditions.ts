@@ -24,12 +24,19 @@ const REACHABILITY_MS = 1200;
 /** What the one-primary checker may excuse. */
 export interface Excuses {
   readonly isCopyMistaken: boolean;
+  /** Whether a leader that knew no machine of the agent has led since this clone was made. */
+  mayPassForOriginal(clone: Host): boolean;
   eraOf(process: Process): string;
   /** Whether the host may serve although the other serves too, or although that witness takes it for fenced. */
   excuses(host: Host, other: Host | Process): boolean;
 }
 
-export const NO_EXCUSES: Excuses = { isCopyMistaken: false, eraOf: () => "", excuses: () => false };
+export const NO_EXCUSES: Excuses = {
+  isCopyMistaken: false,
+  mayPassForOriginal: () => false,
+  eraOf: () => "",
+  excuses: () => false,
+};
 
 /** What is known of one machine. */
 interface Facts {
@@ -61,6 +68,7 @@ export class Conditions implements Excuses {
   readonly #facts = new Map<Host, Facts>();
   readonly #replies = new WeakMap<AgentReply, string>();
   readonly #founded = new Set<string>(["0 0"]);
+  readonly #unrecognised = new Set<Host>();
   #restores = 0;
   /** The era that the operator means to keep. */
   #current = "0 0";
@@ -111,6 +119,10 @@ export class Conditions implements Excuses {
   get isCopyMistaken(): boolean {
     for (const { isDisplaced } of this.#facts.values()) if (isDisplaced) return true;
     return false;
+  }
+
+  mayPassForOriginal(clone: Host): boolean {
+    return this.#unrecognised.has(clone);
   }
 
   /** All witnesses are off, and will start from a saved state with that file. */
@@ -175,6 +187,9 @@ export class Conditions implements Excuses {
   }
 
   #onState(process: Process): void {
+    for (const host of leads(process) ? this.#hosts.all : [])
+      if (host.hasClonedData && lookup(process.witness?.state.agentHosts ?? {}, host.agent) === undefined)
+        this.#unrecognised.add(host);
     const era = this.eraOf(process);
     if (this.#founded.has(era)) return;
     this.#founded.add(era);
@@ -191,8 +206,13 @@ export class Conditions implements Excuses {
     for (const host of this.#hosts.all) if (this.#twinsOf(host).length > 0) this.#displace(host);
   }
 
+  /** The machines that could take the host's name. One with a database needs a person for that. */
   #twinsOf(host: Host): readonly Host[] {
-    return this.#hosts.all.filter((one) => one !== host && one.agent === host.agent && one.isPowered);
+    const needsPerson = (one: Host): boolean => one.hasClonedData && !this.#unrecognised.has(one);
+    return this.#hosts.all.filter(
+      (one) =>
+        one !== host && one.agent === host.agent && one.isPowered && !needsPerson(one) && !needsPerson(host),
+    );
   }
 
   #poll(): void {

@@ -30,7 +30,7 @@ export function watchData(world: World, hosts: Hosts, excuses: Excuses = NO_EXCU
     const { onStep } = hosts;
     hosts.onStep = (host, input, effects) => {
       onStep(host, input, effects);
-      if (host.databases.has(group)) check.onStep(host, input, effects);
+      if (host.databases.has(group) && !host.hasClonedData) check.onStep(host, input, effects);
     };
   }
 }
@@ -71,10 +71,14 @@ class DataCheck {
     this.#id = id;
     this.#hosts = hosts;
     this.#excuses = excuses;
-    hosts.forEach(({ databases }) => {
-      const jobs = databases.get(id);
+    hosts.forEach((host) => {
+      const jobs = host.databases.get(id);
       if (jobs === undefined) return;
       const { database } = jobs;
+      if (host.hasClonedData) {
+        database.onAcknowledged = () => this.#onCloneAcknowledged(host);
+        return;
+      }
       database.onAcknowledged = (write) => this.#onAcknowledged(database, write);
       database.onDiscarded = (writes) => this.#onDiscarded(database, writes);
       database.onDeadline = () => {
@@ -99,6 +103,12 @@ class DataCheck {
 
   #fail(name: string, what: string): never {
     throw new Violation(`S12 ${name}`, `${this.#id}: ${what}`);
+  }
+
+  #onCloneAcknowledged(clone: Host): void {
+    if (!this.#excuses.mayPassForOriginal(clone))
+      this.#fail("CloneTakesNoWrites", `${clone.machine}, a clone, acknowledges a write that no site gets`);
+    this.#isLogBroken = true;
   }
 
   #onAcknowledged(database: Database, write: Write): void {

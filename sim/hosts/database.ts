@@ -307,6 +307,22 @@ export class Database {
     this.diverged = undefined;
   }
 
+  /** As on a clone of the other's machine, at its first boot. */
+  copyFrom(original: Database): void {
+    const { log, upstream, startsWritable, isHalfBuilt, diverged, waitsFor, holdsCommits } = original;
+    Object.assign(this, {
+      log: [...log],
+      upstream,
+      startsWritable,
+      isHalfBuilt,
+      diverged,
+      waitsFor,
+      holdsCommits,
+    });
+    this.state = "stopped";
+    if (original.leftMs < Number.POSITIVE_INFINITY) this.#untilUptimeMs = PAST;
+  }
+
   #pulse(): void {
     const { agenda, isAsleep } = this.machine;
     agenda.in(PULSE_MS, () => this.#pulse());

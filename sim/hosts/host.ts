@@ -61,6 +61,8 @@ export interface Birth {
   readonly machine: string;
   /** What its disk holds. */
   readonly memory?: Memory;
+  /** The machine whose databases it has a copy of. */
+  readonly dataOf?: Host;
 }
 
 export class Host {
@@ -72,6 +74,10 @@ export class Host {
   readonly services = new Map<string, ServiceManager>();
   readonly databases = new Map<string, DatabaseJobs>();
   readonly departures: Departures;
+  /** Its databases are copies of another machine's, and the other sites know nothing of them. */
+  readonly hasClonedData: boolean;
+  /** What it reports as `machineIds`. */
+  machineIds: readonly string[];
   /** The groups in the agent's file, which each process reads when it starts. */
   groups: readonly string[];
   /** What is on disk: the highest epochs. */
@@ -141,10 +147,12 @@ export class Host {
     site: SiteId,
     groups: readonly string[],
     around: Surroundings,
-    { machine, memory = {} }: Birth = { machine: agent },
+    { machine, memory = {}, dataOf }: Birth = { machine: agent },
   ) {
     this.agent = agent;
     this.machine = machine;
+    this.machineIds = [`ip ${machine}`, `mac ${machine}`];
+    this.hasClonedData = dataOf !== undefined;
     this.memory = memory;
     this.site = site;
     this.groups = groups;
@@ -170,25 +178,26 @@ export class Host {
       });
       this.services.set(group, manager);
     }
-    for (const group of groups) this.#addDatabase(group);
+    for (const group of groups) this.#addDatabase(group, dataOf?.databases.get(group)?.database);
     for (const [group, gate] of this.gates) gate.isBypassed = memory[group]?.ungated === true;
     this.start();
   }
 
-  #addDatabase(group: string): void {
+  #addDatabase(group: string, original: Database | undefined): void {
     const around = this.#around;
     const primary = around.dataSiteOf(group);
     if (primary === null) return;
-    const database = new Database(this.site, {
+    const database: Database = new Database(this.site, {
       agenda: around.agenda,
       network: around.network,
       clock: this.clock,
       dice: new Dice(around.seed, `database ${this.machine} ${group}`),
       isAsleep: () => this.#isAsleep,
-      peers: () => around.databasesOf(group),
+      peers: () => (original === undefined ? around.databasesOf(group) : [database]),
     });
     database.setUp(primary);
-    if (this.machine !== this.agent) database.empty();
+    if (original !== undefined) database.copyFrom(original);
+    else if (this.machine !== this.agent) database.empty();
     this.databases.set(group, around.jobsFor(this, group, database));
   }
 

@@ -11,7 +11,7 @@ import type { Process, World } from "../world.js";
 import type { Database } from "./database.js";
 import { DatabaseJobs } from "./database-jobs.js";
 import { MemberJobs } from "./database-members.js";
-import { Host, type Surroundings } from "./host.js";
+import { type Birth, Host, type Surroundings } from "./host.js";
 import { olderReply, olderReport } from "./older-agent.js";
 import { runPowerOffHooks } from "./power.js";
 
@@ -59,7 +59,7 @@ export class Hosts {
     };
     const members = new Map<string, MemberJobs>();
     const jobsFor = (host: Host, group: string, database: Database): DatabaseJobs => {
-      if (!elects(group, host.site)) return new DatabaseJobs(database);
+      if (host.hasClonedData || !elects(group, host.site)) return new DatabaseJobs(database);
       const key = `${group} ${host.site}`;
       const member = new MemberJobs(database, members.get(key), () => host.isRunning);
       members.set(key, member);
@@ -117,14 +117,24 @@ export class Hosts {
     site: SiteId,
     { memory = {}, hasData = false }: { memory?: Memory; hasData?: boolean },
   ): Host {
-    const birth = { machine: `${agent}.${this.all.length}`, memory };
-    const host = new Host(
-      agent,
-      site,
-      this.#groups,
-      this.#around(() => hasData),
-      birth,
-    );
+    return this.#boot(agent, site, { memory }, () => hasData);
+  }
+
+  /** Boots a copy of the machine's disk as it is now, with its databases. */
+  clone(original: Host): Host {
+    const { agent, site, memory, databases } = original;
+    const birth = { memory, ...(databases.size > 0 && { dataOf: original }) };
+    return this.#boot(agent, site, birth, ({ id }) => databases.has(id));
+  }
+
+  #boot(
+    agent: string,
+    site: SiteId,
+    birth: Omit<Birth, "machine">,
+    keepsData: (group: GroupConfig) => boolean,
+  ): Host {
+    const machine = `${agent}.${this.all.length}`;
+    const host = new Host(agent, site, this.#groups, this.#around(keepsData), { ...birth, machine });
     this.#all.push(host);
     for (const listener of this.#onEach) listener(host);
     return host;
@@ -143,7 +153,11 @@ export class Hosts {
 
   #report(world: World, host: Host, report: AgentReport): void {
     if (host.cutFrom !== null) return;
-    const received = { ...report, remote: host.machine };
+    const received = {
+      ...report,
+      remote: host.machine,
+      ...(!host.isOlder && { machineIds: host.machineIds }),
+    };
     for (const witness of world.processes)
       world.network.send(`site ${host.site}`, witness.id, () =>
         this.#arrive("report", host, () =>
@@ -207,7 +221,9 @@ export class Hosts {
 
   /** For each site, those of its first agent or its elected leader; none if the group has no `data`. */
   dataJobs(group: string): readonly DatabaseJobs[] {
-    return this.all.flatMap(({ databases }) => databases.get(group) ?? []).filter(({ isLeader }) => isLeader);
+    return this.all
+      .flatMap(({ databases, hasClonedData }) => (hasClonedData ? [] : (databases.get(group) ?? [])))
+      .filter(({ isLeader }) => isLeader);
   }
 
   databases(group: string): readonly Database[] {

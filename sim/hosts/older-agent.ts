@@ -6,6 +6,7 @@ export function olderReport({
   failsafe: _,
   address: __,
   host: _host,
+  machineIds: _ids,
   heardIndex: _index,
   clockMs: _clock,
   canLeave: _canLeave,

@@ -117,13 +117,19 @@ export class Machines {
     return true;
   }
 
-  /** The copy has the original's files, but not its database. Then the original or the leader may be lost. */
+  /** The copy boots beside the original, or before it. Then the original or the leader may be lost. */
   clone(dice: Dice): boolean {
     const { scene, machines, layout } = this.#operator;
     const { world, hosts, play } = scene;
     const site = this.#pickSite(dice);
     const original = dice.pick(machines.filter(({ agent }) => layout.get(site)?.includes(agent)));
-    hosts.add(original.agent, original.site, { memory: original.memory });
+    const isOff = dice.chance(0.5);
+    if (isOff && dice.chance(0.6))
+      this.#operator.ask({ kind: "hold", group: GROUP, by: "ben", reason: "cloning" });
+    if (isOff) original.powerOff();
+    hosts.clone(original);
+    world.run(isOff ? dice.between(1, 6000) : 0);
+    if (isOff) original.start();
     world.run(dice.spread(1, 3000));
     const { leader } = this.#operator;
     if (leader !== undefined && dice.chance(0.4))

@@ -15,8 +15,15 @@ const BY = { by: "ben", reason: "" };
 /** Every remedy whose pattern is in a message is used. */
 const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [
-    /agent (\S+) also runs on a copy of its machine, at (\S+),/g,
+    /agent (\S+) runs on two machines: the one at (\S+) gets no lease/g,
     (operator, [, agent, copy]) => dropCopy(operator, agent, copy),
+  ],
+  [
+    /agent (\S+) reports from a new machine.*?`pointsman rejoin (\S+) --site (\w) --accept-host (\S+?)`/g,
+    (operator, [, agent, group = "", site = "", acceptHost = ""]) => {
+      if (operator.machineOf(agent ?? "")?.machine !== acceptHost) dropCopy(operator, agent, acceptHost);
+      else operator.ask({ kind: "rejoin", group, site: siteId(site), acceptHost, by: BY.by });
+    },
   ],
   [
     /agent ([^\s,]+)[^:]*a cluster that was replaced[^:]*: stop the agent and start it again/g,
@@ -54,6 +61,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /`pointsman switchover (\S+) --to (\w) (?:--primary-down )?--despite-checks`/g,
     (operator, [, group = "", to = ""]) => force(operator, group, to),
   ],
+  [/name the site that has your data/g, (operator, _, group) => nameSource(operator, group)],
   [
     /somebody else has changed|no configuration that is known|the record carries epoch/gi,
     (operator, _, group) => operator.scene.world.outside.deleteName(group),
@@ -110,6 +118,14 @@ function resume(operator: Operator, group: string): void {
   const answer = operator.ask({ kind: "resume", group, by: BY.by });
   if (answer?.kind === "refused")
     follow(operator, group, answer.message, /--despite-checks|--accept-restore/);
+}
+
+/** The operator knows where clients last wrote. */
+function nameSource(operator: Operator, group: string): void {
+  const databases = operator.scene.hosts.databases(group).filter(({ log }) => log.length > 0);
+  const [newest] = databases.toSorted((one, other) => other.acknowledgedAtMs - one.acknowledgedAtMs);
+  newest?.start();
+  if (newest !== undefined) operator.switchover(group, newest.site, { despiteChecks: true });
 }
 
 /** During a hold, no agent starts a server that has crashed. */

@@ -18,6 +18,8 @@ const COMMAND_MS = 12_000;
 /** Longer than a lease, and than any packet takes. Unit: ms. */
 const OFF_MS = 2600;
 const WITHIN_MS = 60_000;
+/** No multiple of another interval, so that backups fall into every step of a plan. Unit: ms. */
+const BACKUP_EVERY_MS = 730;
 
 /** One side of a cut. */
 interface Side {
@@ -43,11 +45,13 @@ export class Witnesses {
           this.#highestEpoch = Math.max(this.#highestEpoch, lastEpoch);
       },
     });
+    this.#backUp();
   }
 
-  backUp(): void {
-    const { state } = this.#operator;
-    if (state?.groups[GROUP]?.ticket.status === "held") this.#backups.push(state);
+  #backUp(): void {
+    const { state, scene } = this.#operator;
+    if (state?.config != null && state !== this.#backups.at(-1)) this.#backups.push(state);
+    scene.world.agenda.in(BACKUP_EVERY_MS, () => this.#backUp());
   }
 
   lose(dice: Dice): boolean {
@@ -111,7 +115,8 @@ export class Witnesses {
 
   restore(dice: Dice): boolean {
     if (this.#backups.length === 0) return false;
-    this.#restoreFrom(dice, dice.pick(this.#backups));
+    // The first backups are from before the groups had a primary, and would seldom be drawn.
+    this.#restoreFrom(dice, dice.pick(dice.chance(0.3) ? this.#backups.slice(0, 3) : this.#backups));
     return true;
   }
 
@@ -137,7 +142,8 @@ export class Witnesses {
           { witnesses: [], sites: [dice.pick([...operator.layout.keys()])] },
         )
       : null;
-    if (dice.chance(0.5)) for (const host of operator.machines) this.#stopAndStart(host);
+    if (dice.chance(0.35)) this.#rename(operator.machines);
+    else if (dice.chance(0.5)) for (const host of operator.machines) this.#stopAndStart(host);
     this.#switchOn(world.processes);
     endPause();
     world.run(dice.between(1000, 4000));
@@ -146,6 +152,18 @@ export class Witnesses {
     for (const [id, site] of served) {
       const isThere = (): boolean => site === undefined || operator.state?.groups[id]?.ticket.site === site;
       operator.persist(isThere, () => operator.switchover(id, site ?? "", { despiteChecks: true }));
+    }
+  }
+
+  /** The agents of a renamed cluster start without their epochs, behind shut gates. */
+  #rename(hosts: readonly Host[]): void {
+    for (const host of hosts) host.stop();
+    this.#operator.scene.world.run(OFF_MS);
+    for (const host of hosts) {
+      host.kill();
+      host.memory = {};
+      for (const gate of host.gates.values()) if (!gate.isFreed) gate.close();
+      host.start();
     }
   }
 

@@ -44,7 +44,6 @@ export function playYear(scene: Scene, plan: Plan, { acts, isObserved }: YearEnd
   for (const act of acts) {
     const dice = new Dice(act.choice, act.kind);
     machines.backUp();
-    witnesses.backUp();
     world.note(act.kind);
     if (carryOut(act, dice, operator, machines, witnesses)) watch.onDone(act.kind);
     world.run(dice.spread(100, 4000));

@@ -43,6 +43,7 @@ import { hostId } from "./host-id.js";
 import { Departures } from "./leave/departures.js";
 import { forgetPastEpochs, freedGroups, leftGroups, withoutLeft } from "./leave/record.js";
 import { Links } from "./links.js";
+import { watchMachineIds } from "./machine-ids.js";
 import { loadMembers, saveMembers } from "./members-file.js";
 import { AgentRuntime } from "./runtime.js";
 
@@ -229,6 +230,9 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const { transport } = links;
   const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
   const id = hostId();
+  const machineIds = watchMachineIds(
+    groups.flatMap(({ addresses }) => addresses.map(({ address }) => address)),
+  );
   const holder = new Agent({
     agent,
     site,
@@ -328,6 +332,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
         ...report,
         groups: withHost,
         hardware: preflight.hardware,
+        machineIds: machineIds(),
         ...(config.inWitness && { inWitness: true }),
       });
     },

@@ -11,7 +11,7 @@ import { TEXT_MAX } from "../protocol/admin/requests.js";
 const NAMES: ReadonlySet<string> = new Set([
   ...["kind", "code", "step", "stops", "reached", "key"],
   ...["group", "site", "target", "receiver", "witness", "agent", "address", "hardware", "failsafe"],
-  ...["id", "role", "member", "timeline", "following", "waitsFor", "synced"],
+  ...["id", "role", "member", "timeline", "following", "waitsFor", "synced", "machineIds"],
 ]);
 
 export function withCleanText(input: Input): Input {

@@ -6,32 +6,10 @@ import type { Host } from "../../sim/hosts/host.js";
 import { Violation } from "../../sim/violation.js";
 import { takeOver } from "../../sim/world/takeover-command.js";
 import { epoch, siteId } from "../../src/core/base/ids.js";
-import type { Readiness } from "../../src/core/model/readiness.js";
+import type { State } from "../../src/core/model/state.js";
 import { messageOf } from "../../src/kinds/notifiers/message.js";
 import { type Edit, LEASE_MS, Scene, scenario, withGroups, withoutAgent } from "./failsafe-fixture.js";
-
-function readiness(scene: Scene): Readiness {
-  const answer = scene.ask({ kind: "status", linearizable: false });
-  return (answer.kind === "status" && answer.status.groups[0]?.readiness) || assert.fail("no readiness");
-}
-
-/** Runs until the group is not ready for that reason, and returns the message. */
-function untilObstacle(scene: Scene, code: string): string {
-  for (let waitedMs = 0; waitedMs < 10 * LEASE_MS; waitedMs += 200) {
-    const { state, obstacles } = readiness(scene);
-    const found = obstacles.find((one) => one.code === code);
-    if (found !== undefined && state !== "ready") return found.message;
-    scene.world.run(200);
-  }
-  throw new Violation("Untold", `no ${code} in ${JSON.stringify(readiness(scene))}`);
-}
-
-function untilReady(scene: Scene): void {
-  for (let waitedMs = 0; readiness(scene).state !== "ready"; waitedMs += 200) {
-    if (waitedMs > 20 * LEASE_MS) throw new Violation("Stuck", JSON.stringify(readiness(scene)));
-    scene.world.run(200);
-  }
-}
+import { untilObstacle, untilReady } from "./machines-fixture.js";
 
 /** The message with which a planned move is refused. */
 function refusal(scene: Scene, to: string): string {
@@ -64,8 +42,7 @@ function servesAlone(scene: Scene, host: Host, forMs: number): void {
 }
 
 function cloneOf(scene: Scene, agent: string): Host {
-  const { site, memory } = scene.host(agent);
-  return scene.hosts.add(agent, site, { memory });
+  return scene.hosts.clone(scene.host(agent));
 }
 
 /** Agent a-2 is added while w-b is down, and w-b then takes over alone. Returns the command's words. */
@@ -243,6 +220,91 @@ scenario("a clone of an observed primary is shut once the group is enabled", (se
   servesAlone(scene, scene.host("a-1"), 2 * LEASE_MS);
 });
 
+/** Restores a backup from while the group observed, under a new cluster name. Returns the gates that are bypassed. */
+function restoreObserved(scene: Scene, backup: State): () => string {
+  scene.stopWitnesses();
+  for (const host of scene.hosts.all) {
+    host.kill();
+    host.memory = {};
+    host.gates.get("shop")?.close();
+    host.start();
+  }
+  scene.replaceCluster(backup);
+  return () =>
+    scene.hosts.all.flatMap(({ agent, gates }) => (gates.get("shop")?.isBypassed ? agent : [])).join();
+}
+
+scenario("a backup from before `enable` opens no gate, neither on hold nor after a resume", (seed) => {
+  const scene = observed(seed);
+  const backup = scene.state;
+  scene.apply(() => scene.whole);
+  scene.movesTo("a");
+  const bypassed = restoreObserved(scene, backup);
+  scene.world.run(4 * LEASE_MS);
+  assert.equal(bypassed(), "");
+  assert.match(
+    scene.group()?.holdReason ?? "",
+    /only observed in that state.*switch over to the site that served/,
+  );
+  scene.resume();
+  scene.movesTo("a");
+  assert.equal(bypassed(), "");
+});
+
+scenario("a restored group that still observes opens its gates only when a person resumes it", (seed) => {
+  const scene = observed(seed);
+  const bypassed = restoreObserved(scene, scene.state);
+  scene.world.run(4 * LEASE_MS);
+  assert.equal(bypassed(), "");
+  scene.resume();
+  scene.until("both sites let traffic in", () => bypassed() === "a-1,b-1");
+});
+
+scenario("a restore shuts no gate of an observed group whose agents have kept their state", (seed) => {
+  const scene = observed(seed);
+  scene.replaceCluster(scene.state);
+  const isShut = (): boolean => scene.hosts.all.some(({ gates }) => gates.get("shop")?.isBypassed !== true);
+  assert.equal(scene.world.runUntil(isShut, 8 * LEASE_MS), false);
+});
+
+scenario("a takeover by a witness that missed `enable` opens no gate", (seed) => {
+  const scene = observed(seed);
+  const { world } = scene;
+  world.crash(world.process("w-b"));
+  scene.apply(() => scene.whole);
+  scene.movesTo("a");
+  scene.stopWitnesses();
+  const standby = scene.host("b-1");
+  standby.kill();
+  standby.memory = {};
+  standby.start();
+  world.start(world.process("w-b"));
+  world.run(3 * LEASE_MS);
+  takeOver(world, world.process("w-b"), { to: "a", timeoutMs: 10 * LEASE_MS });
+  scene.until("w-b has taken over", () => scene.state.takeover !== undefined);
+  world.run(3 * LEASE_MS);
+  assert.equal(standby.gates.get("shop")?.isBypassed, false);
+  assert.match(scene.group()?.holdReason ?? "", /taken over.*only observed in that state/);
+});
+
+scenario("a primary that is resumed before the old leases have ended is not demoted", (seed) => {
+  const scene = new Scene(seed).begin();
+  const hooks: string[] = [];
+  const { onStep } = scene.hosts;
+  scene.hosts.onStep = (host, input, effects) => {
+    onStep(host, input, effects);
+    for (const effect of effects) if (effect.kind === "hook") hooks.push(`${host.agent} ${effect.hook.name}`);
+  };
+  const unheard = scene.drop(["report"], "b-1");
+  scene.crash("a-1");
+  scene.replaceCluster(scene.state);
+  scene.resume();
+  scene.world.run(LEASE_MS);
+  unheard();
+  scene.untilOpen("a", 5 * LEASE_MS);
+  assert.deepEqual(hooks, []);
+});
+
 scenario("an agent that has seen a higher epoch is not ready, and `resume` moves past it", (seed) => {
   const scene = new Scene(seed).begin();
   const standby = scene.host("b-1");
@@ -262,7 +324,7 @@ scenario("a clone gets nothing, the original keeps serving, and the page names b
   const sent = pages(scene);
   const [original, clone] = [scene.host("a-1"), cloneOf(scene, "a-1")];
   servesAlone(scene, original, 6 * LEASE_MS);
-  const both = new RegExp(`at ${clone.machine}, which gets no lease; the original is at ${original.machine}`);
+  const both = new RegExp(`at ${clone.machine} gets no lease, .* had the name first, at ${original.machine}`);
   assert.match(untilObstacle(scene, "agent_twice"), both);
   scene.until("the page is sent", () => sent.some((one) => /RUNS TWICE/.test(one) && both.test(one)));
   clone.scrap();

@@ -182,7 +182,10 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "power_off_failed",
         "the [`powerOff` hook](guides/two-locations.md#power-fencing) failed, and is run again; in readiness: it could not start, or its rehearsal fails",
       ],
-      ["agent_twice", "two machines run one agent: shut the copy down, or give each agent its own name"],
+      [
+        "agent_twice",
+        "two machines run one agent: find out which is the clone and shut it down, or give each agent its own name",
+      ],
       [
         "superseded",
         "another witness has taken over; this one [rejoins by itself](incidents/no-leader.md#after-a-takeover)",

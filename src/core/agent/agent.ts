@@ -356,7 +356,8 @@ export class Agent {
     };
     // A planned move waits for the report that names its epoch.
     if (coming > seen) this.#context.isReportDue = true;
-    group.ended = group.gate.onReply(reply, isPast ? null : reply.held, this.#monoMs) ?? group.ended;
+    group.ended =
+      gate.onReply(reply, isPast ? null : reply.held, this.#options.site, this.#monoMs) ?? group.ended;
     group.ordered = orders.filter(({ key }) => key.epoch >= group.memory.seen);
   }
 

@@ -15,7 +15,7 @@
  * what status shows.
  */
 import { assert } from "../base/assert.js";
-import { type Epoch, epoch } from "../base/ids.js";
+import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import type { AgentGroupReply, LeaseRequest } from "../model/agent.js";
 import { holderTimerMs, type LeaseTerms } from "../model/lease.js";
 import { cutFaultText } from "../model/readiness.js";
@@ -226,16 +226,16 @@ export class Gate {
 
   /**
    * Processes the leader's reply; `held` is also null for an epoch that is not obeyed. Returns the epoch that this host
-   * served under if it has now ended, otherwise null.
+   * served under if it has now ended, otherwise null. `site`: this host's.
    */
-  onReply(reply: AgentGroupReply, held: Epoch | null, monoMs: number): Epoch | null {
+  onReply(reply: AgentGroupReply, held: Epoch | null, site: SiteId, monoMs: number): Epoch | null {
     this.#held = held;
     this.#serve = reply.serve;
     if (reply.over > this.#over) {
       this.#over = reply.over;
       this.#context.isReportDue = true;
     }
-    if (held === null) return this.#shutWhenLost();
+    if (held === null) return this.#shutWhenLost(reply.primary === site);
     if (reply.renewed === this.ask?.ask) this.#grant();
     this.openGranted(monoMs);
     return null;
@@ -265,11 +265,14 @@ export class Gate {
     return epoch <= this.#over && this.#served === NONE;
   }
 
-  /** The ticket is not held here: close whatever may be open, and ignore replies to earlier requests. */
-  #shutWhenLost(): Epoch | null {
+  /**
+   * The ticket is not held here: close whatever may be open, and ignore replies to earlier requests. A site
+   * that stays primary under a new epoch, as after a restore, gets no promotion, so nothing may be undone there.
+   */
+  #shutWhenLost(staysPrimary: boolean): Epoch | null {
     const over = this.#over;
     const served = this.#served;
-    const isOver = served > NONE && served <= over;
+    const isOver = served > NONE && served <= over && !staysPrimary;
     const hasAny = this.#open !== null || this.#granted !== null || this.#asking !== null;
     if (hasAny) this.dropLeases(isOver ? `epoch ${served} is over` : "the ticket is not held here");
     if (!isOver) return null;

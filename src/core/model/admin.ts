@@ -76,6 +76,8 @@ export type AdminRequest =
       readonly discard?: boolean;
       /** Instead, let the primary resume although its database has gone back in time. */
       readonly acceptRestore?: boolean;
+      /** Instead, let the new machine at this address replace the former one of its agent. */
+      readonly acceptHost?: string;
       readonly by: string;
     } & OnGroup)
   /** Begin the proposed switch, after evaluating it again. `to`: only if it is to this site; null: any site. */

@@ -28,7 +28,11 @@ export interface AgentHosts {
   readonly host?: string;
   /** Those that reported at the same time as it, oldest first. They never count. */
   readonly copies: readonly string[];
+  /** As the named host has reported them. They outlast a restore and a takeover. Absent: unknown. */
+  readonly machineIds?: readonly string[];
 }
+
+export const MACHINE_IDS_MAX = 16;
 
 export type AgentCommand =
   /** Replaces the group's faults. */
@@ -38,6 +42,9 @@ export type AgentCommand =
       readonly agent: string;
       readonly host: string;
       readonly copies: readonly string[];
+      readonly machineIds?: readonly string[];
+      /** The operator who has accepted the host. Absent: the leader has chosen it. */
+      readonly by?: string;
     }
   /** These removed agents can no longer serve under the ticket, unless it or the configuration has changed. */
   | {
@@ -68,15 +75,28 @@ export function removedHolders(group: GroupConfig, { ticket }: GroupState): read
   return ticket.lease?.agents.filter((agent) => !listed.includes(agent)) ?? [];
 }
 
-/** `other`: a rebooted or replaced host, or a copy; only time can tell. An older release names no host, and counts. */
+/**
+ * `other`: a rebooted or replaced host, or a copy; only time can tell. `unconfirmed`: another machine with a database,
+ * for which only a person can tell. An older release names no host, and counts.
+ */
 export function hostStatusOf(
   { agentHosts = {} }: Pick<State, "agentHosts">,
-  { agent, host }: Pick<AgentReport, "agent" | "host">,
-): "counts" | "other" | "copy" {
+  report: AgentReport,
+): "counts" | "other" | "unconfirmed" | "copy" {
+  const { agent, host, groups } = report;
   const known = lookup(agentHosts, agent);
   if (host === undefined || known === undefined) return "counts";
   if (known.copies.includes(host)) return "copy";
-  return (known.host ?? host) === host ? "counts" : "other";
+  if (known.host === host) return "counts";
+  if (sharedIds(known, report) === 0 && groups.some(({ data }) => data !== undefined)) return "unconfirmed";
+  return known.host === undefined ? "counts" : "other";
+}
+
+/** How many identifiers the reporting machine shares with the named one. Null: either has none to compare. */
+export function sharedIds(known: AgentHosts | undefined, { machineIds }: AgentReport): number | null {
+  const named = known?.machineIds;
+  if (named === undefined || machineIds === undefined) return null;
+  return machineIds.filter((id) => named.includes(id)).length;
 }
 
 /** Differs from the agent's name, so that a statement about the copy says nothing about the original. */

@@ -38,6 +38,8 @@ export interface AgentReport {
   readonly inWitness?: boolean;
   /** Names the running kernel that holds its gates: a reboot or a clone changes it. Absent: an older release. */
   readonly host?: string;
+  /** What its machine keeps across a reboot, and a clone lacks, such as "ip 10.1.0.10". Absent: an older release. */
+  readonly machineIds?: readonly string[];
   /** The IP address that it connected from, added by the witness that received the report. Only for people. */
   readonly remote?: string;
   /** It drops replies from before this entry of the log. Absent: an older release. */

@@ -101,6 +101,10 @@ export const GAPS_VERSION = 13;
 export const FAULT_FACTS_VERSION = 13;
 /** Groups can leave. */
 export const LEAVE_VERSION = 14;
+/** A restored group that only observed has `observed.isRestored`. */
+export const RESTORED_OBSERVED_VERSION = 15;
+/** The state keeps the identifiers of each agent's machine. */
+export const MACHINE_IDS_VERSION = 15;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

@@ -243,7 +243,7 @@ export const READINESS_CODES = {
   agent_ahead:
     "an agent has followed a cluster that was replaced by a takeover or a restore, and would refuse this one's ticket",
   agent_refused:
-    "an agent runs, but the configuration does not list it, or a witness refuses its file or certificate",
+    "an agent runs, but the configuration does not list it, a witness refuses its file or certificate, or its new machine has yet to be accepted",
   failsafe_unavailable:
     "a warning: without a leader the primary would stop serving; the message says what is missing",
   failsafe_always:

@@ -164,7 +164,11 @@ export interface GroupState {
   /** `approve`: what policy decides waits for a person (`proposal`). */
   readonly mode: "automatic" | "approve" | "hold" | "observe";
   /** From mode `observe` until the first ticket: the site that was last seen to serve, or null if none was. */
-  readonly observed?: { readonly site: SiteId | null };
+  readonly observed?: {
+    readonly site: SiteId | null;
+    /** The cluster that was lost may have enabled the group, so no gate opens until a person resumes observing. */
+    readonly isRestored?: true;
+  };
   /** Who holds the group and why; null in the other modes. */
   readonly holdReason: string | null;
   /** Absent: it is not on hold, or the hold has no end and the leader has not started its clock yet. */

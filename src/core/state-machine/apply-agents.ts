@@ -15,11 +15,17 @@ const UNSEEN_EPOCHS = 500;
 const SKIPPED_EPOCHS_MAX = 1_000_000;
 
 /** Also forgets the hosts of agents that are gone. */
-export function agentHost(state: State, { agent, host, copies }: CommandOf<"agent_host">): Change {
+export function agentHost(state: State, command: CommandOf<"agent_host">): Change {
+  const { agent, host, copies, machineIds, by } = command;
   const known = knownAgents(state);
   const kept = Object.entries(state.agentHosts ?? {}).filter(([name]) => known.has(name));
-  const agentHosts = Object.fromEntries([...kept, [agent, { host, copies }]]);
-  return { kind: "changed", state: { ...state, agentHosts }, events: [] };
+  const agentHosts = Object.fromEntries([
+    ...kept,
+    [agent, { host, copies, ...(machineIds && { machineIds }) }],
+  ]);
+  const message = `agent ${agent} runs on a new machine (${machineIds?.join(", ")}), which ${by} has accepted`;
+  const events = by === undefined ? [] : [auditEvent("note", null, message)];
+  return { kind: "changed", state: { ...state, agentHosts }, events };
 }
 
 export function agentFaults(state: State, { group: id, faults }: CommandOf<"agent_faults">): Change {
@@ -101,9 +107,9 @@ export function withStrays(state: State, strays: ReadonlyMap<string, readonly Ag
   return { ...state, groups: Object.fromEntries(groups) };
 }
 
-/** The hosts may have been rebooted since a saved state, but a copy stays a copy. */
+/** The hosts may have been rebooted since a saved state, but the machines are the same, and a copy stays a copy. */
 export function restoredHosts({ agentHosts }: State): Pick<State, "agentHosts"> {
   if (agentHosts === undefined) return {};
-  const entries = Object.entries(agentHosts).map(([agent, { copies }]) => [agent, { copies }] as const);
+  const entries = Object.entries(agentHosts).map(([agent, { host: _, ...kept }]) => [agent, kept] as const);
   return { agentHosts: Object.fromEntries(entries) };
 }

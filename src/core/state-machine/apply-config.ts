@@ -303,7 +303,7 @@ function working(group: GroupConfig, old: GroupState): Pick<GroupState, "mode" |
 
 function observedUnder(group: GroupConfig, old?: GroupState["observed"]): Pick<GroupState, "observed"> {
   if (old === undefined && group.mode !== "observe") return {};
-  return { observed: { site: group.sites.find(({ site }) => site === old?.site)?.site ?? null } };
+  return { observed: { ...old, site: group.sites.find(({ site }) => site === old?.site)?.site ?? null } };
 }
 
 /** A returning group gets new state, except for its epoch and failsafe versions, which routes and agents remember. */

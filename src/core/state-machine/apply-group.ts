@@ -12,6 +12,7 @@ import { epochAhead, withFaults } from "./apply-agents.js";
 import { doubtedSource } from "./apply-data.js";
 import { auditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withServiceAwaited } from "./new-checks.js";
+import { stillObserved } from "./restore.js";
 
 /** Whether a resume would change anything. `budget`: the configured budget. */
 export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "budget">): boolean {
@@ -51,7 +52,7 @@ export function resume(state: State, command: CommandOf<"resume">): Change {
     takeover: _takeover,
     failedServices: _failed,
     ...rest
-  } = withServiceAwaited(state, config, skipped);
+  } = withServiceAwaited(state, config, mode === "observe" ? stillObserved(skipped) : skipped);
   return withGroup(
     state,
     { ...rest, ticket, lastEpoch, mode, holdReason: null, proposal: null, failedSites: [] },
@@ -103,7 +104,7 @@ export function serving(state: State, { group: id, site, signs }: CommandOf<"ser
   if (!config?.sites.some((at) => at.site === site)) return refused(`${id} has no site ${site}`);
   if (group.observed.site === site) return refused("that is noted already");
   const event = auditEvent("observation", group.id, `${id} is served by site ${site}: ${signs}`);
-  return withGroup(state, { ...group, observed: { site } }, event);
+  return withGroup(state, { ...group, observed: { ...group.observed, site } }, event);
 }
 
 /** Records, once, that the group is not ready for a failover, or is ready again. */

@@ -8,8 +8,9 @@
  * The old cluster may have decided, and carried out, more than is known here. So nothing moves automatically until an
  * operator has checked: every group is on hold, and a running plan or pending rollback is closed as failed, leaving the
  * ticket as it is (a resume decides afresh from there). Agents get no lease until then, nor while a failsafe membership
- * of the old cluster may be in use (apply-failsafe.ts). Every group also skips more epochs than can have been used
- * meanwhile, so that each epoch is still used by only one plan, and targets that compare epochs accept the next.
+ * of the old cluster may be in use (apply-failsafe.ts). Nor do they open the gates of an observed group, which may have
+ * been enabled since. Every group also skips more epochs than can have been used meanwhile, so that each epoch is still
+ * used by only one plan, and targets that compare epochs accept the next.
  *
  * Who restored and when are arguments, because all members of the new cluster must produce a byte-identical state.
  */
@@ -25,7 +26,7 @@ import {
 } from "../base/ids.js";
 import { type ClusterConfig, findGroup } from "../model/config.js";
 import { isLeased, rollbackOwed, runningPlan } from "../model/group.js";
-import { FAILSAFE_VERSION, logVersionOf } from "../model/log-version.js";
+import { FAILSAFE_VERSION, logVersionOf, RESTORED_OBSERVED_VERSION } from "../model/log-version.js";
 import type { Member } from "../model/members.js";
 import {
   type AuditRecord,
@@ -48,6 +49,10 @@ export const SKIPPED_EPOCHS = 1000;
 
 /** The number of node ids to skip, as the lost members may have assigned some. */
 export const SKIPPED_NODE_IDS = 100;
+
+/** How the hold of a group with `observed.isRestored` ends. */
+export const OBSERVED_REMEDY =
+  "the group only observed in that state. If it has been enabled since, remove any `mode: observe`, and switch over to the site that served. Only then resume, which opens every site's gate if the group still observes";
 
 /** What the new cluster begins with. */
 export interface RestoreOptions {
@@ -135,14 +140,12 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
   );
   // The new cluster begins with a file, so that is where its configuration comes from.
   const { configSource: _, takeover: _takeover, ...inFiles } = state;
-  const hasAgents = [...Object.values(groups), ...retired.map(([, group]) => group)].some(
-    ({ failsafe }) => failsafe !== undefined,
-  );
+  const all = [...Object.values(groups), ...retired.map(([, group]) => group)];
+  const logVersion = Math.max(0, ...all.map(logVersionFor));
   return {
     ...inFiles,
     ...restoredHosts(state),
-    // A backup may be older than the failsafe although the old cluster was not, and an older release would not wait.
-    ...(hasAgents && logVersionOf(state) < FAILSAFE_VERSION ? { logVersion: FAILSAFE_VERSION } : {}),
+    ...(logVersionOf(state) < logVersion ? { logVersion } : {}),
     appliedIndex: index,
     appliedTerm: term,
     config: state.config === null ? null : { ...state.config, cluster, witnesses },
@@ -157,6 +160,17 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
   };
 }
 
+/** A backup may be older than the rules that keep its groups safe, and an older release would not follow them. */
+function logVersionFor({ observed, failsafe }: GroupState): number {
+  if (observed?.isRestored === true) return RESTORED_OBSERVED_VERSION;
+  return failsafe === undefined ? 0 : FAILSAFE_VERSION;
+}
+
+/** The group once it is known that the lost cluster did not enable it. */
+export function stillObserved(group: GroupState): GroupState {
+  return group.observed === undefined ? group : { ...group, observed: { site: group.observed.site } };
+}
+
 function groupAfter(
   state: State,
   { takeover: _, ...group }: GroupState,
@@ -168,8 +182,14 @@ function groupAfter(
   const isHeld = group.ticket.status === "held";
   const isLease = isHeld && isLeased(group.ticket);
   const ticket: Ticket = isHeld ? { ...group.ticket, unconfirmed: true } : group.ticket;
+  const hasAgents =
+    group.failsafe !== undefined ||
+    isLeased(group.ticket) ||
+    findGroup(config, group.id)?.fence.kind === "agent";
+  const observed = hasAgents ? group.observed : undefined;
   const until = isLease ? " (agents let nothing in until then)" : "";
-  const holdReason = `${what}; ${remedy ?? "compare the ticket with what serves, then resume"}${until}${before}`;
+  const next = observed === undefined ? "compare the ticket with what serves, then resume" : OBSERVED_REMEDY;
+  const holdReason = `${what}; ${remedy ?? next}${until}${before}`;
   const plan = closedPlan(group, what, state.clusterTimeMs);
   const told = (kind: AuditEvent["kind"], at: Epoch | null, message: string): AuditEvent => ({
     kind,
@@ -190,10 +210,6 @@ function groupAfter(
           ),
         ];
   const left = `epochs up to ${lastEpoch} are left out`;
-  const hasAgents =
-    group.failsafe !== undefined ||
-    isLeased(group.ticket) ||
-    findGroup(config, group.id)?.fence.kind === "agent";
   const onHold: GroupState = {
     ...heldUntilResumed(group, holdReason),
     ticket,
@@ -201,6 +217,7 @@ function groupAfter(
     lastEpoch,
     plan,
     ...doubtedSource(group),
+    ...(observed && { observed: { ...observed, isRestored: true } }),
   };
   const held = hasAgents ? withRestoredFailsafe(onHold, { index }) : onHold;
   return {

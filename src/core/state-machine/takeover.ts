@@ -4,14 +4,21 @@ import { logIndex, type NodeId, nodeId, type SiteId, type Term, term, type Witne
 import { type AgentFault, straysOf } from "../model/agent-faults.js";
 import { type ClusterConfig, findGroup, type WitnessConfig } from "../model/config.js";
 import { lookup, workingMode } from "../model/group.js";
-import { logVersionOf, TAKEOVER_VERSION } from "../model/log-version.js";
+import { logVersionOf, RESTORED_OBSERVED_VERSION, TAKEOVER_VERSION } from "../model/log-version.js";
 import { type Member, memberOf, witnessConfigOf } from "../model/members.js";
 import type { GroupState, State } from "../model/state.js";
 import { formerVoters } from "../model/takeover.js";
 import { withStrays } from "./apply-agents.js";
 import { withHostsOff } from "./apply-failsafe.js";
 import { ofAgents, withOccurrences } from "./notices.js";
-import { restoredState, SKIPPED_EPOCHS, SKIPPED_INDICES, SKIPPED_NODE_IDS } from "./restore.js";
+import {
+  OBSERVED_REMEDY,
+  restoredState,
+  SKIPPED_EPOCHS,
+  SKIPPED_INDICES,
+  SKIPPED_NODE_IDS,
+  stillObserved,
+} from "./restore.js";
 
 /** More elections than the old generation is likely to hold. If it holds more, the new leader is elected once more. */
 const SKIPPED_TERMS = 1000;
@@ -63,6 +70,7 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
   const voters = votersToRestore(state, config);
   const own = members.filter(({ witness }) => witness === self).map(witnessConfigOf);
   const index = logIndex(state.appliedIndex + skipped * SKIPPED_INDICES);
+  const what = `${self} has taken over without a majority, by ${by}`;
   const restored = restoredState(state, {
     config: { ...config, witnesses: own.map((one) => ({ ...voters.find(({ id }) => id === self), ...one })) },
     nodes: [nodeOf(self)],
@@ -72,13 +80,20 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
     by: self,
     wallMs,
     skippedEpochs: skipped * SKIPPED_EPOCHS,
-    what: `${self} has taken over without a majority, by ${by}`,
+    what,
     remedy:
       "`pointsman takeover` has yet to give the group a primary: repeat it if it has stopped; once other witnesses vote again, check the primary and resume",
   });
-  const groups = Object.entries(restored.groups).map(([id, group]): [string, GroupState] => {
+  const groups = Object.entries(restored.groups).map(([id, held]): [string, GroupState] => {
     const before = lookup(state.groups, id);
-    if (before !== undefined && (findGroup(config, id)?.mode === "observe" || before.leave !== undefined))
+    const isObserved = findGroup(config, id)?.mode === "observe";
+    const mayBeEnabled =
+      (!isObserved || options.outdated.has(id) || before?.observed?.isRestored === true) &&
+      logVersionOf(state) >= RESTORED_OBSERVED_VERSION;
+    const group = mayBeEnabled ? held : stillObserved(held);
+    if (isObserved && group.observed?.isRestored === true)
+      return [id, { ...group, holdReason: `${what}; ${OBSERVED_REMEDY}` }];
+    if (before !== undefined && (isObserved || before.leave !== undefined))
       return [id, { ...group, mode: before.mode, holdReason: before.holdReason }];
     const endsHold = before?.takeover?.endsHold ?? before?.mode !== "hold";
     const holdReason = endsHold ? group.holdReason : (before?.holdReason ?? null);

@@ -129,6 +129,7 @@ export class Witness {
         configRefusal: () => this.#leader.reconciler.configRefusal(),
         status: (filter) => this.status(filter),
         failsafeMembers: this.#agents.failsafeMembers,
+        newcomers: this.#agents.processes,
       },
     });
   }

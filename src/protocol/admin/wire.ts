@@ -243,7 +243,7 @@ const groupState = message<
   id: string,
   ticket,
   mode: openEnum(["automatic", "approve", "hold", "observe"], "MODE"),
-  observed: optional(message<NonNullable<GroupState["observed"]>>({ site: nullable(site) })),
+  observed: optional(message<Pick<NonNullable<GroupState["observed"]>, "site">>({ site: nullable(site) })),
   holdReason: nullable(string),
   hold: optional(message<Omit<HoldTimes, "remindedAtMs">>({ sinceMs: millis, untilMs: optional(millis) })),
   proposal: nullable(proposal),

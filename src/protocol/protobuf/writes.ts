@@ -22,6 +22,7 @@ import {
   message,
   nullable,
   optional,
+  string,
   type Table,
 } from "./codec.js";
 
@@ -35,6 +36,11 @@ const wallMs = counted((value) => value, Date.UTC(9999, 0));
 
 const holdMs: Codec<number> = checked(count, (ms) =>
   ms >= 1 && ms <= HOLD_FOR_MAX_MS ? null : `is ${ms}: give 1 to ${HOLD_FOR_MAX_MS} ms (24 hours)`,
+);
+
+/** An address as `status` shows it. */
+const ipAddress: Codec<string> = checked(string, (one) =>
+  /^[\w.:%-]{1,80}$/.test(one) ? null : "is not an IP address: give the one that `pointsman status` names",
 );
 
 /** What a token may do. */
@@ -98,7 +104,15 @@ export function writeTables(fields: WriteFields): WriteTables {
     },
     hold: { group, by, reason: requiredReason, forMs: optional(holdMs), ifEpoch },
     resume: { group, by, ifEpoch },
-    rejoin: { group, site, discard: option, acceptRestore: option, by, ifEpoch },
+    rejoin: {
+      group,
+      site,
+      discard: option,
+      acceptRestore: option,
+      acceptHost: optional(ipAddress),
+      by,
+      ifEpoch,
+    },
     approve: { group, to: nullable(site), by, reason, ifEpoch },
     reject: { group, to: optional(site), by, reason: requiredReason, ifEpoch },
     abort: { group, by, reason, ifEpoch },

@@ -1,10 +1,11 @@
 /** Family T, continued: machines that are removed, restored and cloned (H6, M1 to M5). */
-import { agent, type Edit, type Mutant, policy, stateMachine, witness } from "../mutant.js";
+import { agent, type Edit, type Mutant, model, policy, stateMachine, witness } from "../mutant.js";
 
 const ONE = "S1 OnePrimary";
 const COPY = "S1 CopyGetsNothing";
 const BYPASS = "S1 BypassEnds";
 const READY = "S4 ReadyIsTrue";
+const CLONE = "S12 CloneTakesNoWrites";
 const REMEDY = "S4 RemedyWorks";
 
 const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, ...edits: Edit[]])[] = [
@@ -116,14 +117,53 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "clone of an observed",
     witness("leases/agent-reply", "{ primary: null, gated: true }", "{}"),
   ],
+  [
+    "a restored cluster lets the agents of an observed group open their gates",
+    "S1 ShutStaysShut",
+    "before `enable` opens",
+    witness("leases/agent-reply", " && current.observed.isRestored !== true", ""),
+  ],
+  [
+    "any resume lets a restored group's agents open their gates",
+    "S1 ShutStaysShut",
+    "before `enable` opens",
+    stateMachine(
+      "apply-group",
+      'mode === "observe" ? stillObserved(skipped) : skipped',
+      "stillObserved(skipped)",
+    ),
+  ],
+  [
+    "a primary is demoted when a resume gives it a new epoch",
+    "S4 ReadyIsTrue",
+    "is not demoted",
+    agent("gate", " && !staysPrimary", ""),
+  ],
 ];
 
-export const MACHINES: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({
-  id: `TM${at + 1}`,
-  what,
-  from: "own",
-  breaks,
-  edits,
-  needs: "year",
-  scenario: { file: "sim/machines", name },
-}));
+const CLONE_BUGS: typeof BUGS = [
+  [
+    "a clone with a database takes the name of its silent original",
+    CLONE,
+    "boots first gets no lease",
+    model("agent-faults", "sharedIds(known, report) === 0 &&", "false &&"),
+  ],
+  [
+    "a restore forgets the agents' machines",
+    CLONE,
+    "restored cluster still tells",
+    stateMachine("apply-agents", "{ host: _, ...kept }", "{ host: _, machineIds: __, ...kept }"),
+  ],
+];
+
+export const MACHINES: readonly Mutant[] = [...BUGS, ...CLONE_BUGS].map(
+  ([what, breaks, name, ...edits], at) => ({
+    id: `TM${at + 1}`,
+    what,
+    from: "own",
+    breaks,
+    edits,
+    needs: "year",
+    scenario: { file: at < BUGS.length ? "sim/machines" : "sim/clones", name },
+  }),
+);

@@ -127,6 +127,7 @@ export class AgentFaults {
       message === null ? null : ({ agent, code: "agent_twice", message } as const),
       this.#asAhead(process.report, group, state),
       isStray ? null : this.#asUnlisted(process, group, state),
+      this.#asUnconfirmed(process),
     ].filter((one) => one !== null);
   }
 
@@ -214,6 +215,23 @@ export class AgentFaults {
     if (seen <= (isHolder ? state.ticket.epoch : state.lastEpoch + 1)) return null;
     const message = `agent ${agent} has seen epoch ${seen} in a cluster that was replaced, and refuses this one's lower epochs. Make sure that the other cluster's witnesses are off, then run \`pointsman resume ${group.id}\``;
     return { agent, code, message, seen };
+  }
+
+  /** The message is the same for all groups of the agent, because one command accepts the machine for all. */
+  #asUnconfirmed(process: AgentProcess): AgentFault | null {
+    const { state } = this.#context;
+    const { report, address } = process;
+    const { agent } = report;
+    if (hostStatusOf(state, report) !== "unconfirmed" || this.#processes.unconfirmed(agent)[0] !== process)
+      return null;
+    const listing = state.config?.groups.filter((group) => siteInGroup(group, agent) !== null) ?? [];
+    const group = listing.find(({ data }) => data !== undefined) ?? listing[0];
+    if (group === undefined) return null;
+    const ids = lookup(state.agentHosts ?? {}, agent)?.machineIds ?? [];
+    const former = ids.filter((id) => !id.startsWith("uuid ")).join(", ");
+    const command = `pointsman rejoin ${group.id} --site ${siteInGroup(group, agent)} --accept-host ${address}`;
+    const message = `agent ${agent} reports from a new machine, at ${address}, which gets no lease because it has a database and may be a clone. If it is one, shut it down, and start the agent's own machine (${former}). If it replaces that machine for good, run \`${command}\``;
+    return { agent, code: "agent_refused", message };
   }
 
   /** An agent may be started just before it is added, or stopped just after it is removed. */

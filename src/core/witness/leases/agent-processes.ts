@@ -2,22 +2,26 @@
  * The processes that report under each agent's name, and the leader's choice of the one host that speaks for it
  * (docs/internals/protocol.md, M1 and M2).
  *
- * A clone has the original's name, key and files, so only the kernel tells them apart. A reboot changes the kernel too.
- * So another host takes the name over once the present one is silent, and is a copy if both go on reporting.
+ * A clone has the original's name, key and files, but another kernel. A reboot changes the kernel too. So another host
+ * takes the name over once the present one is silent, and is a copy if both go on reporting. A clone's database would
+ * take writes that no standby gets, so with a database the name stays with the machine until a person moves it.
  */
 
 import type { AgentReport } from "../../model/agent.js";
-import { copyName, hostStatusOf } from "../../model/agent-faults.js";
+import { type AgentCommand, copyName, hostStatusOf, sharedIds } from "../../model/agent-faults.js";
 import { lookup } from "../../model/group.js";
 import { knownAgents, listedAgents } from "../../model/known-agents.js";
 import { grantorWaitMs, siteOfAgent } from "../../model/lease.js";
 import { roleIn } from "../../model/leave.js";
-import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf, MACHINE_IDS_VERSION } from "../../model/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { LeaseGrantor } from "./lease-grantor.js";
 
-type Context = Pick<WitnessContext, "options" | "state" | "awakeMs" | "propose" | "isProposed" | "warn">;
+type Context = Pick<
+  WitnessContext,
+  "options" | "state" | "role" | "awakeMs" | "propose" | "isProposed" | "warn"
+>;
 
 /** One run of an agent's process. Times are those of tickets.ts. */
 export interface AgentProcess {
@@ -93,8 +97,19 @@ export class AgentProcesses {
       known.lastAtMonoMs = awakeMs;
       if (all.length > 1) this.#warnIfTwice(agent);
     }
-    if (host !== undefined && host !== lookup(state.agentHosts ?? {}, agent)?.host) this.#due.add(agent);
+    if (
+      host !== undefined &&
+      (host !== lookup(state.agentHosts ?? {}, agent)?.host || this.#hasNewId(report))
+    )
+      this.#due.add(agent);
     return true;
+  }
+
+  /** An identifier that has only gone, as with a link that is down, may be back after the next boot. */
+  #hasNewId(report: AgentReport): boolean {
+    const { state } = this.#context;
+    const shared = sharedIds(lookup(state.agentHosts ?? {}, report.agent), report) ?? 0;
+    return shared < (report.machineIds?.length ?? 0) && logVersionOf(state) >= MACHINE_IDS_VERSION;
   }
 
   /** The configuration does not list the agent, and no ticket waits for it. */
@@ -142,12 +157,13 @@ export class AgentProcesses {
 
   /**
    * Whether the report shows the agent's health. Without a leader no host can take a name over, and a takeover must
-   * still see a rebooted host as up.
+   * still see a rebooted or replaced host as up.
    */
   showsHealth(report: AgentReport): boolean {
-    const { state, awakeMs } = this.#context;
+    const { state, awakeMs, role } = this.#context;
     const hostStatus = hostStatusOf(state, report);
-    if (hostStatus !== "other") return hostStatus === "counts";
+    const isUndecided = hostStatus === "other" || (hostStatus === "unconfirmed" && role.leader === null);
+    if (!isUndecided) return hostStatus === "counts";
     const sinceMonoMs = awakeMs - RECONNECT_REPORTS * this.#grantor.terms.renewEveryMs;
     return this.#counted(report.agent).every(({ lastAtMonoMs }) => lastAtMonoMs < sinceMonoMs);
   }
@@ -171,14 +187,26 @@ export class AgentProcesses {
     return one !== other && Math.min(one.lastAtMonoMs, other.lastAtMonoMs) - sinceMonoMs > this.leaseMs;
   }
 
-  /** What to tell people if a copy of the agent is reporting; otherwise null. */
+  /** On the leader: the machines that would take the name of the silent agent if a person accepted them. */
+  unconfirmed(agent: string): readonly AgentProcess[] {
+    const { state } = this.#context;
+    const all = this.reporting(agent).map((one) => ({ one, status: hostStatusOf(state, one.report) }));
+    if (
+      this.listenedMs <= this.leaseMs ||
+      all.some(({ status }) => status === "counts" || status === "other")
+    )
+      return [];
+    return all.flatMap(({ one, status }) => (status === "unconfirmed" ? one : []));
+  }
+
+  /** What to tell people if two machines run the agent; otherwise null. Either may be the clone. */
   whyTwice(agent: string): string | null {
     const { state } = this.#context;
     const all = this.reporting(agent);
-    const [original] = this.#counted(agent);
+    const [named] = this.#counted(agent);
     const copy = all.find(({ report }) => hostStatusOf(state, report) === "copy");
     if (copy !== undefined)
-      return `agent ${agent} also runs on a copy of its machine, at ${copy.address}, which gets no lease; the original is ${original === undefined ? "silent" : `at ${original.address}`}. Shut the copy down, or give it an agent of its own. To use it instead, power the original off and reboot the copy`;
+      return `agent ${agent} runs on two machines: the one at ${copy.address} gets no lease, because the other ${named === undefined ? "had the name first, and is silent now" : `had the name first, at ${named.address}`}. Find out which is the clone, and shut it down or give it an agent of its own. To use the one at ${copy.address}, power the other off, then reboot it`;
     const counted = this.#counted(agent);
     const pair = counted.filter((one) => counted.some((other) => this.#areSideBySide(one, other)));
     const hosts = new Set(pair.flatMap(({ report }) => report.host ?? []));
@@ -215,26 +243,46 @@ export class AgentProcesses {
     const hasLeft = ({ leave }: GroupState): boolean => leave !== undefined && roleIn(leave, agent) !== null;
     if (siteOfAgent(state.config, agent) === null && !Object.values(state.retired ?? {}).some(hasLeft))
       return;
-    const { host, copies = [] } = lookup(state.agentHosts ?? {}, agent) ?? {};
-    const propose = (chosen: string, more: readonly string[] = []): void => {
-      const all = [...new Set([...copies, ...more])].slice(-COPIES_MAX);
-      this.#context.propose(key, { kind: "agent_host", agent, host: chosen, copies: all });
-    };
+    const known = lookup(state.agentHosts ?? {}, agent);
+    const { host, copies = [] } = known ?? {};
     const all = this.reporting(agent);
     const present = all.filter(({ report }) => host !== undefined && report.host === host);
     const others = all.filter(({ report }) => ![undefined, host, ...copies].includes(report.host));
-    if (host !== undefined && present.length > 0) {
+    const newest = present.at(-1)?.report;
+    if (newest !== undefined) {
       const beside = others.filter((one) => present.some((original) => this.#areSideBySide(one, original)));
       const found = beside.flatMap(({ report }) => report.host ?? []);
-      if (found.length > 0) propose(host, found);
+      // A copy that was made with its memory reports the same host, and the two must not take turns in the log.
+      const hasChanged = present.length === 1 && this.#hasNewId(newest);
+      if (found.length > 0 || hasChanged) this.#context.propose(key, this.naming(newest, found));
       return;
     }
+    const heirs = others
+      .filter(({ report }) => hostStatusOf(state, report) !== "unconfirmed")
+      .toSorted((one, other) => (sharedIds(known, other.report) ?? 0) - (sharedIds(known, one.report) ?? 0));
     const next =
-      others.find(({ report }) => report.groups.some(({ serving }) => serving !== null)) ?? others[0];
-    if (next?.report.host === undefined) return;
+      heirs.find(({ report }) => report.groups.some(({ serving }) => serving !== null)) ?? heirs[0];
+    if (next === undefined) return;
     const hasWaited =
       this.listenedMs > this.leaseMs &&
       awakeMs - next.firstAtMonoMs >= RECONNECT_REPORTS * this.#grantor.terms.renewEveryMs;
-    if (host === undefined || hasWaited) propose(next.report.host);
+    if (host === undefined || hasWaited) this.#context.propose(key, this.naming(next.report));
+  }
+
+  /** The command that gives the agent's name to the report's host, and records further copies. */
+  naming(
+    { agent, host = "", machineIds }: AgentReport,
+    found: readonly string[] = [],
+  ): Extract<AgentCommand, { kind: "agent_host" }> {
+    const { state } = this.#context;
+    const { copies = [] } = lookup(state.agentHosts ?? {}, agent) ?? {};
+    const ids = machineIds !== undefined && logVersionOf(state) >= MACHINE_IDS_VERSION && { machineIds };
+    return {
+      kind: "agent_host",
+      agent,
+      host,
+      copies: [...new Set([...copies, ...found])].slice(-COPIES_MAX),
+      ...ids,
+    };
   }
 }

@@ -31,7 +31,8 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
   const plan = runningPlan(current);
   const isComing = plan !== null && !isGranted(current, plan) && agentsAt(config, plan.to).includes(agent);
   const isNewHolder = isHolder && ticket.ungated?.agents.includes(agent) === true;
-  const isUngated = (current.observed !== undefined || isNewHolder) && logVersionOf(state) >= BYPASS_VERSION;
+  const isObserved = current.observed !== undefined && current.observed.isRestored !== true;
+  const isUngated = (isObserved || isNewHolder) && logVersionOf(state) >= BYPASS_VERSION;
   return {
     group,
     held: isHolder ? ticket.epoch : null,

@@ -98,7 +98,7 @@ export class Agents {
     if (hostStatus !== "counts") {
       this.#faults.onReport(report);
       // A host that may be about to take the name over keeps what it has.
-      if (hostStatus === "copy" || processes.isBesideOriginal(report))
+      if (hostStatus !== "other" || processes.isBesideOriginal(report))
         grantor.answerAside(
           report,
           groups.map(({ group }) => replyToCopy(state, agent, group)),

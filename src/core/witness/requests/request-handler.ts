@@ -40,6 +40,7 @@ import type { Membership } from "../members/membership.js";
 import { explain, movesReport } from "../status/report.js";
 import type { WitnessContext } from "../witness-context.js";
 import { entryOf, type Origin, type PendingRequests, responseOf } from "./pending-requests.js";
+import type { Newcomers } from "./validate-accept-host.js";
 import { type HeardAgents, validateLeave } from "./validate-leave.js";
 import {
   commandOfConfigWrite,
@@ -52,6 +53,7 @@ import {
 /** What requests are validated against, besides the replicated state. */
 export interface LeaderKnowledge {
   readonly failsafeMembers: Pick<FailsafeMembers, "isOverdue" | "silentHosts"> & HeardAgents;
+  readonly newcomers: Newcomers;
   /** The witnesses' records, minus anything this leader cannot confirm is current. */
   readonly currentRecords: () => State["witnesses"];
   readonly status: (filter?: StatusFilter) => AdminResponse;
@@ -316,6 +318,7 @@ export class RequestHandler {
         liveStatus,
         openWindows: this.#context.openWindows,
         failsafeMembers: this.#knowledge.failsafeMembers,
+        newcomers: this.#knowledge.newcomers,
       },
       moment.nowMs,
       write,

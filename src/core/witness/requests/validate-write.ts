@@ -50,6 +50,7 @@ import type { FailsafeMembers } from "../leases/failsafe-members.js";
 import { decideCommand, leavesDownSite, type Present, policyInputOf } from "../policy-input.js";
 import { withLoggedSilence } from "../status/failsafe-status.js";
 import { readinessOf } from "../status/readiness.js";
+import { type Newcomers, validateAcceptHost } from "./validate-accept-host.js";
 import { refuseOutdatedSource, validateRejoin } from "./validate-rejoin.js";
 
 /** Writes that name a group. */
@@ -169,9 +170,11 @@ export function validateGroupWrite(
   state: State,
   {
     failsafeMembers,
+    newcomers,
     ...known
   }: Omit<Present, "nowMs"> & {
     readonly failsafeMembers?: Pick<FailsafeMembers, "isSilent" | "isOverdue" | "silentHosts">;
+    readonly newcomers?: Newcomers;
   },
   nowMs: number,
   write: GroupWrite,
@@ -201,7 +204,9 @@ export function validateGroupWrite(
       if (!isResumable(current, group)) return refuse("not_held", `group ${group.id} is not on hold`);
       return refuseOutdatedSource(current, data) ?? { kind: "resume", group: group.id, by };
     case "rejoin":
-      return validateRejoin(current, data, write);
+      return write.acceptHost === undefined
+        ? validateRejoin(current, data, write)
+        : validateAcceptHost(group, newcomers, write);
     case "switchover": {
       const isOff = write.primaryOff === true;
       const members = [input, ...(input.partners ?? [])];

@@ -14,6 +14,7 @@ import type {
   OrderOutcome,
   PeerAgent,
 } from "../../../core/model/agent.js";
+import { MACHINE_IDS_MAX } from "../../../core/model/agent-faults.js";
 import type {
   FailsafeMember,
   FailsafeMessage,
@@ -78,6 +79,10 @@ const outcome = message<OrderOutcome>({ key, outcome: inline(stepOutcome) });
 const faultCode = checked(text, (code) => (/^\w{1,64}$/.test(code) ? null : "is not a code"));
 
 const hostId = checked(text, (id) => (/^\w{1,64}$/.test(id) ? null : "is not the id of a host"));
+
+const machineId = checked(text, (id) =>
+  /^\w{1,16} [\w.:%-]{1,80}$/.test(id) ? null : "is not the id of a machine",
+);
 
 const gateChange = { epoch: epochCount, atMs: count };
 
@@ -148,6 +153,7 @@ export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
   address: optional(name),
   inWitness: optional(flag),
   host: optional(hostId),
+  machineIds: missingIfEmpty(list(machineId, MACHINE_IDS_MAX)),
   remote: optional(checked(name, (one) => (/^[\w.:%-]{1,80}$/.test(one) ? null : "is not an IP address"))),
   heardIndex: optional(indexCount),
   clockMs: optional(count),
