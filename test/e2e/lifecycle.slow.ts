@@ -344,7 +344,7 @@ test("a clone of the primary's host does not get the lease too, even from a new 
       assert.deepEqual(on.kernels.b, [], "the standby let traffic in");
     };
     const both = new RegExp(
-      `copy of its machine, at ${lab.address(FURTHER)},.* is at ${lab.address(PLACE.a)}\\.`,
+      `the one at ${lab.address(FURTHER)} gets no lease, .* name first, at ${lab.address(PLACE.a)}\\.`,
     );
 
     await act(t, "the clone boots, and people are told where it is", async () => {

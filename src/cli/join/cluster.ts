@@ -50,7 +50,7 @@ export interface Newcomer {
   /** Why a revocation of its name would cut a running machine off; null: it would not. */
   inUse(): Promise<string | null>;
   /** What it is still waiting for; null: it has joined. */
-  complete(): Promise<string | null>;
+  complete(host: string): Promise<string | null>;
   /** The result, then what to do next. */
   summary(host: string): Promise<readonly string[]>;
 }

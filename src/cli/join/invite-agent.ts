@@ -125,10 +125,15 @@ export async function planAgent(cluster: Cluster, options: AgentOptions): Promis
       return true;
     },
     inUse: async () => (isHeard((await viewOf(client)).status, name) ? `an agent ${name} is running` : null),
-    complete: async () =>
-      isHeard(await client.status(), name, group.id)
-        ? null
-        : `${status.witness} has not heard from agent ${name}`,
+    async complete(host) {
+      if (isHeard(await client.status(), name, group.id)) return null;
+      // A new machine with a database waits for a person's word, which --replace has given. Others are refused.
+      if (options.replace !== undefined && groups.some(({ data }) => data !== undefined))
+        await client
+          .rejoin({ group: group.id, site, acceptHost: host, by: options.by })
+          .catch(() => undefined);
+      return `${status.witness} has not heard from agent ${name}`;
+    },
     summary: async (host) => [
       `Agent ${name} ${isFurther ? `has taken ${group.id}` : isRunning ? "is updated" : "has joined"} at ${host}.`,
       ...(options.isPartOfAdd ? [] : nextSteps(await viewOf(client), group.id, options)),

@@ -214,7 +214,7 @@ class Inviter {
   }
 
   async #finish(host: string, certificate: X509Certificate): Promise<Answers["finish"]> {
-    const waiting = await this.#newcomer.complete();
+    const waiting = await this.#newcomer.complete(host);
     if (waiting !== null) return { waiting, notes: [] };
     const [result = "", ...next] = await this.#newcomer.summary(host);
     const notes = [result, ...(this.#hasFormer() ? await this.#revokeBefore(certificate) : []), ...next];

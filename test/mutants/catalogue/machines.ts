@@ -95,8 +95,8 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     witness("leases/agent-processes", "[undefined, host, ...copies]", "[undefined, host]"),
     witness(
       "leases/agent-processes",
-      "[...copies, ...more]",
-      "[...copies, ...more].filter((one) => one !== chosen)",
+      "[...copies, ...found]",
+      "[...copies, ...found].filter((one) => one !== host)",
     ),
   ],
   [

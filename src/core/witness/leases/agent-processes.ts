@@ -206,7 +206,7 @@ export class AgentProcesses {
     const [named] = this.#counted(agent);
     const copy = all.find(({ report }) => hostStatusOf(state, report) === "copy");
     if (copy !== undefined)
-      return `agent ${agent} runs on two machines: the one at ${copy.address} gets no lease, because the other ${named === undefined ? "had the name first, and is silent now" : `had the name first, at ${named.address}`}. Find out which is the clone, and shut it down or give it an agent of its own. To use the one at ${copy.address}, power the other off, then reboot it`;
+      return `agent ${agent} runs on two machines: the one at ${copy.address} gets no lease, because the other ${named === undefined ? "had the name first, and is silent now" : `had the name first, at ${named.address}`}. Find out which is the clone, and shut it down or give it an agent of its own. To use the one at ${copy.address}, reboot it once the other is off`;
     const counted = this.#counted(agent);
     const pair = counted.filter((one) => counted.some((other) => this.#areSideBySide(one, other)));
     const hosts = new Set(pair.flatMap(({ report }) => report.host ?? []));

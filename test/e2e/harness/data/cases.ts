@@ -9,6 +9,7 @@ import * as acts from "./acts.js";
 import { cutOff, HOOK } from "./faults.js";
 import { frozenServerChecked } from "./frozen-check.js";
 import type { Kind } from "./kind.js";
+import { newMachine } from "./machine-acts.js";
 import type { Act, Roles } from "./play.js";
 import * as restores from "./restore-acts.js";
 import { dataAt, type Servers, type Setup } from "./scene.js";
@@ -156,6 +157,7 @@ const RESTORES: Record<string, Act> = {
   "host-standby-refusing": restores.standbyRefusing("host"),
   "host-standby-away": restores.hostWithStandbyAway("running"),
   "host-witnesses-restarted": restores.hostWithStandbyAway("restarted"),
+  "host-new-machine": newMachine,
   "accepted-standby-well": restores.accepted("well"),
   "accepted-standby-away": restores.accepted("away"),
   // The last on its deployment, because it replaces the cluster.
