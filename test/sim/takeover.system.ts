@@ -7,6 +7,7 @@ import { type TakeoverCommand, takeOver } from "../../sim/world/takeover-command
 import { leads } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
 import { votersOf } from "../../src/core/model/members.js";
+import { SKIPPED_INDICES } from "../../src/core/state-machine/restore.js";
 import { LEASE_MS, Scene, scenario, withFailsafe } from "./failsafe-fixture.js";
 
 /** Longer than returning witnesses wait for their votes. */
@@ -253,6 +254,27 @@ scenario("a takeover exceeds an earlier one that only an agent knows of", (seed)
   start(scene, "w-a");
   assert.equal(command(scene, "w-a", "b"), "done: site b is primary");
   scene.serves("b");
+});
+
+scenario("a takeover exceeds the abandoned rival of the last one, although nobody knows of it", (seed) => {
+  const scene = withoutAgents(seed);
+  const takeOverAtC = (): number => {
+    crash(scene, "w-a", "w-b");
+    scene.world.run(3 * LEASE_MS);
+    assert.match(command(scene, "w-c", "a"), /^done/);
+    return scene.state.appliedIndex;
+  };
+  const abandoned = takeOverAtC();
+  crash(scene, "w-c");
+  scene.world.wipe(scene.world.process("w-c"));
+  scene.world.outside.deleteName("shop");
+  scene.world.run(3 * LEASE_MS);
+  start(scene, "w-b");
+  assert.match(command(scene, "w-b", "a"), /^done/);
+  start(scene, "w-a", "w-c");
+  scene.until("all vote", () => voters(scene) === "w-a,w-b,w-c");
+  scene.world.run(LEASE_MS);
+  assert.ok(takeOverAtC() >= abandoned + SKIPPED_INDICES, "it reuses the rival's log indexes");
 });
 
 scenario("a survivor whose disk is damaged takes over, and leads again after a restart", (seed) => {

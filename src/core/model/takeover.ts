@@ -12,7 +12,7 @@ import type { GroupState, PlanKind, State } from "./state.js";
 
 /** What the state keeps of the last takeover. */
 export interface Takeover {
-  /** No two witnesses choose the same one. */
+  /** No two witnesses choose the same one, and it exceeds those of the previous takeover's rivals. */
   readonly generation: number;
   /** Lower node ids belong to superseded generations. */
   readonly firstNode: NodeId;

@@ -128,12 +128,16 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
 /**
  * Witnesses take turns at the generations, as at Paxos ballots, so of two takeovers that know nothing of each other,
  * one supersedes the other. A higher node id or epoch is the trace of another takeover, which this one must exceed.
+ *
+ * The last takeover may have had a rival that left no trace: its witness has lost its disk since, and its agents are
+ * silent. That rival is at most one round of turns ahead, so a later takeover leaves that round out.
  */
 function generationsToSkip(state: State, names: readonly WitnessId[], options: TakeoverOptions): number {
   const last = state.takeover?.generation ?? 0;
   const byNode = Math.round((options.highestNode - state.nextNode) / SKIPPED_NODE_IDS);
   const byEpoch = Math.min(GENERATIONS_MAX, Math.round(options.epochsAhead / SKIPPED_EPOCHS));
-  let known = Math.max(0, byNode, byEpoch);
+  const byRival = last === 0 ? 0 : names.length;
+  let known = Math.max(byRival, byNode, byEpoch);
   while (names[(last + known) % names.length] !== options.self) known++;
   return known + 1;
 }
