@@ -1,6 +1,7 @@
 /** Where a takeover (model/takeover.ts) sends a group, or why it leaves the group to a person. */
 
 import type { SiteId } from "../base/ids.js";
+import { straysOf } from "../model/agent-faults.js";
 import { runningPlan, takenFrom } from "../model/group.js";
 import { TAKEOVER_REASON } from "../model/legacy-text.js";
 import { isUnderMaintenance } from "../model/maintenance.js";
@@ -51,12 +52,18 @@ export function validateTakeover(input: PolicyInput, request: TakeoverRequest): 
 /** What the move does, and what the operator should know before confirming it. */
 export function describeTakeover(input: PolicyInput, { from, to }: Move): string {
   const { takeover, holdReason } = input.state;
+  const strays = straysOf(input.state).map(
+    ({ agent }) => `agent ${agent} was heard serving it, and is not known to have stopped`,
+  );
   if (takeover?.staysAt === to)
-    return `stays at ${to}, which is serving; clients lose the service for a few seconds`;
+    return [`stays at ${to}, which is serving`, "clients lose the service for a few seconds", ...strays].join(
+      "; ",
+    );
   const unfenced =
     input.group.fence.kind === "agent" ? [] : otherSitesUp(input, to).filter((site) => site !== from);
   return [
     from === null ? `site ${to} becomes primary` : `fails over from ${from} to ${to}`,
+    ...strays,
     ...(takeover?.isOutdated === true
       ? [`${MISSED}, so make sure that ${to} has the data that you want`]
       : []),

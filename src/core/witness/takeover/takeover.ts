@@ -39,7 +39,7 @@ interface Parts {
   readonly reachability: ReachabilityCheck;
   readonly detector: Pick<Detector, "viewOf">;
   readonly grantor: Pick<LeaseGrantor, "leadingSinceMonoMs" | "terms">;
-  readonly failsafeMembers: Pick<FailsafeMembers, "isSilent">;
+  readonly failsafeMembers: Pick<FailsafeMembers, "isSilent" | "hasStray">;
   readonly preflights: Pick<PreflightSchedule, "reportsOf">;
   readonly generations: Generations;
 }
@@ -147,7 +147,8 @@ export class TakeoverHandler {
   #move(input: PolicyInput, request: TakeoverRequest): Outcome {
     const { state } = input;
     const { confirmed, by } = request;
-    const { isSilent } = this.#parts.failsafeMembers;
+    const { failsafeMembers } = this.#parts;
+    const { isSilent } = failsafeMembers;
     if (input.group.mode === "observe") return preview(input, request);
     if (state.takeover === undefined) {
       const hold = state.mode === "hold" ? `, and the group stays on hold (${state.holdReason})` : "";
@@ -174,7 +175,17 @@ export class TakeoverHandler {
     const needed = this.#confirmationOf(members, request, isSilent);
     const unvouched = notVouchedFor(needed, confirmed);
     if (unvouched !== null) return { stage: "blocked", message: unvouched };
-    const waiting = members.find((one) => hasUnknownFailsafe(one.state));
+    const heard = members.flatMap((one) => straysOf(one.state)).filter(({ agent }) => !isSilent(agent));
+    // The operator's word is disproved, and must not count when that agent falls silent again.
+    const alive = heard.find(({ agent }) => confirmed.agents.includes(agent));
+    if (alive !== undefined) {
+      const message = `the host of agent ${alive.agent} is not off, and may be serving: power it off, and repeat the command`;
+      return { stage: "blocked", message };
+    }
+    // A plan for the site of the ticket has no fence, which would wait for a stray.
+    const waiting = members.find(
+      (one) => hasUnknownFailsafe(one.state) || failsafeMembers.hasStray(one.state),
+    );
     if (waiting !== undefined) {
       const { former = [] } = waiting.state.failsafe ?? {};
       const isStray = (agent: string): boolean => straysOf(waiting.state).some((one) => one.agent === agent);
