@@ -88,8 +88,10 @@ export function failsafeStatusOf(
       "unavailable",
       `site ${ticket.site} gets no answer from ${agents(silent)}: see \`pointsman agents\``,
     );
+  if (ticket.unconfirmed === true)
+    return status("pending", `site ${ticket.site} gets no lease until it is confirmed as the primary`);
   if (holders.length > 0 && !holders.some(({ isServing }) => isServing))
-    return status("pending", `site ${ticket.site} is not serving, and needs a leader to start`);
+    return status("pending", `site ${ticket.site} is not serving, and could not start without a leader`);
   if (panel !== undefined) return status("available", describeMembers(panel, promises));
   const sinceMs = Math.max(ticket.grantedAtMs, state.plan?.endedAtMs ?? 0);
   return nowMs - sinceMs < SETTLING_LEASES * leaseTerms(config.timings).leaseMs

@@ -113,7 +113,7 @@ export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveS
     ...(undetectable === null ? [] : [{ ...undetectable, witnesses: [], passes: isBrief }]),
     // Only the first obstacle is sent to people, and a wrong route is likeliest while a lost site is still down.
     ...preflight.obstacles.filter(isFinding),
-    ...(current.mode === "hold" ? [onHold(input)] : []),
+    ...(current.mode === "hold" ? [{ ...onHold(input), passes: false }] : []),
     ...(isShown ? [] : [{ ...obstacle, witnesses: [], ...asRejoin }]),
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
     ...preflight.obstacles.filter((one) => !isFinding(one)),
@@ -193,12 +193,14 @@ function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Rea
           message: plan === null ? "a switch is about to begin" : `a switch to ${plan.to} is under way`,
         };
   const faults = agentFaultsOf(input);
+  // The hold's own reason may name no remedy.
+  const hold = action === "stay" && input.state.mode === "hold" ? [onHold(input)] : [];
   return {
     state: action === "stay" && (noteworthy || why === "hold" || faults.length > 0) ? "not_ready" : "pending",
     to: null,
     needsApproval: false,
     outage: null,
-    obstacles: [...faults, { ...obstacle, witnesses: [] }],
+    obstacles: [...faults, { ...obstacle, witnesses: [] }, ...hold],
     warnings: [],
   };
 }
@@ -219,10 +221,10 @@ function lasting(code: string, message: string): Found {
   return { code, message, witnesses: [], passes: false };
 }
 
-function onHold(input: PolicyInput): Found {
+function onHold(input: PolicyInput): Obstacle {
   const ends = whenHoldEnds(input);
   const end = ends === null ? `\`pointsman resume ${input.group.id}\`` : `the hold ends ${ends}`;
-  return lasting("hold", `the group is on hold: ${end}`);
+  return { code: "hold", message: `the group is on hold: ${end}`, witnesses: [] };
 }
 
 /** The group would move, but the destination depends on when the failure is noticed. */
