@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClusterShape, documentOf, SMALL_CLUSTER, WRONG_PORT } from "../../sim/document.js";
+import { beforeEnabling } from "../../sim/enable-rounds.js";
 import { Hosts } from "../../sim/hosts/hosts.js";
 import { leads, World } from "../../sim/world.js";
 import { epoch } from "../../src/core/base/ids.js";
@@ -17,7 +18,9 @@ import type { ServiceEffect } from "../../src/protocol/admin/wire-config.js";
 import { lookUpNames } from "../../src/witness/config/changes.js";
 import { effectsOf, unwatchedAgentsFilter } from "../../src/witness/config/effects.js";
 import { type Configured, stateUnder } from "../../src/witness/config/forecast.js";
+import { refusalOfEffects } from "../../src/witness/config/validate.js";
 import { A, B, config, decideCommand, group, withPrimary } from "../core/model/fixture.js";
+import { DataScene } from "../sim/data-fixture.js";
 import { ask } from "../sim/log-version-fixture.js";
 
 /** What replaces the first group. */
@@ -421,4 +424,39 @@ test("a failback that is due anyway does not block other changes", async () => {
   assert.deepEqual(await predict(w, (shop) => ({ ...shop, priority: 1 })), []);
   const sooner = await predict(w, (shop) => ({ ...shop, failback: { kind: "automatic", afterMs: 0 } }));
   assert.match(sooner[0]?.text ?? "", /^moves from b to a at once, without fencing b/);
+});
+
+const enabled: Edit = (shop) => ({ ...shop, mode: "automatic" });
+const strict: Edit = (shop) => ({ ...shop, ...(shop.data && { data: { ...shop.data, isStrict: true } }) });
+
+for (const dataStrict of [true, false])
+  test(`enabling a database group ${dataStrict ? "with" : "without"} \`strict\` foretells whether commits wait`, async () => {
+    const scene = new DataScene(1, "none", { dataStrict }, (whole) => beforeEnabling(whole, "observe"));
+    scene.world.run(4000);
+    const predicted = await predict(scene.world, enabled);
+    const pause = predicted.find(({ kind }) => kind === "pauses");
+    assert.equal(pause?.interrupts === true, dataStrict);
+    assert.equal(refusalOfEffects(predicted), null, "scripts that enable such a group keep working");
+    scene.at("b").ailments.add("broken");
+    scene.apply(() => scene.whole);
+    scene.until("a is the source", () => scene.group()?.source !== undefined);
+    scene.world.run(3000);
+    const primary = scene.at("a");
+    const commitsAlone = (): boolean =>
+      primary.mayAcknowledge && primary.waitsFor.length === 0 && primary.isStored(primary.log.length);
+    assert.equal(scene.world.runUntil(commitsAlone, 5000), !dataStrict);
+    scene.at("b").ailments.delete("broken");
+    scene.settlesAt("a");
+  });
+
+test("`strict` interrupts only a primary that has no synced standby, or is about to be promoted", async () => {
+  const scene = new DataScene(1, "none").settlesAt("a");
+  const predicted = async (): Promise<string> => (await predict(scene.world, strict)).map(brief).join();
+  assert.equal(await predicted(), "");
+  scene.switchover("b");
+  assert.equal(await predicted(), "shop pauses b>b!");
+  scene.settlesAt("b");
+  scene.host("a-1").powerOff();
+  scene.untilSynced("");
+  assert.equal(await predicted(), "shop stops b>!");
 });

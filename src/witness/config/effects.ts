@@ -156,12 +156,23 @@ function lostLeases(
   return [{ kind: "stops", from: site, to: null, interrupts: true, text }];
 }
 
-function stoppedCommits(old: Group | null, { config, state }: Group): Effect[] {
-  const { site } = state.ticket;
-  const becomesStrict = config.data?.isStrict && !old?.config.data?.isStrict;
-  if (!becomesStrict || site === null || state.source?.synced.length) return [];
-  const text = `stops committing at ${site}: \`data.strict\` needs a synchronous standby, and there is none. To avoid that, wait until \`pointsman status\` shows one`;
-  return [{ kind: "stops", from: site, to: null, interrupts: true, text }];
+/** `data.strict` takes effect, whether it is new or the group stops observing, and no standby is synced. */
+function stoppedCommits(old: Group | null, next: Group): Effect[] {
+  const isStrict = ({ config }: Group): boolean =>
+    config.data?.isStrict === true && config.mode !== "observe";
+  if (!isStrict(next) || (old !== null && isStrict(old))) return [];
+  const { ticket, source, observed, mode } = next.state;
+  const { site } = ticket;
+  if (site !== null && !source?.synced.length) {
+    const text = `stops committing at ${site}: \`data.strict\` needs a synchronous standby, and there is none. To avoid that, wait until \`pointsman status\` shows one`;
+    return [{ kind: "stops", from: site, to: null, interrupts: true, text }];
+  }
+  if (site !== null && site === source?.site) return [];
+  // A first primary begins alone, like the one that a running switch promotes.
+  const text =
+    "stops committing at its new primary until a standby is synced, which may take a whole copy: `data.strict` needs one. To avoid that, add `strict` only once `pointsman status` shows a synchronous standby";
+  const at = site ?? observed?.site ?? null;
+  return [{ kind: "pauses", from: at, to: at, interrupts: site !== null || mode !== "hold", text }];
 }
 
 /** A running plan keeps its steps, but takes their hooks from the configuration in force. */

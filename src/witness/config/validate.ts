@@ -72,9 +72,9 @@ export function refusalOfItems(items: readonly TrialItem[], despiteTrial: boolea
   return { code: "trial_failed", message };
 }
 
-/** Null: no service is interrupted. */
+/** Null: no service is interrupted. A pause ends by itself and loses nothing, so it is only a warning. */
 export function refusalOfEffects(effects: readonly ServiceEffect[]): ConfigTrial["refusal"] {
-  const [first, ...others] = effects.filter(({ interrupts }) => interrupts);
+  const [first, ...others] = effects.filter(({ kind, interrupts }) => interrupts && kind !== "pauses");
   if (first === undefined) return null;
   const more = others.length === 0 ? "" : ` (and ${others.length} more)`;
   const message = `the change would disrupt a service${more}. ${summarize([first], 1).join()}. If you intend this, add --allow-interruption`;
