@@ -105,6 +105,8 @@ export const LEAVE_VERSION = 14;
 export const RESTORED_OBSERVED_VERSION = 15;
 /** The state keeps the identifiers of each agent's machine. */
 export const MACHINE_IDS_VERSION = 15;
+/** The history no longer says that a retired agent's host has stopped serving. */
+export const RETIRED_TEXT_VERSION = 15;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

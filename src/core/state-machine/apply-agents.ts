@@ -5,7 +5,7 @@ import type { CommandOf } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { knownAgents } from "../model/known-agents.js";
-import { AGENT_FAULTS_VERSION, logVersionOf } from "../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf, RETIRED_TEXT_VERSION } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { auditEvent, type Change, refused, withGroup } from "./change.js";
 
@@ -58,7 +58,12 @@ export function retire(state: State, command: CommandOf<"retire">): Change {
     return refused(`the ticket of ${command.group} or the configuration has changed`);
   const after = withoutRemoved(state, group, command.agents);
   if (after === group) return refused(`the ticket of ${group.id} waits for none of these agents`);
-  const message = `${group.id}: a switch no longer waits for ${command.agents.join(", ")}: removed, and no longer serving`;
+  // Only the lease is known to be over: a removed agent keeps a bypass (agent/bypass.ts).
+  const outcome =
+    logVersionOf(state) >= RETIRED_TEXT_VERSION
+      ? "without a lease; a host whose gate never took effect may still serve"
+      : "no longer serving";
+  const message = `${group.id}: a switch no longer waits for ${command.agents.join(", ")}: removed, and ${outcome}`;
   return withGroup(state, after, auditEvent("note", group.id, message));
 }
 

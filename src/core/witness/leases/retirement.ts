@@ -1,9 +1,9 @@
 /**
  * Takes removed agents out of the tickets that still wait for them (docs/internals/protocol.md, M3).
  *
- * A removed agent gets no further lease and hears of no further failsafe membership. So it has stopped for good once
+ * A removed agent gets no further lease and hears of no further failsafe membership. So it can open no gate once
  * its last lease has expired, and every membership from before its removal has ended. A new leader counts both from
- * when it first sees the removal.
+ * when it first sees the removal. A gate that is still bypassed (H6) stays so, as if its host had never had an agent.
  */
 import { removedHolders } from "../../model/agent-faults.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
