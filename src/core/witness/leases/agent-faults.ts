@@ -236,13 +236,18 @@ export class AgentFaults {
 
   /** An agent may be started just before it is added, or stopped just after it is removed. */
   #asUnlisted(
-    { report: { agent }, address, firstAtMonoMs, lastAtMonoMs }: AgentProcess,
+    { report, address, firstAtMonoMs, lastAtMonoMs }: AgentProcess,
     group: GroupConfig,
     { ticket }: GroupState,
   ): AgentFault | null {
+    const { agent } = report;
     if (this.#isListed(agent) || holdersOf(group, ticket).includes(agent)) return null;
     if (lastAtMonoMs - firstAtMonoMs <= this.#processes.leaseMs) return null;
-    const message = `agent ${agent}, at ${address}, is not in the configuration, so its host lets no traffic in: add it to \`agents\` of its site, or stop it`;
+    const [host, stop] =
+      claimsOf(report).get(group.id)?.ungated === true
+        ? ["and its gate is not in effect, so its host may serve", "stop it and its service"]
+        : ["so its host lets no traffic in", "stop it"];
+    const message = `agent ${agent}, at ${address}, is not in the configuration, ${host}: add it to \`agents\` of its site, or ${stop}`;
     return { agent, code: "agent_refused", message };
   }
 }
