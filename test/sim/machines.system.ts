@@ -7,6 +7,7 @@ import { Violation } from "../../sim/violation.js";
 import { takeOver } from "../../sim/world/takeover-command.js";
 import { epoch, siteId } from "../../src/core/base/ids.js";
 import type { State } from "../../src/core/model/state.js";
+import type { TakeoverReport } from "../../src/core/model/takeover.js";
 import { messageOf } from "../../src/kinds/notifiers/message.js";
 import { type Edit, LEASE_MS, Scene, scenario, withGroups, withoutAgent } from "./failsafe-fixture.js";
 import { untilObstacle, untilReady } from "./machines-fixture.js";
@@ -46,7 +47,7 @@ function cloneOf(scene: Scene, agent: string): Host {
 }
 
 /** Agent a-2 is added while w-b is down, and w-b then takes over alone. Returns the command's words. */
-function takeOverWithoutAgent(scene: Scene): string {
+function takeOverWithoutAgent(scene: Scene, timeoutMs = 10 * LEASE_MS): string {
   const { world } = scene;
   const before = scene.config;
   world.crash(world.process("w-b"));
@@ -61,7 +62,7 @@ function takeOverWithoutAgent(scene: Scene): string {
   const words: string[] = [];
   takeOver(world, world.process("w-b"), {
     to: "a",
-    timeoutMs: 10 * LEASE_MS,
+    timeoutMs,
     onAsked: ({ groups }) => words.push(...groups.map(({ message }) => message)),
   });
   return words.join("\n");
@@ -114,6 +115,53 @@ scenario("a stray that appears later holds up a fence that has begun", (seed) =>
   assert.match(sent.join("\n"), /agent a-2, at .* may be serving/);
 });
 
+/** Interrupts the takeover before its switch. Returns what lets the survivor hear a-2, which serves all along. */
+function takenOverOnHold(scene: Scene): () => void {
+  const isLost = (agent: string): boolean => agent === "a-2" && scene.world.process("w-a").witness === null;
+  const show = scene.intercept(({ kind, agent }) => kind === "report" && isLost(agent));
+  scene.intercept(({ kind, agent }) => kind === "reply" && isLost(agent));
+  takeOverWithoutAgent(scene, 3 * LEASE_MS);
+  scene.until("the agents have confirmed", () => scene.group()?.failsafe?.former.length === 0);
+  assert.ok(scene.group()?.takeover, "the command was interrupted before the switch");
+  return show;
+}
+
+scenario("a repeated takeover waits for a stray, although its plan has no fence", (seed) => {
+  const scene = new Scene(seed, { failsafe: "always" }).begin();
+  takenOverOnHold(scene)();
+  untilObstacle(scene, "agent_stray");
+  const command = { to: "a", timeoutMs: 5 * LEASE_MS };
+  takeOver(scene.world, scene.world.process("w-b"), command);
+  assert.equal(scene.host("a-1").passes("shop"), false);
+  scene.host("a-2").scrap();
+  scene.world.run(3 * LEASE_MS);
+  const onAsked = ({ groups, confirmation }: TakeoverReport): void => {
+    assert.deepEqual(confirmation.agents, ["a-2"]);
+    assert.match(
+      groups[0]?.message ?? "",
+      /agent a-2 was heard serving it, and is not known to have stopped/,
+    );
+  };
+  takeOver(scene.world, scene.world.process("w-b"), { ...command, onAsked });
+  scene.untilOpen("a");
+});
+
+scenario("a takeover stops when it hears a stray that was declared off", (seed) => {
+  const scene = new Scene(seed, { failsafe: "always" }).begin();
+  takenOverOnHold(scene)();
+  untilObstacle(scene, "agent_stray");
+  const reconnect = scene.apart("a-2");
+  scene.world.run(3 * LEASE_MS);
+  const onAsked = (): void => {
+    reconnect();
+    scene.world.run(LEASE_MS);
+    scene.apart("a-2");
+  };
+  const result = takeOver(scene.world, scene.world.process("w-b"), { to: "a", onAsked });
+  assert.match(JSON.stringify(result), /"blocked".*the host of agent a-2 is not off/);
+  assert.equal(scene.host("a-1").passes("shop"), false);
+});
+
 scenario("a removed agent is retired, so a switch does not wait for it long afterwards", (seed) => {
   const scene = new Scene(seed, { agents: 2 }).begin();
   scene.host("a-2").scrap();
@@ -144,6 +192,24 @@ scenario("a removed agent is not retired before its last lease has expired", (se
   scene.apply(withoutAgent("a-2"));
   scene.until("a-2 is retired", () => scene.group()?.ticket.lease?.agents.join() === "a-1");
   assert.equal(scene.host("a-2").passes("shop"), false);
+});
+
+scenario("a retired host whose gate never took effect is not said to have stopped", (seed) => {
+  const scene = new Scene(seed).begin();
+  const added = scene.hosts.add("a-2", siteId("a"), {});
+  added.removeAgent();
+  const isListed = (): boolean => JSON.stringify(scene.state.config?.groups).includes("a-2");
+  scene.apply(withAgents("a", "a-1", "a-2"));
+  // It hears the leader's consent to the bypass, but never gets a lease.
+  scene.intercept(({ agent }) => agent === "a-2" && added.memory["shop"]?.ungated === true && isListed());
+  added.start();
+  scene.until("the consent is stored", () => added.memory["shop"]?.ungated === true);
+  scene.apply(withoutAgent("a-2"));
+  scene.until("a-2 is retired", () => scene.group()?.ticket.lease?.agents.join() === "a-1");
+  assert.equal(added.gates.get("shop")?.isBypassed, true);
+  const history = scene.state.history.map(({ message }) => message).join("\n");
+  assert.match(history, /no longer waits for a-2: removed, and without a lease; .* may still serve/);
+  assert.match(untilObstacle(scene, "agent_refused"), /agent a-2, .* so its host may serve/);
 });
 
 scenario("a planned move is refused while a removed agent may serve, and the primary goes on", (seed) => {
@@ -303,6 +369,22 @@ scenario("a primary that is resumed before the old leases have ended is not demo
   unheard();
   scene.untilOpen("a", 5 * LEASE_MS);
   assert.deepEqual(hooks, []);
+});
+
+scenario("a hold on top of a restore's still names `resume`, if a switch was cut short", (seed) => {
+  const scene = new Scene(seed);
+  scene.until("the first ticket is granted", () => scene.group()?.ticket.status === "held");
+  const backup = scene.state;
+  scene.movesTo("a");
+  scene.replaceCluster(backup);
+  scene.hold();
+  untilObstacle(scene, "no_primary");
+  assert.match(untilObstacle(scene, "hold"), /`pointsman resume shop`/);
+  scene.until("the agents have confirmed", () => scene.group()?.failsafe?.former.length === 0);
+  const status = JSON.stringify(scene.ask({ kind: "status", linearizable: false }));
+  assert.match(status, /site a gets no lease until it is confirmed as the primary/);
+  scene.resume();
+  untilReady(scene);
 });
 
 scenario("an agent that has seen a higher epoch is not ready, and `resume` moves past it", (seed) => {

@@ -7,7 +7,9 @@ const ENDS = "S4 TakeoverEnds";
 const REJOIN = "S4 WitnessesRejoin";
 const DATA = "S5 NoUnfitPrimary";
 
-const BUGS: readonly (readonly [what: string, breaks: string, scenario: string | null, edit: Edit])[] = [
+type Bug = readonly [what: string, breaks: string, scenario: string | null, edit: Edit, file?: string];
+
+const BUGS: readonly Bug[] = [
   [
     "the reachability check's result is ignored",
     NEEDLESS,
@@ -122,14 +124,43 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "a learner takes over in turn",
     health("agent-watch", " && heard.atMonoMs - shut.allowedAtMonoMs <= timeoutMs", ""),
   ],
+  [
+    "a takeover reuses the generation of an abandoned one",
+    "I13 ConfigOfLog",
+    "abandoned rival",
+    stateMachine("takeover", "last === 0 ? 0 : names.length", "0"),
+  ],
+  [
+    "a takeover whose plan has no fence does not wait for a stray",
+    "S1 OnePrimary",
+    "waits for a stray",
+    witness("takeover/takeover", " || failsafeMembers.hasStray(one.state)", ""),
+    "sim/machines",
+  ],
+  [
+    "the confirmation still covers a stray that was heard after it",
+    "S1 OnePrimary",
+    "stray that was declared off",
+    witness("takeover/takeover", "alive !== undefined", "false"),
+    "sim/machines",
+  ],
+  [
+    "a held group whose last switch failed is not told how to end the hold",
+    "S4 RemedyWorks",
+    "hold on top of a restore",
+    witness("status/readiness", ", ...hold]", "]"),
+    "sim/machines",
+  ],
 ];
 
-export const TAKEOVER: readonly Mutant[] = BUGS.map(([what, breaks, name, edit], at) => ({
-  id: `O${at + 1}`,
-  what,
-  from: "own",
-  breaks,
-  edits: [edit],
-  needs: "takeover",
-  ...(name === null ? {} : { scenario: { file: "sim/takeover", name } }),
-}));
+export const TAKEOVER: readonly Mutant[] = BUGS.map(
+  ([what, breaks, name, edit, file = "sim/takeover"], at) => ({
+    id: `O${at + 1}`,
+    what,
+    from: "own",
+    breaks,
+    edits: [edit],
+    needs: "takeover",
+    ...(name === null ? {} : { scenario: { file, name } }),
+  }),
+);
