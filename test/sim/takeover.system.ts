@@ -271,6 +271,7 @@ scenario("a takeover exceeds the abandoned rival of the last one, although nobod
   scene.world.run(3 * LEASE_MS);
   start(scene, "w-b");
   assert.match(command(scene, "w-b", "a"), /^done/);
+  assert.ok(abandoned - scene.state.appliedIndex > SKIPPED_INDICES / 2, "the rivals share a generation");
   start(scene, "w-a", "w-c");
   scene.until("all vote", () => voters(scene) === "w-a,w-b,w-c");
   scene.world.run(LEASE_MS);

@@ -31,7 +31,7 @@ const BUGS: readonly Bug[] = [
   [
     "two witnesses choose the same generation",
     REJOIN,
-    null,
+    "abandoned rival",
     stateMachine("takeover", "names[(last + known) % names.length] !== options.self", "false"),
   ],
   [
