@@ -54,7 +54,9 @@ export class Operator {
 
   /** The machine that is meant to run the agent; any other under that name is a copy. */
   machineOf(agent: string): Host | undefined {
-    return this.scene.hosts.all.find((host) => host.agent === agent && !host.isScrapped);
+    return this.scene.hosts.all.find(
+      (host) => host.agent === agent && !host.isScrapped && !host.hasClonedData,
+    );
   }
 
   /** Those in service. */

@@ -149,8 +149,8 @@ function hostsNamed({ scene }: Operator, agent: string | undefined): readonly Ho
 
 /** Where the cluster has mistaken the original for the copy, the operator knows better, and reboots the original. */
 function dropCopy(operator: Operator, agent: string | undefined, address: string | undefined): void {
-  const [original, ...copies] = hostsNamed(operator, agent);
-  for (const copy of copies) copy.scrap();
+  const original = operator.machineOf(agent ?? "");
+  for (const host of hostsNamed(operator, agent)) if (host !== original) host.scrap();
   if (original === undefined || original.machine !== address) return;
   original.powerOff();
   original.start();
@@ -168,7 +168,7 @@ function reconcile(operator: Operator, ...agents: (string | undefined)[]): void 
   const inService = [...operator.layout.values()].flat();
   for (const agent of agents) {
     const hosts = hostsNamed(operator, agent);
-    if (inService.includes(agent ?? "")) hosts[0]?.start();
+    if (inService.includes(agent ?? "")) operator.machineOf(agent ?? "")?.start();
     else for (const host of hosts) host.scrap();
   }
   if (!operator.isApplied) operator.applyOnce();

@@ -116,7 +116,7 @@ export class Witnesses {
   restore(dice: Dice): boolean {
     if (this.#backups.length === 0) return false;
     // The first backups are from before the groups had a primary, and would seldom be drawn.
-    this.#restoreFrom(dice, dice.pick(dice.chance(0.3) ? this.#backups.slice(0, 3) : this.#backups));
+    this.#restoreFrom(dice, dice.pick(dice.chance(0.4) ? this.#backups.slice(0, 3) : this.#backups));
     return true;
   }
 
@@ -142,8 +142,9 @@ export class Witnesses {
           { witnesses: [], sites: [dice.pick([...operator.layout.keys()])] },
         )
       : null;
-    if (dice.chance(0.35)) this.#rename(operator.machines);
-    else if (dice.chance(0.5)) for (const host of operator.machines) this.#stopAndStart(host);
+    const agents = dice.pick(["renamed", "renamed", "restarted", "left alone"] as const);
+    if (agents === "renamed") this.#rename(operator.machines);
+    if (agents === "restarted") for (const host of operator.machines) this.#stopAndStart(host);
     this.#switchOn(world.processes);
     endPause();
     world.run(dice.between(1000, 4000));
