@@ -39,14 +39,7 @@ export async function released({ holds }: NameHolder): Promise<void> {
  * a pid file may be stale and a signal would end whatever has that pid now. An agent inside a witness does not count.
  */
 export function findHolder(name: string): NameHolder | null {
-  const sockets = new Set(
-    attempt(() => readFileSync("/proc/net/unix", "utf8"), "")
-      .split("\n")
-      .map((line) => line.trim().split(/\s+/))
-      // Zero bytes are shown as @, and some versions of Node pad the name with them.
-      .filter(([, , , , , , , path]) => path?.replace(/@+$/, "") === `@${pathOf(name).slice(1)}`)
-      .map(([, , , , , , inode]) => `socket:[${inode}]`),
-  );
+  const sockets = socketsOf(name);
   for (const pid of attempt(() => readdirSync("/proc"), []).filter((entry) => /^\d+$/.test(entry))) {
     const words = attempt(() => readFileSync(`/proc/${pid}/cmdline`, "utf8"), "").split("\0");
     if (words.find((word) => word === "agent" || word === "run") !== "agent") continue;
@@ -56,6 +49,23 @@ export function findHolder(name: string): NameHolder | null {
     }
   }
   return null;
+}
+
+/** Whether an agent of this name runs, also inside a witness. Claiming the name to find out could make a start fail. */
+export function isClaimed(name: string): boolean {
+  return socketsOf(name).size > 0;
+}
+
+/** As the links in /proc/PID/fd name them. */
+function socketsOf(name: string): ReadonlySet<string> {
+  return new Set(
+    attempt(() => readFileSync("/proc/net/unix", "utf8"), "")
+      .split("\n")
+      .map((line) => line.trim().split(/\s+/))
+      // Zero bytes are shown as @, and some versions of Node pad the name with them.
+      .filter(([, , , , , , , path]) => path?.replace(/@+$/, "") === `@${pathOf(name).slice(1)}`)
+      .map(([, , , , , , inode]) => `socket:[${inode}]`),
+  );
 }
 
 function pathOf(name: string): string {

@@ -5,13 +5,18 @@
  * for. The table itself identifies these resources: it carries a fingerprint of each group. A table of release 0.2.0
  * has none, so there the guarded addresses are compared. That is enough for safety, because an open gate stands for the
  * group's lease whatever is behind it; only an address that loses its guard could serve without one.
+ *
+ * A saved firewall brings a table back with its timers restarted, so the table also names its boot.
  */
 import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
 import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
 import type { GateListing, GuardedAddress } from "./gate-listing.js";
 import type { GateRules } from "./gate-rules.js";
 import { plain } from "./neighbours.js";
+
+const BOOT_MARK = "boot_";
 
 /** A gate that stays open across the restart. */
 export interface AdoptedGate {
@@ -37,13 +42,17 @@ export function adoptionOf(
   const wanted = new Map(groups.map((group) => [group.group, group]));
   const openGates = new Map<string, AdoptedGate>();
   const outdated = new Map<string, readonly GuardedAddress[]>();
+  // Releases up to 0.4.0 name no boot.
+  const isSaved = [...(listing.fingerprints ?? [])].some(
+    (one) => one.startsWith(BOOT_MARK) && one !== bootMark(),
+  );
   for (const [name, { addresses, opening }] of listing.groups) {
     const group = wanted.get(name);
     const isSame =
       group !== undefined &&
       (listing.fingerprints?.has(groupFingerprint(group)) ?? places(addresses) === places(group.addresses));
     if (!isSame) outdated.set(name, addresses);
-    if (!isSame || opening === null) continue;
+    if (!isSame || isSaved || opening === null) continue;
     const untilWallMs = opening.untilWallMs ?? at.wallMs + opening.timerMs;
     const leftMs = Math.min(opening.timerMs, untilWallMs - at.wallMs);
     if (leftMs > 0) openGates.set(name, { slot: opening.slot, untilMs: at.hostMs + leftMs, untilWallMs });
@@ -51,9 +60,9 @@ export function adoptionOf(
   return { openGates, outdated };
 }
 
-/** One for each group, and one for the rules as a whole, which another release or kernel may write differently. */
+/** For the rules as a whole, which another release or kernel may write differently, each group, and the boot. */
 export function fingerprints(rules: GateRules): string[] {
-  return [digest([rules.features, rules.build(0)]), ...rules.groups.map(groupFingerprint)];
+  return [digest([rules.features, rules.build(0)]), ...rules.groups.map(groupFingerprint), bootMark()];
 }
 
 /** Whether the listed tables are exactly what these rules would build. */
@@ -76,6 +85,10 @@ function groupFingerprint({ group, addresses, keepalived, ports, routes }: Group
       .map((one) => `${one.socket} ${one.kind === "bird" ? one.protocol : `${one.prefix} ${one.nextHop}`}`)
       .sort(),
   ]);
+}
+
+function bootMark(): string {
+  return BOOT_MARK + digest(readFileSync("/proc/sys/kernel/random/boot_id", "utf8"));
 }
 
 function places(addresses: readonly GuardedAddress[]): string {

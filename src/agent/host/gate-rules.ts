@@ -56,6 +56,11 @@ export function removeTables(table: string): string[] {
   return FAMILIES.flatMap((family) => [`add table ${family} ${table}`, `delete table ${family} ${table}`]);
 }
 
+/** One line for each family, because some may have no table. */
+export function listTables(table: string): string {
+  return FAMILIES.map((family) => `list table ${family} ${table}`).join("\n");
+}
+
 /** Ends both timers of these groups, whatever their gates were built from. */
 export function endTimers(table: string, found: readonly TableParts[], groups: readonly string[]): string[] {
   const timers = new Set(groups.flatMap((group) => [leaseSet(group, 0), leaseSet(group, 1)]));
@@ -147,11 +152,6 @@ export class GateRules {
   sign(fingerprints: readonly string[]): string {
     const rules = fingerprints.map((one) => `return comment "${one}"`);
     return [`table inet ${this.table} {`, `chain ${BUILT_CHAIN} {`, ...rules, "}", "}"].join("\n");
-  }
-
-  /** Like `build`, but the whole transaction fails if our table exists: an agent may be serving through it. */
-  buildFirst(turn: number): string {
-    return `create table inet ${this.table}\n${this.build(turn)}`;
   }
 
   /** Restarts the slot's timer, whether or not it is running. */

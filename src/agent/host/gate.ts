@@ -25,7 +25,14 @@ import { type AdoptedGate, adoptionOf, fingerprints, isBuiltFrom } from "./adopt
 import { batches, type Enqueue, oneAtATime, type Waiting } from "./batches.js";
 import { askNft, gateFeatures, refusedHost, tryRules } from "./gate-features.js";
 import { type GateListing, type GuardedAddress, readListing } from "./gate-listing.js";
-import { endTimers, FAMILIES, type GateFeatures, GateRules, removeTables, tableName } from "./gate-rules.js";
+import {
+  endTimers,
+  type GateFeatures,
+  GateRules,
+  listTables,
+  removeTables,
+  tableName,
+} from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
 import { isTimeout, retryLost } from "./kept-process.js";
 import { kernelWallMs } from "./kernel-clock.js";
@@ -42,7 +49,7 @@ const CHECK_TRIES = 2;
 const GROUPS_MAX = 50;
 const ALL_FEATURES: GateFeatures = { egress: true, time: true };
 /** These features only matter to a gate that opens. */
-const FOR_SHUT: GateFeatures = { egress: false, time: false };
+export const FOR_SHUT: GateFeatures = { egress: false, time: false };
 
 export interface GateOptions {
   readonly cluster: string;
@@ -69,34 +76,6 @@ export interface GateStart {
   readonly turn: number | null;
   /** By group. All other gates are shut. */
   readonly openGates: ReadonlyMap<string, AdoptedGate>;
-}
-
-/**
- * Covers the time between boot and the agent's start: installs the tables with all gates shut. If they already exist,
- * changes nothing and returns false, since an agent may be serving through them. Rejects with `hands_no_nft`.
- * `bypassed`: the groups whose traffic the agent leaves alone.
- */
-export async function installShutGate(
-  { cluster, agent, groups }: Pick<GateOptions, "cluster" | "agent" | "groups">,
-  bypassed: readonly string[] = [],
-): Promise<boolean> {
-  const shell = new NftShell();
-  const turn = randomTurn();
-  const install = (features: GateFeatures): Promise<string> => {
-    const rules = new GateRules(tableName(cluster, agent), groups, features);
-    const text = [rules.buildFirst(turn), ...rules.bypass(new Set(bypassed))].join("\n");
-    return askNft(shell, `${oneLine(text)}\nlist set inet ${rules.table} turn`);
-  };
-  try {
-    let answer = await install(FOR_SHUT);
-    // The network waits for this, so the kernel is only probed after a refusal.
-    if (turnIn(answer) === null) answer = await install({ ...(await gateFeatures(shell)), ...FOR_SHUT });
-    const found = turnIn(answer);
-    if (found === null) throw refusedHost(answer);
-    return found === turn;
-  } finally {
-    shell.close();
-  }
 }
 
 /** A group must wait for one of its changes to end before it asks for the next. */
@@ -297,9 +276,7 @@ export class Gate {
   /** Reads the tables, shuts the gates that cannot be adopted, and clears what is behind outdated ones. */
   async #survey(): Promise<{ listing: GateListing; openGates: GateStart["openGates"] }> {
     const at = { hostMs: hostMs(), wallMs: this.#wallMs() };
-    const listing = readListing(
-      await this.#ask(FAMILIES.map((family) => `list table ${family} ${this.#table}`).join("\n")),
-    );
+    const listing = readListing(await this.#ask(listTables(this.#table)));
     const { openGates, outdated } = adoptionOf(listing, this.#options.groups, at);
     const others = [...listing.groups].flatMap(([name, { opening }]) =>
       opening === null || openGates.has(name) ? [] : [name],
@@ -469,12 +446,12 @@ export class Gate {
   }
 }
 
-function turnIn(answer: string): number | null {
+export function turnIn(answer: string): number | null {
   const found = /^\s*elements = \{ (0x[0-9a-f]+) \}/m.exec(answer)?.[1];
   return found === undefined ? null : Number(found);
 }
 
 /** Differs from all other turns of this process and of previous ones. */
-function randomTurn(): number {
+export function randomTurn(): number {
   return randomInt(1, 2 ** 32);
 }

@@ -100,7 +100,11 @@ function registerFence(agent: Command, file: () => string, cli: Cli): void {
     .command("fence")
     .description("show or install the firewall rules that block traffic while this site is not primary")
     .option("--check", "show the rules; changes nothing", false)
-    .option("--lay", "install them if there are none yet; run this at boot, before the services start", false)
+    .option(
+      "--lay",
+      "install them, unless an agent is using its own; run this at boot, before the services start",
+      false,
+    )
     .action(async ({ check, lay }: { readonly check: boolean; readonly lay: boolean }) => {
       if (check === lay) {
         const message =
@@ -118,9 +122,11 @@ async function blockingRules({ cluster, agent, groups }: AgentConfig): Promise<s
   return new GateRules(tableName(cluster, agent), groups, { egress: true, time: true }).build(1);
 }
 
-/** Installs the rules if there are none, and returns a description of what it did. */
+/** Installs the rules unless an agent is using its own, and returns a description of what it did. */
 async function installRules(config: AgentConfig, warn: (message: string) => void): Promise<string> {
-  const { installShutGate } = await import("../../agent/host/gate.js");
+  const { installShutGate } = await import("../../agent/host/boot-fence.js");
+  const { isClaimed } = await import("../../agent/agent-name.js");
+  const { loadHandover } = await import("../../agent/handover-file.js");
   const { tableName } = await import("../../agent/host/gate-rules.js");
   const { HostError } = await import("../../agent/host/host-error.js");
   const table = tableName(config.cluster, config.agent);
@@ -130,12 +136,16 @@ async function installRules(config: AgentConfig, warn: (message: string) => void
   const { observedAtFounding } = await import("../../agent/founding.js");
   const founding = await observedAtFounding(config, warn);
   const bypassed = [...new Set([...(await ungatedGroups(config.dataDir, config)), ...founding])];
-  const except =
-    bypassed.length === 0 ? "" : `, except that of ${bypassed.join(", ")} (only observed so far)`;
+  const isAgents = (turn: number | null): boolean =>
+    isClaimed(`${config.cluster}/${config.agent}`) || loadHandover(config, turn) !== null;
   try {
-    return (await installShutGate(config, [...bypassed, ...freedGroups(config)]))
-      ? `table inet ${table} is installed and blocks the traffic${except}; an agent opens it`
-      : `table inet ${table} already exists and was not changed`;
+    const passing = await installShutGate(config, [...bypassed, ...freedGroups(config)], isAgents);
+    if (passing === null)
+      return `table inet ${table} already exists and was not changed: an agent is using it`;
+    const observed = bypassed.filter((group) => passing.includes(group));
+    const except =
+      observed.length === 0 ? "" : `, except that of ${observed.join(", ")} (only observed so far)`;
+    return `table inet ${table} is installed and blocks the traffic${except}; an agent opens it`;
   } catch (error) {
     if (error instanceof HostError) throw new CliError(EXIT.unavailable, error.code, error.message);
     throw error;
