@@ -77,6 +77,32 @@ scenario("a silent standby must be declared off, and leaves when it is back", (s
   untilFinished(scene);
 });
 
+scenario("people hear once why a standby that was off cannot leave, although its group is gone", (seed) => {
+  const scene = serving(seed, { notify: true });
+  const standby = scene.host("b-1");
+  standby.powerOff();
+  scene.serves("a");
+  scene.insist(request(scene, ["b-1"]));
+  untilFinished(scene, []);
+  scene.apply(withoutShop);
+  standby.departures.isFailing = true;
+  standby.start();
+  const isObstacle = (text: string): boolean =>
+    /^shop: agent b-1: it cannot leave yet.*systemctl failed$/.test(text);
+  let isNotified = false;
+  scene.world.runUntil(() => {
+    const { outboxes = [] } = scene.state.notifications ?? {};
+    isNotified ||= outboxes.some(({ notices }) => notices.some(({ text }) => isObstacle(text)));
+    return false;
+  }, 15 * LEASE_MS);
+  const records = scene.state.history.filter(({ message }) => isObstacle(message));
+  if (records.length !== 1 || !isNotified)
+    throw new Violation("S4 LeaveTellsItsObstacle", `${records.length} records; notified: ${isNotified}`);
+  standby.departures.isFailing = false;
+  untilFinished(scene);
+  assert.equal(scene.state.retired?.["shop"]?.leave?.remarks, undefined);
+});
+
 scenario("a standby that reports cannot be declared off, and is awaited until it is done", (seed) => {
   const scene = serving(seed);
   scene.host("b-1").departures.isFailing = true;

@@ -178,6 +178,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
   retire: { group: text, epoch: count, configVersion: count, agents: list(text) },
   leave: { groups: list(shape<LeavingGroup>({ group: text, epoch: count })), off: list(text), by: text },
   left: { group: text, agent: text },
+  leave_remark: { group: text, agent: text, text: orNull(text) },
   synced: {
     group: text,
     epoch: count,
@@ -316,6 +317,7 @@ const command = union<Command>(COMMAND_FIELDS, {
   accept_restore: 13,
   leave: 14,
   left: 14,
+  leave_remark: 15,
 });
 
 /** Everything that a log entry may hold. Paths within a command start with its kind, the others with `envelope`. */

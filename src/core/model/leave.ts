@@ -30,6 +30,14 @@ export interface Leave {
   readonly done: readonly string[];
   /** The standbys that nothing waits for. */
   readonly off: readonly string[];
+  /** At most one for each agent. */
+  readonly remarks?: readonly LeaveRemark[];
+}
+
+/** What an operator must know of one host: what stays there, or why a standby that was off cannot leave. */
+export interface LeaveRemark {
+  readonly agent: string;
+  readonly text: string;
 }
 
 /** A group, with its `lastEpoch` as the operator saw it. */
@@ -47,6 +55,13 @@ export type LeaveCommand =
       readonly off: readonly string[];
       readonly by: string;
     }
+  /** Replaces the agent's remark; null removes it. */
+  | {
+      readonly kind: "leave_remark";
+      readonly group: string;
+      readonly agent: string;
+      readonly text: string | null;
+    }
   | { readonly kind: "left"; readonly group: string; readonly agent: string };
 
 export interface Departure {
@@ -57,6 +72,8 @@ export interface Departure {
 /** What an agent reports of a group that it has begun to let go of. `isDone`: that also holds after a reboot. */
 export interface DepartureReport extends Departure {
   readonly isDone: boolean;
+  /** What stays on the host, such as a shut port. */
+  readonly remark?: string;
 }
 
 /** `wait`: a standby may still serve. `over`: the leave needs this agent no longer. */
@@ -99,6 +116,10 @@ export function leaveOf(config: GroupConfig, { leave, ticket }: GroupState): Lea
 export function roleIn({ site, standbys, primaries }: Leave, agent: string): LeaveRole | null {
   if (standbys.includes(agent)) return site === null ? "observed" : "standby";
   return primaries.includes(agent) ? "primary" : null;
+}
+
+export function remarkOf({ remarks = [] }: Leave, agent: string): string | null {
+  return remarks.find((one) => one.agent === agent)?.text ?? null;
 }
 
 function awaitedStandbys({ standbys, done, off }: Leave): readonly string[] {

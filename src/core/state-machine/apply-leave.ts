@@ -1,11 +1,19 @@
-/** `leave` and `left` (model/leave.ts), and what they mean for a new configuration. */
+/** `leave`, `left` and `leave_remark` (model/leave.ts), and what they mean for a new configuration. */
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import { type Refusal, refuse, unknownGroupText } from "../model/admin.js";
 import type { CommandOf } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
 import { agentsAt } from "../model/lease.js";
-import { anyGroup, awaitedAgents, type Leave, type LeavingGroup, leaveOf, roleIn } from "../model/leave.js";
+import {
+  anyGroup,
+  awaitedAgents,
+  type Leave,
+  type LeavingGroup,
+  leaveOf,
+  remarkOf,
+  roleIn,
+} from "../model/leave.js";
 import type { GroupState, State } from "../model/state.js";
 import { setOf } from "../model/together.js";
 import { heldUntilResumed } from "./apply-hold.js";
@@ -94,8 +102,25 @@ export function left(state: State, { group: id, agent }: CommandOf<"left">): Cha
     auditEvent("note", id, `${id}: agent ${agent} has left as ${role}`),
     ...(awaitedAgents(group.leave).length > 0 ? ifOver(id, after) : []),
   ];
-  const key = Object.hasOwn(state.groups, id) ? "groups" : "retired";
-  const changed = { ...state, [key]: { ...state[key], [id]: { ...group, leave: after } } };
+  return withLeave(state, group, after, events);
+}
+
+export function leaveRemark(state: State, { group: id, agent, text }: CommandOf<"leave_remark">): Change {
+  const group = anyGroup(state, id);
+  if (group?.leave === undefined || roleIn(group.leave, agent) === null)
+    return refused(`${id} does not wait for agent ${agent} to leave`);
+  if (remarkOf(group.leave, agent) === text) return refused("that is noted already");
+  const { remarks = [], ...rest } = group.leave;
+  const others = remarks.filter((one) => one.agent !== agent);
+  if (text === null)
+    return withLeave(state, group, others.length === 0 ? rest : { ...rest, remarks: others }, []);
+  const event = auditEvent("note", id, `${id}: agent ${agent}: ${text}`);
+  return withLeave(state, group, { ...rest, remarks: [...others, { agent, text }] }, [event]);
+}
+
+function withLeave(state: State, group: GroupState, after: Leave, events: readonly AuditEvent[]): Change {
+  const key = Object.hasOwn(state.groups, group.id) ? "groups" : "retired";
+  const changed = { ...state, [key]: { ...state[key], [group.id]: { ...group, leave: after } } };
   return { kind: "changed", state: changed, events };
 }
 

@@ -24,7 +24,7 @@ import { gap } from "./apply-gap.js";
 import { clients, note, readiness, resume, serving } from "./apply-group.js";
 import { hold, holdTimer } from "./apply-hold.js";
 import { lease } from "./apply-lease.js";
-import { leave, left } from "./apply-leave.js";
+import { leave, leaveRemark, left } from "./apply-leave.js";
 import { changeMaintenance } from "./apply-maintenance.js";
 import { memberAdd, memberBind, memberPromote, memberRemove } from "./apply-members.js";
 import { changeNotifications } from "./apply-notify.js";
@@ -177,6 +177,8 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return leave(state, command);
     case "left":
       return left(state, command);
+    case "leave_remark":
+      return leaveRemark(state, command);
     case "grant":
       return grant(state, stamp, command);
     case "close":

@@ -10,6 +10,7 @@ import type { Command } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import { BLOCKED } from "../model/diagnose.js";
 import { lookup } from "../model/group.js";
+import { anyGroup } from "../model/leave.js";
 import { isDrill } from "../model/legacy-text.js";
 import {
   CIRCUMSTANCES_VERSION,
@@ -171,6 +172,11 @@ function ofGap(before: State, after: State, group: string, { message: text }: Au
 }
 
 function ofGroup(state: State, command: Command, { kind, group: id, message }: AuditEvent): Occurrence[] {
+  // No command is waiting for a standby that was off, and its group may be gone from the status.
+  if (command.kind === "leave_remark")
+    return anyGroup(state, command.group)?.leave?.off.includes(command.agent)
+      ? [{ event: "on_hold", subject: command.group, group: command.group, text: message, switch: null }]
+      : [];
   const group = id === null ? undefined : lookup(state.groups, id);
   if (group === undefined) return [];
   const common = { subject: group.id, group: group.id, text: message, switch: null };

@@ -1,6 +1,6 @@
 /** `pointsman leave`, as messages in proto/pointsman/v1/admin.proto. */
 import { siteId } from "../../core/base/ids.js";
-import type { HostLeavePlan, Leave, LeaveRole, LeavingGroup } from "../../core/model/leave.js";
+import type { HostLeavePlan, Leave, LeaveRemark, LeaveRole, LeavingGroup } from "../../core/model/leave.js";
 import {
   branded,
   type Codec,
@@ -9,6 +9,7 @@ import {
   list,
   type MessageCodec,
   message,
+  missingIfEmpty,
   nullable,
   string,
 } from "../protobuf/codec.js";
@@ -47,6 +48,7 @@ export const leave: MessageCodec<Leave> = message<Leave>({
   primaries: strings,
   done: strings,
   off: strings,
+  remarks: missingIfEmpty(list(message<LeaveRemark>({ agent: string, text: string }))),
 });
 
 /** PlanLeaveRequest. */

@@ -73,6 +73,12 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "from before the leave",
     witness("leases/agent-faults", "this.#isFreed(report, state))", "false)"),
   ],
+  [
+    "nobody hears why a standby that was off cannot leave",
+    "S4 LeaveTellsItsObstacle",
+    "people hear once",
+    witness("leases/leave-records", "!leave.off.includes(agent)", "true"),
+  ],
 ];
 
 export const LEAVE: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({

@@ -3,6 +3,7 @@
  * with the state before every attempt. Programs still get all events; people are spared those that would mislead them.
  */
 import { runningPlan } from "../../model/group.js";
+import { anyGroup } from "../../model/leave.js";
 import {
   isForPeople,
   isMisleading,
@@ -34,6 +35,7 @@ export function presentNotices(
 function isOutdated(context: Context, { event, subject, takeover }: Notice): boolean {
   const { state } = context;
   if (event === "not_ready" && takeover) return state.groups[subject]?.takeover === undefined;
+  if (event === "on_hold" && anyGroup(state, subject)?.leave?.remarks !== undefined) return false;
   if (event === "ready" && isInTrouble(context, subject)) return true;
   const ended = RECOVERIES[event];
   if (ended !== undefined) return conditionHolds(state, ended, subject) === true;

@@ -16,7 +16,7 @@ import { DataRecords } from "./data-records.js";
 import { FailsafeMembers } from "./failsafe-members.js";
 import { GapRecords } from "./gap-records.js";
 import { LeaseGrantor } from "./lease-grantor.js";
-import { proposeDepartures } from "./leave-records.js";
+import { LeaveRecords } from "./leave-records.js";
 import { PowerOff } from "./power-off.js";
 import { Retirement } from "./retirement.js";
 
@@ -33,6 +33,7 @@ export class Agents {
   readonly #faults: AgentFaults;
   readonly #retirement: Retirement;
   readonly #dataRecords: DataRecords;
+  readonly #leaveRecords: LeaveRecords;
   readonly #onHealth: HealthListener;
 
   constructor(context: WitnessContext, data: DataWatch, onHealth: HealthListener) {
@@ -47,6 +48,7 @@ export class Agents {
     });
     this.#retirement = new Retirement(context, this.grantor, this.failsafeMembers);
     this.#dataRecords = new DataRecords(context, data);
+    this.#leaveRecords = new LeaveRecords(context);
     this.gaps = new GapRecords(context, this.grantor);
     this.powerOff = new PowerOff(context, this.failsafeMembers);
   }
@@ -111,7 +113,7 @@ export class Agents {
     // Every witness relays a copy, which is no reason to evaluate the waiting groups again.
     if (grantor.contactOf(agent)?.report === known) return false;
     this.#faults.onReport(report);
-    proposeDepartures(this.#context, report);
+    this.#leaveRecords.onReport(report);
     return true;
   }
 }

@@ -159,7 +159,12 @@ export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
   clockMs: optional(count),
   isRelayShortOfCpu: optional(flag),
   canLeave: optional(flag),
-  left: missingIfEmpty(list(message<DepartureReport>({ ...departure, isDone: flag }), 4 * AGENT_GROUPS_MAX)),
+  left: missingIfEmpty(
+    list(
+      message<DepartureReport>({ ...departure, isDone: flag, remark: optional(text) }),
+      4 * AGENT_GROUPS_MAX,
+    ),
+  ),
 });
 
 const order = message<Order>({
