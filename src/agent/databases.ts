@@ -34,9 +34,14 @@ export interface JobResult {
   readonly facts: DataFacts;
 }
 
+/** The package's script for a purge knows this path too. */
+export function databaseStateDir({ dataDir }: AgentConfig, group: string): string {
+  return join(dataDir, "databases", group);
+}
+
 /** By group, for those that have one. Changes nothing. */
 export async function openDatabases(config: AgentConfig): Promise<ReadonlyMap<string, Database>> {
-  const { groups, site, dataDir } = config;
+  const { groups, site } = config;
   const opened = new Map<string, Database>();
   for (const { group, database, addresses } of groups) {
     if (database === undefined) continue;
@@ -45,7 +50,7 @@ export async function openDatabases(config: AgentConfig): Promise<ReadonlyMap<st
     const place = {
       group,
       site,
-      stateDir: join(dataDir, "databases", group),
+      stateDir: databaseStateDir(config, group),
       addresses: addresses.map(({ address }) => address),
       hasLease: hasTimeLeft(new DatabaseGuard(config, group).deadline.file),
     };

@@ -244,7 +244,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     watches,
     services: Object.fromEntries([...host.services].map(([group, { needMs }]) => [group, needMs])),
   });
-  const left = [...leftGroups(config)].map(([group, record]) => ({ group, ...record }));
+  const left = [...leftGroups(config)].map(([group, { role, isDone }]) => ({ group, role, isDone }));
   const departures = new Departures(config, host, databases, log);
   let lastReport: AgentReport | undefined;
   const ending = new AbortController();
@@ -328,8 +328,9 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
         ...claim,
         trouble: claim.trouble ?? troubles.get(claim.group) ?? null,
       }));
+      departures.reclaimPorts(report);
       transport.send({
-        ...report,
+        ...departures.withRemarks(report),
         groups: withHost,
         hardware: preflight.hardware,
         machineIds: machineIds(),

@@ -20,6 +20,8 @@ const UNITS = ["worker.service", "web.service"];
 const LEASE_MS = 8000;
 const STOP_MS = 5000;
 const WANTED = "[Install]\nWantedBy=multi-user.target";
+/** Nothing listens on that fenced port. */
+const STAYS_SHUT = /shop: agent a: port 8099 stays shut.*`systemctl disable --now pointsman-shut-/;
 
 class Sites {
   readonly on: Deployment;
@@ -82,6 +84,7 @@ function scene(name: string, body: (sites: Sites, t: TestContext) => Promise<voi
             on,
             site,
             UNITS.map((unit) => ({ unit, stop: "1s" })),
+            { ports: { tcp: [8099] } },
           );
           const host = on.systemd(site);
           await host.addUnits({
@@ -132,6 +135,10 @@ scene(
       await on.ready();
     });
     await act(t, "it is refused while the standby is off", async () => {
+      await standby.addUnits({
+        "app.service": `[Unit]\nWants=worker.service\n[Service]\nExecStart=/bin/sleep infinity\n${WANTED}`,
+      });
+      await standby.run("systemctl enable app");
       standby.powerOff();
       await on.report("the standby is down", ({ sites }) => sites[0]?.verdict === "down");
       assert.match(await sites.type(1, "leave", GROUP, "--yes"), /agent a does not report.*--standby-off/);
@@ -150,8 +157,18 @@ scene(
       const refused = await sites.type(1, "config", "rollback", String(version - 1), "--yes");
       assert.match(refused, /has left Pointsman, and can only return with `mode: observe`/);
     });
-    await act(t, "the standby leaves when it is back", async () => {
+    await act(t, "the standby is back, and the history says what keeps it from leaving", async () => {
       await standby.boot();
+      await until("it is told", async () =>
+        /shop: agent a: it cannot leave yet.*app.service would start worker.*remove that/.test(
+          await sites.type(0, "history"),
+        ),
+      );
+    });
+    await act(t, "the standby leaves once that is removed", async () => {
+      await standby.run(
+        "systemctl disable --now app; rm /etc/systemd/system/app.service; systemctl daemon-reload",
+      );
       for (const host of HOSTS) await sites.agentIsGone(host);
       await standby.shutDown();
       await standby.boot();
@@ -160,6 +177,7 @@ scene(
         await sites.type(0, "history"),
         /confirms that the hosts.*agent b has left.*agent a has left/s,
       );
+      assert.match(await sites.type(0, "history"), STAYS_SHUT);
     });
   },
 );
@@ -205,7 +223,9 @@ scene("a leave that is interrupted at each step never lets the standby serve", a
     assert.equal(await on.unansweredMs({ fromMs, toMs: clockMs() }), 0);
   });
   await act(t, "the command is repeated, and says what is left to do in the files", async () => {
-    assert.match(await sites.type(0, "leave", "--all", "--yes"), /remove shop from the witnesses' files/);
+    const said = await sites.type(0, "leave", "--all", "--yes");
+    assert.match(said, /remove shop from the witnesses' files/);
+    assert.match(said, STAYS_SHUT);
     for (const host of HOSTS) await sites.agentIsGone(host);
   });
   await act(t, "after a reboot of both, only the primary runs the services", async () => {

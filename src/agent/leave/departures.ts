@@ -3,9 +3,11 @@
  *
  * A primary first loses every time limit, which takes milliseconds and needs nothing outside the agent's sandbox. Only
  * then comes the slow work that lasts beyond a reboot. A standby goes the other way round: its gate stays shut until
- * nothing is left behind it that could serve.
+ * nothing is left behind it that could serve, or rules of their own keep the doubtful ports shut (shut-ports.ts).
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../config/agent-file.js";
+import type { AgentReport } from "../../core/model/agent.js";
 import { withDeadline } from "../../io/deadline.js";
 import type { Log } from "../../io/log/log.js";
 import { messageOf } from "../../runtime/failure.js";
@@ -15,10 +17,13 @@ import type { LinuxHost } from "../host/host.js";
 import { mustSucceed } from "../host/systemctl.js";
 import { asRoot, isAgentUnit } from "./as-root.js";
 import { type Departure, groupsOf, joinPlans, type LeavePlan, type Leaving } from "./contract.js";
-import { leftGroups, recordLeft, withoutLeft } from "./record.js";
+import { forgetFound, leftGroups, recordLeft, withoutLeft } from "./record.js";
+import { findShutPorts, type PortRanges, portsText, withoutPorts } from "./shut-ports.js";
 
 /** Unit: ms. */
 const RECORD_MS = 300;
+/** The pause after a failed attempt to take shut ports over. Unit: ms. */
+const RECLAIM_MS = 3000;
 
 export class Departures {
   readonly #config: AgentConfig;
@@ -27,6 +32,11 @@ export class Departures {
   readonly #log: Pick<Log, "info" | "warn">;
   /** By group: the release that is under way. */
   readonly #running = new Map<string, Promise<string | null>>();
+  /** By group: what its departure has left on this host. */
+  readonly #remarks = new Map<string, string>();
+  /** By group: its ports that an earlier departure still keeps shut. */
+  readonly #stillShut = new Map<string, PortRanges>();
+  #isReclaiming = false;
 
   /** Resumes a primary's interrupted departure, so call it before the core's first effect. */
   constructor(
@@ -39,7 +49,18 @@ export class Departures {
     this.#host = host;
     this.#databases = databases;
     this.#log = log;
-    for (const [group, { role, isDone }] of leftGroups(config)) {
+    const shut = findShutPorts(config).flatMap(({ fence }) => fence.ports);
+    for (const { group, ports } of config.groups) {
+      const own = withoutPorts(shut, withoutPorts(shut, ports?.ports ?? []));
+      if (own.length === 0 || leftGroups(config).has(group)) continue;
+      this.#stillShut.set(group, own);
+      log.info(
+        { group },
+        `${group}: an earlier leave keeps ${portsText(own)} shut, until the group has a primary`,
+      );
+    }
+    for (const [group, { role, isDone, remark }] of leftGroups(config)) {
+      if (remark !== undefined) this.#remarks.set(group, remark);
       if (isDone) continue;
       this.#letGo(group);
       // A standby is safe as it is, and its release depends on what else leaves.
@@ -87,6 +108,37 @@ export class Departures {
     });
   }
 
+  /** The core's report, with what the departures have left on this host. */
+  withRemarks(report: AgentReport): AgentReport {
+    const left = report.left?.map((one) => {
+      const remark = this.#remarks.get(one.group);
+      return remark === undefined ? one : { ...one, remark };
+    });
+    return left === undefined ? report : { ...report, left };
+  }
+
+  /**
+   * Takes over the ports that an earlier departure kept shut, or this site could never serve on them. That waits for a
+   * report which shows that their gate is in effect for good, because an observed group's gate lets everything pass.
+   */
+  reclaimPorts({ groups, left = [] }: Pick<AgentReport, "groups" | "left">): void {
+    if (this.#stillShut.size === 0 || this.#isReclaiming) return;
+    const isGated = ({ group, seen, ungated }: (typeof groups)[number]): boolean =>
+      seen > 0 && ungated !== true && !left.some((one) => one.group === group);
+    const group = groups.find((one) => this.#stillShut.has(one.group) && isGated(one))?.group;
+    if (group === undefined) return;
+    const ports = this.#stillShut.get(group) ?? [];
+    this.#isReclaiming = true;
+    void this.#attempt(`${group}: an earlier leave still keeps ${portsText(ports)} shut`, async () => {
+      await asRoot("reclaim", { config: this.#config, ports });
+      this.#stillShut.delete(group);
+      this.#log.info({ group }, `${group}: from now on, only the gate decides about ${portsText(ports)}`);
+    }).then(async (failure) => {
+      if (failure !== null) await sleep(RECLAIM_MS, null, { ref: false });
+      this.#isReclaiming = false;
+    });
+  }
+
   async #release(leaving: Leaving): Promise<void> {
     const { group, role, config } = leaving;
     const known = leftGroups(config).get(group);
@@ -105,8 +157,13 @@ export class Departures {
         recorded,
       ]);
       for (const result of results) if (result.status === "rejected") throw result.reason;
-      await asRoot("release", leaving);
-      await recordLeft(config, group, { role, isDone: true });
+      const remark = (await asRoot("release", leaving)).join("; ");
+      await recordLeft(config, group, { role, isDone: true, ...(remark !== "" && { remark }) });
+      forgetFound(config, group);
+      if (remark !== "") {
+        this.#remarks.set(group, remark);
+        this.#log.warn({ group }, `${group}: ${remark}`);
+      }
       this.#log.info({ event: "left", group }, `${group}: this host has left Pointsman's hands as ${role}`);
     }
     await this.#host.removeGate(group);

@@ -42,10 +42,12 @@ export async function requireNoAddress(resources: GroupResources): Promise<void>
 }
 
 async function foreignAddresses({ addresses }: GroupResources): Promise<string[]> {
-  return [...(await new Addresses(addresses).foreign())].map(
-    (one) =>
-      `this standby has ${one.address} on ${one.interface}, and would answer for it: remove it with \`ip address del\``,
-  );
+  return [...(await new Addresses(addresses).foreign())].map((one) => {
+    // Otherwise the next boot would bring it back, with no gate before it.
+    const file = fileWithAddress(one);
+    const first = file === null ? "" : `from ${file}, and then `;
+    return `this standby has ${one.address} on ${one.interface}, and would answer for it: remove it ${first}with \`ip address del\``;
+  });
 }
 
 async function describeStandby(resources: GroupResources): Promise<Partial<LeavePlan>> {

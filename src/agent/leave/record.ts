@@ -10,14 +10,19 @@ import type { AgentConfig } from "../../config/agent-file.js";
 import { replaceFile } from "../../io/files.js";
 import { forgetEpochs } from "../epoch-file.js";
 import { groupsOf, type LeaveRole } from "./contract.js";
+import type { Listener } from "./listeners.js";
 
 const LEFT = "left-";
 /** A group that was added again, and whose former epochs may still be on the disk. */
 const RETURNED = "returned-";
+/** The programs that a departure which is under way has found behind the group's ports. */
+const FOUND = "found-";
 
 export interface LeftGroup {
   readonly role: LeaveRole;
   readonly isDone: boolean;
+  /** What stays on this host, in the operator's words. */
+  readonly remark?: string;
 }
 
 type Owner = Pick<AgentConfig, "cluster" | "agent" | "dataDir">;
@@ -27,9 +32,14 @@ export function leftGroups({ cluster, dataDir }: Owner): ReadonlyMap<string, Lef
   const left = new Map<string, LeftGroup>();
   for (const group of namesAfter(LEFT, dataDir)) {
     try {
-      const { cluster: its, role, isDone } = JSON.parse(readFileSync(join(dataDir, LEFT + group), "utf8"));
+      const {
+        cluster: its,
+        role,
+        isDone,
+        remark,
+      } = JSON.parse(readFileSync(join(dataDir, LEFT + group), "utf8"));
       if (its === cluster && ["primary", "standby", "observed"].includes(role))
-        left.set(group, { role, isDone: isDone === true });
+        left.set(group, { role, isDone: isDone === true, ...(typeof remark === "string" && { remark }) });
     } catch {
       // See above.
     }
@@ -41,8 +51,28 @@ export function recordLeft({ cluster, dataDir }: Owner, group: string, record: L
   return replaceFile(join(dataDir, LEFT + group), `${JSON.stringify({ cluster, ...record })}\n`);
 }
 
+/** A record that cannot be read counts as none, which leaves the ports shut. */
+export function foundPrograms({ dataDir }: Owner, group: string): Listener[] {
+  try {
+    return [...JSON.parse(readFileSync(join(dataDir, FOUND + group), "utf8"))];
+  } catch {
+    return [];
+  }
+}
+
+export async function recordFound(config: Owner, group: string, more: readonly Listener[]): Promise<void> {
+  const others = foundPrograms(config, group).filter(({ unit }) => !more.some((one) => one.unit === unit));
+  if (more.length > 0)
+    await replaceFile(join(config.dataDir, FOUND + group), JSON.stringify([...others, ...more]));
+}
+
+export function forgetFound({ dataDir }: Pick<Owner, "dataDir">, group: string): void {
+  rmSync(join(dataDir, FOUND + group), { force: true });
+}
+
 /** Call it before a group of this name is added to the agent's file. */
 export function forgetLeft({ dataDir }: Pick<Owner, "dataDir">, group: string): void {
+  forgetFound({ dataDir }, group);
   const file = join(dataDir, LEFT + group);
   if (existsSync(file)) renameSync(file, join(dataDir, RETURNED + group));
 }

@@ -11,6 +11,11 @@ import { describePrograms, stopPrograms } from "./programs.js";
 import { leftGroups, withoutLeft } from "./record.js";
 import { describeRetirement, retire } from "./retire.js";
 import { describeServices, releaseServices } from "./services.js";
+import { describeSetAside } from "./set-aside.js";
+import { findShutPorts, keepShut, type PortRanges, withoutPorts } from "./shut-ports.js";
+
+/** A remark travels in every report, so it names only this many places. */
+const REMARK_PATHS_MAX = 3;
 
 interface Supervised {
   /** The supplied unit runs this agent. */
@@ -29,6 +34,7 @@ async function describe(leaving: Leaving & Supervised): Promise<LeavePlan> {
   return joinPlans([
     ...(resources === undefined ? [] : await Promise.all(parts.map((part) => part(leaving, resources)))),
     describeBalancer(leaving),
+    { warnings: await describeSetAside(leaving, resources) },
     {
       steps:
         isLast && !leaving.isAgentUnit ? [] : [`remove ${group} from ${config.file ?? "the agent's file"}`],
@@ -58,14 +64,30 @@ function describeBalancer({ config, group }: Leaving): Partial<LeavePlan> {
   };
 }
 
-async function release(leaving: Leaving): Promise<void> {
+/** Resolves with what stays on this host, in the operator's words. */
+async function release(leaving: Leaving): Promise<string[]> {
   const resources = resourcesOf(leaving);
-  if (resources === undefined) return;
+  if (resources === undefined) return [];
   await releaseServices(leaving, resources);
   await releaseDatabase(leaving, resources);
-  if (leaving.role !== "standby") return;
-  await stopPrograms(leaving, resources);
+  const setAside = await describeSetAside(leaving, resources, REMARK_PATHS_MAX);
+  if (leaving.role !== "standby") return setAside;
+  const shut = await stopPrograms(leaving, resources);
   await requireNoAddress(resources);
+  return [...shut, ...setAside];
+}
+
+/** Leaves `ports` to the agent's gate, if an earlier departure has kept them shut. */
+async function reclaim({
+  config,
+  ports,
+}: {
+  readonly config: AgentConfig;
+  readonly ports: PortRanges;
+}): Promise<null> {
+  for (const shut of findShutPorts(config))
+    await keepShut({ ...shut, fence: { ...shut.fence, ports: withoutPorts(shut.fence.ports, ports) } });
+  return null;
 }
 
 /** Resolves with warnings. The units go first, because they cannot start with a file that has no group. */
@@ -89,4 +111,5 @@ export const ROOT_TASKS: {
   readonly describe: typeof describe;
   readonly release: typeof release;
   readonly finish: typeof finish;
-} = { describe, release, finish };
+  readonly reclaim: typeof reclaim;
+} = { describe, release, finish, reclaim };

@@ -132,13 +132,15 @@ async function installRules(config: AgentConfig, warn: (message: string) => void
   const table = tableName(config.cluster, config.agent);
   const { ungatedGroups } = await import("../../agent/epoch-file.js");
   const { freedGroups } = await import("../../agent/leave/record.js");
-  if (config.groups.length === 0) return "no group needs rules";
+  const { restoreShutPorts } = await import("../../agent/leave/shut-ports.js");
   const { observedAtFounding } = await import("../../agent/founding.js");
   const founding = await observedAtFounding(config, warn);
   const bypassed = [...new Set([...(await ungatedGroups(config.dataDir, config)), ...founding])];
   const isAgents = (turn: number | null): boolean =>
     isClaimed(`${config.cluster}/${config.agent}`) || loadHandover(config, turn) !== null;
   try {
+    await restoreShutPorts(config);
+    if (config.groups.length === 0) return "no group needs rules";
     const passing = await installShutGate(config, [...bypassed, ...freedGroups(config)], isAgents);
     if (passing === null)
       return `table inet ${table} already exists and was not changed: an agent is using it`;

@@ -15,7 +15,7 @@ import { type Cli, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
 import { settingsOf } from "../config/documents.js";
 import { CliError, calledOffError, EXIT, usageError } from "../exit-codes.js";
-import { renderLeaving, renderLeft } from "../render/leave.js";
+import { type GroupRemark, renderLeaving, renderLeft } from "../render/leave.js";
 import { withClient } from "../request/ask.js";
 import { confirmed } from "../request/confirm.js";
 import type { ChangeOptions } from "../request/options.js";
@@ -58,10 +58,10 @@ export async function leave(named: readonly string[], options: LeaveOptions, cli
     await confirm(preview, options, cli);
     const groups = preview.groups.map(({ group, epoch }) => ({ group, epoch }));
     await client.leave({ groups, off, by });
-    await untilLeft(client, ids, Deadline.in(options.wait), cli);
+    const remarks = await untilLeft(client, ids, Deadline.in(options.wait), cli);
     if (!isInFiles) await removeGroups(client, ids, by);
-    if (json) cli.json({ changed: true, removed: !isInFiles, ...preview });
-    else cli.out(renderLeft(preview, isInFiles, silentStandbys(preview)));
+    if (json) cli.json({ changed: true, removed: !isInFiles, ...preview, remarks });
+    else cli.out(renderLeft(preview, isInFiles, silentStandbys(preview), remarks));
   });
 }
 
@@ -111,12 +111,13 @@ async function confirm(preview: LeavePreview, { yes }: LeaveOptions, cli: Cli): 
   if (!yes && !(await confirmed("Leave? [y/N] "))) throw calledOffError("nothing was changed");
 }
 
+/** Resolves with what the agents have left on their hosts. */
 async function untilLeft(
   client: AdminClient,
   ids: readonly string[],
   deadline: Deadline,
   cli: Cli,
-): Promise<void> {
+): Promise<readonly GroupRemark[]> {
   const filter = ids.length <= STATUS_PATTERNS_MAX ? { groups: ids } : {};
   const shown = new Set<string>();
   let why = "no leader answers; the leave goes on once there is one. Repeat this command";
@@ -130,7 +131,10 @@ async function untilLeft(
         ({ group }) =>
           ids.includes(group.id) && (group.leave === undefined || awaitedAgents(group.leave).length > 0),
       );
-      if (open === undefined) return;
+      if (open === undefined)
+        return status.groups.flatMap(({ group: { id, leave } }) =>
+          ids.includes(id) ? (leave?.remarks ?? []).map((one) => ({ group: id, ...one })) : [],
+        );
       why = `${open.group.id}: ${open.standing.message}`;
       for (const trouble of troublesOf(status, ids)) {
         if (!shown.has(trouble)) cli.note(`${trouble} (it keeps trying)`);

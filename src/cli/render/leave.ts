@@ -1,6 +1,7 @@
 /** What `leave` is about to do, and what is in force afterwards. */
 
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
+import type { LeaveRemark } from "../../core/model/leave.js";
 import { isZoneRoute } from "../../core/model/route.js";
 import { labelOf } from "../../kinds/routes/drivers.js";
 import { routeSpecOf } from "../../kinds/routes/specs.js";
@@ -9,6 +10,10 @@ import { recordsOf } from "../../kinds/routes/zone/records.js";
 import type { AgentLeavePreview, GroupLeavePreview, LeavePreview } from "../../protocol/admin/wire-leave.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
+
+export interface GroupRemark extends LeaveRemark {
+  readonly group: string;
+}
 
 const ROLE_NAMES = { primary: "keeps serving", standby: "standby", observed: "only observed" } as const;
 
@@ -73,21 +78,29 @@ function agentLines({ agent, isSilent, plans }: AgentLeavePreview, group: string
   if (plan === undefined) return [];
   const later =
     plan.role === "primary" ? "It does not report." : "It does not report, and leaves when it is back.";
-  const steps = isSilent ? [later] : plan.steps;
+  const shut = plan.role === "standby" ? ["A fenced port on which it then finds no program stays shut."] : [];
+  const steps = isSilent ? [later, ...shut] : plan.steps;
   return steps.length === 0
     ? []
     : [`  Agent ${agent} (${ROLE_NAMES[plan.role]}):`, ...steps.map((step) => `    ${step}`)];
 }
 
 /** `off`: the standbys that were declared off. */
-export function renderLeft({ groups }: LeavePreview, isInFiles: boolean, off: readonly string[]): string {
+export function renderLeft(
+  { groups }: LeavePreview,
+  isInFiles: boolean,
+  off: readonly string[],
+  remarks: readonly GroupRemark[],
+): string {
   const lines = groups.map(
     ({ group, leave: { site } }) =>
       `${group} has left Pointsman${site === null ? "" : `, and keeps running at site ${site}`}.`,
   );
+  lines.push(...remarks.map(({ group, agent, text }) => `${group}: agent ${agent}: ${text}.`));
   if (off.length > 0)
     lines.push(
       `Agent ${listed(off)} leaves when its host is back. Keep the witnesses and the primary's agent running until then.`,
+      "`pointsman history` then says whether it has left, and names the command that opens any port that stays shut.",
     );
   const names = listed(groups.map(({ group }) => group));
   const rest = `Now remove ${names} from the witnesses' files (if no group stays, write \`groups: {}\`), raise \`version\`, and restart the witnesses one by one.`;

@@ -1,9 +1,10 @@
-/** What rejoins have set aside. The agent never deletes it, and keeps nothing that would fill a disk. */
+/** What rejoins have set aside. Neither the agent nor a purge deletes it. Nothing is kept that would fill a disk. */
 import { mkdir, readFile, rm, statfs, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { DISCARD_MAX, type Diverged } from "../../core/model/data.js";
 import { describeWaiting } from "../../core/model/data-text.js";
 import { exists, replaceFile } from "../../io/files.js";
+import { findPaths } from "../../io/wildcards.js";
 import type { DatabasePlace, Rejoin } from "./contract.js";
 import { type DataDirectory, nullIfMissing } from "./directory.js";
 import { DatabaseError } from "./error.js";
@@ -42,12 +43,14 @@ export async function requireRoom(directory: string, bytes: number, purpose: str
     );
 }
 
+type Place = Pick<DatabasePlace, "group" | "site" | "stateDir">;
+
 export class Kept {
   readonly directory: string;
-  readonly #place: DatabasePlace;
+  readonly #place: Place;
   readonly #file: string;
 
-  constructor(place: DatabasePlace) {
+  constructor(place: Place) {
     this.#place = place;
     this.directory = join(place.stateDir, "lost");
     this.#file = join(place.stateDir, "diverged.json");
@@ -61,6 +64,15 @@ export class Kept {
     } catch {
       return { id: "unknown", transactions: null, keptIn: this.directory, isWaiting: false };
     }
+  }
+
+  /** Every place that holds such writes. That includes the data directory, `data`, while a rejoin waits for consent. */
+  async list(data: string | undefined): Promise<string[]> {
+    const beside = data === undefined ? [] : findPaths(dirname(data), `${basename(data)}.kept-*`);
+    const last = await this.last();
+    const isThere = last !== null && last.keptIn !== this.directory && (await exists(last.keptIn));
+    const recorded = isThere && (last.isWaiting || last.keptIn !== data) ? [last.keptIn] : [];
+    return [...new Set([...findPaths(this.directory, "*"), ...beside, ...recorded])];
   }
 
   async record(diverged: Diverged | null): Promise<void> {

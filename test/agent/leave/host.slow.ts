@@ -50,6 +50,7 @@ class Machine extends Systemd {
       "report.service": "[Service]\nType=oneshot\nExecStart=/bin/true",
       "report.timer": "[Timer]\nOnActiveSec=1h",
       "nginx.service": readFileSync("/lib/systemd/system/nginx.service", "utf8"),
+      "nftables.service": readFileSync("/lib/systemd/system/nftables.service", "utf8"),
       "pointsman-fence.service": readFileSync(join(THIS, "examples/systemd/pointsman-fence.service"), "utf8"),
       "pointsman-agent.service.d/test.conf": `[Service]\nExecStart=\nExecStart=/usr/local/bin/node ${HOLDER}
 ExecReload=\nExecReload=/bin/touch /run/reloaded\nPIDFile=`,
@@ -109,7 +110,7 @@ ExecReload=\nExecReload=/bin/touch /run/reloaded\nPIDFile=`,
     return this.run(`systemctl is-active '${MOUNT}' worker report.timer nginx | xargs`);
   }
 
-  async assertRetired(): Promise<void> {
+  async assertRetired(tables = ""): Promise<void> {
     await until("the agent has stopped", () => !this.hasProcesses("pointsman-agent.service"));
     assert.equal(
       await this.run("systemctl is-enabled pointsman-agent pointsman-fence | xargs"),
@@ -117,7 +118,7 @@ ExecReload=\nExecReload=/bin/touch /run/reloaded\nPIDFile=`,
     );
     assert.equal(
       await this.run("nft list tables; find /etc/systemd -name '*-pointsman-*' -o -name '*-lease*'"),
-      "",
+      tables,
     );
     assert.equal(this.read(FILE).replace(/^ +#.*\n/gm, ""), HEAD);
   }
@@ -184,7 +185,7 @@ onHost("a primary serves without a gap, and after a reboot, even if its entry is
   host.serve([8081]);
   await host.run("systemctl reload nginx; while ss -Hltn | grep -q :8082; do sleep 0.1; done");
   await host.leave(as("standby", "api"));
-  await host.assertRetired();
+  await host.assertRetired("table inet pointsman.shut.my-shop.api");
   assert.equal(await host.states(), "active active active active");
 });
 
@@ -212,7 +213,10 @@ onHost("a standby starts nothing, now or after a reboot", async (host) => {
     assert.match(obstacles.join(), obstacle);
   assert.match(await host.call("release", "shop", both), /app.service would start worker/);
   await host.run("systemctl disable app; rm /etc/systemd/system/app.service");
-  assert.match(await host.call("release", "shop", both), /has 10.50.0.10 on vip0/);
+  assert.match(
+    await host.call("release", "shop", both),
+    /has 10.50.0.10 on vip0.*remove it from \/etc\/network\/interfaces/,
+  );
   await host.run(`ip address del ${VIP}/24 dev vip0`);
   await host.leave(both);
   await host.assertRetired();
@@ -220,6 +224,75 @@ onHost("a standby starts nothing, now or after a reboot", async (host) => {
   await host.reboot();
   assert.equal(await host.states(), "inactive inactive inactive inactive");
   assert.equal(await host.run("nft list tables"), "");
+});
+
+const OPEN = "systemctl disable --now pointsman-shut-my-shop.shop";
+/** The group has managed units too, and nothing listens on 8083 until `startLate`. */
+const WITH_LATE = SHOP.replace("[8081]", "[8081, 8082, 8083]");
+
+async function startLate(host: Machine): Promise<void> {
+  const server = "require('http').createServer((_, r) => r.end()).listen(8083)";
+  await host.addUnits({
+    "late.service": `[Service]\nExecStart=/usr/local/bin/node -e "${server}"\n${WANTED}`,
+  });
+  await host.run("systemctl enable --now late");
+  await until("the late program answers its own host", () => host.run("curl -sf 127.0.0.1:8083"));
+}
+
+onHost(
+  "a port whose program was not found stays shut, until the command that the leave names",
+  async (host) => {
+    await host.start(WITH_LATE, "");
+    host.write("/etc/nftables.conf", "flush ruleset\n");
+    await host.run("systemctl enable --now nftables; systemctl restart pointsman-agent");
+    await host.listens();
+    const plan = await host.call<LeavePlan>("describe", "shop", as("standby", "shop"));
+    await host.leave(as("standby", "shop"));
+    await until("the agent has stopped", () => !host.hasProcesses("pointsman-agent.service"));
+    await startLate(host);
+    assert.equal(await host.failures(8083), 1);
+    assert.ok(plan.steps.includes("remove the firewall rules for port 8081, 8082"), plan.steps.join());
+    for (const text of [plan.warnings.join(), readFileSync(host.log, "utf8")])
+      assert.match(text, new RegExp(`port 8083 stays shut.*\`${OPEN}\``));
+
+    const isShutAfter = async (what: string): Promise<void> => {
+      await until(`the rules are back after ${what}`, () => host.run("nft list tables | grep shut"));
+      await until("the late program runs", () => host.run("curl -sf 127.0.0.1:8083"));
+      assert.equal(await host.failures(8083), 1, what);
+    };
+    for (const line of ["reload nftables", "restart nftables", "stop nftables; systemctl start nftables"]) {
+      await host.run(`systemctl ${line}`);
+      await isShutAfter(line);
+    }
+    await host.run("systemctl disable nftables; systemctl start nginx");
+    assert.equal(await host.failures(8081), 0, "a port whose program was disabled is shut");
+    const purge = `rm -f /usr/local/bin/pointsman; sh ${INSTALLED}/.ci/release/debian/postrm purge`;
+    assert.match(await host.run(purge), new RegExp(`^[^\\n]*${OPEN}.service$`));
+    await host.reboot();
+    await isShutAfter("a purge and a reboot");
+
+    await host.run(OPEN);
+    assert.equal(await host.failures(8083), 0);
+    await host.reboot();
+    assert.equal(await host.run(`${purge}; nft list tables; find /etc/systemd -name '*pointsman-shut*'`), "");
+  },
+);
+
+onHost("a group that is added again takes its shut port over, once its gate is in effect", async (host) => {
+  await host.start(WITH_LATE, "");
+  await host.leave(as("standby", "shop"));
+  await until("the agent has stopped", () => !host.hasProcesses("pointsman-agent.service"));
+  await startLate(host);
+  await host.run("rm /var/lib/pointsman-agent/left-shop");
+  await host.start("  web:\n    ports: { tcp: [8083] }\n", "web");
+  const report = (claim: object): Promise<unknown> =>
+    host.call("reclaimPorts", { groups: [{ group: "web", ...claim }] });
+  await report({ seen: 0 });
+  await report({ seen: 1, ungated: true });
+  assert.equal((await host.failures(8083)) + (await host.failures(8083)) + (await host.failures(8083)), 3);
+  await report({ seen: 1 });
+  await until("the primary serves", async () => (await host.failures(8083)) === 0);
+  await until("nothing is left", () => host.run("! find /etc/systemd | grep pointsman-shut"));
 });
 
 onHost("a primary that loses power in the middle serves again without a lease", async (host) => {

@@ -25,11 +25,16 @@ export function coldStandby(leaseMs: number, stopMs: number): DeploymentOptions[
   };
 }
 
-/** Writes the group's `services` into the agent's file of a host. */
-export function listServices(on: Deployment, site: HostName, services: readonly unknown[]): void {
+/** Writes the group's `services`, and any `more` keys, into the agent's file of a host. */
+export function listServices(
+  on: Deployment,
+  site: HostName,
+  services: readonly unknown[],
+  more: object = {},
+): void {
   const file = on.host(site).outside("/etc/pointsman/agent.yaml");
   const document = parse(readFileSync(file, "utf8"));
-  document.groups[GROUP].services = services;
+  Object.assign(document.groups[GROUP], { services }, more);
   writeFileSync(file, stringify(document));
 }
 
