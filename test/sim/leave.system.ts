@@ -103,6 +103,63 @@ scenario("people hear once why a standby that was off cannot leave, although its
   assert.equal(scene.state.retired?.["shop"]?.leave?.remarks, undefined);
 });
 
+scenario("a standby that never returns does not keep the primary's agent from cleaning up later", (seed) => {
+  const scene = serving(seed, { groups: 3 });
+  scene.host("b-1").powerOff();
+  const primary = scene.host("a-1");
+  for (const group of ["shop", "mail"]) {
+    const groups = [{ group, epoch: scene.group(group)?.lastEpoch ?? epoch(0) }];
+    scene.insist({ kind: "leave", groups, off: ["b-1"], by: "ann" });
+    scene.until(`${group} is cleaned up`, () => primary.departures.finished.has(group));
+  }
+  scene.serves("a");
+  assert.deepEqual([primary.isRunning, primary.groups], [true, ["g3"]]);
+});
+
+function putAhead(scene: Scene, agent: string, seen: number): void {
+  const host = scene.host(agent);
+  host.kill();
+  host.memory = { shop: { ...(host.memory["shop"] ?? assert.fail()), seen: epoch(seen) } };
+  host.start();
+}
+
+function untilAhead(scene: Scene): void {
+  scene.until("the fault is known", () => scene.group()?.agentFaults?.[0]?.code === "agent_ahead");
+}
+
+scenario("a standby that has seen a higher epoch leaves too, and the primary notices nothing", (seed) => {
+  const scene = serving(seed);
+  putAhead(scene, "b-1", 2002);
+  untilAhead(scene);
+  scene.insist(request(scene));
+  scene.serves("a", 6 * LEASE_MS);
+  untilFinished(scene);
+});
+
+for (const [agent, seen, remedy] of [
+  ["b-1", 2, "leave"],
+  ["b-1", 2002, "resume"],
+  ["a-1", 2002, "resume"],
+] as const)
+  scenario(
+    `a leave that is stuck because ${agent} has seen epoch ${seen} ends after \`${remedy}\``,
+    (seed) => {
+      const scene = serving(seed);
+      const hear = scene.deaf("b-1");
+      scene.insist(request(scene));
+      putAhead(scene, agent, seen);
+      hear();
+      scene.world.run(5 * LEASE_MS);
+      const answer = scene.ask({ kind: "status", linearizable: false });
+      const said = answer.kind === "status" ? answer.status.groups[0]?.standing.message : "";
+      if (!said?.includes("`pointsman resume shop`")) throw new Violation("Stuck", `no remedy in: ${said}`);
+      if (remedy === "leave") scene.insist(request(scene));
+      else scene.resume();
+      untilFinished(scene);
+      scene.serves("a");
+    },
+  );
+
 scenario("a standby that reports cannot be declared off, and is awaited until it is done", (seed) => {
   const scene = serving(seed);
   scene.host("b-1").departures.isFailing = true;

@@ -475,7 +475,7 @@ export class Agent {
     for (const { gaps } of this.#groups) gaps.update(monoMs, terms.leaseMs);
     if (this.#stoppingUntilMonoMs !== null) return this.#stop(this.#stoppingUntilMonoMs);
     if (this.#handingOverUntilMonoMs === null)
-      this.#leaving.update(monoMs, (id, order) => this.#letGo(id, order));
+      this.#leaving.update(monoMs, this.#groups, (id, order) => this.#letGo(id, order));
     for (const group of this.#groups) {
       this.#forget(group);
       this.#noteBypass(group);

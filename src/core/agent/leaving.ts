@@ -68,8 +68,15 @@ export class Leaving {
     this.#context.isReportDue = true;
   }
 
-  /** Does what is due. `letGo`: ends the agent's other work for the group; false if it is too early for that. */
-  update(monoMs: number, letGo: (group: string, order: LeaveOrder) => boolean): void {
+  /**
+   * Does what is due. `managed`: the groups that it has not let go of. `letGo`: ends the agent's other work for the
+   * group; false if it is too early for that.
+   */
+  update(
+    monoMs: number,
+    managed: readonly { readonly id: string }[],
+    letGo: (group: string, order: LeaveOrder) => boolean,
+  ): void {
     if (this.#orders.size + this.#departures.size === 0) return;
     for (const [group, order] of this.#orders) {
       if (order.stage === "wait" || this.has(group) || !letGo(group, order)) continue;
@@ -87,7 +94,8 @@ export class Leaving {
         together: this.#together,
       });
     }
-    if (!isDue(this.#finish, monoMs) || !this.#isOver) return;
+    if (!isDue(this.#finish, monoMs)) return;
+    if (!this.#isOver(managed.some(({ id }) => !this.#orders.has(id) && !this.has(id)))) return;
     this.#finish.op = this.#context.nextOp();
     this.#context.emit({ kind: "finish_leave", op: this.#finish.op });
   }
@@ -97,12 +105,17 @@ export class Leaving {
     return [...all].map(([group, { role }]) => ({ group, role }));
   }
 
-  /** The clean-up may end this process, so the log must have all that it has to tell. */
-  get #isOver(): boolean {
+  /**
+   * The clean-up ends this process unless a group stays, so the log must have all that it has to tell. A primary's agent
+   * that keeps running also keeps reporting, which is all that a standby that was declared off needs of it.
+   */
+  #isOver(doesGroupStay: boolean): boolean {
     const departures = [...this.#departures.values()];
-    const stages = departures.flatMap(({ group }) => this.#orders.get(group)?.stage ?? []);
+    const orders = departures.flatMap(({ group }) => this.#orders.get(group) ?? []);
     return (
-      departures.every(({ isDone }) => isDone) && stages.length > 0 && stages.every((one) => one === "over")
+      departures.every(({ isDone }) => isDone) &&
+      orders.length > 0 &&
+      orders.every(({ stage, role }) => stage === "over" || (doesGroupStay && role === "primary"))
     );
   }
 }

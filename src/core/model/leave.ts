@@ -148,12 +148,14 @@ export function leaveOrderTo({ leave, lastEpoch }: GroupState, agent: string): L
 }
 
 /** Where the leave stands, and what the operator does next. */
-export function describeLeave({ id, ticket }: GroupState, leave: Leave): string {
+export function describeLeave({ id, ticket, agentFaults = [] }: GroupState, leave: Leave): string {
   const awaited = awaitedAgents(leave);
   if (awaited.length === 0)
     return `it has left Pointsman, and no longer fails over: \`pointsman leave ${id}\` removes it from the configuration`;
   if (ticket.unconfirmed === true)
     return `it was leaving Pointsman before a restore or takeover: check that site ${leave.site} is still its primary, run \`pointsman resume ${id}\`, and repeat \`pointsman leave ${id}\``;
+  const fault = agentFaults.find(({ agent }) => awaited.includes(agent));
+  if (fault !== undefined) return `it is leaving Pointsman, and no longer fails over, but ${fault.message}`;
   const off = awaitedStandbys(leave).length > 0 ? ", with --standby-off if that host is powered off" : "";
   return `it is leaving Pointsman, no longer fails over, and waits for agent ${shortened(awaited, NAMED_MAX)}: repeat \`pointsman leave ${id}\`${off}`;
 }

@@ -107,6 +107,8 @@ export const RESTORED_OBSERVED_VERSION = 15;
 export const MACHINE_IDS_VERSION = 15;
 /** The history no longer says that a retired agent's host has stopped serving. */
 export const RETIRED_TEXT_VERSION = 15;
+/** A removed group keeps its source, and a leaving one the epochs that its agents are ahead by. */
+export const REMOVED_GROUPS_VERSION = 15;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

@@ -6,7 +6,7 @@ import type { CommandOf } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { REJOIN_WAITS } from "../model/data.js";
 import { grantEpoch, isLeased, lookup, runningPlan, workingMode } from "../model/group.js";
-import { logVersionOf, REACHED_VERSION } from "../model/log-version.js";
+import { logVersionOf, REACHED_VERSION, REMOVED_GROUPS_VERSION } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { epochAhead, withFaults } from "./apply-agents.js";
 import { doubtedSource } from "./apply-data.js";
@@ -16,7 +16,7 @@ import { stillObserved } from "./restore.js";
 
 /** Whether a resume would change anything. `budget`: the configured budget. */
 export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "budget">): boolean {
-  if (group.leave !== undefined) return group.ticket.unconfirmed === true;
+  if (group.leave !== undefined) return group.ticket.unconfirmed === true || epochAhead(group) !== null;
   const isSpent = budget !== undefined && (group.automaticAtMs ?? []).length >= budget.switches;
   const isRejected = group.proposal !== null && group.proposal.rejected !== null;
   if (group.failedServices !== undefined || epochAhead(group) !== null) return true;
@@ -32,12 +32,18 @@ export function resume(state: State, command: CommandOf<"resume">): Change {
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
-  if (!isResumable(group, config)) return refused(`${command.group} is not on hold and has no failed site`);
+  const skips = group.leave === undefined || logVersionOf(state) >= REMOVED_GROUPS_VERSION;
+  if (!isResumable(skips ? group : withFaults(group, []), config))
+    return refused(`${command.group} is not on hold and has no failed site`);
   const skipped = withEpochsSkipped(state, group);
   const { ticket, lastEpoch } = confirmed(skipped, config);
   if (group.leave !== undefined) {
     const message = `${group.id} stays at ${ticket.site}, and goes on leaving Pointsman (${command.by})`;
-    return withGroup(state, { ...group, ticket, lastEpoch }, auditEvent("note", group.id, message));
+    return withGroup(
+      state,
+      { ...(skips ? skipped : group), ticket, lastEpoch },
+      auditEvent("note", group.id, message),
+    );
   }
   const past = skipped === group ? "" : `; epochs up to ${skipped.lastEpoch} are left out`;
   const failed = [...new Set([...group.failedSites, ...(group.failedServices ?? [])])];

@@ -14,8 +14,10 @@ import {
   remarkOf,
   roleIn,
 } from "../model/leave.js";
+import { logVersionOf, REMOVED_GROUPS_VERSION } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { setOf } from "../model/together.js";
+import { epochAhead, withFaults } from "./apply-agents.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import { type AuditEvent, auditEvent, type Change, refused } from "./change.js";
 
@@ -66,7 +68,8 @@ export function leave(state: State, command: CommandOf<"leave">): Change {
       (one) => begun.standbys.includes(one) && command.off.includes(one),
     );
     const after: Leave = { ...begun, off: [...begun.off, ...off] };
-    groups[id] = { ...(before.leave === undefined ? marked(before, command.by) : before), leave: after };
+    const skipped = withStandbysEpochsSkipped(state, before, after);
+    groups[id] = { ...(before.leave === undefined ? marked(skipped, command.by) : skipped), leave: after };
     const stays = after.site === null ? "" : `; it stays at ${after.site}`;
     if (before.leave === undefined)
       events.push(auditEvent("hold", id, `${id} is leaving Pointsman (${command.by})${stays}`));
@@ -74,6 +77,24 @@ export function leave(state: State, command: CommandOf<"leave">): Change {
     if (before.leave === undefined || off.length > 0) events.push(...ifOver(id, after));
   }
   return { kind: "changed", state: { ...state, groups }, events };
+}
+
+/**
+ * An agent ignores an order below the epoch that it has seen. The ticket keeps its epoch, so the primary notices nothing.
+ * A primary's agent that is ahead refuses the ticket itself, which takes a `resume`.
+ */
+function withStandbysEpochsSkipped(state: State, group: GroupState, { standbys }: Leave): GroupState {
+  const { agentFaults = [] } = group;
+  const ahead = agentFaults.filter(({ agent, seen }) => seen !== undefined && standbys.includes(agent));
+  const lastEpoch = epochAhead({ ...group, agentFaults: ahead });
+  if (lastEpoch === null || logVersionOf(state) < REMOVED_GROUPS_VERSION) return group;
+  return {
+    ...withFaults(
+      group,
+      agentFaults.filter((one) => !ahead.includes(one)),
+    ),
+    lastEpoch,
+  };
 }
 
 /** The hold is what older clients see. Notes about failover would keep pagers' incidents open for ever. */

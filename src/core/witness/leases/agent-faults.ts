@@ -24,7 +24,7 @@ import { lookup, runningPlan } from "../../model/group.js";
 import { listedAgents } from "../../model/known-agents.js";
 import { agentsAt, holdersOf, siteInGroup } from "../../model/lease.js";
 import { hasLeftAsPrimary } from "../../model/leave.js";
-import { AGENT_FAULTS_VERSION, logVersionOf } from "../../model/log-version.js";
+import { AGENT_FAULTS_VERSION, logVersionOf, REMOVED_GROUPS_VERSION } from "../../model/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 import type { AgentProcess, AgentProcesses } from "./agent-processes.js";
@@ -84,7 +84,7 @@ export class AgentFaults {
     const twice = new Map(all.map(({ report: { agent } }) => [agent, this.#processes.whyTwice(agent)]));
     for (const current of Object.values(state.groups)) {
       const group = findGroup(state.config, current.id);
-      if (current.leave !== undefined) continue;
+      if (current.leave !== undefined && logVersionOf(state) < REMOVED_GROUPS_VERSION) continue;
       const reporting = all.filter(
         ({ report }) => claimsOf(report).has(current.id) || hasLeftAsPrimary(report, current.id),
       );
@@ -118,7 +118,12 @@ export class AgentFaults {
     state: GroupState,
     twice: ReadonlyMap<string, string | null>,
   ): readonly AgentFault[] {
-    const { agent } = process.report;
+    const { agent, left } = process.report;
+    // Nothing fails over any more, so only a fault that holds up the leave matters.
+    if (state.leave !== undefined)
+      return left?.some((one) => one.group === group.id)
+        ? []
+        : [this.#asAhead(process.report, group, state)].filter((one) => one !== null);
     const message = twice.get(agent) ?? null;
     const stray = this.#asStray(process, state);
     const isStray = stray !== null || straysOf(state).some((one) => one.agent === agent);
@@ -212,7 +217,9 @@ export class AgentFaults {
     if (this.#isForeign(report, state))
       return { agent, code, message: `agent ${agent} still follows a cluster that was replaced: ${RESTART}` };
     const isHolder = mayHold(state, group, agent) && runningPlan(state) === null;
-    if (seen <= (isHolder ? state.ticket.epoch : state.lastEpoch + 1)) return null;
+    // No plan follows a leave, and its order has the last epoch.
+    const next = state.lastEpoch + (state.leave === undefined ? 1 : 0);
+    if (seen <= (isHolder ? state.ticket.epoch : next)) return null;
     const message = `agent ${agent} has seen epoch ${seen} in a cluster that was replaced, and refuses this one's lower epochs. Make sure that the other cluster's witnesses are off, then run \`pointsman resume ${group.id}\``;
     return { agent, code, message, seen };
   }
