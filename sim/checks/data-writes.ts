@@ -11,13 +11,20 @@ export function watchWrites(world: World, hosts: Hosts, group: string): void {
   const failingSinceMs = new Map<Database, number>();
   /** The sites at which a failure has lasted, and those whose disk has been full. */
   const [lasted, full] = [new Set<string>(), new Set<string>()];
+  const readOnlySinceMs = new Map<Database, number>();
+  /** The sites that have been read-only for long. That is a failure only where the log names no source. */
+  const readOnly = new Set<string>();
   const { onStep } = hosts;
   hosts.onStep = (host, input, effects) => {
     onStep(host, input, effects);
     const database = host.databases.get(group)?.database;
     if (database === undefined) return;
     if (input.kind === "data_read" || input.kind === "data_done") {
-      const { writeFailure } = input.facts;
+      const { writeFailure, role } = input.facts;
+      if (role === "primary") readOnlySinceMs.delete(database);
+      else if (!readOnlySinceMs.has(database)) readOnlySinceMs.set(database, world.agenda.nowMs);
+      if (world.agenda.nowMs - (readOnlySinceMs.get(database) ?? Infinity) >= LASTING_MS)
+        readOnly.add(host.site);
       const sinceMs = failingSinceMs.get(database) ?? world.agenda.nowMs;
       if (world.agenda.nowMs - sinceMs >= LASTING_MS) lasted.add(host.site);
       const isWaiting = database.awaitsStandby || database.waitsFor.length > 0;
@@ -39,7 +46,9 @@ export function watchWrites(world: World, hosts: Hosts, group: string): void {
   };
   world.watch({
     onState: ({ witness }) => {
-      const site = witness?.state.groups[group]?.notServed?.database;
+      const { notServed, source } = witness?.state.groups[group] ?? {};
+      const site = notServed?.database;
+      if (site !== undefined && source === undefined && readOnly.has(site)) lasted.add(site);
       if (site !== undefined && !lasted.has(site))
         throw new Violation("S7 NotServedIsTrue", `the database at ${site} is blamed, but has taken writes`);
     },

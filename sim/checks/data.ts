@@ -5,7 +5,7 @@
 
 import type { AgentEffect, AgentInput } from "../../src/core/agent/contract.js";
 import { findGroup } from "../../src/core/model/config.js";
-import { DISCARD_MAX } from "../../src/core/model/data.js";
+import { DISCARD_MAX, isSourceUnwatched } from "../../src/core/model/data.js";
 import { leaseTerms } from "../../src/core/model/lease.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
 import { type Database, WRITE_BYTES, type Write } from "../hosts/database.js";
@@ -63,6 +63,10 @@ class DataCheck {
   readonly #wipes = new Map<Database, number>();
   /** The hosts whose agents last found that clients could not write. */
   readonly #readOnly = new Set<Host>();
+  /** The hosts that have heard of no source since their database was last writable. They manage no gate for it. */
+  readonly #sourceless = new Set<Host>();
+  /** The group has been removed since its source last took writes, so another site may count as having more. */
+  #wasRemoved = false;
   readonly #window = new SetbackWindow();
   /** By site: its last setback, whichever of its servers had the log then. */
   readonly #setbacks = new Map<string | undefined, number>();
@@ -123,7 +127,8 @@ class DataCheck {
     )
       this.#fail("OneWriter", `${site} and ${other.site} both acknowledge writes`);
     const source = this.#group?.source?.site ?? site;
-    if (this.#isLogBroken || (source !== site && database.leftMs === Number.POSITIVE_INFINITY)) return;
+    const isByHand = database.leftMs === Number.POSITIVE_INFINITY || this.#wasRemoved;
+    if (this.#isLogBroken || (source !== site && isByHand)) return;
     if (this.#isStrict && this.#hasWaited && database.waitsFor.length === 0)
       this.#fail("StrictNeedsStandby", `${site} acknowledges a write that no other site has`);
     this.#checkResumed(database);
@@ -198,6 +203,7 @@ class DataCheck {
     const { site: before, epoch } = this.#group?.source ?? {};
     this.#index = appliedIndex;
     this.#group = group;
+    this.#wasRemoved ||= isSourceUnwatched(group);
     this.#leaseMs = Math.max(this.#leaseMs, leaseTerms(config.timings).leaseMs);
     const { plan, source } = group;
     this.#lossBytes = Math.max(plan?.status === "done" ? 0 : this.#lossBytes, settings.data?.lossBytes ?? 0);
@@ -253,7 +259,25 @@ class DataCheck {
     const isBehind = effects.some(
       (effect) => effect.kind === "report" && effect.report.groups.some(({ data }) => data?.behind),
     );
-    if (isBehind && !hadSetback && !this.#isLogBroken && database?.has(this.#acknowledged.at(-1)))
+    const reply =
+      input.kind === "reply" ? input.reply.groups.find(({ group }) => group === this.#id) : undefined;
+    if (
+      reply?.data?.source?.token &&
+      reply.renewed !== null &&
+      database?.mayAcknowledge &&
+      !isBehind &&
+      this.#group?.reached?.wasRemoved !== true
+    )
+      this.#wasRemoved = false;
+    if (reply !== undefined && reply.data?.source === undefined) this.#sourceless.add(host);
+    else if (reply !== undefined && database?.state === "primary") this.#sourceless.delete(host);
+    if (
+      isBehind &&
+      !hadSetback &&
+      !this.#isLogBroken &&
+      !this.#wasRemoved &&
+      database?.has(this.#acknowledged.at(-1))
+    )
       this.#fail("IntactResumes", `${host.agent} says that its intact database has gone back in time`);
     if (database?.state === "primary" && !database.holdsCommits) this.#readOnly.delete(host);
     else if ("facts" in input && host.databases.size === 1) {
@@ -262,6 +286,7 @@ class DataCheck {
       else this.#readOnly.add(host);
     }
     if (!this.#readOnly.has(host) || this.#group?.source === undefined) return;
+    if (this.#isLogBroken && this.#sourceless.has(host)) return;
     if (effects.some((effect) => effect.kind === "open" && effect.group === this.#id && effect.fresh))
       this.#fail("OpensWritable", `${host.agent} opens its gate to a database that takes no writes`);
   }

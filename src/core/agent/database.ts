@@ -531,8 +531,10 @@ export class Database {
       return [this.#check.inspection(this.#known)];
     const from = this.#upstream.wanted(this.#reply, own);
     // Its site is no candidate while it is stopped, even if no other has the data. Clients must not find it read-only.
+    // Without a source, the sites can only be compared while it runs.
+    const mayStart = serving === null || data.source === undefined;
     if (from === null || !this.#upstream.isSourceRead(this.reading(monoMs), monoMs))
-      return facts.role === "stopped" && !isRecent && serving === null ? [{ kind: "start" }] : [];
+      return facts.role === "stopped" && !isRecent && mayStart ? [{ kind: "start" }] : [];
     if (this.#upstream.isFollowing(from, monoMs) || this.#needsStop || data.source === undefined) return [];
     const { epoch, covers = [] } = data.source;
     const isCovered = data.isSynchronous && covers.includes(this.#self.site);

@@ -1,6 +1,13 @@
 /** What the source's database must contain, from all that one witness knows (docs/internals/protocol.md, C8). */
 import type { SiteId } from "../base/ids.js";
-import { type Behind, type Expected, hasAllWrites, isSourceInDoubt } from "../model/data.js";
+import {
+  type Behind,
+  type Expected,
+  hasAllWrites,
+  isSourceInDoubt,
+  isSourceUnwatched,
+  mayBeWritable,
+} from "../model/data.js";
 import { type Branch, evaluateHistory, longest, newestOf, shortfall } from "../model/data-history.js";
 import { grantEpoch, runningPlan } from "../model/group.js";
 import { confirmedAt, type DataEvidence, heardAt } from "./data-evidence.js";
@@ -23,11 +30,19 @@ export function expectedOf(evidence: DataEvidence, isFit: (site: SiteId) => bool
     (heardAt(evidence, site)?.knownMs ?? sourceKnownMs) < 2 * leaseMs;
   const doubt = isInDoubt ? whyUnproven(evidence) : undefined;
   const isForced = runningPlan(state)?.acceptsLoss === true;
+  const elsewhere = isInDoubt
+    ? longest(...others.map((site) => laterAt(evidence, site)))
+    : longest(...others.filter(mayTakeOver).map(received));
+  // A server that its site has elected is compared only with `reached`.
+  const required = isSourceUnwatched(state) ? [elsewhere] : [];
   return {
-    reached: longest(state.reached?.branches ?? [], reading?.branches ?? [], ...others.map(received)),
-    elsewhere: isInDoubt
-      ? longest(...others.map((site) => laterAt(evidence, site)))
-      : longest(...others.filter(mayTakeOver).map(received)),
+    reached: longest(
+      state.reached?.branches ?? [],
+      reading?.branches ?? [],
+      ...others.map(received),
+      ...required,
+    ),
+    elsewhere,
     lossBytes: limits.lossBytes ?? 0,
     confirmed: isForced ? [] : others.map((site) => ({ site, position: leastAt(evidence, site) })),
     ...(doubt && { doubt }),
@@ -66,9 +81,11 @@ function whyUnproven(evidence: DataEvidence): string | undefined {
     heardAt(evidence, site)?.seen.some(isMissed),
   );
   const unknown = otherSites(evidence).find((site) => !isKnown(evidence, site));
-  return unknown === undefined || !hasMissedSwitch
+  const isUnwatched = isSourceUnwatched(evidence.state);
+  const cause = isUnwatched ? "the group was removed" : "the witnesses have missed a switch";
+  return unknown === undefined || !(hasMissedSwitch || isUnwatched)
     ? undefined
-    : `the witnesses have missed a switch, and the database at ${unknown} does not show whether it has later writes`;
+    : `${cause}, and the database at ${unknown} does not show whether it has later writes`;
 }
 
 /** The position that a standby must show before its promotion: what it has confirmed, as far as `loss` demands that. */
@@ -83,14 +100,18 @@ function otherSites({ sites, state }: DataEvidence): readonly SiteId[] {
   return [...sites.keys()].filter((site) => site !== state.source?.site);
 }
 
-function isReporting(evidence: DataEvidence, site: SiteId): boolean {
+export function isReporting(evidence: DataEvidence, site: SiteId): boolean {
   return (heardAt(evidence, site)?.ageMs ?? Number.POSITIVE_INFINITY) <= evidence.leaseMs;
 }
 
 /** A database that waits for consent has been compared already. */
-function isKnown(evidence: DataEvidence, site: SiteId): boolean {
-  const { history, role, diverged } = heardAt(evidence, site)?.claim.facts ?? {};
-  return history !== undefined || role === "empty" || diverged?.isWaiting === true;
+export function isKnown(evidence: DataEvidence, site: SiteId): boolean {
+  const facts = heardAt(evidence, site)?.claim.facts;
+  if (facts === undefined) return false;
+  // An old report may be from before the removal, and a writable database may be taking writes.
+  if (isSourceUnwatched(evidence.state) && (!isReporting(evidence, site) || mayBeWritable(facts)))
+    return false;
+  return facts.history !== undefined || facts.role === "empty" || facts.diverged?.isWaiting === true;
 }
 
 /** Any other site may have writes that a failover or an operator has given up. */

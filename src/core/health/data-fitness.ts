@@ -3,7 +3,13 @@
  * C5).
  */
 import type { SiteId } from "../base/ids.js";
-import { type DataClaim, type DataFacts, hasAllWrites, LOG_FILE_BYTES } from "../model/data.js";
+import {
+  type DataClaim,
+  type DataFacts,
+  hasAllWrites,
+  isSourceUnwatched,
+  LOG_FILE_BYTES,
+} from "../model/data.js";
 import { shortfall } from "../model/data-history.js";
 import { describeBehind, describeNoSync, describeWaiting, formatBytes } from "../model/data-text.js";
 import { confirmedAt, type DataEvidence, type Fitness, heardAt } from "./data-evidence.js";
@@ -93,6 +99,7 @@ function whyIncomplete(evidence: DataEvidence, site: SiteId): string | null {
   const { limits, state, reading, unreadMs, slackMs } = evidence;
   if (state.ticket.unconfirmed === true)
     return "after a restore or a takeover, nobody knows which writes it has missed";
+  if (isSourceUnwatched(state)) return "nobody knows which writes it has missed while the group was removed";
   const follower = reading?.followers.find((one) => one.site === site);
   if (hasAllWrites(state, site)) return whyShortOfConfirmed(evidence, site);
   if (limits.lossBytes === null) return UNSYNCED_TEXT;

@@ -41,6 +41,7 @@ import {
   whyBeyondLoss,
   whyShortOfConfirmed,
 } from "./data-fitness.js";
+import { type Unpromoted, unpromotedOf } from "./data-newest.js";
 
 interface Member {
   readonly facts: DataFacts;
@@ -213,6 +214,11 @@ export class DataWatch {
     return { ...(reading && { reading }), expected: this.#expected(evidence) };
   }
 
+  unpromotedOf(group: GroupConfig): Unpromoted | undefined {
+    const evidence = this.#evidenceOn(group);
+    return evidence === null ? undefined : unpromotedOf(evidence);
+  }
+
   #expected(evidence: DataEvidence): Expected {
     return expectedOf(evidence, (site) => fitnessOf(evidence, site).opinion === "up");
   }
@@ -244,6 +250,7 @@ export class DataWatch {
   /** Re-evaluates every site; returns true if an opinion has changed. */
   evaluate(): boolean {
     this.#sinceMonoMs ??= this.#around.monoMs;
+    this.#forgetRemoved();
     const before = this.#observations;
     if (before.size === 0 && this.groups.length === 0) return false;
     const all = this.groups.flatMap((group) => {
@@ -252,6 +259,17 @@ export class DataWatch {
     });
     this.#observations = new Map(all.map((one) => [one.target, one]));
     return all.some((one) => !isSameOpinion(before.get(one.target), one));
+  }
+
+  /** Reports on a group are ignored while it has no `data`, so the last ones would be outdated when it returns. */
+  #forgetRemoved(): void {
+    if (this.#readings.size === 0) return;
+    const ids = new Set(this.groups.map(({ id }) => id));
+    for (const id of this.#readings.keys()) {
+      if (ids.has(id)) continue;
+      this.#readings.delete(id);
+      for (const key of this.#heard.keys()) if (key.endsWith(` ${id}`)) this.#heard.delete(key);
+    }
   }
 
   #observe(evidence: DataEvidence, site: SiteId): Observation {

@@ -179,6 +179,8 @@ export interface Reached {
   readonly atMs: number;
   /** What an accepted restore has given up; absent once the source has resumed. */
   readonly abandons?: readonly Branch[];
+  /** The group has been out of the configuration since. */
+  readonly wasRemoved?: true;
 }
 
 /** What a database must have before it is made writable. */
@@ -225,7 +227,7 @@ export type DataCommand =
   /** Here and below, `epoch` is that of the `DataSource`. */
   | ({ readonly kind: "reached"; readonly group: string; readonly epoch: Epoch } & Omit<
       Reached,
-      "atMs" | "abandons"
+      "atMs" | "abandons" | "wasRemoved"
     >)
   | {
       readonly kind: "accept_restore";
@@ -328,6 +330,11 @@ export function hasDrained(plan: Plan, source: DataSource | undefined): boolean 
 export function isSourceInDoubt({ source, reached, agentFaults = [] }: GroupState): boolean {
   if (source === undefined || reached?.abandons !== undefined) return false;
   return source.token === 0 || agentFaults.some(({ seen }) => seen !== undefined);
+}
+
+/** Whether the group is back after its removal, and anybody may have changed its databases meanwhile. */
+export function isSourceUnwatched(state: GroupState): boolean {
+  return state.reached?.wasRemoved === true && isSourceInDoubt(state);
 }
 
 /** Whether `loss: none` forbids promoting `site`. The ticket's site passed this test when it got the ticket. */

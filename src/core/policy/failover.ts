@@ -1,7 +1,7 @@
 /** Policy for a group that moves alone: follow the primary's verdict, and recover from a failed switch. */
 import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
-import { DATA_TARGET, isSourceInDoubt } from "../model/data.js";
+import { DATA_TARGET, isSourceInDoubt, isSourceUnwatched } from "../model/data.js";
 import { forceCommand } from "../model/data-text.js";
 import { isLastPlanFailed } from "../model/group.js";
 import { failoverHoldDownLeftMs, mayBeRecovering } from "./after-planned-move.js";
@@ -51,10 +51,12 @@ function decideByVerdict(input: PolicyInput): Wanted {
   const verdict = verdictOn(input, ticket.site);
   if (verdict.verdict === "up") return primaryUp(input, ticket.site);
   if (verdict.verdict === "down") return primaryDown(input, ticket.site);
+  // Neither a new check nor a new agent counts, and all are new in a group that has come back.
+  const ungated = whyUngated(input);
   return stay(
     input,
     "primary_unknown",
-    `site ${ticket.site} is primary, and no majority agrees on whether it is up or down (${siteBecause(verdict)}); nothing moves until one does`,
+    `site ${ticket.site} is primary, and no majority agrees on whether it is up or down (${siteBecause(verdict)}); nothing moves until one does${ungated === null ? "" : `; ${ungated}`}`,
   );
 }
 
@@ -63,9 +65,12 @@ function howToForce(input: PolicyInput, primary: SiteId): string {
   const isOnlyUnfit = (site: SiteId): boolean =>
     verdictOn(input, site).verdict === "up" && whyUnfit(input, site) !== null;
   const site = input.group.data === undefined ? undefined : otherSites(input, primary).find(isOnlyUnfit);
+  const choice = isSourceUnwatched(input.state)
+    ? `if ${site} has the newer data or you accept the loss, run`
+    : "accept the loss of data with";
   return site === undefined
     ? ""
-    : `; bring ${primary} back, or accept the loss of data with \`pointsman switchover ${input.group.id} --to ${site} --primary-down --despite-checks\``;
+    : `; bring ${primary} back, or ${choice} \`pointsman switchover ${input.group.id} --to ${site} --primary-down --despite-checks\``;
 }
 
 function primaryDown(input: PolicyInput, primary: SiteId): Wanted {

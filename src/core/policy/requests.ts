@@ -4,6 +4,7 @@ import type { SiteId } from "../base/ids.js";
 import type { PlanRefusal, PlanRemedy } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
 import { targetKey } from "../model/config.js";
+import { DATA_TARGET } from "../model/data.js";
 import { isLastPlanFailed, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
 import { agentsAt, agentTarget } from "../model/lease.js";
 import { describeLeave } from "../model/leave.js";
@@ -85,7 +86,8 @@ export function validateOwnSwitchover(
     );
   const { ticket, routed } = state;
   const settled = !isLastPlanFailed(state) && (routed === null || routed.site === to);
-  if (ticket.status === "held" && ticket.site === to && settled) {
+  const needsPromotion = despiteChecks && isLeftReadOnly(input, to);
+  if (ticket.status === "held" && ticket.site === to && settled && !needsPromotion) {
     return refuse(
       "already_primary",
       "repair",
@@ -130,7 +132,17 @@ export function validateOwnSwitchover(
   // The ticket exempts its site from the witnesses' checks, but not from that of its own agent.
   const isUnpromoted = ticket.site === to && (state.source?.site ?? to) !== to;
   const forced = despiteChecks && isUnpromoted ? "has failed its promotion" : null;
-  return { kind: "ok", from, evidence: allEvidence(input), despite: unfit ?? unable ?? forced };
+  const named = needsPromotion ? "is not known to have the newest data" : null;
+  return { kind: "ok", from, evidence: allEvidence(input), despite: unfit ?? unable ?? forced ?? named };
+}
+
+/** While the log names no source, only a plan promotes a database, even at the ticket's site. */
+function isLeftReadOnly(input: PolicyInput, site: SiteId): boolean {
+  if (input.group.data === undefined || input.state.source !== undefined) return false;
+  const key = targetKey(input.group.id, site, DATA_TARGET);
+  return verdictOn(input, site).targets.some(
+    ({ target, verdict }) => target.includes(key) && verdict !== "up",
+  );
 }
 
 /** An agent that is starting cannot be told from one that is gone, so `--wait` gives it time. */

@@ -4,7 +4,8 @@
  * A configuration may not leave anything stranded. It cannot change the voters (that is a membership change, which goes
  * through Raft: apply-members.ts), or remove a group or site that a running plan or a pending rollback needs, or the
  * site that holds a ticket or that the names point to. Each refusal names the remedy. A removed group is kept
- * (`retired`): if it returns, its site may still serve, and the targets that compare epochs have seen its last one.
+ * (`retired`): if it returns, its site may still serve and have the newest data, and the targets that compare epochs
+ * have seen its last one.
  */
 
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
@@ -25,10 +26,11 @@ import {
   CONFIG_CHANGES_VERSION,
   logVersionOf,
   OWN_GROUP_KEYS_VERSION,
+  REMOVED_GROUPS_VERSION,
   SHORT_LISTS_VERSION,
 } from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
-import { withDataOf } from "./apply-data.js";
+import { withDataOf, withUnwatchedSource } from "./apply-data.js";
 import { withFirstFailsafe, withoutFailsafe } from "./apply-failsafe.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { leavingConfigRefusal } from "./apply-leave.js";
@@ -145,9 +147,10 @@ export function configure(state: State, stamp: Stamp, command: CommandOf<"config
   for (const old of Object.values(state.groups))
     if (isGone(old.id) && (old.lastEpoch > 0 || failsafeOf(old).floor.index > 0 || old.leave !== undefined))
       retired[old.id] = { ...withoutFailsafe(old, stamp), routed: routedUnder(undefined, old, state.config) };
+  const keepsSource = logVersionOf(state) >= REMOVED_GROUPS_VERSION;
   for (const [id, old] of Object.entries(retired))
     retired[id] = {
-      ...withDataOf(undefined, old),
+      ...(keepsSource ? withUnwatchedSource(old) : withDataOf(undefined, old)),
       ticket: ticketOfRetiredGroup(config, old.ticket, state.config),
     };
   const membership =

@@ -116,6 +116,14 @@ function withoutSource({ source: _, reached: _reached, rejoins: _rejoins, ...res
   return rest;
 }
 
+/** A removed group's databases all end up read-only, so only the source can serve again, once it has been compared. */
+export function withUnwatchedSource(group: GroupState): GroupState {
+  if (group.source === undefined) return group;
+  const { branches = [], followers = [], atMs = 0 } = group.reached ?? {};
+  const reached = { branches, activity: "", followers, atMs, wasRemoved: true } as const;
+  return { ...group, ...doubtedSource(group), reached };
+}
+
 /** Without `data`, nothing keeps the record true. `config`: undefined if the group was removed. */
 export function withDataOf(config: GroupConfig | undefined, group: GroupState): GroupState {
   const { formerSources: _, ...rest } = withoutSource(group);

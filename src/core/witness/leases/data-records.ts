@@ -107,7 +107,7 @@ function isDue(
   activity: string | null,
   nowMs: number,
 ): boolean {
-  if (reached === undefined || reached.abandons !== undefined) return true;
+  if (reached === undefined || reached.abandons !== undefined || reached.wasRemoved) return true;
   const hasGrown = shortfall(reached.branches, branches) > 0;
   // Another leader may have recorded a later reading than this one has heard.
   if (activity === null) return hasGrown && shortfall(branches, reached.branches.slice(-1)) === 0;

@@ -7,7 +7,7 @@ import type { SiteId } from "../../base/ids.js";
 import type { DataWatch } from "../../health/health.js";
 import type { GroupConfig } from "../../model/config.js";
 import type { DataClaim } from "../../model/data.js";
-import { lookup } from "../../model/group.js";
+import { lookup, runningPlan } from "../../model/group.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
 
@@ -25,6 +25,8 @@ export class WriteOutages {
   all: ReadonlyMap<string, WriteOutage> = new Map();
   readonly #context: WitnessContext;
   readonly #data: DataWatch;
+  /** By group: since when it has had no source, and a read-only database. */
+  readonly #unpromotedSinceMonoMs = new Map<string, number>();
 
   constructor(context: WitnessContext, data: DataWatch) {
     this.#context = context;
@@ -45,6 +47,8 @@ export class WriteOutages {
     const current = lookup(state.groups, group.id);
     if (current === undefined) return undefined;
     const { source, notServed } = current;
+    const unpromoted = this.#unpromoted(group, current);
+    if (unpromoted !== undefined || group.mode === "observe") return unpromoted;
     const claim = source && this.#data.currentClaimAt(group, source.site);
     if (claim !== undefined && takesWrites(claim, current)) return undefined;
     const logged = notServed?.database && {
@@ -58,6 +62,18 @@ export class WriteOutages {
     const { why, isStorage, forMs } = claim.unwritable;
     if (forMs < LASTING_MS[isStorage ? "storage" : "other"]) return known;
     return { database: source.site, text: why, sinceMonoMs: known?.sinceMonoMs ?? moment.monoMs - forMs };
+  }
+
+  /** Without a source, no agent watches the writes. */
+  #unpromoted(group: GroupConfig, current: GroupState): WriteOutage | undefined {
+    const { monoMs } = this.#context.moment;
+    const mayBe = current.source === undefined && runningPlan(current) === null;
+    const found = mayBe ? this.#data.unpromotedOf(group) : undefined;
+    if (found === undefined) return void this.#unpromotedSinceMonoMs.delete(group.id);
+    const sinceMonoMs = this.#unpromotedSinceMonoMs.get(group.id) ?? monoMs;
+    this.#unpromotedSinceMonoMs.set(group.id, sinceMonoMs);
+    const isLasting = monoMs - sinceMonoMs >= LASTING_MS.other;
+    return isLasting ? { database: found.site, text: found.why, sinceMonoMs } : undefined;
   }
 }
 
