@@ -32,6 +32,7 @@ import { watchHolds } from "./checks/holds.js";
 import { watchHooks } from "./checks/hooks.js";
 import { hasOnlyOutsiderFaults, watchHostileOutsiders } from "./checks/hostile-outsiders.js";
 import { LeaderAlarms } from "./checks/leader-alarm.js";
+import { watchLeave } from "./checks/leave.js";
 import { watchLiveService } from "./checks/live-service.js";
 import { watchLogs } from "./checks/logs.js";
 import { watchMoves } from "./checks/moves.js";
@@ -224,6 +225,7 @@ function playWholeYear(plan: Plan, ending: YearEnding, world: World, hosts: Host
   watchOnePrimary(world, hosts, conditions);
   watchData(world, hosts, conditions);
   watchBypass(world, hosts);
+  watchLeave(world, hosts);
   const clients = new Clients(world);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
   const onDone = (kind: string): void => void marks.add(DID + kind);

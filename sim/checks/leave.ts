@@ -15,16 +15,26 @@ const NO_GAP = "S4 LeaveLeavesNoGap";
 const UNDISTURBED_MS = 100;
 
 export function watchLeave(world: World, hosts: Hosts): void {
-  /** By group: the epoch of its last plan when it began to leave. */
+  /** By group and the time of its ticket's grant: the epoch of its last plan when it began to leave. */
   const lastPlans = new Map<string, number | undefined>();
   /** `GROUP AGENT`. */
   const declaredOff = new Set<string>();
+  /** `GROUP AGENT`. A restored log may tell of a leave since which the group has been added again. */
+  const hasLeft = new Set<string>();
+  /** By group: the agents that a configuration listed while it was leaving. No other gets a lease. */
+  const listed = new Map<string, readonly string[]>();
   world.watch({
     onState: ({ witness }) => {
-      for (const { id, leave, plan } of Object.values(witness?.state.groups ?? {})) {
+      for (const { id, leave, plan, ticket } of Object.values(witness?.state.groups ?? {})) {
         if (leave === undefined) continue;
-        if (!lastPlans.has(id)) lastPlans.set(id, plan?.epoch);
-        if (lastPlans.get(id) !== plan?.epoch || plan?.status === "running")
+        const key = `${id} ${ticket.grantedAtMs}`;
+        const sites = witness?.state.config?.groups.find((one) => one.id === id)?.sites ?? [];
+        listed.set(
+          id,
+          sites.flatMap(({ agents = [] }) => agents),
+        );
+        if (!lastPlans.has(key)) lastPlans.set(key, plan?.epoch);
+        if (lastPlans.get(key) !== plan?.epoch || plan?.status === "running")
           throw new Violation(ORDER, `${id} is leaving, and has a plan under epoch ${plan?.epoch}`);
         for (const agent of leave.off) declaredOff.add(`${id} ${agent}`);
       }
@@ -36,10 +46,10 @@ export function watchLeave(world: World, hosts: Hosts): void {
     if (!host.passes(group) && world.agenda.nowMs - host.disturbedAtMs > UNDISTURBED_MS)
       throw new Violation(NO_GAP, `${host.agent} is freed as primary of ${group}, which it does not serve`);
     const standby = hosts.all.find(
-      ({ site, agent, gates, departures }) =>
+      ({ site, agent }) =>
         site !== host.site &&
-        gates.has(group) &&
-        departures.records.get(group)?.isDone !== true &&
+        listed.get(group)?.includes(agent) &&
+        !hasLeft.has(`${group} ${agent}`) &&
         !declaredOff.has(`${group} ${agent}`),
     );
     if (standby !== undefined)
@@ -64,6 +74,8 @@ export function watchLeave(world: World, hosts: Hosts): void {
     onStep(host, input, effects);
     // A process that ended before its record was written has not let go.
     if (input.kind === "restored") letGo.delete(host);
+    for (const { group, isDone } of host.departures.records.values())
+      if (isDone) hasLeft.add(`${group} ${host.agent}`);
     for (const effect of effects) onEffect(host, effect);
   };
 }

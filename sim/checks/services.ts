@@ -104,7 +104,7 @@ class ServicesWatch {
     const { isUp, hasSlept, boots, failing } = this.#manager;
     const what = `the services of ${this.#group} at ${host.agent}`;
     const owed = this.#owed;
-    if (!isUp || hasSlept) this.#owed = null;
+    if (!isUp || hasSlept || host.gates.get(this.#group)?.isFreed) this.#owed = null;
     if (!isUp && !hasSlept && owed?.boots === boots && owed.epoch > this.#over) {
       // Clocks are read in whole milliseconds.
       const earlyMs = owed.untilMonoMs - host.clock.monoMs(nowMs);

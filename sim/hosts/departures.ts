@@ -57,12 +57,36 @@ export class Departures {
     }
   }
 
+  /** `pointsman add` on this host: the groups start over, and the host serves them as it did without an agent. */
+  forget(groups: readonly string[]): void {
+    const host = this.#host;
+    const left = groups.filter((group) => this.records.has(group) || host.gates.get(group)?.isFreed);
+    if (left.length === 0) return;
+    host.kill();
+    for (const group of left) {
+      this.records.delete(group);
+      this.finished.delete(group);
+      const gate = host.gates.get(group);
+      gate?.close();
+      if (gate !== undefined) gate.isBypassed = true;
+    }
+    host.memory = Object.fromEntries(Object.entries(host.memory).filter(([group]) => !left.includes(group)));
+    host.groups = [...host.gates.keys()].filter(
+      (group) => left.includes(group) || host.groups.includes(group),
+    );
+    host.isKeptOff = false;
+    host.start();
+  }
+
   #free(group: string, role: LeaveRole): void {
     const { gates, services, databases } = this.#host;
     const [gate, database] = [gates.get(group), databases.get(group)?.database];
     if (role !== "primary" || gate === undefined) return;
     gate.isFreed = true;
     services.get(group)?.setDeadline(Number.POSITIVE_INFINITY);
-    if (database !== undefined) database.leftMs = Number.POSITIVE_INFINITY;
+    if (database === undefined) return;
+    database.leftMs = Number.POSITIVE_INFINITY;
+    database.startsWritable = true;
+    database.start();
   }
 }

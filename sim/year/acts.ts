@@ -18,6 +18,11 @@ const WEIGHTS = {
   takeover: 3,
   "two takeovers": 2,
   switchover: 1,
+  /** These two may be undone at once, or only after further acts. */
+  "remove group": 4,
+  leave: 4,
+  /** Ends what the two have left unfinished: by a rollback, or by `add` and `enable`. */
+  "bring back": 2,
 } as const;
 
 export type ActKind = keyof typeof WEIGHTS;

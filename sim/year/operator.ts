@@ -4,6 +4,7 @@ import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js"
 import type { ClusterConfig, GroupConfig } from "../../src/core/model/config.js";
 import { configSourceOf } from "../../src/core/model/config-change.js";
 import { agentsAt } from "../../src/core/model/lease.js";
+import { anyGroup } from "../../src/core/model/leave.js";
 import type { State } from "../../src/core/model/state.js";
 import type { Conditions } from "../checks/conditions.js";
 import type { Scene } from "../demand.js";
@@ -18,11 +19,16 @@ const RETRY_MS = 300;
 /** How long a change is tried before the operator turns to something else. Unit: ms. */
 const TIMEOUT_MS = 8000;
 
+/** How the operator has taken a group, or its database, out of the cluster's hands. */
+export type Absence = "removed" | "without data" | "leaving" | "left" | "observed";
+
 export class Operator {
   readonly scene: Scene;
   readonly conditions: Conditions;
   /** By site: the agents that should be in service. It is in version control, so no takeover loses it. */
   readonly layout = new Map<SiteId, readonly string[]>();
+  /** By group, for those that are not managed as usual. */
+  readonly absences = new Map<string, Absence>();
   /** The witness that is off for a long time. */
   absent: Process | null = null;
   /** Has every site that a cluster can have. */
@@ -50,6 +56,10 @@ export class Operator {
 
   get allSites(): readonly SiteId[] {
     return this.#template.sites.map(({ id }) => id);
+  }
+
+  get allGroups(): readonly GroupConfig[] {
+    return this.#template.groups;
   }
 
   /** The machine that is meant to run the agent; any other under that name is a copy. */
@@ -94,8 +104,8 @@ export class Operator {
 
   /** The configuration of the layout. A site that `state` still needs stays in it, as the refusal would ask. */
   fileFor(state: State): ClusterConfig {
-    const groups = this.#template.groups.map((group): GroupConfig => {
-      const { ticket, routed, source, plan } = state.groups[group.id] ?? {};
+    const groups = this.#template.groups.flatMap((group): GroupConfig | [] => {
+      const { ticket, routed, source, plan } = anyGroup(state, group.id) ?? {};
       const moving = plan?.status === "running" || plan?.status === "rolled_back" ? [plan.from, plan.to] : [];
       const needed = [ticket?.site, routed?.site, source?.site, ...moving];
       const before = state.config?.groups.find(({ id }) => id === group.id);
@@ -104,11 +114,25 @@ export class Operator {
           this.layout.get(at.site) ?? (before && needed.includes(at.site) && agentsAt(before, at.site));
         return agents ? [{ ...at, agents }] : [];
       });
-      return { ...group, sites };
+      return this.#asAbsent({ ...group, sites }, state) ?? [];
     });
     this.#version = Math.max(this.#version, state.config?.version ?? 0) + 1;
     const witnesses = state.config?.witnesses ?? this.#template.witnesses;
     return { ...this.#template, witnesses, groups, version: this.#version };
+  }
+
+  /** Null: the file leaves the group out. `state` may be from before or during a leave, and refuse some entries. */
+  #asAbsent(group: GroupConfig, state: State): GroupConfig | null {
+    const absence = this.absences.get(group.id);
+    const { leave, ticket } = anyGroup(state, group.id) ?? {};
+    if (absence === "removed" || absence === "left") return null;
+    if (leave !== undefined) {
+      const leaving = state.config?.groups.find(({ id }) => id === group.id);
+      return leaving ?? (absence === "observed" ? { ...group, mode: "observe" } : null);
+    }
+    const { data: _, ...withoutData } = group;
+    if (absence === "without data") return withoutData;
+    return absence === "observed" && ticket?.site == null ? { ...group, mode: "observe" } : group;
   }
 
   get isApplied(): boolean {

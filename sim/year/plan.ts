@@ -14,7 +14,7 @@ const ACT_MS = 5000;
 export function drawYearPlan(seed: number): Plan {
   const dice = new Dice(seed, "year plan");
   const acts = drawActs(dice);
-  const cluster = drawCluster(dice);
+  const cluster = drawCluster(dice, acts.some(({ kind }) => kind === "remove group") ? 0.5 : 0.25);
   const { dataLoss, stopMs } = cluster;
   const targets = faultTargetsOf(cluster, dice);
   const possible: FaultKind[] = [
@@ -55,10 +55,10 @@ export function drawYearPlan(seed: number): Plan {
   };
 }
 
-function drawCluster(dice: Dice): ClusterShape {
+function drawCluster(dice: Dice, dataShare: number): ClusterShape {
   const groups = dice.pick([1, 1, 1, 2]);
   const agents = dice.pick([1, 1, 2]);
-  const [hasServices, hasData] = [dice.chance(0.3), dice.chance(0.25)];
+  const [hasServices, hasData] = [dice.chance(0.3), dice.chance(dataShare)];
   return {
     ...SMALL_CLUSTER,
     sites: dice.pick([2, 2, 3]),

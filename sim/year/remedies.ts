@@ -88,10 +88,10 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
 ];
 
 /** All that the status says about a group. */
-export function wordsOf({ readiness, standing, failsafe, group }: GroupReport): string[] {
+export function wordsOf({ readiness, standing, failsafe, group, clients }: GroupReport): string[] {
   const { obstacles = [], warnings = [] } = readiness ?? {};
   const lines = [...obstacles, ...warnings, standing].map(({ message }) => message);
-  return [...lines, failsafe?.message ?? "", group.holdReason ?? ""];
+  return [...lines, failsafe?.message ?? "", group.holdReason ?? "", clients?.message ?? ""];
 }
 
 export function statusOf(operator: Operator): StatusReport | null {
@@ -106,7 +106,7 @@ export function followRemedies(operator: Operator, report: GroupReport, only: Re
   follow(operator, report.group.id, [...wordsOf(report), ...approval].join("\n"), only);
 }
 
-function follow(operator: Operator, group: string, text: string, only: RegExp): void {
+export function follow(operator: Operator, group: string, text: string, only: RegExp = /./): void {
   for (const [pattern, remedy] of REMEDIES) {
     const found = new Map([...text.matchAll(pattern)].map((one) => [one.slice(1).join(), one]));
     for (const one of found.values()) if (only.test(one[0])) remedy(operator, one, group);

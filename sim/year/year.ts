@@ -8,6 +8,7 @@ import { Dice } from "../dice.js";
 import type { Ending, Plan } from "../fault-plan.js";
 import { keepOperatorsHonest } from "../hosts/power.js";
 import type { Act, ActKind } from "./acts.js";
+import { Groups } from "./groups.js";
 import { Machines } from "./machines.js";
 import { GROUP, Operator } from "./operator.js";
 import { testReadiness } from "./ready.js";
@@ -20,6 +21,15 @@ export const DID = "the operator did: ";
 const WITHIN_MS = 60_000;
 /** Until clients of the storm have given up, and machines that were cut off are back. Unit: ms. */
 const QUIET_MS = 3000;
+/** Before any other act, the operator brings back the groups that were removed or have left. */
+const AROUND_ABSENCES: readonly ActKind[] = [
+  "lose witness",
+  "restore witnesses",
+  "takeover",
+  "two takeovers",
+  "switchover",
+  "bring back",
+];
 
 /** What a year tells its checkers and its coverage. */
 export interface YearWatch {
@@ -33,6 +43,7 @@ export function playYear(scene: Scene, plan: Plan, { acts, isObserved }: YearEnd
   const operator = new Operator(scene, watch.conditions, plan.cluster);
   const machines = new Machines(operator);
   const witnesses = new Witnesses(operator, watch.onRestore);
+  const groups = new Groups(operator);
   keepOperatorsHonest(world, hosts.all, (host) => !witnesses.misreported.includes(host));
   if (isObserved === true) enable(operator, machines);
   demand(world, "S4 PrimaryServes", WITHIN_MS, "the groups get their first primary", () => {
@@ -45,12 +56,14 @@ export function playYear(scene: Scene, plan: Plan, { acts, isObserved }: YearEnd
     const dice = new Dice(act.choice, act.kind);
     machines.backUp();
     world.note(act.kind);
-    if (carryOut(act, dice, operator, machines, witnesses)) watch.onDone(act.kind);
+    const mayAct = AROUND_ABSENCES.includes(act.kind) || groups.tryBringingBack(dice);
+    if (mayAct && carryOut(act, dice, operator, machines, witnesses, groups)) watch.onDone(act.kind);
     world.run(dice.spread(100, 4000));
   }
   play.pause();
   witnesses.bringBack();
   heal(operator);
+  groups.bringBack(new Dice(plan.seed, "groups return"));
   testReadiness(operator, new Dice(plan.seed, "end of the year"));
 }
 
@@ -60,6 +73,7 @@ function carryOut(
   operator: Operator,
   machines: Machines,
   witnesses: Witnesses,
+  groups: Groups,
 ): boolean {
   const acts: Record<ActKind, () => boolean> = {
     "add agent": () => machines.addAgent(dice),
@@ -75,6 +89,9 @@ function carryOut(
     "restore witnesses": () => witnesses.restore(dice),
     takeover: () => witnesses.takeOver(dice),
     "two takeovers": () => witnesses.takeOverTwice(dice),
+    "remove group": () => groups.remove(dice),
+    leave: () => groups.leave(dice),
+    "bring back": () => operator.absences.size > 0 && groups.tryBringingBack(dice),
     switchover: () =>
       dice
         .shuffled([...operator.layout.keys()])
