@@ -70,6 +70,10 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /`pointsman resume ?(\S*)`|[Tt]hen resume|and resume/g,
     (operator, [, named], group) => resume(operator, named || group),
   ],
+  [
+    /start the database and the agent at (\w)/g,
+    (operator, [, site], group) => startDatabaseAt(operator, group, site),
+  ],
   [/Restore what one of them lacks/g, (operator, _, group) => startDatabases(operator, group)],
   [
     /`pointsman approve (\S+?)[ `]/g,
@@ -132,6 +136,13 @@ function nameSource(operator: Operator, group: string): void {
 function startDatabases({ scene, state }: Operator, group: string): void {
   if (state?.groups[group]?.mode !== "hold") return;
   for (const host of scene.hosts.all) if (host.isRunning) host.databases.get(group)?.database.start();
+}
+
+function startDatabaseAt({ machines }: Operator, group: string, site: string | undefined): void {
+  for (const host of machines.filter((one) => one.site === site)) {
+    host.start();
+    host.databases.get(group)?.database.start();
+  }
 }
 
 /** The refusal may name a further flag. */

@@ -28,6 +28,7 @@ import { OUTSIDERS } from "./catalogue/outsiders.js";
 import { PRESENT } from "./catalogue/present.js";
 import { READINESS } from "./catalogue/readiness.js";
 import { READS } from "./catalogue/reads.js";
+import { REMOVED_GROUPS } from "./catalogue/removed-groups.js";
 import { REPLICATION } from "./catalogue/replication.js";
 import { SERVICES } from "./catalogue/services.js";
 import { SNAPSHOTS } from "./catalogue/snapshots.js";
@@ -63,6 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...GAPS,
   ...DATA_WRITES,
   ...DATA_WAITS,
+  ...REMOVED_GROUPS,
   ...LIVE_SERVICE,
   ...ESTIMATE,
   ...TAKEOVER,

@@ -61,6 +61,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   X: "Services under the lease",
   GP: "Gaps in a primary's service",
   Z: "Databases",
+  ZR: "Groups with a database that are removed and come back",
   I: "Observed groups, and new agents on a live service",
   ES: "Estimates of the failover time",
   O: "Takeovers",

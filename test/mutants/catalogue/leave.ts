@@ -79,6 +79,24 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "people hear once",
     witness("leases/leave-records", "!leave.off.includes(agent)", "true"),
   ],
+  [
+    "a leave does not skip the epochs that a standby has seen",
+    "Stuck",
+    "higher epoch leaves too",
+    stateMachine("apply-leave", "withStandbysEpochsSkipped(state, before, after)", "before"),
+  ],
+  [
+    "a leave hides an agent that is ahead",
+    "Stuck",
+    "a-1 has seen epoch 2002",
+    witness("leases/agent-faults", " && logVersionOf(state) < REMOVED_GROUPS_VERSION", ""),
+  ],
+  [
+    "a standby that never returns keeps the primary's agent from cleaning up",
+    "Stuck",
+    "never returns",
+    agent("leaving", '(doesGroupStay && role === "primary")', "false"),
+  ],
 ];
 
 export const LEAVE: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({
