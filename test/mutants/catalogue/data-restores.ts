@@ -101,7 +101,7 @@ export const DATA_RESTORES: readonly Mutant[] = [
     "C8: restored witnesses take a silent site for one without later writes",
     BACK,
     "take silence",
-    health("data-expected", "!hasMissedSwitch", "true"),
+    health("data-expected", "(hasMissedSwitch || isUnwatched)", "isUnwatched"),
   ),
   bug(
     "Z37",
