@@ -131,6 +131,11 @@ export class Leaves {
     const refusal = answer?.kind === "refused" ? answer.message : "";
     if (refusal.includes("with `pointsman config apply`")) return this.#mark(ids, "left");
     if (refusal !== "") this.#bootStandbys();
+    const [, silent] = /agent (\S+) does not report: start it/.exec(refusal) ?? [];
+    // It has disabled itself after a leave that this cluster has missed.
+    const disabled = operator.machineOf(silent ?? "");
+    if (disabled?.departures.finished.size) disabled.isKeptOff = false;
+    disabled?.start();
     follow(operator, ids[0] ?? "", refusal);
     const reports = statusOf(operator)?.groups.filter(({ group }) => ids.includes(group.id)) ?? [];
     this.lastWords = [...new Set([refusal, ...reports.flatMap(wordsOf)])].join(" | ");
