@@ -52,6 +52,20 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
 }
 
 /**
+ * For an agent that reports a bypass, which it keeps for as long as its own site is named as the primary. A restored
+ * ticket gives it no lease that would end the bypass, so the site is not named (H6).
+ */
+export function endingBypass(state: State, agent: string, reply: AgentGroupReply): AgentGroupReply {
+  const { ticket, leave } = lookup(state.groups, reply.group) ?? {};
+  const config = state.config === null ? undefined : findGroup(state.config, reply.group);
+  if (ticket?.unconfirmed !== true || leave !== undefined || config === undefined || reply.gated !== true)
+    return reply;
+  return reply.primary !== null && agentsAt(config, reply.primary).includes(agent)
+    ? { ...reply, primary: null }
+    : reply;
+}
+
+/**
  * The reply to a copy of the agent: it holds nothing, runs nothing, and does not follow the source's database. Once
  * there is a ticket, it may not bypass its gate either, not even at the ticket's site.
  */
@@ -79,7 +93,9 @@ export function repliesWithoutLeader(
     const isListed = config.sites.some(({ site }) => agentsAt(config, site).includes(agent));
     const { panel: _, ...reply } = replyTo(state, agent, group);
     const hasTicket = reply.primary !== null || reply.over > NONE;
-    return isListed && hasTicket && reply.ungated !== true ? [{ ...reply, coming: null, orders: [] }] : [];
+    return isListed && hasTicket && reply.ungated !== true
+      ? [endingBypass(state, agent, { ...reply, coming: null, orders: [] })]
+      : [];
   });
 }
 

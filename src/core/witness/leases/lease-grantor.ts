@@ -40,7 +40,7 @@ import { anyGroup, leaveOrderTo } from "../../model/leave.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../../model/state.js";
 import type { AgentProgress } from "../../plan/plan.js";
 import type { WitnessContext } from "../witness-context.js";
-import { groupsOf, hardwareOfHolders, mayHold, peersOf, replyTo } from "./agent-reply.js";
+import { endingBypass, groupsOf, hardwareOfHolders, mayHold, peersOf, replyTo } from "./agent-reply.js";
 import { agentsOutcome, done } from "./agent-steps.js";
 import type { AgentContact } from "./former-members.js";
 
@@ -377,6 +377,7 @@ export class LeaseGrantor {
     const { state } = this.#context;
     const { agent, groups, left = [] } = record.report;
     const gaps = new Map(groups.flatMap(({ group, gap }) => (gap === undefined ? [] : [[group, gap]])));
+    const bypassed = new Set(groups.flatMap(({ group, ungated }) => (ungated ? group : [])));
     const names = groupsOf(
       state,
       agent,
@@ -388,8 +389,9 @@ export class LeaseGrantor {
       );
       const known = anyGroup(state, group);
       const leave = known && leaveOrderTo(known, agent);
+      const own = replyTo(state, agent, group);
       const reply = {
-        ...replyTo(state, agent, group),
+        ...(bypassed.has(group) ? endingBypass(state, agent, own) : own),
         ...(recorded && { recordedGaps: recorded.number }),
         ...(leave && { leave }),
       };
