@@ -159,7 +159,13 @@ export class Witnesses {
   /** The agents of a renamed cluster start without their epochs, behind shut gates. */
   #rename(hosts: readonly Host[]): void {
     for (const host of hosts) host.stop();
-    this.#operator.scene.world.run(OFF_MS);
+    const { world } = this.#operator.scene;
+    world.run(OFF_MS);
+    // The manual waits for the managed units to stop.
+    world.runUntil(
+      () => hosts.every(({ services }) => [...services.values()].every(({ isUp }) => !isUp)),
+      COMMAND_MS,
+    );
     for (const host of hosts) {
       host.kill();
       host.memory = {};

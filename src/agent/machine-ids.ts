@@ -14,7 +14,7 @@ type Interfaces = ReturnType<typeof networkInterfaces>;
 /** Minimum interval between two readings. Addresses may arrive late in a boot, or change. Unit: ms. */
 const READ_EVERY_MS = 5000;
 /** What firmware reports if its maker has not set a UUID. */
-const PLACEHOLDER = /^(?:[0-]*|[f-]*|03000200-0400-0500-0006-000700080009)$/i;
+const UNSET_UUID = /^(?:[0-]*|[f-]*|03000200-0400-0500-0006-000700080009)$/i;
 const LINK_LOCAL = /^(?:169\.254\.|fe80:)/i;
 const NO_MAC = "00:00:00:00:00:00";
 
@@ -51,14 +51,12 @@ export function machineIds(virtual: readonly string[], interfaces: Interfaces, s
     });
   const uplinks = all.filter(({ uplink }) => uplink !== null);
   const uuid = all.some(({ uplink }) => uplink === "device") ? read(`${sys}/class/dmi/id/product_uuid`) : "";
-  const ids = [
-    ...(PLACEHOLDER.test(uuid) ? [] : [`uuid ${digestOf(uuid)}`]),
-    ...(uplinks.length > 0 ? uplinks : all).flatMap(({ address, mac }) => [
-      `ip ${address}`,
-      ...(mac === NO_MAC ? [] : [`mac ${mac}`]),
-    ]),
-  ];
-  return [...new Set(ids)].slice(0, MACHINE_IDS_MAX);
+  const ids = (uplinks.length > 0 ? uplinks : all).flatMap(({ address, mac }) => [
+    `ip ${address}`,
+    ...(mac === NO_MAC ? [] : [`mac ${mac}`]),
+  ]);
+  const hardware = UNSET_UUID.test(uuid) ? [] : [`hardware ${digestOf(uuid)}`];
+  return [...[...new Set(ids)].slice(0, MACHINE_IDS_MAX - 1), ...hardware];
 }
 
 /** `device`: a network card is below the interface. `peer`: it is a container's link to its host. Null: neither. */

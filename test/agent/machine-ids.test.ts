@@ -42,10 +42,10 @@ function idsOf(t: TestContext, links: Record<string, Link>, uuid = "", virtual: 
 }
 
 test("a machine reports its hardware's UUID only as a digest, in whichever case the kernel prints it", (t) => {
-  const [uuid, ...others] = idsOf(t, { eth0: CARD }, UUID);
-  assert.match(uuid ?? "", /^uuid [0-9a-f]{16}$/);
-  assert.deepEqual(others, OF_CARD);
-  assert.equal(idsOf(t, { eth0: CARD }, UUID.toUpperCase())[0], uuid);
+  const [ip, mac, uuid] = idsOf(t, { eth0: CARD }, UUID);
+  assert.match(uuid ?? "", /^hardware [0-9a-f]{16}$/);
+  assert.deepEqual([ip, mac], OF_CARD);
+  assert.equal(idsOf(t, { eth0: CARD }, UUID.toUpperCase())[2], uuid);
 });
 
 test("a UUID that the firmware's maker never set identifies nothing", (t) => {
@@ -73,7 +73,7 @@ test("an address on a bridge over a bond counts as the card's", (t) => {
     vmbr0: { mac, addresses: ["10.1.0.10"], lower: "bond0" },
     virbr0: { mac: "52:54:00:aa:aa:aa", addresses: ["192.168.122.1"] },
   };
-  assert.deepEqual(idsOf(t, links, UUID).slice(1), OF_CARD);
+  assert.deepEqual(idsOf(t, links, UUID).slice(0, -1), OF_CARD);
 });
 
 test("a container does not report the hardware that it shares with its clone", (t) => {

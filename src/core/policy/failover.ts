@@ -146,8 +146,12 @@ function settle(input: PolicyInput): Wanted {
     ...otherSites(input, ticket.site),
   ];
   const { site, passed } = firstCandidate(input, order);
-  if (site === null)
-    return stay(input, "no_candidate", `${failed}, and no site can take over: ${passed.join("; ")}`);
+  if (site === null) {
+    const source = input.state.source?.site;
+    const isLost = source !== undefined && verdictOn(input, source).verdict === "down";
+    const remedy = isLost ? howToForce(input, source) : "";
+    return stay(input, "no_candidate", `${failed}, and no site can take over: ${passed.join("; ")}${remedy}`);
+  }
   const kind = ticket.site === null ? "initial" : "failover";
   return switchTo(input, kind, site, [failed, ...passed, `site ${site} is up and stable`].join("; "));
 }

@@ -94,7 +94,7 @@ export interface TrialItem {
 
 /** One thing that a configuration would do to a service. */
 export interface ServiceEffect extends Difference {
-  /** `stops`, `pauses`, `moves`, `first_primary` or `stays`; a newer release may have more. A pause is never refused. */
+  /** `stops`, `pauses`, `moves`, `first_primary` or `stays`; a newer release may have more. Pauses are not refused. */
   readonly kind: string;
   /** The sites that serve before and after; null: none, or not known. */
   readonly from: string | null;

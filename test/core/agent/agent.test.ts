@@ -51,7 +51,7 @@ class Bench {
       renewed: null,
       serve: true,
       coming: null,
-      primary: siteId("a"),
+      primary: word.held == null ? null : siteId("a"),
       orders: [],
     };
     const groups = [{ group: "shop", ...none, ...word }];

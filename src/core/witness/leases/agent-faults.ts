@@ -234,8 +234,7 @@ export class AgentFaults {
     const listing = state.config?.groups.filter((group) => siteInGroup(group, agent) !== null) ?? [];
     const group = listing.find(({ data }) => data !== undefined) ?? listing[0];
     if (group === undefined) return null;
-    const ids = lookup(state.agentHosts ?? {}, agent)?.machineIds ?? [];
-    const former = ids.filter((id) => !id.startsWith("uuid ")).join(", ");
+    const former = lookup(state.agentHosts ?? {}, agent)?.machineIds?.join(", ");
     const command = `pointsman rejoin ${group.id} --site ${siteInGroup(group, agent)} --accept-host ${address}`;
     const message = `agent ${agent} reports from a new machine, at ${address}, which gets no lease because it has a database and may be a clone. If it is one, shut it down, and start the agent's own machine (${former}). If it replaces that machine for good, run \`${command}\``;
     return { agent, code: "agent_refused", message };
