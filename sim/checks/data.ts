@@ -188,9 +188,11 @@ class DataCheck {
       this.#fail("NothingLost", `${site} discards acknowledged writes that no plan has given up`);
   }
 
-  onState({ groups, config, appliedIndex, appliedTerm }: State, nowMs: number): void {
+  onState({ groups, config, configHash, appliedIndex, appliedTerm }: State, nowMs: number): void {
     this.#window.onTerm(appliedTerm, nowMs);
     const group = groups[this.#id];
+    // A backup from before the first primary has no ticket that would show the restore.
+    if (configHash?.startsWith("restored-") && group?.ticket.status !== "held") this.#isLogBroken = true;
     const settings = config === null ? undefined : findGroup(config, this.#id);
     if (group === undefined || config === null || settings === undefined) return;
     this.#isStrict &&= settings.data?.isStrict === true;

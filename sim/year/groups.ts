@@ -1,6 +1,6 @@
 /**
- * The acts that take groups out of the cluster's hands, and bring them back: a removal and its rollback, or `leave`, `add`
- * and `enable` (docs/operate/changes.md and leave.md). A takeover or a restore may come in between.
+ * The acts that take groups out of the cluster's hands, and bring them back: a removal and its rollback, or `leave`,
+ * `add` and `enable` (docs/operate/changes.md and leave.md). A takeover or a restore may come in between.
  */
 import { isSourceUnwatched } from "../../src/core/model/data.js";
 import { setOf } from "../../src/core/model/together.js";

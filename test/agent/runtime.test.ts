@@ -44,7 +44,13 @@ function stage(
   const answer = (held: number, isHeld = true): void => {
     const { agent, incarnation, seq, groups } = reports.at(-1) as AgentReport;
     const terms = { leaseMs: 60_000, renewEveryMs: 50, maxClockDrift: 0.01 };
-    const word = { over: epoch(held - 1), serve: true, coming: null, primary: siteId("a"), orders: [] };
+    const word = {
+      over: epoch(held - 1),
+      serve: true,
+      coming: null,
+      primary: siteId(isHeld ? "a" : "b"),
+      orders: [],
+    };
     const renewed = groups[0]?.renew?.ask ?? null;
     const one = { group: "shop", held: isHeld ? epoch(held) : null, renewed, ...word };
     runtime.post({

@@ -106,8 +106,8 @@ export class Leaving {
   }
 
   /**
-   * The clean-up ends this process unless a group stays, so the log must have all that it has to tell. A primary's agent
-   * that keeps running also keeps reporting, which is all that a standby that was declared off needs of it.
+   * The clean-up ends this process unless a group stays, so the log must have all that it has to tell. A primary's
+   * agent that keeps running also keeps reporting, which is all that a standby that was declared off needs of it.
    */
   #isOver(doesGroupStay: boolean): boolean {
     const departures = [...this.#departures.values()];

@@ -80,8 +80,8 @@ export function leave(state: State, command: CommandOf<"leave">): Change {
 }
 
 /**
- * An agent ignores an order below the epoch that it has seen. The ticket keeps its epoch, so the primary notices nothing.
- * A primary's agent that is ahead refuses the ticket itself, which takes a `resume`.
+ * An agent ignores an order below the epoch that it has seen. The ticket keeps its epoch, so the primary notices
+ * nothing. A primary's agent that is ahead refuses the ticket itself, which takes a `resume`.
  */
 function withStandbysEpochsSkipped(state: State, group: GroupState, { standbys }: Leave): GroupState {
   const { agentFaults = [] } = group;
