@@ -61,6 +61,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /`pointsman switchover (\S+) --to (\w) (?:--primary-down )?--despite-checks`/g,
     (operator, [, group = "", to = ""]) => force(operator, group, to),
   ],
+  [/check which site serves, and name it/g, (operator, _, group) => nameServing(operator, group)],
   [/name the site that has your data/g, (operator, _, group) => nameSource(operator, group)],
   [
     /somebody else has changed|no configuration that is known|the record carries epoch/gi,
@@ -122,6 +123,12 @@ function resume(operator: Operator, group: string): void {
   const answer = operator.ask({ kind: "resume", group, by: BY.by });
   if (answer?.kind === "refused")
     follow(operator, group, answer.message, /--despite-checks|--accept-restore/);
+}
+
+function nameServing(operator: Operator, group: string): void {
+  const running = operator.machines.find(({ services }) => services.get(group)?.isUp)?.site;
+  const site = running ?? operator.scene.world.outside.name(group)?.site ?? [...operator.layout.keys()][0];
+  if (site !== undefined) operator.switchover(group, site);
 }
 
 /** The operator knows where clients last wrote. */
