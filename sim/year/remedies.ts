@@ -75,7 +75,10 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /start the database and the agent at (\w)/g,
     (operator, [, site], group) => startDatabaseAt(operator, group, site),
   ],
-  [/Restore what one of them lacks/g, (operator, _, group) => startDatabases(operator, group)],
+  [
+    /Restore what one of them lacks|its database is not running: start it/g,
+    (operator, _, group) => startDatabases(operator, group),
+  ],
   [
     /`pointsman approve (\S+?)[ `]/g,
     (operator, [, group = ""]) => void operator.ask({ kind: "approve", group, to: null, ...BY }),

@@ -11,6 +11,7 @@ import type { Epoch, SiteId } from "../base/ids.js";
 import { shortened } from "../base/shortened.js";
 import type { AgentReport } from "./agent.js";
 import type { GroupConfig } from "./config.js";
+import type { DataStatus } from "./data.js";
 import { lookup } from "./group.js";
 import { agentsAt } from "./lease.js";
 import { balancerAgentsOf } from "./route.js";
@@ -158,6 +159,16 @@ export function describeLeave({ id, ticket, agentFaults = [] }: GroupState, leav
   if (fault !== undefined) return `it is leaving Pointsman, and no longer fails over, but ${fault.message}`;
   const off = awaitedStandbys(leave).length > 0 ? ", with --standby-off if that host is powered off" : "";
   return `it is leaving Pointsman, no longer fails over, and waits for agent ${shortened(awaited, NAMED_MAX)}: repeat \`pointsman leave ${id}\`${off}`;
+}
+
+/** Continues `describeLeave` if the primary's database keeps it from serving, and so from leaving. Otherwise empty. */
+export function whyDatabaseHoldsUp(leave: Leave, data: DataStatus["sites"][number] | undefined): string {
+  if (data === undefined || leave.primaries.every((agent) => leave.done.includes(agent))) return "";
+  const stopped = data.facts?.role === "stopped" ? ["its database is not running: start it"] : [];
+  const reasons = [...stopped, ...(data.unfit === null ? [] : [data.unfit])];
+  return reasons.length === 0
+    ? ""
+    : `. Site ${data.site} leaves only while it serves, but ${reasons.join("; ")}`;
 }
 
 /**

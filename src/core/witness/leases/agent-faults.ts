@@ -123,7 +123,9 @@ export class AgentFaults {
     if (state.leave !== undefined)
       return left?.some((one) => one.group === group.id)
         ? []
-        : [this.#asAhead(process.report, group, state)].filter((one) => one !== null);
+        : [this.#asAhead(process.report, group, state), this.#asUnconfirmed(process)].filter(
+            (one) => one !== null,
+          );
     const message = twice.get(agent) ?? null;
     const stray = this.#asStray(process, state);
     const isStray = stray !== null || straysOf(state).some((one) => one.agent === agent);

@@ -16,7 +16,7 @@ import { awaitedHolders } from "../../model/failsafe.js";
 import type { LiveStatus } from "../../model/failsafe-status.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../../model/group.js";
 import { agentsAt, agentTarget } from "../../model/lease.js";
-import { describeLeave } from "../../model/leave.js";
+import { describeLeave, whyDatabaseHoldsUp } from "../../model/leave.js";
 import {
   AGENT_FAULTS_VERSION,
   logVersionOf,
@@ -71,7 +71,10 @@ interface Found extends Obstacle {
 export function readinessOf(state: State, input: PolicyInput, liveStatus?: LiveStatus): Readiness {
   const { config, group, state: current } = input;
   if (current.leave !== undefined) {
-    const obstacles = [{ code: "hold", message: describeLeave(current, current.leave), witnesses: [] }];
+    const { leave } = current;
+    const data = lookup(liveStatus?.data ?? {}, group.id)?.sites.find(({ site }) => site === leave.site);
+    const message = describeLeave(current, leave) + whyDatabaseHoldsUp(leave, data);
+    const obstacles = [{ code: "hold", message, witnesses: [] }];
     return { state: "not_ready", to: null, needsApproval: false, outage: null, obstacles, warnings: [] };
   }
   if (group.mode === "observe") return whileObserving(state, input);
