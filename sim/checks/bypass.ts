@@ -2,6 +2,7 @@
  * A host whose disk says that a group is only observed shuts its gate once it reaches anybody who knows better: a
  * witness, with or without a leader, or an agent of another site (docs/internals/protocol.md, H6).
  */
+import type { AgentReply } from "../../src/core/model/agent.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
@@ -14,7 +15,14 @@ const WITHIN_MS = 3000;
 /** No leader opens a shut gate of a group that any cluster has enabled, whatever its own state says. */
 function watchShutGates(world: World, hosts: Hosts): void {
   const enabled = new Set<string>();
+  /** A reply may arrive after its group was enabled, and the next one then shuts the gate again. */
+  const enabledWhenSent = new WeakMap<AgentReply, ReadonlySet<string>>();
   world.watch({
+    onEffect: (_, effect) => {
+      const message = effect.kind === "send" ? effect.message : effect;
+      if (message.kind === "agent_reply" && !enabledWhenSent.has(message.reply))
+        enabledWhenSent.set(message.reply, new Set(enabled));
+    },
     onState: (process) => {
       if (!leads(process)) return;
       for (const { id, ticket, leave } of Object.values(process.witness?.state.groups ?? {}))
@@ -25,8 +33,9 @@ function watchShutGates(world: World, hosts: Hosts): void {
   const { onStep } = hosts;
   hosts.onStep = (host, input, effects) => {
     onStep(host, input, effects);
-    for (const effect of input.kind === "reply" ? effects : [])
-      if (effect.kind === "bypass" && enabled.has(effect.group) && !host.gates.get(effect.group)?.isBypassed)
+    const known = input.kind === "reply" ? enabledWhenSent.get(input.reply) : undefined;
+    for (const effect of effects)
+      if (effect.kind === "bypass" && known?.has(effect.group) && !host.gates.get(effect.group)?.isBypassed)
         throw new Violation(
           "S1 ShutStaysShut",
           `${host.agent} opens its gate of ${effect.group} without a lease`,

@@ -140,6 +140,12 @@ export class Leaves {
     const reports = statusOf(operator)?.groups.filter(({ group }) => ids.includes(group.id)) ?? [];
     this.lastWords = [...new Set([refusal, ...reports.flatMap(wordsOf)])].join(" | ");
     for (const report of reports) followRemedies(operator, report);
+    const gated = operator.machineOf(/the gate of agent (\S+) is in effect/.exec(this.lastWords)?.[1] ?? "");
+    if (gated === undefined) return;
+    gated.powerOff();
+    gated.isKeptOff = true;
+    this.#off = [...this.#off, gated];
+    operator.scene.world.run(SETTLE_MS);
   }
 
   #bootStandbys(): void {

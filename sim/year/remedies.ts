@@ -61,6 +61,12 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     /`pointsman switchover (\S+) --to (\w) (?:--primary-down )?--despite-checks`/g,
     (operator, [, group = "", to = ""]) => force(operator, group, to),
   ],
+  [
+    /its host has left (\S+): bring it back/g,
+    ({ machines }, [, group = ""]) => {
+      for (const host of machines) host.departures.forget([group]);
+    },
+  ],
   [/check which site serves, and name it/g, (operator, _, group) => nameServing(operator, group)],
   [/name the site that has your data/g, (operator, _, group) => nameSource(operator, group)],
   [

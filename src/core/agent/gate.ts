@@ -48,6 +48,8 @@ interface Failure {
 }
 
 const NONE: Epoch = epoch(0);
+/** Longer than an agent's tick. Unit: ms. */
+const STEADY_MS = 100;
 /** How long a failure of the host's tools stays reported: a site that cannot hold a lease is not a candidate. */
 const TROUBLE_MS = 5_000;
 /** Failures needed to report trouble. A single one is no reason to move, as the current lease keeps running. */
@@ -329,9 +331,11 @@ export class Gate {
     this.#bypassed = "no";
   }
 
-  /** A lease is open, and no kernel operation is in flight. */
+  /** A lease is open, even if `monoMs` is a tick old, and no kernel operation is in flight. */
   isSteady(monoMs: number): boolean {
-    return this.serving(monoMs) !== null && this.#granted === null && this.#asking?.stage !== "arming";
+    return (
+      this.serving(monoMs + STEADY_MS) !== null && this.#granted === null && this.#asking?.stage !== "arming"
+    );
   }
 
   /** Nothing is open here, and the kernel has confirmed it. */

@@ -24,6 +24,8 @@ export class Leaving {
   readonly #departures = new Map<string, Departure & Task>();
   /** By group, from the last reply. */
   #orders: ReadonlyMap<string, LeaveOrder> = new Map();
+  /** The groups that the last reply gives a primary, and no order to leave. */
+  #managed: ReadonlySet<string> = new Set();
   #finish = newTask(false);
 
   constructor(context: AgentContext) {
@@ -43,9 +45,12 @@ export class Leaving {
     return [...this.#departures.values()].map(({ group, role, isDone }) => ({ group, role, isDone }));
   }
 
-  /** Why the last attempt to let go of the group failed. */
+  /** Why the last attempt to let go of the group failed, or that the cluster counts on a standby that has left. */
   troubleOf(group: string): string | null {
-    return this.#departures.get(group)?.failure?.text ?? null;
+    const departure = this.#departures.get(group);
+    const isMissed = departure?.role === "standby" && this.#managed.has(group);
+    const missed = `its host has left ${group}: bring it back with \`pointsman invite agent ${group}\`, or run \`pointsman leave ${group}\` again`;
+    return departure?.failure?.text ?? (isMissed ? missed : null);
   }
 
   /** Whether traffic passes here without a lease. */
@@ -57,6 +62,10 @@ export class Leaving {
     const orders = new Map<string, LeaveOrder>();
     for (const { group, leave } of replies) if (leave !== undefined) orders.set(group, leave);
     this.#orders = orders;
+    if (this.#departures.size === 0) return;
+    this.#managed = new Set(
+      replies.flatMap(({ group, primary, leave }) => (primary !== null && !leave ? group : [])),
+    );
   }
 
   onPerformed(op: number, failure: string | null, atMonoMs: number): void {

@@ -38,8 +38,8 @@ export function describeBudget(input: PolicyInput): string {
 /** What must happen before the ticket can leave a site that served before it had agents; null if nothing. */
 export function whyUngated({ group, state: { ticket } }: PolicyInput): string | null {
   if (!isUngated(group, ticket) || ticket.site === null) return null;
-  if (ticket.unpromoted === true)
-    return `site ${ticket.site} cannot be stopped from serving before its first \`promote\` has succeeded`;
   const agents = names(ticket.ungated?.agents ?? []);
+  if (ticket.unpromoted === true)
+    return `site ${ticket.site} cannot be stopped from serving before its first \`promote\` has succeeded: repair its hook, or start its agents (${agents}), or take them out of the configuration if they are gone. Then resume`;
   return `site ${ticket.site} cannot be stopped from serving before all of its agents have run: start its agents (${agents}), or take them out of the configuration again (with \`fence: agent\`, if the site has no others)`;
 }

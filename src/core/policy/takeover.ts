@@ -83,6 +83,11 @@ function otherSitesUp(input: PolicyInput, to: SiteId): readonly SiteId[] {
 function whyPrimaryInDoubt(input: PolicyInput, { to, despiteChecks }: TakeoverRequest): string | null {
   const up = otherSitesUp(input, to);
   const members = [input, ...(input.partners ?? [])];
+  for (const one of members) {
+    const live = up.find((site) => site === one.state.observed?.site);
+    if (live !== undefined && one.group.fence.kind !== "none" && !isServiceDown(verdictOn(one, live)))
+      return `site ${live} served ${one.group.id} last, is up, and cannot be fenced because it has never been primary. Use --to ${live}, or stop its service first`;
+  }
   if (members.some(({ state }) => state.takeover?.isOutdated === true))
     return up.length === 0 || despiteChecks === true
       ? null

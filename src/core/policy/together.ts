@@ -6,13 +6,14 @@
  */
 import type { SiteId } from "../base/ids.js";
 import type { GroupSite } from "../model/config.js";
+import { forceCommand } from "../model/data-text.js";
 import { isGranted, isLastPlanFailed, rollbackOwed, runningPlan } from "../model/group.js";
 import { isUngated } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { PlanKind } from "../model/state.js";
 import { comesAfter, setOf } from "../model/together.js";
 import type { Wanted } from "./approval.js";
-import { isHeardSince, type PolicyInput, verdictOn, whyNotCandidate } from "./candidates.js";
+import { isHeardSince, type PolicyInput, verdictOn, whyNotCandidate, whyUnfit } from "./candidates.js";
 import type { PolicyCode } from "./codes.js";
 import { budgetLeftMs } from "./limits.js";
 import { placementOf } from "./placement.js";
@@ -203,9 +204,13 @@ function firstPrimary(
   const why = whyNotCandidate(input, home, group.stabilityMs);
   if (why !== null) {
     const code = whyNotCandidate(input, home, 0) === null ? "initial_waits" : "no_candidate";
+    const remedy =
+      group.data === undefined || whyUnfit(input, home) === null
+        ? ""
+        : `; repair that, or take responsibility for its data with ${forceCommand(group.id, home)}`;
     return wait(
       code,
-      `there is no primary yet; the groups that it moves with are at site ${home}, which ${why}`,
+      `there is no primary yet; the groups that it moves with are at site ${home}, which ${why}${remedy}`,
     );
   }
   const reason = `there was no primary yet; the groups that it moves with are at site ${home}`;

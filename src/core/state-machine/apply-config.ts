@@ -21,7 +21,7 @@ import {
 import { configSourceOf } from "../model/config-change.js";
 import { failsafeOf } from "../model/failsafe.js";
 import { lookup, rollbackOwed, runningPlan, workingMode } from "../model/group.js";
-import { allWatched, newAgentsAt } from "../model/lease.js";
+import { agentsAt, allWatched, newAgentsAt } from "../model/lease.js";
 import {
   CONFIG_CHANGES_VERSION,
   logVersionOf,
@@ -75,7 +75,8 @@ export function configureRefusal(state: State, config: ClusterConfig): string | 
       // Nothing fences its former primary any more.
       return `groups.${group.id} has left Pointsman, and can only return with \`mode: observe\`: use \`pointsman add\`, or leave the group out`;
     }
-    const reason = groupRefusal(group, next) ?? agentsRefusal(group, undefined, next);
+    const isGated = logVersionOf(state) >= REMOVED_GROUPS_VERSION && isRevokedFromAll(group, next);
+    const reason = groupRefusal(group, next) ?? (isGated ? null : agentsRefusal(group, undefined, next));
     if (reason !== null) return `${reason}, or give the group another name (it was removed, and is back)`;
   }
   return null;
@@ -238,6 +239,15 @@ function agentsRefusal(
   return isMoving || state.ticket.status === "revoked"
     ? `the ticket of ${state.id} is on its way: \`fence: agent\` can begin, or its site get one more agent, when a site holds it`
     : null;
+}
+
+/** No switch can settle the ticket of a removed group, and none has to if every agent at its site has held it. */
+function isRevokedFromAll(
+  { ticket: { status, site, lease } }: GroupState,
+  next: GroupConfig | undefined,
+): boolean {
+  if (status !== "revoked" || site === null || lease === undefined || next === undefined) return false;
+  return agentsAt(next, site).every((agent) => lease.agents.includes(agent));
 }
 
 function groupRefusal(state: GroupState, next: GroupConfig | undefined): string | null {

@@ -23,7 +23,7 @@ import { compareVersions, failsafeOf } from "../../model/failsafe.js";
 import { lookup, runningPlan } from "../../model/group.js";
 import { listedAgents } from "../../model/known-agents.js";
 import { agentsAt, holdersOf, siteInGroup } from "../../model/lease.js";
-import { hasLeftAsPrimary } from "../../model/leave.js";
+import { hasLeftAsPrimary, roleIn } from "../../model/leave.js";
 import { AGENT_FAULTS_VERSION, logVersionOf, REMOVED_GROUPS_VERSION } from "../../model/log-version.js";
 import type { GroupState } from "../../model/state.js";
 import type { WitnessContext } from "../witness-context.js";
@@ -123,9 +123,11 @@ export class AgentFaults {
     if (state.leave !== undefined)
       return left?.some((one) => one.group === group.id)
         ? []
-        : [this.#asAhead(process.report, group, state), this.#asUnconfirmed(process)].filter(
-            (one) => one !== null,
-          );
+        : [
+            this.#asAhead(process.report, group, state),
+            this.#asUnconfirmed(process),
+            asGated(process.report, state),
+          ].filter((one) => one !== null);
     const message = twice.get(agent) ?? null;
     const stray = this.#asStray(process, state);
     const isStray = stray !== null || straysOf(state).some((one) => one.agent === agent);
@@ -272,6 +274,16 @@ export function strayFault(
   const command = `pointsman switchover ${id} --to ${ticket.site ?? "SITE"} --primary-off`;
   const message = `agent ${agent}, at ${address}, may be serving although it ${why}, so no other site gets ${id}: ${remedy}, or power its host off and run \`${command}\``;
   return { agent: name, code: "agent_stray", message };
+}
+
+/** An observed group's agent leaves only while its gate is bypassed, because leaving removes the gate. */
+function asGated(report: AgentReport, { id, leave }: GroupState): AgentFault | null {
+  const { agent } = report;
+  const claim = claimsOf(report).get(id);
+  if (leave === undefined || roleIn(leave, agent) !== "observed" || claim === undefined || claim.ungated)
+    return null;
+  const message = `the gate of agent ${agent} is in effect, and opening it could let two sites serve: power its host off, and run \`pointsman leave ${id} --standby-off\``;
+  return { agent, code: "agent_refused", message };
 }
 
 function freedFault(agent: string, id: string): AgentFault {
