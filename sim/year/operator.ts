@@ -108,10 +108,10 @@ export class Operator {
       const { ticket, routed, source, plan } = anyGroup(state, group.id) ?? {};
       const moving = plan?.status === "running" || plan?.status === "rolled_back" ? [plan.from, plan.to] : [];
       const needed = [ticket?.site, routed?.site, source?.site, ...moving];
-      const before = state.config?.groups.find(({ id }) => id === group.id);
+      // A rollback brings a removed group back with the sites that it had.
+      const before = state.config?.groups.find(({ id }) => id === group.id) ?? group;
       const sites = group.sites.flatMap((at) => {
-        const agents =
-          this.layout.get(at.site) ?? (before && needed.includes(at.site) && agentsAt(before, at.site));
+        const agents = this.layout.get(at.site) ?? (needed.includes(at.site) && agentsAt(before, at.site));
         return agents ? [{ ...at, agents }] : [];
       });
       return this.#asAbsent({ ...group, sites }, state) ?? [];
