@@ -49,19 +49,24 @@ export function watchBypass(world: World, hosts: Hosts): void {
   /** By host and group. */
   const gated = new Set<string>();
   const dueSinceMs = new Map<string, number>();
+  const heardIndex = new Map<Host, number>();
   const { onStep } = hosts;
   hosts.onStep = (host, input, effects) => {
     onStep(host, input, effects);
     const key = (group: string): string => `${host.id} ${group}`;
     if (input.kind === "restored") for (const group of host.groups) gated.delete(key(group));
+    if (input.kind === "restored") heardIndex.delete(host);
     if (input.kind !== "reply" || input.reply.incarnation !== host.incarnation) return;
+    heardIndex.set(host, Math.max(heardIndex.get(host) ?? 0, input.reply.index));
     for (const reply of input.reply.groups) gated[reply.gated === true ? "add" : "delete"](key(reply.group));
   };
   const canTell = (process: Process, host: Host, group: string): boolean => {
     const { config, groups } = process.witness?.state ?? {};
     const { lease, ungated } = groups?.[group]?.ticket ?? {};
     const sites = config?.groups.find(({ id }) => id === group)?.sites ?? [];
-    const isSteady = !process.paused && process.witness?.context.role.leader === null;
+    // A witness that has missed a leave and an add does not know better, and its replies are dropped (H3).
+    const isCurrent = (process.witness?.state.appliedIndex ?? 0) >= (heardIndex.get(host) ?? 0);
+    const isSteady = !process.paused && process.witness?.context.role.leader === null && isCurrent;
     return (
       (isSteady || process.witness?.context.isReady === true) &&
       !process.paused &&

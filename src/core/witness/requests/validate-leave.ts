@@ -18,7 +18,7 @@ export interface HeardAgents {
 
 export function validateLeave(state: State, agents: HeardAgents, write: LeaveWrite): Command | Refusal {
   const refusal = leaveRefusal(state, write.groups);
-  if (refusal !== null) return refusal;
+  if (refusal !== null) return refuseByFreedHost(state, agents, write, refusal) ?? refusal;
   const { off } = write;
   const heard = off.find((agent) => !agents.isSilent(agent));
   if (heard !== undefined)
@@ -34,6 +34,28 @@ export function validateLeave(state: State, agents: HeardAgents, write: LeaveWri
     if (why !== null) return why;
   }
   return { kind: "leave", groups: write.groups, off, by: write.by };
+}
+
+/** A cluster that has missed a leave cannot give the group a primary again, as the refusal would ask. */
+function refuseByFreedHost(
+  state: State,
+  agents: HeardAgents,
+  { groups }: LeaveWrite,
+  { code }: Refusal,
+): Refusal | null {
+  for (const { group: id } of code === "not_eligible" ? groups : []) {
+    const group = lookup(state.groups, id);
+    const freed = (group === undefined ? [] : straysOf(group)).find(({ agent }) => {
+      const report = agents.reportOf(agent);
+      return report !== undefined && hasLeftAsPrimary(report, id);
+    });
+    if (freed !== undefined)
+      return refuse(
+        code,
+        `${id} has already left at agent ${freed.agent}, which these witnesses have missed. Check which site serves, and remove ${id} with \`pointsman config apply\``,
+      );
+  }
+  return null;
 }
 
 function refuseByAgents(
