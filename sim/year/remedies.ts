@@ -78,7 +78,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
     (operator, [, named], group) => resume(operator, named || group),
   ],
   [
-    /start the database and the agent at (\w)/g,
+    /start the database (?:and the agent )?at (\w)/g,
     (operator, [, site], group) => startDatabaseAt(operator, group, site),
   ],
   [
