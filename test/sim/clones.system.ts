@@ -48,7 +48,10 @@ scenario("a clone that boots first gets no lease, and the original serves again 
   original.start();
   scene.writesAt("a");
   assert.ok(original.passes("shop"));
-  assert.match(untilObstacle(scene, "agent_twice"), new RegExp(`the one at ${clone.machine} gets no lease`));
+  assert.match(
+    untilObstacle(scene, "agent_twice"),
+    new RegExp(`the one at ${clone.machine} gets no lease.*reboot it.*then accept it`),
+  );
   clone.scrap();
   scene.resume();
   untilReady(scene);
@@ -113,9 +116,15 @@ scenario("a primary that was moved to a new machine serves once a person accepts
   getsNothing(scene, host);
   assert.match(refusalOf(scene, accept("a", "10.9.9.9")), /no machine at 10\.9\.9\.9 .* only the one at a-1/);
   assert.match(refusalOf(scene, accept("b", host.machine)), /no new machine at site b/);
+  assert.match(refusalOf(scene, accept("z", host.machine)), /has no site z; there are: a, b/);
+  const update = /If its address has changed, .*checks.*`hosts`.*`listen`.*access rules/;
+  assert.match(untilObstacle(scene, "agent_refused"), update);
   scene.insist(accept("a", host.machine));
   scene.untilOpen("a", 5 * LEASE_MS);
-  assert.ok(scene.state.history.some(({ message }) => /new machine \(ip new, mac new\).*ann/.test(message)));
+  const line = scene.state.history.find(({ message }) =>
+    /new machine \(ip new, mac new\).*ann/.test(message),
+  );
+  assert.match(line?.message ?? "", update);
   host.powerOff();
   scene.untilOpen("");
   host.start();
@@ -157,7 +166,7 @@ scenario(
     assert.ok(clone.passes("shop"));
     const message = untilObstacle(scene, "agent_twice");
     assert.match(message, /Find out which is the clone/);
-    assert.doesNotMatch(message, /copy|original/);
+    assert.doesNotMatch(message, /copy|original|accept/);
   },
 );
 

@@ -64,7 +64,15 @@ for (const loss of ["none", LOSS] as const) {
       const scene = removed(seed, loss);
       promoteByHand(scene, "b");
       rollBack(scene);
-      untilSaid(scene, /Keep them with `pointsman switchover shop --to b --despite-checks`/);
+      // The page has the words of the standing, which quotes the agent.
+      untilSaid(
+        scene,
+        /^[^|]*site b has writes that it lacks\. Keep them with `pointsman switchover shop --to b --despite-checks`/,
+      );
+      const noted = () => scene.state.history.find(({ message }) => /no site can take over/.test(message));
+      scene.until("the block is noted", () => noted() !== undefined);
+      assert.match(noted()?.message ?? "", /site b has writes that it lacks\. Keep them/);
+      for (const { message } of scene.state.history) assert.doesNotMatch(message, /has gone back in time/);
       keepsWritesAt(scene, "b");
     },
   );
@@ -115,6 +123,18 @@ function withDroppedSource(scene: DataScene): void {
   scene.resume();
 }
 
+/** As under a new name: neither the log nor the agents know the group. */
+function asNewGroup(scene: DataScene): void {
+  const { retired: _, ...state } = scene.state;
+  for (const host of scene.hosts.all) {
+    host.kill();
+    host.memory = {};
+  }
+  scene.world.outside.deleteName("shop");
+  scene.replaceCluster(state, () => scene.whole);
+  for (const host of scene.hosts.all) host.start();
+}
+
 for (const site of ["a", "b"])
   scenario(
     `without a source in the log, the status names site ${site}, which has the newest data`,
@@ -157,14 +177,28 @@ scenario("a group that the log has never known, as under a new name, is told whi
   const scene = removed(seed, LOSS);
   scene.at("a").checkpoint();
   scene.at("b").ailments.add("stalled");
-  const { retired: _, ...state } = scene.state;
-  for (const host of scene.hosts.all) {
-    host.kill();
-    host.memory = {};
-  }
-  scene.world.outside.deleteName("shop");
-  scene.replaceCluster(state, () => scene.whole);
-  for (const host of scene.hosts.all) host.start();
+  asNewGroup(scene);
   untilSaid(scene, /not_served: .*run `pointsman switchover shop --to a --despite-checks`/);
   keepsWritesAt(scene, "a");
+});
+
+scenario("of two equal databases without a ticket, none is called the newest or the primary", (seed) => {
+  const scene = removed(seed);
+  scene.at("b").log = [...scene.at("a").log];
+  asNewGroup(scene);
+  scene.at("a").start();
+  untilSaid(
+    scene,
+    /not_served: there is no primary database \(.*a and b have the same data, so name the site that served/,
+  );
+  scene.until("the outage is noted", () => scene.group()?.notServed !== undefined);
+  for (const { message } of scene.state.history) assert.doesNotMatch(message, /the primary database at/);
+  keepsWritesAt(scene, "b");
+});
+
+scenario("a running agent is not among the things to start before the sites are compared", (seed) => {
+  const scene = removed(seed);
+  scene.jobs("a").faults.set("start", "fails");
+  asNewGroup(scene);
+  untilSaid(scene, /not_served: .*start the database at a, so that/);
 });

@@ -8,7 +8,7 @@ import {
   isSourceUnwatched,
   mayBeWritable,
 } from "../model/data.js";
-import { type Branch, evaluateHistory, longest, newestOf, shortfall } from "../model/data-history.js";
+import { type Branch, behindAnother, evaluateHistory, longest, newestOf } from "../model/data-history.js";
 import { grantEpoch, runningPlan } from "../model/group.js";
 import { confirmedAt, type DataEvidence, heardAt } from "./data-evidence.js";
 
@@ -30,8 +30,9 @@ export function expectedOf(evidence: DataEvidence, isFit: (site: SiteId) => bool
     (heardAt(evidence, site)?.knownMs ?? sourceKnownMs) < 2 * leaseMs;
   const doubt = isInDoubt ? whyUnproven(evidence) : undefined;
   const isForced = runningPlan(state)?.acceptsLoss === true;
+  const later = others.map((site) => ({ site, branches: laterAt(evidence, site) }));
   const elsewhere = isInDoubt
-    ? longest(...others.map((site) => laterAt(evidence, site)))
+    ? longest(...later.map(({ branches }) => branches))
     : longest(...others.filter(mayTakeOver).map(received));
   // A server that its site has elected is compared only with `reached`.
   const required = isSourceUnwatched(state) ? [elsewhere] : [];
@@ -46,6 +47,7 @@ export function expectedOf(evidence: DataEvidence, isFit: (site: SiteId) => bool
     lossBytes: limits.lossBytes ?? 0,
     confirmed: isForced ? [] : others.map((site) => ({ site, position: leastAt(evidence, site) })),
     ...(doubt && { doubt }),
+    ...(isInDoubt && later.length > 0 && { later }),
     ...(others.some(isAwaited) && { isPending: true }),
     ...(state.reached?.abandons && { abandons: state.reached.abandons }),
   };
@@ -60,16 +62,10 @@ export function behindOf(evidence: DataEvidence): Behind | undefined {
   const { behind: claimed, facts } = (state.source && heardAt(evidence, state.source.site)?.claim) ?? {};
   const behind = claimed?.epoch === state.source?.epoch ? claimed : undefined;
   const history = facts?.role === "standby" ? facts.history : undefined;
-  if (!isSourceInDoubt(state) || history === undefined) return behind;
-  const [others, branches] = [otherSites(evidence), newestOf(history)];
-  const newer = others.find((site) => shortfall(history.branches, laterAt(evidence, site)) > 0);
-  if (newer !== undefined) return { branches, newer, why: `site ${newer} has writes that it lacks` };
-  return (
-    evaluateHistory(
-      history,
-      expectedOf(evidence, () => false),
-    ) ?? behind
-  );
+  if (!isSourceInDoubt(state)) return behind;
+  const expected = expectedOf(evidence, () => false);
+  if (history === undefined) return behind && (behindAnother(behind, expected.later) ?? behind);
+  return behindAnother(history, expected.later) ?? evaluateHistory(history, expected) ?? behind;
 }
 
 /** A silent site is no reason to stay down, unless the data may have moved there. */

@@ -28,26 +28,31 @@ export function unpromotedOf(evidence: DataEvidence): Unpromoted | undefined {
   const site =
     needed.find((one) => heardAt(evidence, one)?.claim.facts.role !== "empty") ?? state.ticket.site;
   if (site === null || !needed.every(isReadOnly)) return undefined;
-  return { site, why: `nothing has promoted it: ${remedyOf(evidence, site)}` };
+  return { site, why: `nothing has promoted one: ${remedyOf(evidence)}` };
 }
 
-function remedyOf(evidence: DataEvidence, preferred: SiteId): string {
+function remedyOf(evidence: DataEvidence): string {
   const { id } = evidence.group;
   const sites = [...evidence.sites.keys()];
   const factsAt = (site: SiteId) => heardAt(evidence, site)?.claim.facts;
   const choice = `name the site that has your data with ${forceCommand(id, "SITE")}`;
   const unknown = sites.find((site) => !isReporting(evidence, site) || !isKnown(evidence, site));
-  if (unknown !== undefined)
-    return `start the database and the agent at ${unknown}, so that the sites can be compared, or ${choice}`;
+  if (unknown !== undefined) {
+    const what = isReporting(evidence, unknown) ? "the database" : "the database and the agent";
+    return `start ${what} at ${unknown}, so that the sites can be compared, or ${choice}`;
+  }
   const hasAll = (site: SiteId): boolean => {
     const own = factsAt(site)?.history?.branches;
     return (
       own !== undefined && sites.every((other) => shortfall(own, newestOf(factsAt(other)?.history)) === 0)
     );
   };
-  const writable = sites.filter((site) => factsAt(site)?.role === "primary");
-  const newest = [...writable, preferred, ...sites].find(hasAll);
+  const complete = sites.filter(hasAll);
+  if (complete.length === 0) return `each site lacks writes that another has, so ${choice}`;
+  const newest =
+    complete.find((site) => factsAt(site)?.role === "primary") ??
+    complete.find((site) => site === evidence.state.ticket.site || complete.length === 1);
   return newest === undefined
-    ? `each site lacks writes that another has, so ${choice}`
+    ? `sites ${complete.join(" and ")} have the same data, so name the site that served last with ${forceCommand(id, "SITE")}`
     : `site ${newest} has the newest data, so run ${forceCommand(id, newest)}`;
 }

@@ -43,8 +43,9 @@ export interface NotServed {
 /** `ClientStatus.check` while the primary's database is the cause. */
 export const WRITES_CHECK = "database writes";
 
-/** Also stored in the history, so its wording is state. */
-export function unwritableText(site: SiteId, why: string): string {
+/** Also stored in the history, so its wording is state. `site` is null if the group has no source. */
+export function unwritableText(site: SiteId | null, why: string): string {
+  if (site === null) return `there is no primary database (${why})`;
   return `the primary database at ${site} takes no writes (${why})`;
 }
 

@@ -3,6 +3,7 @@
  *
  * A position alone cannot show that: a restored server may begin another branch, and pass the old position there.
  */
+import type { SiteId } from "../base/ids.js";
 import type { Behind } from "./data.js";
 import { formatBytes } from "./data-text.js";
 
@@ -72,13 +73,26 @@ export interface HistoryLimits {
   readonly elsewhere: readonly Branch[];
   /** Why no history can be shown to be the newest (`doubt` is the wire name). */
   readonly doubt?: string;
+  /** Whose writes are in `elsewhere`, while no failover would go there. It only names the site, and decides nothing. */
+  readonly later?: readonly SiteHistory[];
+}
+
+export interface SiteHistory {
+  readonly site: SiteId;
+  readonly branches: readonly Branch[];
 }
 
 /** Undefined: the source may resume with this history. */
 export function evaluateHistory(history: DataHistory, limits: HistoryLimits): Behind | undefined {
   const [branches, why] = [newestOf(history), whyBehind(history, limits)];
-  if (why !== null) return { branches, why };
+  if (why !== null) return behindAnother(history, limits.later) ?? { branches, why };
   return limits.doubt === undefined ? undefined : { branches, why: limits.doubt, isUnproven: true };
+}
+
+/** Undefined: none of these sites has writes that this history lacks. */
+export function behindAnother(history: DataHistory, later: readonly SiteHistory[] = []): Behind | undefined {
+  const newer = later.find(({ branches }) => shortfall(history.branches, branches) > 0)?.site;
+  return newer && { branches: newestOf(history), newer, why: `site ${newer} has writes that it lacks` };
 }
 
 function whyBehind(

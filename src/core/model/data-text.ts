@@ -76,7 +76,8 @@ export function describeBehind(
 ): string {
   const usual = isUnproven ? "Bring that database back" : "Fail over or put the newer data back";
   const keep = newer === undefined ? usual : `Keep them with ${forceCommand(group, newer)}`;
-  return `its database ${isUnproven ? "may have" : "has"} gone back in time, and stays read-only: ${why}. ${keep}, or serve this one as it is with \`pointsman rejoin ${group} --site ${site} --accept-restore\``;
+  const cause = newer === undefined ? `${isUnproven ? "may have" : "has"} gone back in time, and ` : "";
+  return `its database ${cause}stays read-only: ${why}. ${keep}, or serve this one as it is with \`pointsman rejoin ${group} --site ${site} --accept-restore\``;
 }
 
 export function describeImpostor({ site, address }: Impostor): string {

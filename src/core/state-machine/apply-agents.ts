@@ -1,6 +1,6 @@
 /** `agent_host`, `agent_faults` and `retire`, and what other commands do to their part of the state. */
 import { type Epoch, epoch } from "../base/ids.js";
-import { type AgentFault, isSameFault, removedHolders } from "../model/agent-faults.js";
+import { type AgentFault, isSameFault, NEW_ADDRESS_TEXT, removedHolders } from "../model/agent-faults.js";
 import type { CommandOf } from "../model/command.js";
 import { findGroup } from "../model/config.js";
 import { lookup } from "../model/group.js";
@@ -23,7 +23,7 @@ export function agentHost(state: State, command: CommandOf<"agent_host">): Chang
     ...kept,
     [agent, { host, copies, ...(machineIds && { machineIds }) }],
   ]);
-  const message = `agent ${agent} runs on a new machine (${machineIds?.join(", ")}), which ${by} has accepted`;
+  const message = `agent ${agent} runs on a new machine (${machineIds?.join(", ")}), which ${by} has accepted. ${NEW_ADDRESS_TEXT}`;
   const events = by === undefined ? [] : [auditEvent("note", null, message)];
   return { kind: "changed", state: { ...state, agentHosts }, events };
 }

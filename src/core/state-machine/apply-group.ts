@@ -141,7 +141,11 @@ export function clients(state: State, { nowMs }: Stamp, command: CommandOf<"clie
   if (isServed === (notServed === undefined)) return refused("that is noted already");
   const sinceMs = Math.max(0, nowMs - forMs);
   if (notServed === undefined) {
-    const why = database === undefined ? failureText(witnesses, text) : unwritableText(database, text);
+    const isSourceless = group.source === undefined && logVersionOf(state) >= REMOVED_GROUPS_VERSION;
+    const why =
+      database === undefined
+        ? failureText(witnesses, text)
+        : unwritableText(isSourceless ? null : database, text);
     const message = `${id} is NOT SERVED: ${why}`;
     return withGroup(
       state,

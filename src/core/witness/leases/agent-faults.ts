@@ -15,6 +15,7 @@ import {
   copyName,
   hostStatusOf,
   isSameFault,
+  NEW_ADDRESS_TEXT,
   straysOf,
 } from "../../model/agent-faults.js";
 import { findGroup, type GroupConfig } from "../../model/config.js";
@@ -240,7 +241,7 @@ export class AgentFaults {
     if (group === undefined) return null;
     const former = lookup(state.agentHosts ?? {}, agent)?.machineIds?.join(", ");
     const command = `pointsman rejoin ${group.id} --site ${siteInGroup(group, agent)} --accept-host ${address}`;
-    const message = `agent ${agent} reports from a new machine, at ${address}, which gets no lease because it has a database and may be a clone. If it is one, shut it down, and start the agent's own machine (${former}). If it replaces that machine for good, run \`${command}\``;
+    const message = `agent ${agent} reports from a new machine, at ${address}, which gets no lease because it has a database and may be a clone. If it is one, shut it down, and start the agent's own machine (${former}). If it replaces that machine for good, run \`${command}\`. ${NEW_ADDRESS_TEXT}`;
     return { agent, code: "agent_refused", message };
   }
 

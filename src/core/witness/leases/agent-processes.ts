@@ -205,8 +205,10 @@ export class AgentProcesses {
     const all = this.reporting(agent);
     const [named] = this.#counted(agent);
     const copy = all.find(({ report }) => hostStatusOf(state, report) === "copy");
+    const hasDatabase = copy?.report.groups.some(({ data }) => data !== undefined);
+    const consent = hasDatabase ? ", and then accept it if `pointsman status` asks for that" : "";
     if (copy !== undefined)
-      return `agent ${agent} runs on two machines: the one at ${copy.address} gets no lease, because the other ${named === undefined ? "had the name first, and is silent now" : `had the name first, at ${named.address}`}. Find out which is the clone, and shut it down or give it an agent of its own. To use the one at ${copy.address}, reboot it once the other is off`;
+      return `agent ${agent} runs on two machines: the one at ${copy.address} gets no lease, because the other ${named === undefined ? "had the name first, and is silent now" : `had the name first, at ${named.address}`}. Find out which is the clone, and shut it down or give it an agent of its own. To use the one at ${copy.address}, reboot it once the other is off${consent}`;
     const counted = this.#counted(agent);
     const pair = counted.filter((one) => counted.some((other) => this.#areSideBySide(one, other)));
     const hosts = new Set(pair.flatMap(({ report }) => report.host ?? []));

@@ -13,6 +13,9 @@ export function validateAcceptHost(
   newcomers: Newcomers | undefined,
   { site, acceptHost, acceptRestore, discard, by }: Extract<WriteRequest, { kind: "rejoin" }>,
 ): AgentCommand | Refusal {
+  const sites = group.sites.map((one) => one.site);
+  if (!sites.includes(site))
+    return refuse("unknown_site", `group ${group.id} has no site ${site}; there are: ${sites.join(", ")}`);
   if (acceptRestore === true || discard === true)
     return no("--accept-host cannot be combined with --accept-restore or --discard: give it first");
   const waiting = agentsAt(group, site).flatMap((agent) => newcomers?.unconfirmed(agent) ?? []);

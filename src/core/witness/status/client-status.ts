@@ -172,11 +172,12 @@ export class ClientStatuses {
     const outage = this.#writeOutages.all.get(id);
     if (outage === undefined) return checked;
     const { passing = [], failing = [], measured } = checked ?? {};
+    const isSourceless = lookup(this.#context.state.groups, id)?.source === undefined;
     return {
       state: "not_served",
       forMs: Math.round(this.#context.monoMs - outage.sinceMonoMs),
       check: WRITES_CHECK,
-      message: unwritableText(outage.database, outage.text),
+      message: unwritableText(isSourceless ? null : outage.database, outage.text),
       passing,
       failing,
       isLocal: this.#silentMs >= ALONE_MS,

@@ -13,7 +13,12 @@ import {
   type SourceReading,
   type SyncRequest,
 } from "../../../core/model/data.js";
-import { BRANCHES_MAX, type Branch, type DataHistory } from "../../../core/model/data-history.js";
+import {
+  BRANCHES_MAX,
+  type Branch,
+  type DataHistory,
+  type SiteHistory,
+} from "../../../core/model/data-history.js";
 import type { StepOutcome } from "../../../core/model/state.js";
 import { FAILSAFE_MEMBERS_MAX } from "../../../io/limits/peers.js";
 import {
@@ -125,6 +130,7 @@ export const dataReply: MessageCodec<DataReply> = message<DataReply>({
       lossBytes: count,
       elsewhere: branches,
       doubt: optional(text),
+      later: missingIfEmpty(list(message<SiteHistory>({ site, branches }), FAILSAFE_MEMBERS_MAX)),
       confirmed: followers,
       isPending: optional(flag),
       abandons: missingIfEmpty(branches),
