@@ -28,10 +28,10 @@ function refusalOf(scene: DataScene, request: Parameters<DataScene["ask"]>[0]) {
   return answer.kind === "refused" ? answer.message : assert.fail(`it was ${answer.kind}`);
 }
 
-function staysReadOnly(scene: DataScene) {
+function staysReadOnly(scene: DataScene, why = /gone back in time.*--accept-restore/) {
   scene.world.run(8000);
   assert.notEqual(scene.at("a").state, "primary");
-  assert.match(reportOf(scene).standing.message, /gone back in time.*--accept-restore/);
+  assert.match(reportOf(scene).standing.message, why);
 }
 
 /** No process remembers anything, and the standby stays away. */
@@ -389,7 +389,7 @@ scenario("C8: a resume that overtakes the agents' reports promotes no former pri
     scene.world.run(8000);
     assert.equal(scene.at("a").state, "standby");
   }
-  staysReadOnly(scene);
+  staysReadOnly(scene, /site b has writes that it lacks.*--to b --despite-checks.*--accept-restore/);
 });
 
 scenario("C8: a takeover does not promote a restored primary", (seed) => {
@@ -404,7 +404,7 @@ scenario("C8: a takeover does not promote a restored primary", (seed) => {
   takeOver(world, world.process("w-a"), { to: "a", despiteChecks: true });
   world.run(8000);
   assert.equal(scene.at("a").state, "standby");
-  assert.match(reportOf(scene).data?.sites[0]?.unfit ?? "", /gone back in time/);
+  assert.match(reportOf(scene).data?.sites[0]?.unfit ?? "", /site b has writes that it lacks/);
   scene.insist(ACCEPT);
   scene.insist(RESUME);
   scene.writesAt("a");

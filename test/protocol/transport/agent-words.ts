@@ -80,6 +80,8 @@ const dataClaim = fc.record(
   { requiredKeys: ["facts"] },
 );
 
+const branches = fc.array(fc.record({ id: text, length: count }), { maxLength: 2 });
+
 const dataReply = fc.record(
   {
     isSynchronous: flag,
@@ -87,6 +89,13 @@ const dataReply = fc.record(
     isOnHold: flag,
     source: fc.record({ site, epoch: at, synced: sites, token: count }),
     reading,
+    expected: fc.record({
+      reached: branches,
+      lossBytes: count,
+      elsewhere: branches,
+      confirmed: followers,
+      later: fc.tuple(fc.record({ site, branches })),
+    }),
     rejoin: fc.record(
       { site, index: count.map(logIndex), discard: text },
       { requiredKeys: ["site", "index"] },
