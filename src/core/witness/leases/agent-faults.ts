@@ -119,16 +119,15 @@ export class AgentFaults {
     state: GroupState,
     twice: ReadonlyMap<string, string | null>,
   ): readonly AgentFault[] {
-    const { agent, left } = process.report;
+    const { report } = process;
+    const { agent, left } = report;
     // Nothing fails over any more, so only a fault that holds up the leave matters.
     if (state.leave !== undefined)
       return left?.some((one) => one.group === group.id)
         ? []
-        : [
-            this.#asAhead(process.report, group, state),
-            this.#asUnconfirmed(process),
-            asGated(process.report, state),
-          ].filter((one) => one !== null);
+        : [this.#asAhead(report, group, state), this.#asUnconfirmed(process), asGated(report, state)].filter(
+            (one) => one !== null,
+          );
     const message = twice.get(agent) ?? null;
     const stray = this.#asStray(process, state);
     const isStray = stray !== null || straysOf(state).some((one) => one.agent === agent);
