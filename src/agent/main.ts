@@ -247,6 +247,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
   const left = [...leftGroups(config)].map(([group, { role, isDone }]) => ({ group, role, isDone }));
   const departures = new Departures(config, host, databases, log);
   let lastReport: AgentReport | undefined;
+  let durable = epochs.memory;
   const ending = new AbortController();
   let end: (code: number) => void = () => undefined;
   const ended = new Promise<number>((resolve) => {
@@ -258,9 +259,11 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     services: host.services,
     databases,
     hostFaults: () => host.faults(),
+    shutPorts: () => departures.checkPorts(),
     onChecked: (group, faults) => runtime.post({ kind: "checked", group, faults }),
     log,
   });
+  host.onGateLost = () => preflight.onFirewallChanged();
   let saving = Promise.resolve();
   const onFailed = (thrown: unknown): void =>
     log.warn(
@@ -315,7 +318,10 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
     host,
     databases,
     departures,
-    persist: (memory) => epochs.file.write(memory),
+    persist: async (memory) => {
+      await epochs.file.write(memory);
+      durable = memory;
+    },
     onDiskFailed: (thrown) =>
       log.error(
         { code: codeOf(thrown) ?? "internal" },
@@ -328,7 +334,7 @@ function run(config: AgentConfig, log: Log, parts: Parts): RunningAgent {
         ...claim,
         trouble: claim.trouble ?? troubles.get(claim.group) ?? null,
       }));
-      departures.reclaimPorts(report);
+      departures.reclaimPorts(report, durable);
       transport.send({
         ...departures.withRemarks(report),
         groups: withHost,

@@ -42,6 +42,10 @@ export const HOST_CODES = {
     "the gate works, but this kernel lacks a feature that it uses",
     "the message says what may happen; a newer kernel prevents it",
   ],
+  hands_port_shut: [
+    "an earlier `pointsman leave` keeps a port shut to clients, and a program listens there",
+    "if the program serves a group of this host, open the port with the command in the message; otherwise stop the program",
+  ],
   hands_address_failed: [
     "an address could not be added to its interface, or removed from it",
     "check that the interface exists and is up",

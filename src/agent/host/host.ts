@@ -25,6 +25,8 @@ const FEED_MS = 1000;
 export class LinuxHost implements Host {
   /** By group, for those that have any. */
   readonly services: Map<string, HostedServices>;
+  /** Somebody else has replaced the rules, as a reload of the firewall does. */
+  onGateLost: () => void = () => undefined;
   readonly #config: HostConfig;
   readonly #onProblem: OnProblem;
   readonly #gate: Gate;
@@ -43,7 +45,10 @@ export class LinuxHost implements Host {
       cluster,
       agent,
       groups,
-      onLost: (error) => onProblem(null, error),
+      onLost: (error) => {
+        onProblem(null, error);
+        this.onGateLost();
+      },
       clear: (addresses) =>
         removeLeftovers(addresses).catch((error: HostError) => {
           // Without `ip` no agent has added an address.

@@ -52,6 +52,8 @@ export interface PreflightOptions extends Omit<HostConfig, "watchdog"> {
   readonly databases?: ReadonlyMap<string, CheckedDatabase>;
   /** What the running host has found itself; it concerns all groups. */
   readonly hostFaults: () => readonly HostFault[];
+  /** Checks the ports that an earlier leave keeps shut. */
+  readonly shutPorts?: Check["run"];
   /** The faults of a group have changed; those that block come first. Before the first call it has none. */
   readonly onChecked: (group: string, faults: readonly HostFault[]) => void;
   readonly log: Readonly<Record<"warn" | "info", (fields: Record<string, unknown>, message: string) => void>>;
@@ -79,6 +81,7 @@ export class HostPreflight {
   readonly #addresses: Queue;
   readonly #rehearsals: Queue;
   readonly #databases: Queue;
+  readonly #shutPorts: Queue;
   readonly #stopping = new AbortController();
   /** The faults of each check or watch that found any. */
   readonly #found = new Map<Source, readonly GroupFault[]>();
@@ -93,7 +96,7 @@ export class HostPreflight {
 
   constructor(options: PreflightOptions) {
     this.#options = options;
-    const { groups, dataDir } = options;
+    const { groups, dataDir, shutPorts } = options;
     const queue = (checks: readonly Check[], perRound: number, everyMs: number): Queue => {
       return { checks, perRound, everyMs, next: 0, dueAt: 0, running: null };
     };
@@ -104,6 +107,9 @@ export class HostPreflight {
       SLOW_MS,
     );
     this.#databases = queue(databaseChecks(groups, this.#holders, options.databases), QUICK_CHECKS, SLOW_MS);
+    const shutChecks =
+      shutPorts && groups.length > 0 ? [{ what: "the shut ports", groups, run: shutPorts }] : [];
+    this.#shutPorts = queue(shutChecks, 1, SLOW_MS);
     this.#queues = [
       queue(hostChecks(groups, dataDir), QUICK_CHECKS, 0),
       queue(hookChecks(groups), QUICK_CHECKS, 0),
@@ -113,6 +119,7 @@ export class HostPreflight {
       queue(serviceChecks(groups, options.services), QUICK_CHECKS, SLOW_MS),
       this.#databases,
       this.#rehearsals,
+      this.#shutPorts,
       this.#addresses,
     ];
   }
@@ -143,6 +150,11 @@ export class HostPreflight {
   /** What a database lacks depends on its role. */
   onDatabaseChanged(): void {
     this.#databases.dueAt = Math.min(this.#databases.dueAt, performance.now() + SWITCH_MS);
+  }
+
+  /** The new rules may shut ports. */
+  onFirewallChanged(): void {
+    this.#shutPorts.dueAt = 0;
   }
 
   /** A watch that cannot tell is a warning: the end of its process would go unnoticed. */

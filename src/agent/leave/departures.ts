@@ -7,18 +7,31 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../config/agent-file.js";
+import { mayStartBypassed } from "../../core/agent/bypass.js";
+import type { Memory } from "../../core/agent/contract.js";
 import type { AgentReport } from "../../core/model/agent.js";
+import { lookup } from "../../core/model/group.js";
 import { withDeadline } from "../../io/deadline.js";
 import type { Log } from "../../io/log/log.js";
 import { messageOf } from "../../runtime/failure.js";
 import type { HostedDatabase } from "../databases.js";
 import { tryDisk } from "../handover-file.js";
 import type { LinuxHost } from "../host/host.js";
+import type { GroupFault } from "../host/preflight-checks.js";
 import { mustSucceed } from "../host/systemctl.js";
 import { asRoot, isAgentUnit } from "./as-root.js";
 import { type Departure, groupsOf, joinPlans, type LeavePlan, type Leaving } from "./contract.js";
 import { forgetFound, leftGroups, recordLeft, withoutLeft } from "./record.js";
-import { findShutPorts, type PortRanges, portsText, withoutPorts } from "./shut-ports.js";
+import { mayUseAnyPort, shutPortFaults } from "./shut-faults.js";
+import {
+  findShutPorts,
+  isStray,
+  loadedShutPorts,
+  notTakenBy,
+  type PortRanges,
+  portsText,
+  withoutPorts,
+} from "./shut-ports.js";
 
 /** Unit: ms. */
 const RECORD_MS = 300;
@@ -36,6 +49,8 @@ export class Departures {
   readonly #remarks = new Map<string, string>();
   /** By group: its ports that an earlier departure still keeps shut. */
   readonly #stillShut = new Map<string, PortRanges>();
+  /** The groups that have tried to take their ports over. */
+  readonly #tried = new Set<string>();
   #isReclaiming = false;
 
   /** Resumes a primary's interrupted departure, so call it before the core's first effect. */
@@ -49,9 +64,12 @@ export class Departures {
     this.#host = host;
     this.#databases = databases;
     this.#log = log;
-    const shut = findShutPorts(config).flatMap(({ fence }) => fence.ports);
-    for (const { group, ports } of config.groups) {
-      const own = withoutPorts(shut, withoutPorts(shut, ports?.ports ?? []));
+    const shut = findShutPorts(config);
+    for (const taker of config.groups) {
+      const { group } = taker;
+      const own = shut.flatMap(({ name, fence: { ports } }) =>
+        withoutPorts(ports, notTakenBy(config, taker, name, ports)),
+      );
       if (own.length === 0 || leftGroups(config).has(group)) continue;
       this.#stillShut.set(group, own);
       log.info(
@@ -120,23 +138,49 @@ export class Departures {
   /**
    * Takes over the ports that an earlier departure kept shut, or this site could never serve on them. That waits for a
    * report which shows that their gate is in effect for good, because an observed group's gate lets everything pass.
+   * `durable`: the core's memory, as it is on the disk.
    */
-  reclaimPorts({ groups, left = [] }: Pick<AgentReport, "groups" | "left">): void {
+  reclaimPorts({ groups, left = [] }: Pick<AgentReport, "groups" | "left">, durable: Memory): void {
     if (this.#stillShut.size === 0 || this.#isReclaiming) return;
-    const isGated = ({ group, seen, ungated }: (typeof groups)[number]): boolean =>
-      seen > 0 && ungated !== true && !left.some((one) => one.group === group);
+    const isGated = ({ group, ungated }: (typeof groups)[number]): boolean =>
+      !mayStartBypassed(lookup(durable, group)) &&
+      ungated !== true &&
+      !left.some((one) => one.group === group);
     const group = groups.find((one) => this.#stillShut.has(one.group) && isGated(one))?.group;
-    if (group === undefined) return;
+    const taker = this.#config.groups.find((one) => one.group === group);
+    if (group === undefined || taker === undefined) return;
     const ports = this.#stillShut.get(group) ?? [];
     this.#isReclaiming = true;
     void this.#attempt(`${group}: an earlier leave still keeps ${portsText(ports)} shut`, async () => {
-      await asRoot("reclaim", { config: this.#config, ports });
+      await asRoot("reclaim", { config: withoutLeft(this.#config), taker });
       this.#stillShut.delete(group);
       this.#log.info({ group }, `${group}: from now on, only the gate decides about ${portsText(ports)}`);
     }).then(async (failure) => {
+      this.#tried.add(group);
       if (failure !== null) await sleep(RECLAIM_MS, null, { ref: false });
       this.#isReclaiming = false;
     });
+  }
+
+  /** A preflight check of the shut ports. First it removes those that a saved firewall has brought back. */
+  async checkPorts(): Promise<GroupFault[]> {
+    const config = withoutLeft(this.#config);
+    const takers = config.groups.filter(({ group }) => this.#stillShut.has(group) && !this.#tried.has(group));
+    let loaded = await loadedShutPorts(config);
+    if (loaded.some((one) => isStray(config, one))) {
+      const what = "the firewall has brought back rules of an earlier leave";
+      const failure = await this.#attempt(what, async () => void (await asRoot("sweep", { config })));
+      const before = loaded;
+      loaded = await loadedShutPorts(config);
+      if (failure === null && loaded.length < before.length)
+        this.#log.warn(
+          {},
+          `${what}, which are removed again: delete the tables pointsman.shut.* from its saved rules`,
+        );
+    }
+    return shutPortFaults(config, loaded, takers).flatMap((fault) =>
+      config.groups.map((one) => ({ ...fault, group: one.group, blocks: mayUseAnyPort(one) })),
+    );
   }
 
   async #release(leaving: Leaving): Promise<void> {

@@ -38,7 +38,7 @@ export async function findListeners(): Promise<Listener[]> {
 }
 
 /** By what a link in /proc/PID/fd says. */
-function listeningSockets(): Map<string, Pick<Listener, "protocol" | "port">> {
+export function listeningSockets(): Map<string, Pick<Listener, "protocol" | "port">> {
   const sockets = new Map<string, Pick<Listener, "protocol" | "port">>();
   for (const protocol of ["tcp", "udp"] as const) {
     const ipv6 = attempt(() => readFileSync(`/proc/net/${protocol}6`, "utf8"), "");

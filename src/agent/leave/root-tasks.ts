@@ -12,7 +12,7 @@ import { leftGroups, withoutLeft } from "./record.js";
 import { describeRetirement, retire } from "./retire.js";
 import { describeServices, releaseServices } from "./services.js";
 import { describeSetAside } from "./set-aside.js";
-import { findShutPorts, keepShut, type PortRanges, withoutPorts } from "./shut-ports.js";
+import { findShutPorts, keepShut, notTakenBy, removeStrayTables } from "./shut-ports.js";
 
 /** A remark travels in every report, so it names only this many places. */
 const REMARK_PATHS_MAX = 3;
@@ -77,16 +77,24 @@ async function release(leaving: Leaving): Promise<string[]> {
   return [...shut, ...setAside];
 }
 
-/** Leaves `ports` to the agent's gate, if an earlier departure has kept them shut. */
+/** Leaves to the gate of `taker` what an earlier departure has kept shut. */
 async function reclaim({
   config,
-  ports,
+  taker,
 }: {
   readonly config: AgentConfig;
-  readonly ports: PortRanges;
+  readonly taker: GroupResources;
 }): Promise<null> {
-  for (const shut of findShutPorts(config))
-    await keepShut({ ...shut, fence: { ...shut.fence, ports: withoutPorts(shut.fence.ports, ports) } });
+  for (const shut of findShutPorts(config)) {
+    const ports = notTakenBy(config, taker, shut.name, shut.fence.ports);
+    await keepShut({ ...shut, fence: { ...shut.fence, ports } });
+  }
+  return null;
+}
+
+/** A task, so that it waits for a release that is shutting ports. */
+async function sweep({ config }: { readonly config: AgentConfig }): Promise<null> {
+  await removeStrayTables(config);
   return null;
 }
 
@@ -112,4 +120,5 @@ export const ROOT_TASKS: {
   readonly release: typeof release;
   readonly finish: typeof finish;
   readonly reclaim: typeof reclaim;
-} = { describe, release, finish, reclaim };
+  readonly sweep: typeof sweep;
+} = { describe, release, finish, reclaim, sweep };

@@ -6,9 +6,9 @@
  * Either file begins with the ports, so that an agent which fences them again can take them over.
  */
 import { chmodSync, existsSync, readFileSync, rmSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, extname, join } from "node:path";
 import type { AgentConfig } from "../../config/agent-file.js";
-import type { PortFence } from "../../config/host-config.js";
+import type { GroupResources, PortFence } from "../../config/host-config.js";
 import { shortened } from "../../core/base/shortened.js";
 import { replaceFile } from "../../io/files.js";
 import { findPaths } from "../../io/wildcards.js";
@@ -23,6 +23,7 @@ export type PortRanges = PortFence["ports"];
 type Owner = Pick<AgentConfig, "cluster" | "dataDir">;
 
 const PREFIX = "pointsman-shut-";
+const TABLE_PREFIX = "pointsman.shut.";
 const HEADING = "# Shut: ";
 const NAMED_MAX = 8;
 
@@ -31,6 +32,17 @@ export interface ShutPorts {
   readonly name: string;
   readonly file: string;
   readonly fence: PortFence;
+}
+
+/** A table of shut ports, as the kernel has it. */
+export interface LoadedPorts {
+  /** CLUSTER.GROUP */
+  readonly name: string;
+  readonly ports: PortRanges;
+  /** False: it has neither an enabled unit nor a file here, as when a saved firewall has brought it back. */
+  readonly isKept: boolean;
+  /** The command that opens the ports. */
+  readonly opening: string;
 }
 
 /** The ports of `all` that are not among `others`. */
@@ -67,25 +79,34 @@ export function shutPortsOf({ cluster, dataDir }: Owner, group: string, fence: P
 /** Why the ports stay shut, and the command that opens them. */
 export function describeShut(shut: ShutPorts): string {
   const { name, file, fence } = shut;
-  const open = isUnit(shut)
-    ? `\`systemctl disable --now ${basename(file, ".service")}\``
-    : `\`rm ${file}; nft delete table inet ${tableOf(name)}\`. Until then, \`nft -f\` must load that file at each boot, as \`pointsman agent fence --lay\` does`;
+  const atBoot =
+    ". Until then, `nft -f` must load that file at each boot, as `pointsman agent fence --lay` does";
+  const open = `\`${openingOf(name, file)}\`${isUnit(shut) ? "" : atBoot}`;
   return `${portsText(fence.ports)} stays shut, because no program was found listening there. Once nothing can start behind it, open it on that host with ${open}`;
 }
 
+/**
+ * What stays of the shut `ports` of `name` once the gate of `taker` is in effect. A group takes the ports that it
+ * fences. One that is back also takes what it left, since the operator has chosen its new fence, except another group's
+ * ports.
+ */
+export function notTakenBy(
+  { cluster, groups }: Pick<AgentConfig, "cluster" | "groups">,
+  taker: GroupResources,
+  name: string,
+  ports: PortRanges,
+): PortRanges {
+  const rest = withoutPorts(ports, taker.ports?.ports ?? []);
+  if (name !== `${cluster}.${taker.group}`) return rest;
+  const fenced = groups.flatMap((one) => one.ports?.ports ?? []);
+  return withoutPorts(rest, withoutPorts(rest, fenced));
+}
+
 /** Those that no operator has opened, of any cluster. */
-export function findShutPorts({ dataDir }: Pick<Owner, "dataDir">): ShutPorts[] {
-  const units = findPaths(join(UNITS, "multi-user.target.wants"), `${PREFIX}*.service`);
-  const files = [
-    ...units.map((link) => join(UNITS, basename(link))),
-    ...findPaths(dataDir, `${PREFIX}*.nft`),
-  ];
-  return files.flatMap((file) => {
+export function findShutPorts(owner: Pick<Owner, "dataDir">): ShutPorts[] {
+  return [...keptFiles(owner)].flatMap(([file, name]) => {
     try {
       const [heading = ""] = readFileSync(file, "utf8").split("\n");
-      const name = basename(file)
-        .slice(PREFIX.length)
-        .replace(/\.\w+$/, "");
       const fence: PortFence = JSON.parse(heading.slice(HEADING.length));
       return Array.isArray(fence.ports) ? { name, file, fence } : [];
     } catch {
@@ -93,6 +114,36 @@ export function findShutPorts({ dataDir }: Pick<Owner, "dataDir">): ShutPorts[] 
       return [];
     }
   });
+}
+
+/** Those in the kernel, of any cluster. Rejects with `hands_no_nft`. */
+export async function loadedShutPorts(owner: Pick<Owner, "dataDir">): Promise<LoadedPorts[]> {
+  const shell = new NftShell();
+  try {
+    const tables = await askNft(shell, "list tables");
+    if (tables.includes("Error")) throw refusedHost(tables);
+    const loaded: LoadedPorts[] = [];
+    for (const [, table = ""] of tables.matchAll(/^table inet ([\w.-]+)$/gm)) {
+      if (!table.startsWith(TABLE_PREFIX)) continue;
+      const name = table.slice(TABLE_PREFIX.length);
+      const ports = portsIn(await askNft(shell, `list chain inet ${table} arrive`));
+      const file = [...keptFiles(owner)].find(([, its]) => its === name)?.[0];
+      loaded.push({ name, ports, isKept: file !== undefined, opening: openingOf(name, file) });
+    }
+    return loaded;
+  } finally {
+    shell.close();
+  }
+}
+
+/** Whether nothing keeps the table any more. Another cluster's may have a file that only its own agent knows of. */
+export function isStray({ cluster }: Pick<Owner, "cluster">, { name, isKept }: LoadedPorts): boolean {
+  return !isKept && name.startsWith(`${cluster}.`);
+}
+
+/** Must not run beside `keepShut`, which loads a table before it writes the file. */
+export async function removeStrayTables(owner: Owner): Promise<void> {
+  for (const one of await loadedShutPorts(owner)) if (isStray(owner, one)) await load(removal(one.name));
 }
 
 /** Shuts exactly these ports, now and at each boot. Without any, nothing is left. Rejects unless the kernel has it. */
@@ -127,13 +178,41 @@ export async function restoreShutPorts(owner: Pick<Owner, "dataDir">): Promise<v
   for (const shut of findShutPorts(owner)) if (!isUnit(shut)) await load(await rulesOf(shut));
 }
 
-function isUnit({ file }: ShutPorts): boolean {
+/** The enabled units and the files, each with its CLUSTER.GROUP. */
+function keptFiles({ dataDir }: Pick<Owner, "dataDir">): Map<string, string> {
+  const units = findPaths(join(UNITS, "multi-user.target.wants"), `${PREFIX}*.service`);
+  const files = [
+    ...units.map((link) => join(UNITS, basename(link))),
+    ...findPaths(dataDir, `${PREFIX}*.nft`),
+  ];
+  return new Map(files.map((file) => [file, basename(file, extname(file)).slice(PREFIX.length)]));
+}
+
+function openingOf(name: string, file: string | undefined): string {
+  const deletion = `nft delete table inet ${tableOf(name)}`;
+  if (file === undefined) return deletion;
+  return isUnit({ file })
+    ? `systemctl disable --now ${basename(file, ".service")}`
+    : `rm ${file}; ${deletion}`;
+}
+
+function portsIn(listing: string): PortRanges {
+  return [...listing.matchAll(/(tcp|udp) dport (\{[^}]*\}|\S+)/g)].flatMap(([, protocol, set = ""]) =>
+    [...set.matchAll(/(\d+)(?:-(\d+))?/g)].map(([, from, to = from]) => ({
+      protocol: protocol === "udp" ? "udp" : "tcp",
+      from: Number(from),
+      to: Number(to),
+    })),
+  );
+}
+
+function isUnit({ file }: Pick<ShutPorts, "file">): boolean {
   return dirname(file) === UNITS;
 }
 
 /** No agent's table can have this name, so neither the manual's commands nor the package take it for a gate. */
 function tableOf(name: string): string {
-  return `pointsman.shut.${name}`;
+  return `${TABLE_PREFIX}${name}`;
 }
 
 function removal(name: string): string {

@@ -31,6 +31,8 @@ import { hasNeighbours } from "../../agent/host/interface.js";
 import { isNear } from "../../agent/host/neighbours.js";
 import { NftShell } from "../../agent/host/nft-shell.js";
 import type { Tool } from "../../agent/host/tools.js";
+import { shutPortFaults } from "../../agent/leave/shut-faults.js";
+import { loadedShutPorts } from "../../agent/leave/shut-ports.js";
 import type { AgentConfig } from "../../config/agent-file.js";
 import { type GroupResources, ownAddresses, type VirtualAddress } from "../../config/host-config.js";
 import { LEASE_DEFAULTS } from "../../core/model/lease.js";
@@ -52,7 +54,7 @@ export async function checkHost(config: AgentConfig): Promise<HostFinding[]> {
     Object.values(group.hooks).flatMap((hook) => hook?.command[0] ?? []),
   );
   const findings = await Promise.all([
-    ...(groups.length === 0 ? [] : [checkGate(groups), checkClock()]),
+    ...(groups.length === 0 ? [] : [checkGate(groups), checkClock(), checkShutPorts(config)]),
     checkAddresses(groups.flatMap(ownAddresses)),
     checkDirectory(dataDir),
     checkLeftovers(),
@@ -64,6 +66,12 @@ export async function checkHost(config: AgentConfig): Promise<HostFinding[]> {
     watchdog === null ? [] : checkWatchdog(watchdog),
   ]);
   return findings.flat();
+}
+
+async function checkShutPorts(config: AgentConfig): Promise<HostFinding[]> {
+  // `checkGate` reports an `nft` that cannot be used.
+  const loaded = await loadedShutPorts(config).catch(() => []);
+  return shutPortFaults(config, loaded, config.groups).map((fault) => findingOf("shut ports", fault));
 }
 
 async function checkClock(): Promise<HostFinding> {

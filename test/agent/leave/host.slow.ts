@@ -6,6 +6,7 @@ import { join, relative } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import type { GroupFault } from "../../../src/agent/host/preflight-checks.js";
 import type { Departure, LeavePlan, LeaveRole } from "../../../src/agent/leave/contract.js";
 import { Host } from "../../e2e/harness/tickets/host.js";
 import { INSTALLED, Systemd, skipWithoutSystemd } from "../../e2e/harness/tickets/systemd.js";
@@ -278,21 +279,65 @@ onHost(
   },
 );
 
-onHost("a group that is added again takes its shut port over, once its gate is in effect", async (host) => {
+/** The standby leaves shop with port 8083 shut, and then its agent starts again as the primary of `group`. */
+async function comeBack(host: Machine, group: string, entry: string): Promise<void> {
   await host.start(WITH_LATE, "");
   await host.leave(as("standby", "shop"));
   await until("the agent has stopped", () => !host.hasProcesses("pointsman-agent.service"));
   await startLate(host);
   await host.run("rm /var/lib/pointsman-agent/left-shop");
-  await host.start("  web:\n    ports: { tcp: [8083] }\n", "web");
-  const report = (claim: object): Promise<unknown> =>
-    host.call("reclaimPorts", { groups: [{ group: "web", ...claim }] });
-  await report({ seen: 0 });
-  await report({ seen: 1, ungated: true });
+  writeFileSync(host.outside(FILE), `${HEAD}groups:\n  ${group}:\n    ${entry}\n`);
+  await host.run(`echo ${group} > /run/primary; pointsman agent units; systemctl start pointsman-agent`);
+  await host.listens();
+}
+
+function report(host: Machine, group: string, memory: object, claim: object = {}): Promise<unknown> {
+  return host.call("reclaimPorts", { groups: [{ group, ...memory, ...claim }] }, { [group]: memory });
+}
+
+const BY_ADDRESS = `addresses: [{ address: ${VIP}/24, interface: vip0 }]`;
+
+onHost("a group that is added again takes its shut port over, once its gate is in effect", async (host) => {
+  await comeBack(host, "web", "ports: { tcp: [8083] }");
+  await report(host, "web", { seen: 0 });
+  await report(host, "web", { seen: 1 }, { ungated: true });
   assert.equal((await host.failures(8083)) + (await host.failures(8083)) + (await host.failures(8083)), 3);
-  await report({ seen: 1 });
+  // A standby that has only heard of the first primary.
+  await report(host, "web", { seen: 0, ungated: false });
   await until("the primary serves", async () => (await host.failures(8083)) === 0);
   await until("nothing is left", () => host.run("! find /etc/systemd | grep pointsman-shut"));
+});
+
+onHost("a group that is back without ports loses its shut port, also from a saved firewall", async (host) => {
+  await comeBack(host, "shop", BY_ADDRESS);
+  await host.run("nft list table inet pointsman.shut.my-shop.shop > /run/saved.nft");
+  assert.equal(await host.failures(8083), 1);
+  await report(host, "shop", { seen: 1 });
+  await until("the port is open", async () => (await host.failures(8083)) === 0);
+  await until("nothing is left", () => host.run("! find /etc/systemd | grep pointsman-shut"));
+
+  await host.run("nft -f /run/saved.nft");
+  assert.equal(await host.failures(8083), 1);
+  assert.deepEqual(await host.call("checkPorts"), []);
+  assert.equal(await host.failures(8083), 0);
+
+  await host.run("sed s/my-shop/other/ /run/saved.nft | nft -f -");
+  const [fault] = await host.call<GroupFault[]>("checkPorts");
+  await host.run(/`(.*)`/.exec(fault?.message ?? "")?.[1] ?? assert.fail("another cluster's is not named"));
+  assert.equal(await host.failures(8083), 0);
+});
+
+onHost("a shut port that no group takes over is a fault while a program listens there", async (host) => {
+  await comeBack(host, "web", BY_ADDRESS);
+  const named = new RegExp(`port 8083 is shut.*\`${OPEN}\``);
+  assert.match(await host.run("pointsman agent check || :"), named);
+  await report(host, "web", { seen: 1 });
+  const [fault] = await host.call<GroupFault[]>("checkPorts");
+  assert.deepEqual([fault?.group, fault?.code, fault?.blocks], ["web", "hands_port_shut", true]);
+  assert.match(fault?.message ?? "", named);
+  assert.equal(await host.failures(8083), 1);
+  await host.run("systemctl stop late");
+  assert.deepEqual(await host.call("checkPorts"), []);
 });
 
 onHost("a primary that loses power in the middle serves again without a lease", async (host) => {
