@@ -171,6 +171,9 @@ export class Machines {
   #retire(dice: Dice, host: Host): void {
     const how = dice.pick(["off", "off", "stopped", "forgotten"]);
     if (how === "off") host.scrap();
+    // As the manual says: nothing else stops the service of a host whose gate never took effect.
+    for (const [group, manager] of host.services)
+      if (host.gates.get(group)?.isBypassed) manager.stop(() => undefined);
     if (how !== "stopped") return;
     host.stop();
     host.isKeptOff = true;
