@@ -1,5 +1,6 @@
 /** What blocks a switch whatever its target: the hold-down, the budget, and agents that have never run. */
-import { isUngated } from "../model/lease.js";
+import { targetKey } from "../model/config.js";
+import { agentTarget, isUngated } from "../model/lease.js";
 import type { PolicyInput } from "./candidates.js";
 import { duration, names } from "./evidence-text.js";
 
@@ -36,10 +37,19 @@ export function describeBudget(input: PolicyInput): string {
 }
 
 /** What must happen before the ticket can leave a site that served before it had agents; null if nothing. */
-export function whyUngated({ group, state: { ticket } }: PolicyInput): string | null {
+export function whyUngated({ group, state: { ticket }, verdicts }: PolicyInput): string | null {
   if (!isUngated(group, ticket) || ticket.site === null) return null;
-  const agents = names(ticket.ungated?.agents ?? []);
-  if (ticket.unpromoted === true)
-    return `site ${ticket.site} cannot be stopped from serving before its first \`promote\` has succeeded: repair its hook, or start its agents (${agents}), or take them out of the configuration if they are gone. Then resume`;
+  const { site, ungated } = ticket;
+  if (ticket.unpromoted === true) {
+    const targets = verdicts.find((one) => one.site === site)?.targets ?? [];
+    const isUp = (agent: string): boolean =>
+      targets.some(
+        ({ target, verdict }) => target === targetKey(group.id, site, agentTarget(agent)) && verdict === "up",
+      );
+    const missing = ungated?.agents.filter((agent) => !isUp(agent)) ?? [];
+    const remedy = `: start its agents (${names(missing)}), or take them out of the configuration. Then resume`;
+    return `site ${site} cannot be stopped from serving before its first \`promote\` has succeeded${missing.length === 0 ? "" : remedy}`;
+  }
+  const agents = names(ungated?.agents ?? []);
   return `site ${ticket.site} cannot be stopped from serving before all of its agents have run: start its agents (${agents}), or take them out of the configuration again (with \`fence: agent\`, if the site has no others)`;
 }
