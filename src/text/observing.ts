@@ -5,6 +5,7 @@ import { agentTarget } from "../core/model/lease.js";
 import { withheldMove } from "../core/model/legacy-text.js";
 import type { TargetVerdict } from "../core/model/observation.js";
 import { formatExpected } from "./readiness.js";
+import { isWithoutService } from "./service.js";
 
 /** A cluster with fewer witnesses cannot survive the loss of a site. */
 export const WITNESSES_MIN = 3;
@@ -25,12 +26,15 @@ export function observedOf(report: GroupReport): Observed | null {
   return site === null ? null : describeObserved(report, site);
 }
 
-export function describeObserved({ group, sites, standing, readiness }: GroupReport, site: string): Observed {
+export function describeObserved(report: GroupReport, site: string): Observed {
+  const { group, sites, standing, readiness, clients } = report;
   const known = group.observed?.site ?? null;
   const isDown = sites.some((one) => one.site === site && one.verdict === "down");
   const serving = isDown
     ? `${known === null ? "preferred" : "serving"} site ${site} is DOWN`
-    : `${known === null ? "presumably " : ""}served by ${site}`;
+    : isWithoutService(report)
+      ? `stopped at ${site}`
+      : `${known === null || clients?.state === "unknown" ? "presumably " : ""}served by ${site}`;
   const { to = null, outage = null } = readiness ?? {};
   const withheld = withheldMove(standing);
   const missing = readiness?.obstacles.find(({ code }) => code === "agents_missing");

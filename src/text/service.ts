@@ -6,8 +6,8 @@ import { named, span } from "./words.js";
 /** A cluster that has had no leader for less than this is assumed to be electing one. Unit: ms. */
 const ELECTION_MS = 10_000;
 
-/** Ordered from most to least certain. Only a `client` check says NOT SERVED. */
-const VERDICTS = ["NOT SERVED", "probably not served", "possibly not served"] as const;
+/** The second is a guess, by a witness that has no leader and no evidence. */
+const VERDICTS = ["NOT SERVED", "probably not served"] as const;
 
 export interface Unserved {
   readonly group: string;
@@ -25,38 +25,25 @@ export function isElection({ leaderContactAgeMs }: StatusReport): boolean {
   return leaderContactAgeMs !== null && leaderContactAgeMs < ELECTION_MS;
 }
 
-/** The verdict NOT SERVED with its evidence if the group's `client` check fails; else null. */
-export function failedClientCheck({ group, clients }: GroupReport): Unserved | null {
+/** The verdict NOT SERVED with its evidence; null if the witness does not say so. */
+export function notServedOf({ group, clients }: GroupReport): Unserved | null {
   return clients?.state === "not_served"
     ? { group: group.id, verdict: "NOT SERVED", evidence: clients.message }
     : null;
 }
 
-/** Current evidence that the group is not served, or null. With a leader, site verdicts report any other evidence. */
+/** The group's outage, or else a leaderless witness's reason to suspect one; null: it has neither. */
 export function unservedOf(report: GroupReport, status: StatusReport): Unserved | null {
-  const { group, clients, ownProbes, failsafe } = report;
+  const { group, clients, ownProbes } = report;
   if (status.raft.outdated !== undefined) return null;
-  const failed = failedClientCheck(report);
-  if (failed !== null || clients?.state === "served" || isLed(status) || isElection(status)) return failed;
-  const unserved = (verdict: Unserved["verdict"], evidence: string): Unserved => ({
-    group: group.id,
-    verdict,
-    evidence,
-  });
+  const outage = notServedOf(report);
+  if (outage !== null || isServed(report) || isLed(status) || isElection(status)) return outage;
+  const suspected = (evidence: string): Unserved => ({ group: group.id, verdict: VERDICTS[1], evidence });
+  if (clients?.isInterrupted) return suspected(clients.message);
   const probe = ownProbes?.find(({ site }) => site === (group.ticket.site ?? group.observed?.site));
-  if (probe?.opinion === "down")
-    return unserved(
-      "probably not served",
-      `${status.witness} sees its last primary, ${probe.site}, down (${withoutOdds(probe.text)})`,
-    );
-  if (group.ticket.status === "revoked")
-    return unserved("possibly not served", "the leader was lost while no site was primary");
-  if (group.observed !== undefined) return null;
-  if (failsafe === undefined || failsafe.state === "in_use" || failsafe.state === "available") return null;
-  return unserved(
-    "possibly not served",
-    "its agents need a leader to let traffic in, because the failsafe is not in use",
-  );
+  return probe?.opinion === "down"
+    ? suspected(`${status.witness} sees its last primary, ${probe.site}, down (${withoutOdds(probe.text)})`)
+    : null;
 }
 
 /** One headline, such as "shop and mail are NOT SERVED", with its evidence for each degree of certainty. */
@@ -78,26 +65,20 @@ export function unservedLines(status: StatusReport): string[] {
   return unservedHeadlines(all).map(({ headline, evidence }) => `${headline}: ${evidence}`);
 }
 
-/**
- * Why the agents let no client in, or null. The `client` check can pass regardless: it is slow to raise an alarm, and
- * fenced ports admit the witnesses.
- */
-function whyGatesAreShut({ group: { ticket } }: GroupReport): string | null {
-  if (ticket.lease === undefined) return null;
-  if (ticket.status === "revoked") return "no site is primary";
-  return ticket.unconfirmed === true ? "the agents get no lease until the primary is confirmed" : null;
+export function isServed({ clients }: GroupReport): boolean {
+  return clients?.state === "served";
 }
 
-export function areClientsServed(report: GroupReport): boolean {
-  return report.clients?.state === "served" && whyGatesAreShut(report) === null;
+/** Whether clients have no service right now, even if that is expected or too brief for an alarm. */
+export function isWithoutService({ clients }: GroupReport): boolean {
+  return clients?.state === "not_served" || clients?.isInterrupted === true;
 }
 
-/** The `client` check's result, such as "served (http https://www.example.com/)"; null without such a check. */
-export function formatClients(report: GroupReport): string | null {
-  if (report.clients === undefined) return null;
-  const { state, forMs, check, message } = report.clients;
-  if (areClientsServed(report)) return `served (${check})`;
-  if (state === "served") return `probably not served: ${whyGatesAreShut(report)}`;
-  if (state !== "not_served") return `${state}: ${message}`;
+/** Such as "served (http https://www.example.com/)"; null if an older witness does not say. */
+export function formatClients({ clients }: GroupReport): string | null {
+  if (clients === undefined) return null;
+  const { state, forMs, check, message, isInterrupted } = clients;
+  if (state === "served") return `served (${check})`;
+  if (state !== "not_served") return `${isInterrupted ? "interrupted" : state}: ${message}`;
   return `NOT SERVED${forMs === null ? "" : ` for at least ${span(forMs)}`} (${check})`;
 }

@@ -30,7 +30,7 @@ import { outcomeOf, sharedStandby } from "./outcome.js";
 import { FEW_GROUPS, worstFirst } from "./overview.js";
 import { renderPlan, stepTrouble } from "./plan.js";
 import { formatExpected, formatObstacle, renderReadiness } from "./readiness.js";
-import { areClientsServed, isLed } from "./service.js";
+import { isLed, isServed } from "./service.js";
 import { clientLines, formatPrimary, groupFields, noGroupLines, overviewLines, pastLines } from "./status.js";
 import { countLines, formatFailover, headlineOutcomes, headlines, primaryLines } from "./summary.js";
 import { indent } from "./table.js";
@@ -113,14 +113,14 @@ function groupLines(
   const observed = observedOf(report);
   const isDown =
     hasLeader && sites.some(({ site, verdict }) => site === primaryOf(report) && verdict === "down");
-  const isServed = hasLeader && !isDown && !observed?.isDown && areClientsServed(report);
+  const isCalm = hasLeader && isServed(report);
   const head = [
     `GROUP ${paint.bold(group.id)}`,
     `${hasLeader ? "" : `${lastLed(status)}: `}${formatPrimary(report, paint)}${isDown ? paint.red(" is DOWN") : ""}`,
     ...groupFields(report, paint),
-    ...(isServed ? ["clients served"] : []),
+    ...(isCalm ? ["clients served"] : []),
   ].join("   ");
-  const clients = isServed ? [] : clientLines(report, paint);
+  const clients = isCalm ? [] : clientLines(report, paint);
   if (hasLeader && observed !== null)
     return [
       head,

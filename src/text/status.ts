@@ -182,7 +182,7 @@ function renderLeaderlessGroup(report: GroupReport, status: StatusReport, paint:
   return [`GROUP ${paint.bold(id)}   ${lastLed(status)}: ${state.join("   ")}`, ...indent(lines, 2)];
 }
 
-/** The result of the group's `client` check, if it has one. */
+/** What the group's clients see. */
 export function clientLines(report: GroupReport, paint: Paint): string[] {
   const text = formatClients(report);
   if (text === null) return [];

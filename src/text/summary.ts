@@ -7,7 +7,7 @@ import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { primaryOf, successorOf } from "../core/model/diagnose.js";
 import { reworded } from "../core/model/legacy-text.js";
 import { PROFILES } from "../schema/defaults.js";
-import { leaderlessLine } from "./failsafe.js";
+import { alarmLines } from "./failsafe.js";
 import { describePassed, findingsOf, isTroubled } from "./findings.js";
 import { lastLed, renderNextSteps } from "./leaderless.js";
 import { observedOf } from "./observing.js";
@@ -37,12 +37,11 @@ export function renderSummary(report: StatusReport, paint: Paint): string[] {
   return isLed(status) ? lines : [...lines, "", ...renderNextSteps(status, paint)];
 }
 
-/** That the state is old and what is not served, or else what has just moved. */
+/** What is not served and that the state is old, or else what has just moved. */
 export function headlines(status: StatusReport, paint: Paint): string[] {
   const outcomes = headlineOutcomes(status);
   if (outcomes.length > 0) return [paint.bold(`${formatOutcomes(outcomes)}.`)];
-  const leaderless = leaderlessLine(status);
-  return [...(leaderless === null ? [] : [leaderless]), ...unservedLines(status)].map(paint.red);
+  return alarmLines(status).map(paint.red);
 }
 
 /** The recent moves, unless that good news would hide bad news. */
@@ -87,8 +86,7 @@ export function checkStatus(report: StatusReport): CheckResult {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
   const [unserved] = unservedLines(status);
-  if (unserved !== undefined && !isLed(status))
-    return checkResult("critical", `${leaderlessLine(status)}; ${unserved}`);
+  if (unserved !== undefined && !isLed(status)) return checkResult("critical", alarmLines(status).join("; "));
   if (unserved !== undefined)
     return checkResult(
       "critical",

@@ -4,10 +4,12 @@
  * The cluster sees only the reason given for the moves. A drill that ends early therefore leaves the group where it is,
  * and reports where that is. It never moves a group that somebody else has moved or put on hold meanwhile.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
 import type { GroupReport } from "../../core/model/admin.js";
+import { PART_CHECKS } from "../../core/model/clients.js";
 import { fitnessAt } from "../../core/model/diagnose.js";
 import { currentStep } from "../../core/model/group.js";
 import { DRILL_REASON } from "../../core/model/legacy-text.js";
@@ -218,17 +220,24 @@ class Drill {
     };
     await this.#until(Deadline.in(stayMs), async () => (await isLost()) || null);
     if (before === undefined) return;
+    const isChecked = before.measured !== undefined;
     await this.#until(Deadline.in(PASS_WITHIN_MS + (before.measured?.intervalMs ?? 0)), async () => {
       if (await isLost()) return true;
+      if (clients?.state !== "served" && (!isChecked || clients?.isInterrupted)) return null;
+      if (!isChecked) return true;
       const { untilMs = 0, outages = [] } = clients?.measured ?? {};
       return (untilMs > move.endedAtMs + cacheMs && outages.at(-1)?.untilMs !== null) || null;
     });
     const outage = outageSince(clients?.measured, move.startedAtMs);
     const isFailing = clients?.state === "not_served" || outage?.isOver === false;
     // If the others see it pass, the answering witness has only measured its own trouble.
-    move.clients = isFailing && clients?.state === "served" ? null : outage;
-    this.#say(`client check failed: ${formatOutage(move.clients)}`);
-    const hasRecovered = this.#moves.length === 2 && outage?.isOver === true;
+    if (isChecked) {
+      move.clients = isFailing && clients?.state === "served" ? null : outage;
+      this.#say(`client check failed: ${formatOutage(move.clients)}`);
+    }
+    // A passing `client` check does not show that a gate or a database has recovered.
+    const hasPartFailed = Object.values(PART_CHECKS).includes(clients?.check ?? "");
+    const hasRecovered = this.#moves.length === 2 && outage?.isOver === true && !hasPartFailed;
     if (isFailing && clients?.state !== "served" && !hasRecovered)
       this.#unserved ??= `clients were not served at ${move.to}: ${clients?.message}`;
   }

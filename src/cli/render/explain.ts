@@ -16,7 +16,7 @@ import { renderPlan } from "../../text/plan.js";
 import { renderReach } from "../../text/reach.js";
 import { renderOutage, renderReadiness } from "../../text/readiness.js";
 import { renderRecords } from "../../text/record.js";
-import { failedClientCheck, isLed } from "../../text/service.js";
+import { isLed, notServedOf } from "../../text/service.js";
 import {
   clientLines,
   formatFence,
@@ -50,7 +50,7 @@ export function renderExplanation(
   // Without a leader, the reasons are old and none of them will be acted on.
   if (status !== null && !isLed(status))
     return [renderStatus({ ...status, groups: [report] }, paint), ...records].join("\n");
-  const unserved = failedClientCheck(report);
+  const unserved = notServedOf(report);
   const warnings = groupWarnings(report, nowMs);
   if (report.ownProbes !== undefined)
     warnings.unshift(`this witness hears no leader, so what follows is old. ${SEE_STATUS}`);

@@ -1,9 +1,20 @@
 /**
- * What clients see of a group, by its `client` check and its database's writes. It is reported to people, and no
- * decision depends on it.
+ * What clients see of a group, by its parts and its `client` check. It is reported to people, and no decision depends
+ * on it.
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import type { CombinedProbe, SingleProbe, TargetKey } from "./config.js";
+import type { StepName } from "./step.js";
+
+/** What must work for a group to serve: its agents' gate, its database, and the service at its site. */
+export const SERVICE_PARTS = ["gate", "database", "site"] as const;
+export type ServicePart = (typeof SERVICE_PARTS)[number];
+
+/** The steps that stop a site from serving. */
+export const INTERRUPTING: ReadonlySet<StepName> = new Set<StepName>(["drain", "fence", "promote"]);
+
+/** For how long a planned move, or the first start, explains a failure. Unit: ms. */
+export const PLANNED_MS = 30_000;
 
 /** A check of the name or address that clients use. */
 export interface ClientCheck {
@@ -21,7 +32,7 @@ export function isClientKey(key: TargetKey): boolean {
   return /^[^/]+\/client$/.test(key);
 }
 
-/** A majority has come to see the check fail, or the primary's database takes no writes; or that is over. */
+/** A majority has come to see the check fail, or a part has kept failing; or that is over. */
 export interface ClientsCommand extends Omit<NotServed, "sinceMs"> {
   readonly kind: "clients";
   readonly group: string;
@@ -38,15 +49,34 @@ export interface NotServed {
   readonly text: string;
   /** The site whose database takes no writes. Then `text` is its agent's reason, and there are no `witnesses`. */
   readonly database?: SiteId;
+  /** Any other part that has failed. Then `text` is the whole reason, and there are no `witnesses`. */
+  readonly part?: ServicePart;
 }
 
-/** `ClientStatus.check` while the primary's database is the cause. */
-export const WRITES_CHECK = "database writes";
+/** `ClientStatus.check` for each part. */
+export const PART_CHECKS: Readonly<Record<ServicePart, string>> = {
+  gate: "gate",
+  database: "database writes",
+  site: "site checks",
+};
 
-/** Also stored in the history, so its wording is state. `site` is null if the group has no source. */
-export function unwritableText(site: SiteId | null, why: string): string {
-  if (site === null) return `there is no primary database (${why})`;
-  return `the primary database at ${site} takes no writes (${why})`;
+/** Undefined: the `client` check has failed. */
+export function blamedPart({ part, database }: NotServed): ServicePart | undefined {
+  return database === undefined ? part : "database";
+}
+
+/** Says which part fails. Also stored in the history, so its wording is state. */
+export function outageText(
+  { text, database }: Pick<NotServed, "text" | "database">,
+  isSourceless: boolean,
+): string {
+  if (database === undefined) return text;
+  if (isSourceless) return `there is no primary database (${text})`;
+  return `the primary database at ${database} takes no writes (${text})`;
+}
+
+export function cutOffCaveat(witness: WitnessId): string {
+  return `${witness} hears no leader, so if it is merely cut off, clients elsewhere may still be served`;
 }
 
 /** Also stored in the history, so its wording is state. */
@@ -54,18 +84,21 @@ export function failureText(witnesses: readonly WitnessId[], answer: string): st
   return `the client check fails at ${witnesses.join(", ")} (${answer})`;
 }
 
-/**
- * Why a failure raises no alarm yet. `move`: a planned move is running. `ttl`: a move has just ended, and caches may
- * still hold the old address. `start`: the group is waiting for its first primary.
- */
-export type ExpectedFailure = "move" | "ttl" | "start";
+/** Why a failure raises no alarm yet. */
+export const EXPECTED_FAILURES = {
+  move: "a planned move is running",
+  ttl: "caches may still hold the old address",
+  start: "the group is starting",
+  restart: "its database was stopped under a hold",
+} as const;
+export type ExpectedFailure = keyof typeof EXPECTED_FAILURES;
 
 export interface ClientStatus {
-  /** `unknown`: there is no result yet, the witnesses disagree, or the failure is expected or only seconds old. */
+  /** `unknown`: evidence is missing, the witnesses disagree, or the failure is expected or only seconds old. */
   readonly state: "served" | "not_served" | "unknown";
   /** For how long, at least; null if that is not known. Unit: ms. */
   readonly forMs: number | null;
-  /** What is probed, such as `http https://www.example.com/`. */
+  /** What shows it: the probe, such as `http https://www.example.com/`, or else parts (`PART_CHECKS`). */
   readonly check: string;
   /** Who got which answer, with any caveat. It can follow "shop is NOT SERVED: ", and has no full stop. */
   readonly message: string;
@@ -76,6 +109,8 @@ export interface ClientStatus {
   readonly isLocal: boolean;
   /** Only with `unknown`. */
   readonly expected?: ExpectedFailure;
+  /** Only with `unknown`: a part fails right now, but that is expected or only seconds old. */
+  readonly isInterrupted?: boolean;
   /** Absent in a brief report, and before the first result. */
   readonly measured?: ClientMeasurement;
 }

@@ -6,6 +6,7 @@
 
 import { INVITATION_STAGES, TOKEN_ROLES } from "./access.js";
 import { AGENT_FAULT_CODES, type AgentFault } from "./agent-faults.js";
+import { SERVICE_PARTS } from "./clients.js";
 import { REFUSAL_CODE_LIST } from "./code.js";
 import type { Command, DecideCommand, Envelope } from "./command.js";
 import type { ConfigChange } from "./config-change.js";
@@ -251,6 +252,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
     text,
     forMs: count,
     database: since(13, optional(text)),
+    part: since(15, optional(oneOf(SERVICE_PARTS))),
   },
   noop: { data: text },
   member_add: { witness, replaces: orNull(count), node: count, by: text },

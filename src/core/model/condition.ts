@@ -46,7 +46,7 @@ const CODES = {
   new_checks_fail: "notice",
   checks_fail: "notice",
   recent_gaps: "notice",
-  client_check_fails: "notice",
+  not_known_served: "notice",
   // The leader's notes in the log, which keep pagers' incidents open. They lag behind the conditions above.
   noted_not_served: "info",
   noted_blocked: "info",

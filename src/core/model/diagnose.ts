@@ -89,14 +89,17 @@ function addRecorded(found: Conditions, group: GroupState): void {
     found.add("noted_blocked", null);
 }
 
-function addChecks(found: Conditions, { sites, clients }: GroupReport): void {
+function addChecks(found: Conditions, { group, sites, clients }: GroupReport): void {
   const failing = sites.flatMap(({ targets }) => targets.filter(isNotUp));
   if (failing.length > 0 || sites.some(({ verdict }) => verdict !== "up")) found.add("checks_fail", null);
   const added = failing.flatMap(({ isNew, verdict, target }) =>
     isNew && verdict === "down" ? [target] : [],
   );
   if (added.length > 0) found.add("new_checks_fail", added);
-  if (clients !== undefined && clients.state !== "served") found.add("client_check_fails", null);
+  // The agents of an observed group, and with them a part of the evidence, may be the next step of its setup.
+  const isAwaited =
+    clients?.state === "unknown" && group.observed !== undefined && clients.failing.length === 0;
+  if (clients !== undefined && clients.state !== "served" && !isAwaited) found.add("not_known_served", null);
 }
 
 /** An observed group has no primary and never moves, and neither is a problem. */

@@ -109,6 +109,8 @@ export const MACHINE_IDS_VERSION = 15;
 export const RETIRED_TEXT_VERSION = 15;
 /** A removed group keeps its source, and a leaving one the epochs that its agents are ahead by. */
 export const REMOVED_GROUPS_VERSION = 15;
+/** An outage may name its failed `part`. */
+export const SERVICE_PARTS_VERSION = 15;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

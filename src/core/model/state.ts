@@ -203,7 +203,7 @@ export interface GroupState {
   readonly notedCode: string | null;
   /** The code of what keeps it from being ready for a failover, as last written to the log; absent: nothing. */
   readonly notReady?: string;
-  /** A majority has seen its client check fail, and none has seen it pass since. */
+  /** Its clients have lost their service, and nothing has shown since that they have it again. */
   readonly notServed?: NotServed;
   /** Its last plans that have ended, oldest first, each as one string (move.ts); absent: none. */
   readonly moves?: readonly string[];

@@ -1,7 +1,7 @@
 /** An operator's all-clear for a group, and what the leader notes without acting. */
 
 import { epoch } from "../base/ids.js";
-import { failureText, unwritableText } from "../model/clients.js";
+import { blamedPart, failureText, outageText } from "../model/clients.js";
 import type { CommandOf } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { REJOIN_WAITS } from "../model/data.js";
@@ -134,7 +134,7 @@ export function readiness(state: State, { group: id, code, message }: CommandOf<
 
 /** Records, once, that clients are not served, or are served again. */
 export function clients(state: State, { nowMs }: Stamp, command: CommandOf<"clients">): Change {
-  const { group: id, isServed, witnesses, text, forMs, database } = command;
+  const { group: id, isServed, witnesses, text, forMs, database, part } = command;
   const group = lookup(state.groups, id);
   if (group === undefined || state.config === null) return refused(`no group ${id} is configured`);
   const { notServed, ...rest } = group;
@@ -142,17 +142,13 @@ export function clients(state: State, { nowMs }: Stamp, command: CommandOf<"clie
   const sinceMs = Math.max(0, nowMs - forMs);
   if (notServed === undefined) {
     const isSourceless = group.source === undefined && logVersionOf(state) >= REMOVED_GROUPS_VERSION;
-    const why =
-      database === undefined
-        ? failureText(witnesses, text)
-        : unwritableText(isSourceless ? null : database, text);
+    const outage = { sinceMs, witnesses, text, ...(database && { database }), ...(part && { part }) };
+    const why = blamedPart(outage) ? outageText(outage, isSourceless) : failureText(witnesses, text);
     const message = `${id} is NOT SERVED: ${why}`;
-    return withGroup(
-      state,
-      { ...rest, notServed: { sinceMs, witnesses, text, ...(database && { database }) } },
-      auditEvent("note", group.id, message),
-    );
+    return withGroup(state, { ...rest, notServed: outage }, auditEvent("note", group.id, message));
   }
+  if (notServed.part !== undefined)
+    return withGroup(state, rest, auditEvent("note", group.id, `${id} is served again: ${text}`));
   if (notServed.database !== undefined) {
     const message =
       findGroup(state.config, id)?.data === undefined

@@ -94,6 +94,7 @@ export class Witness {
       data.onReport(report);
       if (isHeardDirectly) detector.onAgentReport(report, context.monoMs);
       this.#alerts.leaderAlarm.onAgentReport(report);
+      this.#alerts.clientStatuses.parts.onReport(report);
       this.#reachability.onAgentReport(report);
     });
     this.#leader = new Leader(context, {

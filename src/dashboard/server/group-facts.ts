@@ -3,7 +3,7 @@
  */
 
 import type { GroupReport } from "../../core/model/admin.js";
-import { WRITES_CHECK } from "../../core/model/clients.js";
+import { PART_CHECKS } from "../../core/model/clients.js";
 import { type ConditionCode, findCondition } from "../../core/model/condition.js";
 import { describeChoices } from "../../core/model/data-text.js";
 import { diagnose, primaryOf } from "../../core/model/diagnose.js";
@@ -13,7 +13,7 @@ import { currentStep, runningPlan } from "../../core/model/group.js";
 import { agentTarget } from "../../core/model/lease.js";
 import { withoutPlan } from "../../core/model/legacy-text.js";
 import { type SiteVerdict, shownSinceMs } from "../../core/model/observation.js";
-import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
+import type { AuditRecord, Plan } from "../../core/model/state.js";
 import { awaitedStop } from "../../core/policy/plan-status.js";
 import { withoutDataReasons } from "../../text/data.js";
 import { groupFindings } from "../../text/findings.js";
@@ -28,15 +28,12 @@ import {
   outcomeOf,
 } from "../../text/outcome.js";
 import { formatExpected, formatTypical } from "../../text/readiness.js";
-import { failedClientCheck, type Unserved } from "../../text/service.js";
+import { isServed, isWithoutService, notServedOf, type Unserved } from "../../text/service.js";
 import { formatPolicyStatus } from "../../text/status.js";
 import { formatGaps } from "../../text/warnings.js";
 import { listed, plural, span } from "../../text/words.js";
 import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
 import { brief, lastLines, remedyOf, sentence, stopped } from "./words.js";
-
-/** From the first of these steps on, the old site no longer serves. */
-export const INTERRUPTING: ReadonlySet<StepName> = new Set<StepName>(["drain", "fence", "promote"]);
 
 export interface GroupFacts extends Wording {
   readonly row: Row;
@@ -47,7 +44,7 @@ export interface GroupFacts extends Wording {
   readonly origin: string | null;
   readonly agents: readonly AgentView[];
   readonly outcome: Outcome | null;
-  /** Set if the group's `client` check fails. */
+  readonly isServed: boolean;
   readonly unserved: Unserved | null;
 }
 
@@ -77,9 +74,9 @@ const PLAIN = { advice: null, output: [], progress: null } as const;
 export function groupFacts(report: GroupReport, history: readonly AuditRecord[], nowMs: number): GroupFacts {
   const { id, plan, ticket } = report.group;
   const running = runningPlan(report.group);
-  const unserved = failedClientCheck(report);
+  const unserved = notServedOf(report);
   const observed = observedOf(report);
-  const withoutService = report.clients?.state !== "served" && isWithoutService(report);
+  const withoutService = isWithoutService(report);
   const movedAtMs = plan !== null && plan.kind !== "initial" ? plan.endedAtMs : null;
   const justMoved = plan?.status === "done" && movedAtMs !== null && nowMs - movedAtMs < JUST_MOVED_MS;
   const inside =
@@ -99,7 +96,7 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
       id,
       state,
       site,
-      withoutService: withoutService || unserved !== null,
+      withoutService,
       onHold,
       ...(observed && { isObserved: true }),
       justMoved,
@@ -116,11 +113,12 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
     origin: (justMoved || plan?.status !== "done" ? plan?.from : null) ?? ticket.site,
     agents: agentsOf(report),
     outcome: outcomeOf(report, nowMs),
+    isServed: isServed(report),
     unserved,
   };
 }
 
-/** Puts the failed `client` check first. `inside`: the wording for the sites' own checks and any action under way. */
+/** Puts the outage first. `inside`: the wording for the sites' own checks and any action under way. */
 function notServed(
   { group, verdict, evidence }: Unserved,
   inside: Wording,
@@ -134,26 +132,16 @@ function notServed(
       headline,
       detail: `${inside.headline}. ${inside.detail} ${detail}`,
     };
-  const advice =
-    clients?.check === WRITES_CHECK
-      ? "Repair the primary's database, or switch over. Only a storage error causes a failover."
-      : "Check what lies between the clients and the primary: DNS, balancers, firewalls and certificates. The client check never causes a failover.";
+  const advice = adviceFor(clients?.check);
   return { ...PLAIN, state: "down", status: verdict, headline, detail, advice };
 }
 
-/** Whether clients are sent to a site that is down, or that was ordered to stop serving. */
-function isWithoutService({ group, sites, fence }: GroupReport): boolean {
-  const { ticket, routed, plan } = group;
-  const reached = routed?.site ?? ticket.site ?? group.observed?.site ?? null;
-  if (reached === null) return sites.every(({ verdict }) => verdict === "down");
-  if (sites.find(({ site }) => site === reached)?.verdict === "down") return true;
-  if (plan === null || plan.kind === "initial" || plan.status === "done") return false;
-  const isRouted = plan.steps.some(({ step, status }) => step === "route" && status === "done");
-  if (isRouted) return false;
-  const isPromoted = ticket.status === "held" && ticket.unpromoted !== true && reached === ticket.site;
-  if (isPromoted && ticket.epoch === plan.epoch) return false;
-  const isCut = plan.steps.some(({ step, attempt }) => INTERRUPTING.has(step) && attempt > 0);
-  return isCut || (fence !== "none" && reached !== ticket.site);
+/** Null: the evidence has the remedy. */
+function adviceFor(check: string | undefined): string | null {
+  if (check === PART_CHECKS.gate || check === PART_CHECKS.site) return null;
+  return check === PART_CHECKS.database
+    ? "Repair the primary's database, or switch over. Only a storage error causes a failover."
+    : "Check what lies between the clients and the primary: DNS, balancers, firewalls and certificates. The client check never causes a failover.";
 }
 
 function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan, nowMs: number): Wording {
@@ -292,7 +280,7 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
       advice: adviceWhenStuck(report),
     };
   }
-  const served = `${id} is served from ${ticket.site}`;
+  const served = isServed(report) ? `${id} is served from ${ticket.site}` : `${id} is at ${ticket.site}`;
   if (find("on_hold")) {
     const detail = `${stopped(group.holdReason ?? "No reason was kept")} If ${ticket.site} fails, it will not be moved.`;
     const held = formatHold(group, nowMs);

@@ -1,6 +1,7 @@
 /** The page of one group: what happens, where clients are sent, why, what each witness sees, and its past. Pure. */
 
 import type { Explanation, GroupReport } from "../../core/model/admin.js";
+import { INTERRUPTING } from "../../core/model/clients.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { primaryOf } from "../../core/model/diagnose.js";
 import type { FailsafeStatus } from "../../core/model/failsafe-status.js";
@@ -18,10 +19,10 @@ import { dataPoints, withoutDataReasons } from "../../text/data.js";
 import { shortTarget } from "../../text/matrix.js";
 import { observedOf } from "../../text/observing.js";
 import { renderOutage } from "../../text/readiness.js";
-import { areClientsServed, formatClients } from "../../text/service.js";
+import { formatClients } from "../../text/service.js";
 import { formatPolicyStatus } from "../../text/status.js";
 import { listed, span } from "../../text/words.js";
-import { groupFacts, INTERRUPTING } from "./group-facts.js";
+import { groupFacts } from "./group-facts.js";
 import { healthHistory } from "./health-history.js";
 import { lanesOf } from "./lanes.js";
 import { allMoves, moveLine, moveView } from "./move-view.js";
@@ -121,7 +122,7 @@ function clientsPoint(report: GroupReport): Point | null {
   const [text, state] = [formatClients(report), report.clients?.state];
   if (text === null) return null;
   return {
-    tone: areClientsServed(report) ? "fine" : state === "not_served" ? "down" : "unknown",
+    tone: state === "served" ? "fine" : state === "not_served" ? "down" : "unknown",
     text: sentence(text),
     notes: [],
   };

@@ -12,7 +12,10 @@ import type { GroupFacts } from "./group-facts.js";
 import type { ClusterView, GroupCondition, Summary } from "./view.js";
 import { capital, stopped } from "./words.js";
 
-export type AnswerGroup = Pick<GroupFacts, "row" | "headline" | "sites" | "origin" | "outcome" | "unserved">;
+export type AnswerGroup = Pick<
+  GroupFacts,
+  "row" | "headline" | "sites" | "origin" | "outcome" | "isServed" | "unserved"
+>;
 export type AnswerCluster = Pick<ClusterView, "warnings"> & {
   readonly witnesses: readonly Pick<ClusterView["witnesses"][number], "id" | "responds">[];
 };
@@ -84,14 +87,12 @@ export function answerOf(
     const text = `${all === 1 ? cause : `${headline} `}${stopped(`Evidence: ${failed.evidence}`)}`;
     return { tone: "down", title: `✕ ${failed.headline}`, headline: `${failed.headline}.`, text };
   }
-  const served = groups.length - unserved.length;
+  const served = groups.filter(({ isServed }) => isServed).length;
   if (unserved.length > 0) {
-    const rest =
-      served === 0
-        ? ""
-        : served === 1
-          ? " The other group is served."
-          : ` The other ${served} groups are served.`;
+    const all = served === 1 ? "The other group is" : `The other ${served} groups are`;
+    const others =
+      served + unserved.length === groups.length ? all : plural(served, "other group is", "other groups are");
+    const rest = served === 0 ? "" : ` ${others} served.`;
     const text = `Clients of ${named(unserved)} are without service.${rest}`;
     return { tone: "down", title: `✕ ${unserved.length} without service`, headline, text };
   }
@@ -119,9 +120,10 @@ function withOutcomes(answer: Summary, groups: readonly AnswerGroup[]): Summary 
 
 function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause: string): Summary {
   const [only] = groups.length === 1 ? groups : [];
+  const count = groups.filter(({ isServed }) => isServed).length;
   const served =
     only === undefined
-      ? `All ${groups.length} groups are served`
+      ? `${count === groups.length ? "All" : `${count} of`} ${groups.length} groups are served`
       : only.row.isObserved
         ? only.headline
         : `${only.row.id} is served from ${only.row.site}`;
@@ -145,6 +147,12 @@ function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause
     return care(
       "No primary yet",
       `${named(unplaced)} ${unplaced.length === 1 ? "has" : "have"} no primary yet.`,
+    );
+  const unknown = groups.filter(({ isServed, row }) => !isServed && !row.isObserved).map(({ row }) => row.id);
+  if (unknown.length > 0)
+    return care(
+      "Service unknown",
+      `It is not known whether ${named(unknown)} ${unknown.length === 1 ? "is" : "are"} served.`,
     );
   if (unready.length > 0)
     return care(

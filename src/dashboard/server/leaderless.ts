@@ -2,7 +2,7 @@
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { AGENT_OLD_MS, formatInUse } from "../../text/failsafe.js";
 import { lastHeard, lastLed, nextSteps } from "../../text/leaderless.js";
-import { unservedHeadlines, unservedOf } from "../../text/service.js";
+import { isServed, notServedOf, unservedHeadlines, unservedOf } from "../../text/service.js";
 import { plural, span } from "../../text/words.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
 import type { AgentView, ClusterView, GroupView, Overview, SiteView, Summary } from "./view.js";
@@ -15,7 +15,7 @@ export function leaderlessFacts(report: GroupReport, status: StatusReport): Grou
   const opinion = report.ownProbes?.find((one) => one.site === site)?.opinion;
   const seen =
     opinion === "up" || opinion === "down" ? `${status.witness} sees ${site} ${opinion}` : "unknown";
-  const served = report.clients?.state === "served" ? `served, as ${status.witness} sees it` : seen;
+  const served = isServed(report) ? `served, as ${status.witness} sees it` : seen;
   const isOutdated = status.raft.outdated !== undefined;
   return {
     ...facts,
@@ -66,10 +66,10 @@ function leaderlessAnswer({ witnesses, needed }: ClusterView, status: StatusRepo
   const inUse = formatInUse(status.groups.map(({ failsafe }) => failsafe));
   const voters = witnesses.filter(({ votes }) => votes);
   const count = voters.filter(({ responds }) => responds).length;
-  const headlines = [
-    `No leader: nothing can fail over${inUse === null ? "" : `; ${inUse}`}`,
-    ...unserved.map(({ headline }) => headline),
-  ];
+  const hasOutage = status.groups.some((report) => notServedOf(report) !== null);
+  const headlines = unserved
+    .map(({ headline }) => headline)
+    .toSpliced(hasOutage ? 1 : 0, 0, `No leader: nothing can fail over${inUse === null ? "" : `; ${inUse}`}`);
   const facts = [
     ...unserved.map(({ evidence }) => `Evidence: ${evidence}`).slice(0, 1),
     `${count} of ${plural(voters.length, "witness", "witnesses")} ${count === 1 ? "responds" : "respond"}, and ${needed} ${needed === 1 ? "is" : "are"} needed`,

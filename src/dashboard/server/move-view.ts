@@ -1,5 +1,6 @@
 /** The account of one move: who saw what, what was done, and how long clients were without service. Pure. */
 
+import { INTERRUPTING } from "../../core/model/clients.js";
 import type { GroupConfig } from "../../core/model/config.js";
 import { describeLoss } from "../../core/model/data-text.js";
 import { type Move, movesOf, outageOf, readMove } from "../../core/model/move.js";
@@ -7,7 +8,6 @@ import type { AuditRecord, GroupState, Plan, StepName } from "../../core/model/s
 import { previewSteps } from "../../core/plan/preview.js";
 import { briefLoss } from "../../text/data.js";
 import { listed, span } from "../../text/words.js";
-import { INTERRUPTING } from "./group-facts.js";
 import { firstFailure, type HealthHistory } from "./health-history.js";
 import type { Bar, MoveLine, MoveView } from "./view.js";
 import { recordView, sentence } from "./words.js";

@@ -42,6 +42,7 @@ export const clientStatus: MessageCodec<ClientStatus> = message<ClientStatus>({
   failing: list(branded(witnessId, string)),
   isLocal: flag,
   expected: optional(word()),
+  isInterrupted: optional(flag),
   measured: optional(
     message<ClientMeasurement>({
       intervalMs: millis,

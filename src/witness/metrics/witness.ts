@@ -294,7 +294,7 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
     ),
     gauge(
       "group_clients",
-      "1 for what the group's `client` check, or a database that takes no writes, says: served, not_served or unknown. Current even without a leader.",
+      "1 for what the group's clients see, as `status` says it: served, not_served or unknown. Current even without a leader.",
       groups.flatMap(({ group: { id }, clients }) =>
         clients === undefined
           ? []

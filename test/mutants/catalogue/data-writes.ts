@@ -33,7 +33,7 @@ export const DATA_WRITES: readonly Mutant[] = [
     "the first failed write is reported",
     "S7 NotServedIsTrue",
     "full for moments",
-    witness("status/write-outages", "storage: 3000", "storage: 0"),
+    witness("status/outage-timers", "storage: 3000", "storage: 0"),
   ),
   bug(
     "Z64",
@@ -61,18 +61,18 @@ export const DATA_WRITES: readonly Mutant[] = [
     "a passing client check ends the report of failing writes",
     "S7 NotServedIsTold",
     "a read-only primary",
-    witness(
-      "status/client-status",
-      "this.#writeOutages.all.has(group)",
-      "watch === undefined && this.#writeOutages.all.has(group)",
-    ),
+    witness("status/client-status", "(isChecked && isStoodInFor(one))", "isChecked"),
   ),
   bug(
     "Z68",
     "a stopped database counts as taking writes",
     "S7 NotServedIsTold",
     "a primary that dies",
-    witness("status/write-outages", ' && facts.role === "primary"', ""),
+    witness(
+      "status/service-parts",
+      'writes.state === "writable"',
+      'writes.state === "writable" || claim.facts.role !== "primary"',
+    ),
   ),
   bug(
     "Z69",

@@ -171,7 +171,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 NotServedIsTrue",
     needs: "client",
-    edits: [witness("status/client-status", "this.#silentMs < ALONE_MS", "false")],
+    edits: [witness("status/client-status", "this.#silentMs >= ALONE_MS", "true")],
   },
   {
     id: "N42",

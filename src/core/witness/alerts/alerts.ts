@@ -14,9 +14,9 @@ export class Alerts {
   readonly clientStatuses: ClientStatuses;
   readonly #clientAlarm: ClientAlarm;
 
-  constructor(context: WitnessContext, { clientProbes, views, detector, data, restarts }: Observer) {
+  constructor(context: WitnessContext, observer: Observer) {
     this.leaderAlarm = new LeaderAlarm(context);
-    this.clientStatuses = new ClientStatuses(context, clientProbes, views, detector, data, restarts);
+    this.clientStatuses = new ClientStatuses(context, observer);
     this.#clientAlarm = new ClientAlarm(context, this.clientStatuses);
     this.notifier = new Notifier(context, (receiver, notice) => this.#clientAlarm.hasTold(receiver, notice));
   }

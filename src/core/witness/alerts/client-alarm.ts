@@ -1,5 +1,5 @@
 /**
- * Tells people that groups are not served while there is no leader, and later that they are. Like the alarm about the
+ * Tells people that groups are not served while the log cannot, and later that they are. Like the alarm about the
  * leader itself, it is kept in memory only. For each receiver, one attempt runs at a time and covers many groups.
  */
 import {
@@ -127,11 +127,9 @@ export class ClientAlarm {
     const claim = event === "served" ? "is served" : `is NOT SERVED, as seen from ${self}`;
     const groups = ids.map((group) => {
       const message = this.#statuses.of(group)?.message;
-      const hasData = state.config?.groups.some(({ id, data }) => id === group && data !== undefined);
-      const over = hasData ? "is no longer seen to fail" : "no longer has a client check";
       return {
         group,
-        text: message === undefined ? `${group} ${over}` : `${group} ${claim}: ${message}`,
+        text: message === undefined ? `${group} is no longer configured` : `${group} ${claim}: ${message}`,
       };
     });
     return { event, index: state.appliedIndex, groups, text: groups[0]?.text ?? "", wallMs };
@@ -155,10 +153,8 @@ export class AlarmIncidents {
     const subjects = this.#subjects;
     for (const id of subjects.keys()) if (!open.has(id)) subjects.delete(id);
     const ids = alarm.groups?.map(({ group }) => group) ?? [];
-    const checked =
-      state.config?.groups.filter(({ id, client, data }) => (client ?? data) && wantsGroup(receiver, id)) ??
-      [];
-    const own = checked.slice(0, OWN_INCIDENTS_MAX).map(({ id }) => id);
+    const wanted = state.config?.groups.filter(({ id }) => wantsGroup(receiver, id)) ?? [];
+    const own = wanted.slice(0, OWN_INCIDENTS_MAX).map(({ id }) => id);
     for (const id of ids) if (!subjects.has(id)) subjects.set(id, own.includes(id) ? id : OTHER_SUBJECTS);
     const incidentsOf = (groups: readonly string[]): Incident[] =>
       [...new Set(groups.flatMap((id) => subjects.get(id) ?? []))].map((subject) => ({

@@ -1,269 +1,299 @@
 /**
- * Says whether clients are served, from the witnesses' opinions of a group's `client` check. A primary database
- * that takes no writes overrules them, because a check may only connect.
+ * The one rule for whether a group's clients are served. Every view, metric and page reads its result.
  *
- * With a leader, it takes a majority of all witnesses to begin or end "not served", and the leader writes both to the
- * log. Without one, a witness cannot tell a lost site from a broken link. It then speaks only for itself, and only if
- * nothing points to a fault of its own.
+ * - Served: every part works (service-parts.ts), and the `client` check passes (client-votes.ts).
+ * - Not served: a part, or the `client` check, has kept failing, and no move or restart explains that.
+ * - Unknown: all that is between.
+ *
+ * The witnesses' probes pass through a shut gate, and connect to a read-only database, so a passing `client` check
+ * makes up for neither. It only stands in for the site's own checks. The leader writes outages and their ends to the log.
  */
-import type { WitnessId } from "../../base/ids.js";
 import { memoize } from "../../base/memoize.js";
-import type { ClientWatch, DataWatch, Detector } from "../../health/health.js";
 import {
+  blamedPart,
   type ClientStatus,
-  clientKey,
+  type ClientsCommand,
+  cutOffCaveat,
+  EXPECTED_FAILURES,
   type ExpectedFailure,
-  failureText,
-  unwritableText,
-  WRITES_CHECK,
+  outageText,
+  PART_CHECKS,
+  PLANNED_MS,
 } from "../../model/clients.js";
-import { majority, probeText } from "../../model/config.js";
+import { findGroup, type GroupConfig, majority } from "../../model/config.js";
 import type { LiveStatus } from "../../model/failsafe-status.js";
 import { lookup } from "../../model/group.js";
-import type { State } from "../../model/state.js";
-import type { ClientProbes } from "../views/client-probes.js";
-import type { HeldRestarts } from "../views/held-restarts.js";
-import type { Views } from "../views/views.js";
+import { logVersionOf, SERVICE_PARTS_VERSION } from "../../model/log-version.js";
+import type { GroupState, State } from "../../model/state.js";
+import type { Observer } from "../views/observer.js";
 import type { WitnessContext } from "../witness-context.js";
-import { WriteOutages } from "./write-outages.js";
+import { ClientVotes } from "./client-votes.js";
+import { OutageTimers } from "./outage-timers.js";
+import { type PartEvidence, ServiceParts } from "./service-parts.js";
 
 /** Longer than an election takes. Unit: ms. */
 const ALONE_MS = 10_000;
+/** A witness that has a leader reports an outage itself if the log still lacks it after this time. Unit: ms. */
+const UNLOGGED_MS = 15_000;
 const COUNT_EVERY_MS = 500;
+/** A longer gap between two counts means that this witness was paused. Unit: ms. */
+const PAUSE_MS = 5000;
+/** Larger clusters take turns. */
+const GROUPS_AT_ONCE = 250;
 /** A lost site may take a thousand groups with it, and their failovers need the log first. */
 const NOTES_AT_ONCE = 50;
-
-const EXPECTED: Readonly<Record<ExpectedFailure, string>> = {
-  move: "a planned move is running",
-  ttl: "caches may still hold the old address",
-  start: "the group is starting",
-};
 
 const unservedAmong = memoize((groups: State["groups"]): readonly string[] =>
   Object.values(groups).flatMap(({ id, notServed }) => (notServed === undefined ? [] : [id])),
 );
 
-interface Votes {
-  readonly up: WitnessId[];
-  readonly down: WitnessId[];
-  /** One answer that passed, and one that failed. */
-  readonly texts: { up: string; down: string };
+/** All that is known of one group now. */
+interface Evidence {
+  readonly group: GroupConfig;
+  readonly state: GroupState;
+  readonly parts: readonly PartEvidence[];
+  readonly failure: PartEvidence | undefined;
+  /** Undefined: the group has no `client` check. */
+  readonly checked: ClientStatus | undefined;
 }
 
 export class ClientStatuses {
+  readonly parts: ServiceParts;
   readonly #context: WitnessContext;
-  readonly #probes: ClientProbes;
-  readonly #views: Pick<Views, "observationOf">;
-  readonly #detector: Pick<Detector, "ownProbes" | "reaches">;
-  readonly #writeOutages: WriteOutages;
-  readonly #restarts: HeldRestarts;
-  /** The checks that failed here while the cluster saw them pass, and have not passed since. */
-  readonly #outvoted = new WeakSet<ClientWatch>();
+  readonly #observer: Observer;
+  readonly #votes: ClientVotes;
+  readonly #timers = new OutageTimers();
+  /** In a large cluster: the groups without a `client` check that were served at their last turn. */
+  readonly #served = new Map<string, ClientStatus>();
+  #turn = 0;
   #silentMs = 0;
   #countedAtMonoMs = Number.NEGATIVE_INFINITY;
   #notedAtMonoMs = Number.NEGATIVE_INFINITY;
 
-  constructor(
-    context: WitnessContext,
-    probes: ClientProbes,
-    views: Pick<Views, "observationOf">,
-    detector: Pick<Detector, "ownProbes" | "reaches">,
-    data: DataWatch,
-    restarts: HeldRestarts,
-  ) {
+  constructor(context: WitnessContext, observer: Observer) {
     this.#context = context;
-    this.#probes = probes;
-    this.#views = views;
-    this.#restarts = restarts;
-    this.#detector = detector;
-    this.#writeOutages = new WriteOutages(context, data);
+    this.#observer = observer;
+    this.#votes = new ClientVotes(context, observer);
+    this.parts = new ServiceParts(context, observer.detector, observer.data);
   }
 
   /** `silentMs`: how long this witness has listened without hearing a leader. */
   onTick(silentMs: number): void {
-    const { state, monoMs } = this.#context;
+    const { state, monoMs, timings } = this.#context;
     this.#silentMs = silentMs;
-    if (monoMs - this.#countedAtMonoMs < COUNT_EVERY_MS) return;
+    const gapMs = monoMs - this.#countedAtMonoMs;
+    if (gapMs < COUNT_EVERY_MS) return;
     this.#countedAtMonoMs = monoMs;
-    this.#writeOutages.update(this.#hasLeader);
-    for (const [id, { watch }] of this.#probes.all) {
-      if (watch.opinion === "up") this.#outvoted.delete(watch);
-      if (lookup(state.groups, id)?.notServed !== undefined) continue;
-      if (watch.opinion === "down" && this.#hasLeader && this.#votesOn(id).up.length > 0)
-        this.#outvoted.add(watch);
-    }
+    if (gapMs > PAUSE_MS + timings.tickMs) this.#timers.clear();
+    this.#votes.update(this.#hasLeader);
+    for (const id of this.#timers.groups) if (lookup(state.groups, id) === undefined) this.#timers.end(id);
+    const groups = state.config?.groups ?? [];
+    if (this.#turn >= groups.length) this.#turn = 0;
+    const isLarge = groups.length > GROUPS_AT_ONCE;
+    if (!isLarge) this.#served.clear();
+    for (const { id } of groups.slice(this.#turn, this.#turn + GROUPS_AT_ONCE)) this.#time(id, isLarge);
+    this.#turn += GROUPS_AT_ONCE;
   }
 
-  /** On the leader: writes what a majority has come to see. */
+  #time(id: string, isLarge: boolean): void {
+    const { monoMs } = this.#context;
+    const evidence = this.#evidenceOn(id);
+    const status =
+      isLarge && evidence !== undefined && !evidence.checked ? this.#statusOf(evidence) : undefined;
+    if (status?.state === "served") this.#served.set(id, status);
+    else this.#served.delete(id);
+    if (evidence?.failure !== undefined)
+      this.#timers.onFailure(id, evidence.failure, this.#whyQuiet(evidence) !== undefined, monoMs);
+    else if (evidence?.parts.every(({ state }) => state === "works")) this.#timers.end(id);
+    else this.#timers.onUnknown(id, monoMs);
+  }
+
+  /** On the leader: writes which outages have begun or ended. */
   propose(): void {
     const context = this.#context;
     const { state, monoMs } = context;
-    if (state.config === null || monoMs - this.#notedAtMonoMs < COUNT_EVERY_MS) return;
+    if (monoMs - this.#notedAtMonoMs < COUNT_EVERY_MS) return;
     this.#notedAtMonoMs = monoMs;
-    this.#proposeWriteOutages();
     let left = NOTES_AT_ONCE;
-    for (const group of new Set([...this.#probes.all.keys(), ...unservedAmong(state.groups)])) {
-      if (this.#writeOutages.all.has(group) && lookup(state.groups, group)?.notServed !== undefined) continue;
-      const { watch, group: config } = this.#probes.all.get(group) ?? {};
-      const change = lookup(state.groups, group)?.notServed === undefined ? "down" : "up";
-      const { [change]: witnesses, texts } = this.#votesOn(group);
+    for (const group of new Set([...this.#suspects, ...unservedAmong(state.groups)])) {
       const key = `clients ${group}`;
-      if ((watch !== undefined && witnesses.length < majority(state.config)) || context.isProposed(key))
-        continue;
-      if (change === "down" && config !== undefined && this.#restarts.isRestarting(config)) continue;
-      const forMs = watch?.opinion === change ? Math.round(monoMs - watch.sinceMs) : 0;
-      context.propose(key, {
-        kind: "clients",
-        group,
-        isServed: change === "up",
-        witnesses,
-        text: texts[change],
-        forMs,
-      });
+      const evidence = context.isProposed(key) ? undefined : this.#evidenceOn(group);
+      const change = evidence && (evidence.state.notServed ? this.#end(evidence) : this.#beginning(evidence));
+      if (change === undefined) continue;
+      context.propose(key, { kind: "clients", group, ...change });
       if (--left === 0) return;
     }
   }
 
-  #proposeWriteOutages(): void {
-    const context = this.#context;
-    this.#writeOutages.update(true);
-    for (const [group, { database, text, sinceMonoMs }] of this.#writeOutages.all) {
-      const key = `clients ${group}`;
-      if (lookup(context.state.groups, group)?.notServed !== undefined || context.isProposed(key)) continue;
-      const forMs = Math.round(context.monoMs - sinceMonoMs);
-      context.propose(key, { kind: "clients", group, isServed: false, witnesses: [], text, forMs, database });
-    }
+  /** The groups that may be without service. */
+  get #suspects(): readonly string[] {
+    const checked = [...this.#observer.clientProbes.all.keys()];
+    return [...this.#timers.groups, ...checked.filter((id) => this.#votes.on(id).down.length > 0)];
   }
 
-  /** The groups that have a status. */
-  get #watched(): ReadonlySet<string> {
-    return new Set([...this.#probes.all.keys(), ...this.#writeOutages.all.keys()]);
+  #beginning(evidence: Evidence): Omit<ClientsCommand, "kind" | "group"> | undefined {
+    const { group, failure } = evidence;
+    const { state, monoMs } = this.#context;
+    const byCheck = this.#observer.restarts.isRestarting(group) ? undefined : this.#majority(group, "down");
+    if (failure === undefined || !(byCheck !== undefined || this.#hasLasted(evidence))) return byCheck;
+    const cause = causeOf(failure, evidence.state);
+    if (cause.part !== undefined && logVersionOf(state) < SERVICE_PARTS_VERSION) return byCheck;
+    const forMs = Math.max(this.#timers.ageMs(group.id, monoMs), byCheck?.forMs ?? 0);
+    return { isServed: false, witnesses: [], forMs, ...cause };
+  }
+
+  /** Only evidence ends an outage: an agent that restarts or falls silent repairs nothing. */
+  #end({ group, state, parts }: Evidence): Omit<ClientsCommand, "kind" | "group"> | undefined {
+    const isChecked = group.client !== undefined;
+    if (!parts.every((one) => one.state === "works" || (isChecked && isStoodInFor(one)))) return undefined;
+    const byCheck = this.#majority(group, "up");
+    if (isChecked && byCheck === undefined) return undefined;
+    const proof = state.notServed?.part === undefined ? {} : { text: proofOf(parts) };
+    return { isServed: true, witnesses: [], text: "", forMs: 0, ...byCheck, ...proof };
+  }
+
+  /** What to log if a majority has that opinion of the group's `client` check. */
+  #majority({ id }: GroupConfig, opinion: "up" | "down"): Omit<ClientsCommand, "kind" | "group"> | undefined {
+    const { state, monoMs } = this.#context;
+    const watch = this.#observer.clientProbes.all.get(id)?.watch;
+    if (watch === undefined || state.config === null) return undefined;
+    const { [opinion]: witnesses, texts } = this.#votes.on(id);
+    if (witnesses.length < majority(state.config)) return undefined;
+    const forMs = watch.opinion === opinion ? Math.round(monoMs - watch.sinceMs) : 0;
+    return { isServed: opinion === "up", witnesses, text: texts[opinion], forMs };
   }
 
   /** What the groups' reports gain. */
   live(): NonNullable<LiveStatus["live"]> {
     const { state, role } = this.#context;
     const isOld = role.leader === null || !this.#hasLeader;
-    const watched = this.#watched;
-    const groups = state.config?.groups.filter(({ id }) => isOld || watched.has(id)) ?? [];
     return Object.fromEntries(
-      groups.map((group) => {
-        const clients = this.of(group.id);
-        return [
-          group.id,
-          {
-            ...(clients && { clients }),
-            ...(isOld && { ownProbes: this.#detector.ownProbes(state, group) }),
-          },
-        ];
+      (state.config?.groups ?? []).map((group) => {
+        const clients = this.#served.get(group.id) ?? this.of(group.id);
+        const own = isOld && { ownProbes: this.#observer.detector.ownProbes(state, group) };
+        return [group.id, { ...(clients && { clients }), ...own }];
       }),
     );
   }
 
-  /** The groups that this witness has to report itself, because there is no log to do it. */
+  /** The groups that this witness has to report itself, because the log cannot do it. */
   unservedHere(): readonly string[] {
-    if (this.#silentMs < ALONE_MS) return [];
-    return [...this.#watched].filter((id) => this.of(id)?.state === "not_served");
+    if (this.#isAlone)
+      return [...new Set(this.#suspects)].filter((id) => this.of(id)?.state === "not_served");
+    // The leader may not hear this witness, or an older member may keep the cause out of the log.
+    return [...this.#timers.groups].filter((id) => {
+      const evidence = lookup(this.#context.state.groups, id)?.notServed ? undefined : this.#evidenceOn(id);
+      const isFirstHand = this.#context.isLeader || evidence?.failure?.part !== "site";
+      return evidence !== undefined && isFirstHand && this.#hasLasted(evidence, UNLOGGED_MS);
+    });
   }
 
-  /** Undefined: the group has no client check, and no database that is known to take no writes. */
+  /** Undefined: there is no such group. */
   of(id: string): ClientStatus | undefined {
-    const checked = this.#byCheck(id);
-    const outage = this.#writeOutages.all.get(id);
-    if (outage === undefined) return checked;
-    const { passing = [], failing = [], measured } = checked ?? {};
-    const isSourceless = lookup(this.#context.state.groups, id)?.source === undefined;
-    return {
-      state: "not_served",
-      forMs: Math.round(this.#context.monoMs - outage.sinceMonoMs),
-      check: WRITES_CHECK,
-      message: unwritableText(isSourceless ? null : outage.database, outage.text),
-      passing,
-      failing,
-      isLocal: this.#silentMs >= ALONE_MS,
-      ...(measured && { measured }),
-    };
+    const evidence = this.#evidenceOn(id);
+    return evidence && this.#statusOf(evidence);
   }
 
-  #byCheck(id: string): ClientStatus | undefined {
-    const probed = this.#probes.all.get(id);
-    if (probed === undefined) return undefined;
-    const { watch } = probed;
-    const { self, state, moment } = this.#context;
-    const { up: passing, down: failing, texts } = this.#votesOn(id);
-    const measured = watch.measurement(moment.nowMs - moment.monoMs);
-    const isLocal = this.#silentMs >= ALONE_MS;
-    const facts = { check: probeText(watch.check), passing, failing, isLocal, ...(measured && { measured }) };
-    const ownMs = Math.round(moment.monoMs - watch.sinceMs);
-    const noted = lookup(state.groups, id)?.notServed;
-    if (
-      noted !== undefined &&
-      !isLocal &&
-      (noted.database === undefined || failing.length > passing.length)
-    ) {
-      const still = [...new Set([...noted.witnesses, ...failing])].filter((one) => !passing.includes(one));
-      const message = failureText(still.length === 0 ? noted.witnesses : still, texts.down || noted.text);
-      // A leader that started during the outage did not see it begin.
-      const seenMs = watch.opinion === "down" && !this.#outvoted.has(watch) ? ownMs : 0;
-      return {
-        ...facts,
-        state: "not_served",
-        failing: still,
-        forMs: Math.max(seenMs, moment.nowMs - noted.sinceMs),
-        message,
-      };
+  #statusOf(evidence: Evidence): ClientStatus {
+    const { state, parts, failure, checked } = evidence;
+    const { id } = state;
+    const { self, moment } = this.#context;
+    const isLocal = this.#isAlone;
+    const { passing = [], failing = [], measured } = checked ?? {};
+    const facts = { passing, failing, isLocal, ...(measured && { measured }) };
+    const noted = isLocal ? undefined : state.notServed;
+    const notedMs = noted === undefined ? 0 : Math.max(0, Math.round(moment.nowMs - noted.sinceMs));
+    if (failure !== undefined) {
+      const forMs = Math.max(this.#timers.ageMs(id, moment.monoMs), notedMs);
+      const text = outageText(causeOf(failure, state), state.source === undefined);
+      const message = isLocal ? `${text}. ${cutOffCaveat(self)}` : text;
+      const failed = { ...facts, check: PART_CHECKS[failure.part], forMs, message };
+      if (noted !== undefined || checked?.state === "not_served" || this.#hasLasted(evidence))
+        return { ...failed, state: "not_served" };
+      const expected = this.#whyQuiet(evidence);
+      const excused = expected && { expected, message: EXPECTED_FAILURES[expected] };
+      return { ...failed, state: "unknown", isInterrupted: true, ...excused };
     }
-    if (passing.length > 0 && passing.length >= failing.length) {
-      const but = failing.length === 0 ? "" : `, but fails at ${failing.join(", ")} (${texts.down})`;
-      const message = `the client check passes at ${passing.join(", ")} (${texts.up})${but}`;
-      return { ...facts, state: "served", forMs: watch.opinion === "up" ? ownMs : null, message };
+    if (checked?.state === "not_served") return checked;
+    const missing = parts.filter((one) => one.state !== "works" && !(checked && isStoodInFor(one)));
+    const blamed = missing.find(({ part }) => noted !== undefined && part === blamedPart(noted));
+    if (noted !== undefined && blamed?.state === "unknown") {
+      const message = outageText(noted, state.source === undefined);
+      return { ...facts, state: "not_served", check: PART_CHECKS[blamed.part], forMs: notedMs, message };
     }
-    const unknown = { ...facts, state: "unknown", forMs: null } as const;
-    if (failing.length === 0) {
-      const expected = this.#probes.awaitsNames(probed) ? "start" : watch.expected;
-      const message = `the client check does not pass at ${self} (${watch.text})`;
-      return expected === null
-        ? { ...unknown, message }
-        : { ...unknown, expected, message: `${message}, but ${EXPECTED[expected]}` };
+    if (missing[0] !== undefined) {
+      const { part, text } = missing[0];
+      const message = missing[0].state === "fails" ? `the client check passes, but ${text}` : text;
+      return { ...facts, state: "unknown", check: PART_CHECKS[part], forMs: null, message };
     }
-    const failure = failureText(failing, texts.down);
-    if (!isLocal && this.#restarts.isRestarting(probed.group))
-      return { ...unknown, message: `${failure}, but its database was stopped under a hold` };
-    if (!isLocal || passing.length > 0 || watch.opinion !== "down")
-      return { ...unknown, message: `${failure}, but no majority has confirmed that` };
-    if (noted === undefined && this.#outvoted.has(watch))
-      return { ...unknown, message: `${failure}, as it did while other witnesses saw it pass` };
-    if (!this.#detector.reaches(probed.group))
-      return {
-        ...unknown,
-        message: `${failure}, but no site passes a check at ${self}, so its own network may be the cause`,
-      };
-    const caveat = `${self} hears no leader, so if it is merely cut off, clients elsewhere may still be served`;
-    return { ...facts, state: "not_served", forMs: ownMs, message: `${failure}; ${caveat}` };
+    const check = parts.map(({ part }) => PART_CHECKS[part]).join(", ");
+    return checked ?? { ...facts, state: "served", check, forMs: null, message: proofOf(parts) };
+  }
+
+  #evidenceOn(id: string): Evidence | undefined {
+    const { config, groups } = this.#context.state;
+    const [group, state] = [config === null ? undefined : findGroup(config, id), lookup(groups, id)];
+    if (group === undefined || state === undefined) return undefined;
+    const parts = this.parts.of(group, state, this.#hasLeader);
+    const checked = this.#votes.of(id, this.#isAlone);
+    // A site's check may be wrong, or stricter than its clients. The two then contradict each other, which is no outage.
+    const isContradicted = (one: PartEvidence): boolean => one.part === "site" && checked?.state === "served";
+    const failure = parts.find((one) => one.state === "fails" && !isContradicted(one));
+    return { group, state, parts, failure, checked };
+  }
+
+  #hasLasted(evidence: Evidence, moreMs = 0): boolean {
+    const { group, failure } = evidence;
+    if (failure === undefined || !this.#timers.hasLasted(group.id, failure, moreMs)) return false;
+    return this.#whyQuiet(evidence) === undefined;
+  }
+
+  /** Why the failure is expected. */
+  #whyQuiet({ group, state, failure }: Evidence): ExpectedFailure | undefined {
+    const { plan, ticket, observed, source } = state;
+    const { moment } = this.#context;
+    const isFirst = plan === null && ticket.site === null && observed?.site == null;
+    if (isFirst && observed?.isRestored !== true) {
+      const isStuck = failure?.database !== undefined && source === undefined && observed === undefined;
+      return isStuck || (failure?.part === "gate" && this.parts.wasServed(group)) ? undefined : "start";
+    }
+    const isMoving = plan?.status === "running" || plan?.status === "rolled_back";
+    if (isMoving && plan.kind !== "failover") {
+      const failingMs = this.#timers.ageMs(group.id, moment.monoMs);
+      // A rollback shares the allowance of the move that it undoes.
+      const movingMs = plan.kind === "rollback" ? failingMs : moment.nowMs - plan.startedAtMs;
+      if (Math.min(failingMs, movingMs) < PLANNED_MS) return plan.kind === "initial" ? "start" : "move";
+    }
+    const isStopped = failure?.part === "gate" && !this.#hasLeader;
+    return !isStopped && this.#observer.restarts.isRestarting(group) ? "restart" : undefined;
   }
 
   get #hasLeader(): boolean {
     return this.#silentMs < this.#context.timings.electionMinMs;
   }
 
-  #votesOn(group: string): Votes {
-    const {
-      self,
-      monoMs,
-      state: { config },
-    } = this.#context;
-    const votes: Votes = { up: [], down: [], texts: { up: "", down: "" } };
-    if (config === null) return votes;
-    // A learner is not among the witnesses, but reports what it sees itself.
-    for (const id of new Set([...config.witnesses.map((one) => one.id), self])) {
-      const seen =
-        id === self
-          ? this.#probes.observationsOf(group)[0]
-          : this.#views.observationOf(id, clientKey(group), config, monoMs);
-      if (seen === undefined || seen.opinion === "unknown") continue;
-      votes[seen.opinion].push(id);
-      if (id === self || votes.texts[seen.opinion] === "") votes.texts[seen.opinion] = seen.evidence.text;
-    }
-    return votes;
+  get #isAlone(): boolean {
+    return this.#silentMs >= ALONE_MS;
   }
+}
+
+/** The `client` check, if there is one, says what the site's own checks cannot. */
+function isStoodInFor({ part, state }: PartEvidence): boolean {
+  return part === "site" && state === "unknown";
+}
+
+function proofOf(parts: readonly PartEvidence[]): string {
+  return parts.flatMap(({ state, text }) => (state === "works" ? text : [])).join(", and ");
+}
+
+/** The failure as the log stores it. */
+function causeOf(
+  { part, text, database }: PartEvidence,
+  { observed }: GroupState,
+): Pick<ClientsCommand, "part" | "text" | "database"> {
+  if (database === undefined) return { part, text };
+  // An observed group has no primary database.
+  return observed === undefined
+    ? { text, database }
+    : { part, text: `the database at ${database} takes no writes (${text})` };
 }

@@ -4,7 +4,7 @@
  */
 import { nextFraction, randomState } from "../../base/random.js";
 import { ClientWatch, type Detector, ProbePace } from "../../health/health.js";
-import { clientKey, type ExpectedFailure } from "../../model/clients.js";
+import { clientKey, type ExpectedFailure, PLANNED_MS } from "../../model/clients.js";
 import {
   type ClusterConfig,
   cacheSeconds,
@@ -19,8 +19,6 @@ import type { Observation, ProbeResult } from "../../model/observation.js";
 import { isZoneRoute } from "../../model/route.js";
 import type { WitnessContext } from "../witness-context.js";
 
-/** For how long a planned move, or the first start, explains a failure. Unit: ms. */
-const PLANNED_MS = 30_000;
 /** Added to a TTL, for secondary name servers and neighbour caches. Unit: ms. */
 const SETTLE_MS = 5000;
 /** The first probes are spread over this time. Unit: ms. */

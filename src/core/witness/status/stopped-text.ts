@@ -1,0 +1,78 @@
+/** Says why Pointsman itself keeps a group's clients out, and which command lets them in again. */
+import type { SiteId } from "../../base/ids.js";
+import type { DataWatch, Detector } from "../../health/health.js";
+import type { AgentGroupReport } from "../../model/agent.js";
+import type { GroupConfig } from "../../model/config.js";
+import { describeBehind } from "../../model/data-text.js";
+import { hasUnknownFailsafe } from "../../model/failsafe.js";
+import { isLastPlanFailed, lookup, runningPlan } from "../../model/group.js";
+import { agentsAt } from "../../model/lease.js";
+import { awaitedAgents } from "../../model/leave.js";
+import type { GroupState } from "../../model/state.js";
+import { policyInputOf } from "../policy-input.js";
+import type { WitnessContext } from "../witness-context.js";
+import { failsafeStatusOf } from "./failsafe-status.js";
+
+interface Facts {
+  /** Those of the site's agents that are reporting. */
+  readonly claims: readonly AgentGroupReport[];
+  readonly hasLeader: boolean;
+  readonly data: Pick<DataWatch, "statusOf">;
+  readonly detector: Pick<Detector, "failsafesHeard">;
+}
+
+/** For a site whose gates are all shut. */
+export function stoppedText(context: WitnessContext, group: GroupConfig, site: SiteId, facts: Facts): string {
+  const state = lookup(context.state.groups, group.id);
+  if (facts.claims.length === 0)
+    return `site ${site} lets no client in without its agent, which is silent: start the host, or \`systemctl start pointsman-agent\` there`;
+  const why = facts.hasLeader ? whyWithLeader(context, group, site, facts) : whyWithoutLeader(site, state);
+  return `Pointsman has stopped ${group.id} at ${site}, because ${why}`;
+}
+
+function whyWithoutLeader(site: SiteId, state: GroupState | undefined): string {
+  const remedy = "it has no leader. Bring a majority of the witnesses back";
+  // A takeover moves no observed group.
+  if (state?.observed !== undefined) return remedy;
+  const to = state?.ticket.status === "held" ? (state.ticket.site ?? site) : "SITE";
+  return `${remedy}; or, only if the other sites are lost and powered off, run \`sudo pointsman takeover --to ${to}\``;
+}
+
+function whyWithLeader(
+  { state: cluster, moment }: WitnessContext,
+  group: GroupConfig,
+  site: SiteId,
+  { claims, data, detector }: Facts,
+): string {
+  const { id } = group;
+  const explain = `see \`pointsman explain ${id}\``;
+  const input = policyInputOf(cluster, id, { nowMs: moment.nowMs });
+  if (input === null) return `its agent gets no lease: ${explain}`;
+  const { state } = input;
+  const { ticket, plan, source, agentFaults = [] } = state;
+  if (runningPlan(state) !== null) return `a switch to ${plan?.to} has not finished: ${explain}`;
+  const behind = source?.site === site ? data.statusOf(group)?.behind : undefined;
+  if (behind !== undefined) return describeBehind(behind, id, site);
+  if (state.takeover !== undefined)
+    return `the takeover has not given it a primary: run \`sudo pointsman takeover --to ${site}\` again, which says why`;
+  if (state.observed?.isRestored === true)
+    return `the witnesses were restored from a time when it only observed. If it has been enabled since, switch over to the site that served; otherwise run \`pointsman resume ${id}\``;
+  if (ticket.unconfirmed === true)
+    return `the witnesses may have missed a switch, as after a restore. Check that ${ticket.site} was the last primary, then run \`pointsman resume ${id}\``;
+  if (hasUnknownFailsafe(state)) {
+    const heard = { agents: detector.failsafesHeard(moment.monoMs), olderWitnesses: [] };
+    return failsafeStatusOf(cluster, input, heard)?.message ?? explain;
+  }
+  if (isLastPlanFailed(state))
+    return `the switch to ${plan?.to} has failed. Repair what \`pointsman explain ${id}\` shows, then run \`pointsman resume ${id}\``;
+  if (ticket.status === "none") return `it has no primary: run \`pointsman switchover ${id} --to SITE\``;
+  const fault = agentFaults.find(({ agent }) => agentsAt(group, site).includes(agent))?.message;
+  const trouble = claims.flatMap(({ trouble, data }) => trouble ?? data?.unwritable?.why ?? [])[0];
+  return fault ?? `${trouble ?? "its agent has not opened the gate"}: ${explain}`;
+}
+
+/** Continues the news that a group's primary is down. A leaving group never fails over, and that cannot be undone. */
+export function whatEndsLeave({ leave }: GroupState): string {
+  if (leave === undefined || awaitedAgents(leave).length === 0) return "";
+  return ", and a group that is leaving does not fail over. If the site is lost for good, remove the group with `pointsman config apply`, and start the standby by hand (docs/incidents/by-hand.md)";
+}
