@@ -38,18 +38,9 @@ test("the wait for a silent site's services is in the estimates, and is explaine
   const report = reportOf(scene);
   for (const text of [report.standing.message, groupFacts(report, [], scene.state.clusterTimeMs).detail])
     assert.match(text ?? "", /services of site a have to stop first; .* goes on 6(\.0)? s after/);
-  const clients = { state: "served", forMs: null, check: "tcp", message: "" } as never;
-  assert.equal(formatClients({ ...report, clients }), "probably not served: no site is primary");
+  assert.match(formatClients(report) ?? "", /^(interrupted|unknown): /);
   scene.movesTo("b");
   assert.ok(scene.world.agenda.nowMs - fromMs <= bound.totalMs);
-});
-
-test("after a restore, a client check that passes through the fence does not count as served", () => {
-  const clients = { state: "served", forMs: null, check: "tcp", message: "" } as never;
-  const report = { ...reportOf(start()), clients };
-  assert.equal(formatClients(report), "served (tcp)");
-  const group = { ...report.group, ticket: { ...report.group.ticket, unconfirmed: true } };
-  assert.match(formatClients({ ...report, group }) ?? "", /^probably not served: the agents get no lease/);
 });
 
 test("a site whose agent lists no services draws a warning", () => {

@@ -1,4 +1,4 @@
-/** A failing `client` check leads every view, and a takeover is advised only where it helps. */
+/** An outage leads every view, and a takeover is advised only where it helps. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { renderExplanation } from "../../src/cli/render/explain.js";
@@ -47,7 +47,7 @@ function probed(lyon: Opinion, paris: Opinion, more: Partial<GroupReport> = {}):
   return { ...GROUP, ownProbes, ...more };
 }
 
-test("NOT SERVED comes first, even after a failover that worked, and yields only to NO LEADER", () => {
+test("NOT SERVED comes first, even after a failover that worked, and before NO LEADER", () => {
   for (const status of [{ ...STATUS, groups: [UNSERVED] }, leaderless(UNSERVED)]) {
     const { exit, message } = checkStatus(status);
     assert.equal(exit, 2);
@@ -56,7 +56,7 @@ test("NOT SERVED comes first, even after a failover that worked, and yields only
       assert.match(
         text,
         status.raft.leader === null
-          ? /^NO LEADER.*\sshop is NOT SERVED: refused/
+          ? /^shop is NOT SERVED: refused;?\sNO LEADER/
           : /^shop is NOT SERVED: refused/,
       );
       assert.doesNotMatch(text, /failed over/);
@@ -90,7 +90,8 @@ test("a takeover is advised only away from a site that is down and serves nothin
   const advised = (status: StatusReport) => /takeover --to (\w+)/.exec(renderStatus(status, PLAIN))?.[1];
   const failsafe = (state: "in_use" | "unavailable") => ({ failsafe: { state, promises: [], message: "" } });
   assert.equal(advised(leaderless(probed("down", "up"))), "paris");
-  assert.equal(advised(leaderless(probed("up", "down", failsafe("unavailable")))), "lyon");
+  const stopped = { ...failsafe("unavailable"), ...clients("not_served") };
+  assert.equal(advised(leaderless(probed("up", "down", stopped))), "lyon");
   const cases = {
     "an election": { ...leaderless(probed("down", "up")), leaderContactAgeMs: 900 },
     "clients are served": leaderless(probed("down", "up", clients("served"))),

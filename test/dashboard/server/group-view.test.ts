@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
+import type { ClientStatus } from "../../../src/core/model/clients.js";
 import { LOG_VERSION } from "../../../src/core/model/log-version.js";
 import { movesOf, outageOf } from "../../../src/core/model/move.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
@@ -54,8 +55,9 @@ function failing(log = calm()): Log {
   return log;
 }
 
-function viewOf({ state, nowMs }: Log, move: number | null = null): GroupView {
-  const explanation = explain(state, "shop", { nowMs, heard: [] }, null) ?? assert.fail();
+function viewOf({ state, nowMs }: Log, move: number | null = null, clients?: ClientStatus): GroupView {
+  const liveStatus = { agents: {}, olderWitnesses: [], live: { shop: { ...(clients && { clients }) } } };
+  const explanation = explain(state, "shop", { nowMs, heard: [], liveStatus }, null) ?? assert.fail();
   const view = groupView({ state, explanation, nowMs, nowWallMs: 1.7e12 + nowMs, epoch: move });
   return typeof view === "string" ? assert.fail(view) : view;
 }
@@ -65,7 +67,9 @@ const lane = (view: GroupView, name: string): string[] | undefined =>
 
 test("a failover counts from the first witness that saw the failure, and the lanes follow the majority", () => {
   const log = failing();
-  assert.match(viewOf(log).answer.text, /^Its clients are without service/);
+  const facts = { forMs: 0, check: "site checks", message: "", passing: [], failing: [], isLocal: false };
+  const interrupted = { ...facts, state: "unknown", isInterrupted: true } as const;
+  assert.match(viewOf(log, null, interrupted).answer.text, /^Its clients are without service/);
   runToEnd(log);
   const view = viewOf(log, 2);
   assert.equal(

@@ -31,7 +31,7 @@ function group(id: string, row: Partial<Row> = {}, fra: "up" | "down" = "up"): A
     outcome: row.justMoved
       ? { group: id, what: "failed over to dub", tookMs: 1400, standby: "No standby until fra returns" }
       : null,
-    isServed: true,
+    isServed: row.withoutService !== true,
     unserved: null,
     sites: [
       { site: siteId("fra"), verdict: fra, sinceMs: 0 },

@@ -18,24 +18,33 @@ interface Facts {
   readonly claims: readonly AgentGroupReport[];
   readonly hasLeader: boolean;
   readonly data: Pick<DataWatch, "statusOf">;
-  readonly detector: Pick<Detector, "failsafesHeard">;
+  readonly detector: Pick<Detector, "failsafesHeard" | "ownProbes">;
 }
 
 /** For a site whose gates are all shut. */
 export function stoppedText(context: WitnessContext, group: GroupConfig, site: SiteId, facts: Facts): string {
-  const state = lookup(context.state.groups, group.id);
   if (facts.claims.length === 0)
     return `site ${site} lets no client in without its agent, which is silent: start the host, or \`systemctl start pointsman-agent\` there`;
-  const why = facts.hasLeader ? whyWithLeader(context, group, site, facts) : whyWithoutLeader(site, state);
+  const why = (facts.hasLeader ? whyWithLeader : whyWithoutLeader)(context, group, site, facts);
   return `Pointsman has stopped ${group.id} at ${site}, because ${why}`;
 }
 
-function whyWithoutLeader(site: SiteId, state: GroupState | undefined): string {
-  const remedy = "it has no leader. Bring a majority of the witnesses back";
+function whyWithoutLeader(
+  { self, state: cluster }: WitnessContext,
+  group: GroupConfig,
+  site: SiteId,
+  { detector }: Facts,
+): string {
+  const remedy =
+    "it has no leader. Repair the network, or start each missing witness with `systemctl start pointsman@NAME`";
+  const { observed, ticket } = lookup(cluster.groups, group.id) ?? {};
+  const home = cluster.members.find(({ witness }) => witness === self)?.site;
+  const others = detector.ownProbes(cluster, group).filter((one) => one.site !== site);
+  const areLost = others.every((one) => one.opinion === "down" && one.site !== home);
   // A takeover moves no observed group.
-  if (state?.observed !== undefined) return remedy;
-  const to = state?.ticket.status === "held" ? (state.ticket.site ?? site) : "SITE";
-  return `${remedy}; or, only if the other sites are lost and powered off, run \`sudo pointsman takeover --to ${to}\``;
+  if (!areLost || observed !== undefined) return remedy;
+  const to = ticket?.status === "held" ? ticket.site : site;
+  return `${remedy}. Only if the other sites are lost and powered off, run \`sudo pointsman takeover --to ${to}\``;
 }
 
 function whyWithLeader(
