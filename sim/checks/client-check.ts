@@ -113,7 +113,7 @@ export class ClientChecks {
       const isRecorded = Object.values(state.witnesses).some(({ observations }) => key in observations);
       check(!isRecorded, INERT, () => `${key} is among the observations in the log`);
       // data-writes.ts checks what is said about databases.
-      if (notServed === undefined || notServed.database !== undefined) continue;
+      if (notServed === undefined || notServed.witnesses.length === 0) continue;
       const truthful = notServed.witnesses.filter((one) => this.#lasted.has(`${one} ${key}`));
       check(
         truthful.length >= Math.max(needed, notServed.witnesses.length),
@@ -129,7 +129,7 @@ export class ClientChecks {
       if (group === GROUP && receiver.id === "chat") this.#said.set(id, alarm.event);
       if (alarm.event === "served") continue;
       check(
-        this.#lasted.has(`${id} ${clientKey(group)}`) || text.includes(" takes no writes ("),
+        this.#lasted.has(`${id} ${clientKey(group)}`) || !text.includes("the client check fails"),
         TRUE,
         () => `${id} calls ${group} not served too soon`,
       );

@@ -244,7 +244,7 @@ async function restore(t: TestContext, scene: Scene): Promise<void> {
     await pages.type(webB, "restore", "pointsman-agent");
     await worker?.rebind("shop");
     await scene.atEachWitness("restore", "enable");
-    await a.shows("status", /primary a.*names_differ.*leader w-/s);
+    await a.shows("status", /NOT SERVED.*primary a.*names_differ.*leader w-/s);
     assert.doesNotMatch(await pages.type(a, "restore", "status"), /clients served/);
     assert.match(await pages.type(a, "restore", "plan"), /would start now/);
     await pages.type(a, "restore", "switchover");

@@ -145,7 +145,7 @@ test("one command brings the service back, and the lost witnesses rejoin", OPTIO
           t.diagnostic(`${name}: ${seconds(clockMs() - fromMs)} after the loss`);
         }),
       );
-      assert.match(await sudo(on, "pointsman status --check", 2), /CRITICAL: NO LEADER.*shop is NOT SERVED/);
+      assert.match(await sudo(on, "pointsman status --check", 2), /CRITICAL: shop is NOT SERVED.*NO LEADER/);
     });
     await act(t, "w-b takes over", async () => {
       await takeOver(t, on);

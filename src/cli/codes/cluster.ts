@@ -61,7 +61,7 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       [
         "drill_not_served",
         `${EXIT.unfinished}`,
-        "`drill`: both moves succeeded, but the `client` check kept failing after one of them",
+        "`drill`: both moves succeeded, but clients were not served after one of them",
       ],
       [
         "drill_no_way_back",

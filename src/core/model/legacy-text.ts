@@ -13,7 +13,7 @@ import type { AuditRecord, GroupState, Plan } from "./state.js";
 // Faults and obstacles
 
 /** Whether a managed name lacks the primary's records. Other foreign changes only block the next switch. */
-export function isMisdirected({ code, message, isMisdirected }: Obstacle): boolean {
+export function isMisdirected({ code, message, isMisdirected }: Fault | Obstacle): boolean {
   if (isMisdirected === true || code === "names_differ") return true;
   // A long list of records is truncated before the word "expected".
   return code === "foreign_change" && /^\S+ has (?!\S+ records, ).*(, expected |\.\.\.$)/.test(message);

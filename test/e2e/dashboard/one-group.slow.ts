@@ -49,10 +49,10 @@ test("the front page is the group's, and leads with what clients see", { skip: s
   await cluster.kill("w-b");
   await cluster.kill("b/api");
   await sees("sudo pointsman takeover --to a");
-  await headline(/^No leader.*\. shop is NOT SERVED/);
+  await headline(/^shop is NOT SERVED\. No leader/);
   assert.doesNotMatch(String(await page.textContent("main")), /Could it fail over now|up for/);
   const { stdout } = await command(["status", "--address", cluster.place("w-a").admin]);
-  assert.match(stdout, /^NO LEADER.*shop is NOT SERVED.*sudo pointsman takeover --to a.*b +was up +DOWN/s);
+  assert.match(stdout, /^shop is NOT SERVED.*NO LEADER.*sudo pointsman takeover --to a.*b +was up +DOWN/s);
 
   await cluster.kill("w-a");
   await headline(/^At [\d:]+: No leader.*shop is NOT SERVED/);

@@ -74,7 +74,7 @@ export class ClientStatuses {
     this.#context = context;
     this.#observer = observer;
     this.#votes = new ClientVotes(context, observer);
-    this.parts = new ServiceParts(context, observer.detector, observer.data);
+    this.parts = new ServiceParts(context, observer);
   }
 
   /** `silentMs`: how long this witness has listened without hearing a leader. */
@@ -138,7 +138,7 @@ export class ClientStatuses {
     if (failure === undefined || !(byCheck !== undefined || this.#hasLasted(evidence))) return byCheck;
     const cause = causeOf(failure, evidence.state);
     if (cause.part !== undefined && logVersionOf(state) < SERVICE_PARTS_VERSION) return byCheck;
-    const forMs = Math.max(this.#timers.ageMs(group.id, monoMs), byCheck?.forMs ?? 0);
+    const forMs = Math.max(this.#timers.ageMs(group.id, monoMs), failure.ageMs ?? 0, byCheck?.forMs ?? 0);
     return { isServed: false, witnesses: [], forMs, ...cause };
   }
 
@@ -204,11 +204,17 @@ export class ClientStatuses {
     const noted = isLocal ? undefined : state.notServed;
     const notedMs = noted === undefined ? 0 : Math.max(0, Math.round(moment.nowMs - noted.sinceMs));
     if (failure !== undefined) {
-      const forMs = Math.max(this.#timers.ageMs(id, moment.monoMs), notedMs);
+      const forMs = Math.max(this.#timers.ageMs(id, moment.monoMs), failure.ageMs ?? 0, notedMs);
       const text = outageText(causeOf(failure, state), state.source === undefined);
       const message = isLocal ? `${text}. ${cutOffCaveat(self)}` : text;
-      const failed = { ...facts, check: PART_CHECKS[failure.part], forMs, message };
-      if (noted !== undefined || checked?.state === "not_served" || this.#hasLasted(evidence))
+      const checkedMs = checked?.state === "not_served" ? (checked.forMs ?? 0) : undefined;
+      const failed = {
+        ...facts,
+        check: PART_CHECKS[failure.part],
+        forMs: Math.max(forMs, checkedMs ?? 0),
+        message,
+      };
+      if (noted !== undefined || checkedMs !== undefined || this.#hasLasted(evidence))
         return { ...failed, state: "not_served" };
       const expected = this.#whyQuiet(evidence);
       const excused = expected && { expected, message: EXPECTED_FAILURES[expected] };

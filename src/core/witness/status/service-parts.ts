@@ -14,9 +14,13 @@ import { failsafeOf } from "../../model/failsafe.js";
 import { lookup, runningPlan } from "../../model/group.js";
 import { listedAgents } from "../../model/known-agents.js";
 import { agentsAt, agentTarget, leaseTerms, needsOneAgent } from "../../model/lease.js";
+import { isMisdirected } from "../../model/legacy-text.js";
 import type { SiteVerdict } from "../../model/observation.js";
+import { currentFaults } from "../../model/readiness.js";
 import type { GroupState } from "../../model/state.js";
 import { claimsOf } from "../leases/agent-faults.js";
+import type { FailureAges } from "../views/failure-ages.js";
+import type { Observer } from "../views/observer.js";
 import type { WitnessContext } from "../witness-context.js";
 import { stoppedText, whatEndsLeave } from "./stopped-text.js";
 
@@ -30,6 +34,8 @@ export interface PartEvidence {
   readonly isStorage?: boolean;
   /** How long the failure has lasted, if an agent has measured that. Unit: ms. */
   readonly forMs?: number;
+  /** The same with the time that its detection took, which must not hasten an alarm. Unit: ms. */
+  readonly ageMs?: number;
 }
 
 type Evidence = Omit<PartEvidence, "part">;
@@ -47,17 +53,15 @@ export class ServiceParts {
   readonly #context: WitnessContext;
   readonly #detector: Pick<Detector, "ownProbes" | "failsafesHeard">;
   readonly #data: DataWatch;
+  readonly #failureAges: FailureAges;
   /** By agent: its latest report, direct or relayed. */
   readonly #heard = new Map<string, { readonly report: AgentReport; readonly atMonoMs: number }>();
 
-  constructor(
-    context: WitnessContext,
-    detector: Pick<Detector, "ownProbes" | "failsafesHeard">,
-    data: DataWatch,
-  ) {
+  constructor(context: WitnessContext, { detector, data, failureAges }: Observer) {
     this.#context = context;
     this.#detector = detector;
     this.#data = data;
+    this.#failureAges = failureAges;
   }
 
   onReport(report: AgentReport): void {
@@ -123,7 +127,7 @@ export class ServiceParts {
     const claims = agents.flatMap((agent) => this.#claimOf(agent, group.id) ?? []);
     const open = claims.filter(({ serving, ungated }) => serving !== null || ungated === true);
     if (open.length >= (needsOneAgent(group, site) ? 1 : agents.length))
-      return works(`the gate at ${site} is open`);
+      return this.#misdirection(state) ?? works(`the gate at ${site} is open`);
     if (open.length > 0) return unknown(`only some of the hosts at ${site} are known to let clients in`);
     const successor = this.#successor(place);
     if (successor !== undefined) return unknown(`site ${successor} has taken over from ${site}`);
@@ -131,6 +135,16 @@ export class ServiceParts {
       return unknown(`${this.#context.self} has no fresh report on the gate at ${site}`);
     const facts = { claims, hasLeader: verdict !== undefined, data: this.#data, detector: this.#detector };
     return fails(stoppedText(this.#context, group, site, facts));
+  }
+
+  /** Somebody has changed a managed name, so clients may reach another site, and another gate. */
+  #misdirection(state: GroupState): Evidence | undefined {
+    if (state.observed !== undefined) return undefined;
+    const isFound = Object.values(this.#context.state.witnesses).some(
+      ({ stale, preflights = {} }) =>
+        !stale && currentFaults(lookup(preflights, state.id), state).some(isMisdirected),
+    );
+    return isFound ? unknown(`a name of ${state.id} does not point to its primary`) : undefined;
   }
 
   /** False if the agent has left the group for good, or has not been started for it yet. */
@@ -202,13 +216,16 @@ export class ServiceParts {
       (one) => one.required && !one.isNew && !agents.includes(one.target),
     );
     const failed = checks.find((one) => one.verdict === "down");
-    if (failed !== undefined) return down(failed.answer ?? "it does not answer a majority of the witnesses");
+    if (failed !== undefined) {
+      const why = failed.answer ?? "it does not answer a majority of the witnesses";
+      return { ...down(why), ageMs: this.#failureAges.of(failed.target) ?? 0 };
+    }
     if (isCutByPlan(state, site))
       return fails(
         `Pointsman has stopped ${group.id} at ${site} for a switch to ${state.plan?.to}, which has not succeeded: see \`pointsman explain ${group.id}\``,
       );
     return checks.every((one) => one.verdict === "up") && checks.length + agents.length > 0
-      ? works(`the checks of ${site} pass`)
+      ? (this.#misdirection(state) ?? works(`the checks of ${site} pass`))
       : unknown(`no majority sees the checks of ${site} pass`);
   }
 }

@@ -55,13 +55,19 @@ export class FailureAges {
   all(): Record<string, number> {
     const ages: Record<string, number> = {};
     for (const { target } of this.#down) {
-      const times = this.#detector.timesOf(target);
-      if (times?.failingSinceMs == null || this.#outvoted.has(target)) continue;
-      // An agent's failure is dated from its last good report.
-      if (times.answeredMs === null && target.includes(`/${agentTarget("")}`)) continue;
-      ages[target] = Math.max(0, Math.round(this.#context.monoMs - times.failingSinceMs));
+      const ageMs = this.of(target);
+      if (ageMs !== undefined) ages[target] = ageMs;
     }
     return ages;
+  }
+
+  /** Undefined: this witness cannot date the failure. Unit: ms. */
+  of(target: TargetKey): number | undefined {
+    const times = this.#detector.timesOf(target);
+    if (times?.failingSinceMs == null || this.#outvoted.has(target)) return undefined;
+    // An agent's failure is dated from its last good report.
+    if (times.answeredMs === null && target.includes(`/${agentTarget("")}`)) return undefined;
+    return Math.max(0, Math.round(this.#context.monoMs - times.failingSinceMs));
   }
 
   get #down(): ReturnType<typeof downIn> {
