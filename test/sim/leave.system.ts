@@ -1,9 +1,11 @@
 /** `pointsman leave` (docs/operate/leave.md). The scene's checkers catch an overlap and a wrong order. */
 import assert from "node:assert/strict";
+import { watchBypass } from "../../sim/checks/bypass.js";
 import { Dice } from "../../sim/dice.js";
 import type { ClusterShape } from "../../sim/document.js";
 import { beforeEnabling } from "../../sim/enable-rounds.js";
 import { Violation } from "../../sim/violation.js";
+import { FIRST_WORD_MS } from "../../src/core/agent/bypass.js";
 import { epoch, siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest } from "../../src/core/model/admin.js";
 import { awaitedAgents } from "../../src/core/model/leave.js";
@@ -248,6 +250,61 @@ scenario("a group that has left returns only as an observed one", (seed) => {
   scene.apply(() => beforeEnabling(scene.whole, "observe"));
   const { leave, ticket, lastEpoch, mode } = scene.group() ?? assert.fail();
   assert.deepEqual([leave, ticket.status, lastEpoch, mode], [undefined, "none", 1, "observe"]);
+});
+
+function bypassed(scene: Scene): string {
+  return scene.hosts.all.flatMap(({ agent, gates }) => (gates.get("shop")?.isBypassed ? agent : [])).join();
+}
+
+/** The group, which may only have observed, leaves and is removed. */
+function afterLeave(seed: number, wasObserved: boolean): Scene {
+  const scene = wasObserved
+    ? new Scene(seed, { tickMs: 50 }, (config) => beforeEnabling(config, "observe"))
+    : serving(seed);
+  watchBypass(scene.world, scene.hosts);
+  scene.world.outside.serve("shop", siteId("a"));
+  scene.world.run(4 * LEASE_MS);
+  scene.insist(request(scene));
+  untilFinished(scene);
+  scene.apply(withoutShop);
+  return scene;
+}
+
+function addAgain(scene: Scene): void {
+  scene.apply(() => beforeEnabling(scene.whole, "observe"));
+  for (const host of scene.hosts.all) host.departures.forget(["shop"]);
+}
+
+for (const wasObserved of [false, true])
+  scenario(`a backup from between a leave and an add opens no gate; observed: ${wasObserved}`, (seed) => {
+    const scene = afterLeave(seed, wasObserved);
+    const backup = scene.state;
+    addAgain(scene);
+    scene.world.run(2 * LEASE_MS);
+    scene.apply(() => scene.whole);
+    scene.movesTo("a");
+    scene.stopWitnesses();
+    // The agents of a renamed cluster start without their epochs, behind shut gates.
+    for (const host of scene.hosts.all) {
+      host.kill();
+      host.memory = {};
+      host.gates.get("shop")?.close();
+      host.start();
+    }
+    scene.replaceCluster(backup, (config) => beforeEnabling(config, "observe"));
+    scene.world.run(8 * LEASE_MS);
+    assert.equal(bypassed(scene), "");
+    scene.apply(() => scene.whole);
+    scene.movesTo("a");
+    assert.equal(bypassed(scene), "");
+  });
+
+scenario("a group that left before a restore is added again without an interruption", (seed) => {
+  const scene = afterLeave(seed, false);
+  scene.replaceCluster(scene.state);
+  addAgain(scene);
+  if (scene.world.runUntil(() => bypassed(scene) !== "a-1,b-1", 2 * FIRST_WORD_MS))
+    throw new Violation("S4 AddLeavesNoGap", `only these let traffic in: ${bypassed(scene)}`);
 });
 
 scenario("a cluster restored from before the leave gives the standby nothing", (seed) => {

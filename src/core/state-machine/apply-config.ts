@@ -27,6 +27,7 @@ import {
   logVersionOf,
   OWN_GROUP_KEYS_VERSION,
   REMOVED_GROUPS_VERSION,
+  RESTORED_OBSERVED_VERSION,
   SHORT_LISTS_VERSION,
 } from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
@@ -40,6 +41,7 @@ import { preflightsAfter } from "./apply-view.js";
 import { auditEvent, type Change, refused, type Stamp } from "./change.js";
 import { authorText, changeRefusal, withVersion } from "./config-versions.js";
 import { changedChecks, newChecksUnder } from "./new-checks.js";
+import { mayHaveReturned } from "./restore.js";
 
 /** The maximum number of groups, and of new checks, named in the history. */
 const NAMED_MAX = 10;
@@ -122,7 +124,7 @@ export function configure(state: State, stamp: Stamp, command: CommandOf<"config
   const groups: Record<string, GroupState> = {};
   const retired = { ...state.retired };
   for (const group of config.groups) {
-    const old = lookup(state.groups, group.id) ?? returning(group, lookup(retired, group.id));
+    const old = lookup(state.groups, group.id) ?? returning(state, group, lookup(retired, group.id));
     delete retired[group.id];
     groups[group.id] =
       old === undefined
@@ -319,11 +321,20 @@ function observedUnder(group: GroupConfig, old?: GroupState["observed"]): Pick<G
   return { observed: { ...old, site: group.sites.find(({ site }) => site === old?.site)?.site ?? null } };
 }
 
-/** A returning group gets new state, except for its epoch and failsafe versions, which routes and agents remember. */
-function returning(group: GroupConfig, old: GroupState | undefined): GroupState | undefined {
+/**
+ * A group that has left gets new state, except for its epoch and failsafe versions, which routes and agents remember,
+ * and for a restore's doubt about whether it has been enabled since.
+ */
+function returning(state: State, group: GroupConfig, old: GroupState | undefined): GroupState | undefined {
   if (old?.leave === undefined) return old;
   const { lastEpoch, failsafe } = old;
-  return { ...newGroup(group), lastEpoch, ...(failsafe && { failsafe }) };
+  const isRestored = mayHaveReturned(old) && logVersionOf(state) >= RESTORED_OBSERVED_VERSION;
+  return {
+    ...newGroup(group),
+    lastEpoch,
+    ...(failsafe && { failsafe }),
+    ...(isRestored && { observed: { site: null, isRestored } }),
+  };
 }
 
 const NO_EPOCH: Epoch = epoch(0);

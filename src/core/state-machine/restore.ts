@@ -161,9 +161,14 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
 }
 
 /** A backup may be older than the rules that keep its groups safe, and an older release would not follow them. */
-function logVersionFor({ observed, failsafe }: GroupState): number {
-  if (observed?.isRestored === true) return RESTORED_OBSERVED_VERSION;
-  return failsafe === undefined ? 0 : FAILSAFE_VERSION;
+function logVersionFor(group: GroupState): number {
+  if (group.observed?.isRestored === true || mayHaveReturned(group)) return RESTORED_OBSERVED_VERSION;
+  return group.failsafe === undefined ? 0 : FAILSAFE_VERSION;
+}
+
+/** Whether the group was leaving or had left in a restored state, so the lost cluster may have added it again. */
+export function mayHaveReturned({ leave, ticket, observed }: GroupState): boolean {
+  return leave !== undefined && (ticket.unconfirmed === true || observed?.isRestored === true);
 }
 
 /** The group once it is known that the lost cluster did not enable it. */
@@ -186,7 +191,7 @@ function groupAfter(
     group.failsafe !== undefined ||
     isLeased(group.ticket) ||
     findGroup(config, group.id)?.fence.kind === "agent";
-  const observed = hasAgents ? group.observed : undefined;
+  const observed = hasAgents || group.leave !== undefined ? group.observed : undefined;
   const until = isLease ? " (agents let nothing in until then)" : "";
   const next = observed === undefined ? "compare the ticket with what serves, then resume" : OBSERVED_REMEDY;
   const holdReason = `${what}; ${remedy ?? next}${until}${before}`;

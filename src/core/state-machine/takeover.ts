@@ -105,8 +105,13 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
       { ...group, holdReason, takeover: { staysAt: options.staysAt.get(id) ?? null, isOutdated, endsHold } },
     ];
   });
+  const retired = Object.entries(restored.retired ?? {}).map(([id, group]): [string, GroupState] => [
+    id,
+    logVersionOf(state) >= RESTORED_OBSERVED_VERSION ? group : stillObserved(group),
+  ]);
   const taken: State = {
     ...restored,
+    ...(restored.retired && { retired: Object.fromEntries(retired) }),
     logVersion: Math.max(TAKEOVER_VERSION, logVersionOf(state)),
     // The witnesses that the configuration lists are expected back, so nobody has to edit it.
     configHash: state.configHash,

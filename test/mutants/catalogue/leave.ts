@@ -97,6 +97,18 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string, 
     "never returns",
     agent("leaving", '(doesGroupStay && role === "primary")', "false"),
   ],
+  [
+    "a group that returns to a restored cluster opens its gates",
+    "S1 ShutStaysShut",
+    "between a leave and an add",
+    stateMachine("apply-config", "mayHaveReturned(old) &&", "false &&"),
+  ],
+  [
+    "adding a group that left before a restore shuts its gates",
+    "S4 AddLeavesNoGap",
+    "added again without an interruption",
+    witness("leases/lease-grantor", "keepingBypass(state, own)", "own"),
+  ],
 ];
 
 export const LEAVE: readonly Mutant[] = BUGS.map(([what, breaks, name, ...edits], at) => ({

@@ -52,6 +52,15 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
 }
 
 /**
+ * For an agent that reports a bypass. A group that returns to a restored cluster after a leave opens no shut gate, but
+ * `pointsman add` must not interrupt it either, so the bypass stays (H6). Other restored groups are on hold.
+ */
+export function keepingBypass(state: State, reply: AgentGroupReply): AgentGroupReply {
+  const { mode, observed } = lookup(state.groups, reply.group) ?? {};
+  return mode === "observe" && observed?.isRestored === true ? { ...reply, ungated: true } : reply;
+}
+
+/**
  * For an agent that reports a bypass, which it keeps for as long as its own site is named as the primary. A restored
  * ticket gives it no lease that would end the bypass, so the site is not named (H6).
  */

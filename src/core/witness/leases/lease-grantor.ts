@@ -40,7 +40,15 @@ import { anyGroup, leaveOrderTo } from "../../model/leave.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../../model/state.js";
 import type { AgentProgress } from "../../plan/plan.js";
 import type { WitnessContext } from "../witness-context.js";
-import { endingBypass, groupsOf, hardwareOfHolders, mayHold, peersOf, replyTo } from "./agent-reply.js";
+import {
+  endingBypass,
+  groupsOf,
+  hardwareOfHolders,
+  keepingBypass,
+  mayHold,
+  peersOf,
+  replyTo,
+} from "./agent-reply.js";
 import { agentsOutcome, done } from "./agent-steps.js";
 import type { AgentContact } from "./former-members.js";
 
@@ -391,7 +399,7 @@ export class LeaseGrantor {
       const leave = known && leaveOrderTo(known, agent);
       const own = replyTo(state, agent, group);
       const reply = {
-        ...(bypassed.has(group) ? endingBypass(state, agent, own) : own),
+        ...(bypassed.has(group) ? endingBypass(state, agent, keepingBypass(state, own)) : own),
         ...(recorded && { recordedGaps: recorded.number }),
         ...(leave && { leave }),
       };
