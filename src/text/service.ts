@@ -77,8 +77,9 @@ export function isWithoutService({ clients }: GroupReport): boolean {
 /** Such as "served (http https://www.example.com/)"; null if an older witness does not say. */
 export function formatClients({ clients }: GroupReport): string | null {
   if (clients === undefined) return null;
-  const { state, forMs, check, message, isInterrupted } = clients;
+  const { state, forMs, check, message, isInterrupted, expected } = clients;
   if (state === "served") return `served (${check})`;
-  if (state !== "not_served") return `${isInterrupted ? "interrupted" : state}: ${message}`;
+  if (isInterrupted) return expected === undefined ? `interrupted (${check})` : `interrupted: ${message}`;
+  if (state !== "not_served") return `${state}: ${message}`;
   return `NOT SERVED${forMs === null ? "" : ` for at least ${span(forMs)}`} (${check})`;
 }

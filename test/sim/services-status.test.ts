@@ -38,7 +38,7 @@ test("the wait for a silent site's services is in the estimates, and is explaine
   const report = reportOf(scene);
   for (const text of [report.standing.message, groupFacts(report, [], scene.state.clusterTimeMs).detail])
     assert.match(text ?? "", /services of site a have to stop first; .* goes on 6(\.0)? s after/);
-  assert.match(formatClients(report) ?? "", /^(interrupted|unknown): /);
+  assert.match(formatClients(report) ?? "", /^(interrupted|unknown)/);
   scene.movesTo("b");
   assert.ok(scene.world.agenda.nowMs - fromMs <= bound.totalMs);
 });

@@ -75,10 +75,6 @@ export function outageText(
   return `the primary database at ${database} takes no writes (${text})`;
 }
 
-export function cutOffCaveat(witness: WitnessId): string {
-  return `${witness} hears no leader, so if it is merely cut off, clients elsewhere may still be served`;
-}
-
 /** Also stored in the history, so its wording is state. */
 export function failureText(witnesses: readonly WitnessId[], answer: string): string {
   return `the client check fails at ${witnesses.join(", ")} (${answer})`;

@@ -6,14 +6,13 @@
  * - Unknown: all that is between.
  *
  * The witnesses' probes pass through a shut gate, and connect to a read-only database, so a passing `client` check
- * makes up for neither. It only stands in for the site's own checks. The leader writes outages and their ends to the log.
+ * makes up for neither. It only stands in for the site's own checks. The leader logs outages and their ends.
  */
 import { memoize } from "../../base/memoize.js";
 import {
   blamedPart,
   type ClientStatus,
   type ClientsCommand,
-  cutOffCaveat,
   EXPECTED_FAILURES,
   type ExpectedFailure,
   outageText,
@@ -206,7 +205,9 @@ export class ClientStatuses {
     if (failure !== undefined) {
       const forMs = Math.max(this.#timers.ageMs(id, moment.monoMs), failure.ageMs ?? 0, notedMs);
       const text = outageText(causeOf(failure, state), state.source === undefined);
-      const message = isLocal ? `${text}. ${cutOffCaveat(self)}` : text;
+      const message = isLocal
+        ? `${text}. If ${self} is merely cut off, clients elsewhere may still be served`
+        : text;
       const checkedMs = checked?.state === "not_served" ? (checked.forMs ?? 0) : undefined;
       const failed = {
         ...facts,
@@ -242,7 +243,7 @@ export class ClientStatuses {
     if (group === undefined || state === undefined) return undefined;
     const parts = this.parts.of(group, state, this.#hasLeader);
     const checked = this.#votes.of(id, this.#isAlone);
-    // A site's check may be wrong, or stricter than its clients. The two then contradict each other, which is no outage.
+    // A site's check may be wrong, or stricter than its clients, so a passing `client` check leaves the matter open.
     const isContradicted = (one: PartEvidence): boolean => one.part === "site" && checked?.state === "served";
     const failure = parts.find((one) => one.state === "fails" && !isContradicted(one));
     return { group, state, parts, failure, checked };

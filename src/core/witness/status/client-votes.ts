@@ -10,7 +10,6 @@ import {
   blamedPart,
   type ClientStatus,
   clientKey,
-  cutOffCaveat,
   EXPECTED_FAILURES,
   failureText,
 } from "../../model/clients.js";
@@ -107,7 +106,8 @@ export class ClientVotes {
         ...unknown,
         message: `${failure}, but no site passes a check at ${self}, so its own network may be the cause`,
       };
-    return { ...facts, state: "not_served", forMs: ownMs, message: `${failure}; ${cutOffCaveat(self)}` };
+    const caveat = `${self} hears no leader, so if it is merely cut off, clients elsewhere may still be served`;
+    return { ...facts, state: "not_served", forMs: ownMs, message: `${failure}; ${caveat}` };
   }
 
   on(group: string): Votes {

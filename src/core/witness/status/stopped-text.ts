@@ -36,7 +36,7 @@ function whyWithoutLeader(
   { detector }: Facts,
 ): string {
   const remedy =
-    "it has no leader. Repair the network, or start each missing witness with `systemctl start pointsman@NAME`";
+    "too few witnesses reach each other. Repair the network, or start each missing witness with `systemctl start pointsman@NAME`";
   const { observed, ticket } = lookup(cluster.groups, group.id) ?? {};
   const home = cluster.members.find(({ witness }) => witness === self)?.site;
   const others = detector.ownProbes(cluster, group).filter((one) => one.site !== site);
