@@ -10,7 +10,9 @@
 import {
   type Digest,
   isCritical,
+  isOutage,
   type NotifyEvent,
+  OUTAGE_RESERVE,
   REPORT_WITHIN_MS,
   type ReceiverConfig,
 } from "../../src/core/model/notify.js";
@@ -204,7 +206,8 @@ export class Notifications {
       earlier.filter((one) => one.madeAtMs !== null && madeAtMs - one.madeAtMs < ms);
     // The gaps in a burst are 2, 4, 8 and 16 times the gathering time. Four critical messages may come on top.
     const burst = within(30 * receiver.gatherMs).length;
-    if (isUrgent ? burst >= 8 : within(2 * receiver.gatherMs).length > 0 || burst >= 4)
+    const reserve = digest.notices.some(isOutage) ? OUTAGE_RESERVE : 0;
+    if (isUrgent ? burst >= 8 + reserve : within(2 * receiver.gatherMs).length > 0 || burst >= 4)
       throw new Violation(FEW, `message ${next.index} to ${receiver.id} follows the others too soon`);
     const witness = onlyWitnessOf(digest);
     // Three changes in each of two adjacent windows.

@@ -2,11 +2,18 @@
  * What is urgent goes first, and what is over is resolved (S7), once the log has the version for it:
  *
  * - A failover or a failed switch can be sent within a second, whatever routine messages are owed.
+ * - An outage does not wait for the message in flight, if that is about anything else.
  * - A receiver that asks for a pause gets it.
  * - A pager's incident is resolved when its condition has ended, and not before.
  */
 import { logVersionOf, PAGING_VERSION } from "../../src/core/model/log-version.js";
-import { claimableAtMs, type Incident, isCritical } from "../../src/core/model/notify.js";
+import {
+  claimableAtMs,
+  type Incident,
+  isCritical,
+  type Outbox,
+  type ReceiverConfig,
+} from "../../src/core/model/notify.js";
 import type { State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import { type NotifyEffect, RETRY_AFTER_MS } from "../world/receivers.js";
@@ -37,6 +44,7 @@ export class Paging {
       // Another command of the same entry may have brought the condition back.
       if (early && !notices.some(({ event }) => event === early.event))
         throw new Violation(RESOLVED, `${early.event} of ${early.subject} is resolved while it lasts`);
+      checkOutage(outbox, receiver, config.witnesses.length);
       const urgent = notices.find((one) => one.switch?.epoch != null && isCritical(one));
       const isInOrder =
         message?.notices.some((one) => isCritical(one) || one.event === "served") ||
@@ -76,6 +84,16 @@ export class Paging {
       causes.some(({ cause, count }) => count > 3 && cause.endsWith(` ${subject}`));
     return [...this.#open].find(([, one]) => lasts(state, one) === false && !flaps(one))?.[0];
   }
+}
+
+function checkOutage(outbox: Outbox, receiver: ReceiverConfig, witnesses: number): void {
+  const { outageAtMs, message, overtaken, pause, refilledAtMs = 0 } = outbox;
+  const isInOrder =
+    message?.resolves?.length || message?.notices.some(({ event }) => event.endsWith("served"));
+  if (outageAtMs === undefined || overtaken !== undefined || isInOrder) return;
+  const dueMs = Math.max(outageAtMs, refilledAtMs - 75_000, pause ? pause.sinceMs + pause.forMs : 0);
+  const lateMs = (claimableAtMs(outbox, receiver, witnesses) ?? Infinity) - dueMs;
+  if (lateMs > 0) throw new Violation(FIRST, `not_served for ${receiver.id} waits ${lateMs} ms too long`);
 }
 
 /** Undefined: this checker does not know the condition. */

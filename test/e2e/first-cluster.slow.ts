@@ -21,7 +21,8 @@ function mailed(lab: Lab, subject: RegExp): Promise<boolean> {
     assert.match(
       lab
         .mails()
-        .map(({ headers }) => headers["subject"])
+        // An outage takes the subject from a failover in the same mail.
+        .map(({ headers, body }) => (headers["subject"]?.includes("NOT SERVED") ? body : headers["subject"]))
         .join("\n"),
       subject,
     );

@@ -201,12 +201,12 @@ test("with the network restored first, as the manual says, the old site never se
       await Promise.all([on.agent("a"), on.witness("a"), on.witness("c")].map((unit) => unit.start()));
       await threeVoters(t, on);
       await on.service("a").start();
-      await until("the chat hears that all is well", () => /ready again/.test(told(/ready/).at(-1) ?? ""));
+      await until("the chat hears that all is well", () => /failover again/.test(told(/ready/).at(-1) ?? ""));
     };
     const returning = comeBack();
     const [said] = await Promise.all([readReturningSite(on, returning), readChat(on, chat, returning)]);
     for (const line of [...said, ...chat.map(subjectOf)]) t.diagnostic(line);
-    assert.equal(told(/TAKEOVER|FAILED OVER|leader heard|resumed/).length, 1);
+    assert.equal(told(/TAKEOVER|FAILED OVER|leader heard|on hold/).length, 1);
     await backToNormal(t, on, pages, stoppedMs);
   }),
 );

@@ -1,65 +1,10 @@
 /** What people read around a takeover describes the present. test/e2e/takeover.slow.ts has real processes. */
 import assert from "node:assert/strict";
-import { type TestContext, test } from "node:test";
-import type { ClusterShape } from "../../sim/document.js";
-import { ANYWHERE } from "../../sim/world/network.js";
-import type { StatusReport } from "../../src/core/model/admin.js";
-import { NOTIFY_EVENTS, type ReceiverConfig } from "../../src/core/model/notify.js";
-import { alarmMessage, type Message, messageOf, pagesOf } from "../../src/kinds/notifiers/message.js";
+import { test } from "node:test";
+import { pagesOf } from "../../src/kinds/notifiers/message.js";
 import { isLed } from "../../src/text/service.js";
 import { cluster } from "../cli/simulated-cluster.js";
-import { falseClaims } from "../support/claims.js";
-
-const RECEIVERS = (["slack", "json", "pagerduty"] as const).map(
-  (format): ReceiverConfig => ({
-    id: format,
-    channel: { kind: "webhook", format, url: "https://in.invalid/", secret: null, chat: null, caFile: null },
-    events: NOTIFY_EVENTS,
-    groups: [],
-    timeoutMs: 100,
-    gatherMs: 2000,
-    flapWindowMs: 10_000,
-  }),
-);
-
-type Scene = Awaited<ReturnType<typeof cluster>>;
-
-function statusAt({ world }: Scene, witness: string): StatusReport | null {
-  const response = world.process(witness).witness?.status();
-  return response?.kind === "status" ? response.status : null;
-}
-
-/** Collects all messages, and what those to people get wrong when they are sent. */
-async function notifying(context: TestContext, shape: Partial<ClusterShape> = {}, isObserved = false) {
-  const scene = await cluster(context, { client: true, ...shape }, isObserved, { notify: RECEIVERS });
-  const messages: Message[] = [];
-  const wrong: string[] = [];
-  scene.world.watch({
-    onEffect: (process, effect) => {
-      if (effect.kind !== "notify" && effect.kind !== "alarm") return;
-      const { id } = effect.receiver;
-      const message =
-        effect.kind === "notify"
-          ? messageOf("test", id, { ...effect.message, notices: effect.notices })
-          : alarmMessage("test", id, process.id, effect.alarm);
-      messages.push(message);
-      if (id === "slack")
-        wrong.push(...falseClaims(message.title, [statusAt(scene, "w-b") ?? assert.fail()]));
-    },
-  });
-  const sentTo = (id: string): Message[] => messages.filter(({ receiver }) => receiver === id);
-  const subjects = (): string[] => sentTo("slack").map(({ title }) => title);
-  return { scene, sentTo, subjects, wrong };
-}
-
-/** Returns what repairs the network of site a. */
-function loseMajority({ world, primary }: Scene, forMs: number): () => void {
-  for (const id of ["w-a", "w-c"]) world.crash(world.process(id));
-  primary.powerOff();
-  const repair = world.network.impose("site a", ANYWHERE, { cut: true });
-  world.run(forMs);
-  return repair;
-}
+import { loseMajority, notifying, type Scene, statusAt } from "./messages-fixture.js";
 
 /** Leaves the news that shop is ready again waiting in the outboxes. */
 function becomeReadyAgain({ world, happens, report }: Scene): void {
@@ -142,7 +87,7 @@ test("a takeover is one message, and neither messages nor the returning site con
   world.run(90_000);
   assert.deepEqual([...named], [null, "b"]);
   assert.deepEqual(wrong, []);
-  assert.match(subjects().at(-1) ?? "", /ready again/);
+  assert.match(subjects().at(-1) ?? "", /ready for a failover again/);
   const incidents = sentTo("pagerduty")
     .flatMap(pagesOf)
     .flatMap(({ incident }) => incident ?? []);

@@ -209,6 +209,24 @@ export function reworded(text: string): string {
     .replace(/\bneither up nor down for a majority/g, "not known to be up or down");
 }
 
+// Notices
+
+/** What follows the description of the move in the record of its decision or success; undefined for other texts. */
+export function afterMove(text: string): string | undefined {
+  const begun = /^\w+ of \S+ (?:from \S+ )?to \S+, epoch \d+(, by .*)/s;
+  const done = /^\w+ of \S+ to \S+ \(epoch \d+\) is done: all steps are finished; \S+ is primary(.*)/s;
+  return (begun.exec(text) ?? done.exec(text))?.[1];
+}
+
+export function whoAskedToLeave(text: string): string | undefined {
+  return /^\S+ is leaving Pointsman \((.*)\)/s.exec(text)?.[1];
+}
+
+/** Whether `served` only says that whatever saw the outage has been removed. */
+export const isNoLongerChecked = (text: string): boolean => /^\S+ (no longer has|is no longer) /.test(text);
+
+export const namesCommand = (text: string): boolean => /\bpointsman \w/.test(text);
+
 // Replies from other processes
 
 /** The inviter's notes name the next command for its own machine. */

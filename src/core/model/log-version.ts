@@ -111,6 +111,8 @@ export const RETIRED_TEXT_VERSION = 15;
 export const REMOVED_GROUPS_VERSION = 15;
 /** An outage may name its failed `part`. */
 export const SERVICE_PARTS_VERSION = 15;
+/** The notice of an outage overtakes other critical ones, and keeps the end of its text. */
+export const OUTAGE_FIRST_VERSION = 15;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

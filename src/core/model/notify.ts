@@ -13,6 +13,7 @@ import { type Notifiers, notifierSpecOf } from "../../kinds/notifiers/specs.js";
 import type { NeededSecret } from "../../kinds/spec.js";
 import type { Epoch, LogIndex, SiteId, WitnessId } from "../base/ids.js";
 import type { AgentFault } from "./agent-faults.js";
+import type { REJOIN_WAITS } from "./data.js";
 import type { PlanKind } from "./state.js";
 import { matchesGlob } from "./status-filter.js";
 
@@ -107,25 +108,24 @@ export interface Notice {
     readonly epoch: Epoch | null;
     readonly drill?: true;
   } | null;
-  /** Absent: the event is not about an agent's fault. */
-  readonly cause?: AgentFault["code"];
+  /** An agent's fault; or, added by the sender, a waiting rejoin if that is all that `not_ready` reports. */
+  readonly cause?: AgentFault["code"] | typeof REJOIN_WAITS;
   /** It happened while a takeover was giving the group a primary. */
   readonly takeover?: true;
   /** With `switch_blocked`: the group only observes. */
   readonly observing?: true;
   /** What it reports is no longer so. Added by the sender, and never stored. */
   readonly outdated?: true;
+  /** With `on_hold`: the group is leaving Pointsman, or has left. Added by the sender too. */
+  readonly leave?: "running" | "done" | "needs_attention";
   readonly count: number;
   /** Of the first and of the latest event. Unit: ms since 1970. */
   readonly firstWallMs: number;
   readonly wallMs: number;
 }
 
-/** Good news that no longer holds, and the traces of a finished takeover's own hold, which nobody asked for. */
-export function isMisleading({ event, takeover, outdated }: Notice): boolean {
-  if (takeover && (event === "resumed" || (event === "not_ready" && outdated))) return true;
-  return outdated === true && event in RECOVERIES;
-}
+/** The longest text of `not_served`, which includes the remedy. Unit: characters. */
+export const OUTAGE_TEXT_MAX = 1500;
 
 /** The content of one message. */
 export interface Digest {
@@ -179,10 +179,12 @@ export interface Outbox extends Digest {
   readonly dueAtMs: number | null;
   /** When the waiting critical notices are due; absent: none wait. */
   readonly criticalAtMs?: number;
+  /** The same for those among them that report an outage. */
+  readonly outageAtMs?: number;
   /** When a whole burst of critical messages is allowed again (`CRITICAL_PACE`). */
   readonly refilledAtMs?: number;
   readonly message: OwedMessage | null;
-  /** A routine message that waits until `message`, a critical one, is delivered. */
+  /** A message that waits until `message`, a more urgent one, is delivered. */
   readonly overtaken?: OwedMessage;
   /** The last pause between attempts that the receiver asked for, or that its rate limit needs. */
   readonly pause?: { readonly sinceMs: number; readonly forMs: number };
@@ -297,6 +299,8 @@ const RETRY_MS = { first: 1000, most: 60_000 } as const;
 export const RETRY_AFTER_MS_MAX = { routine: 600_000, critical: 60_000 } as const;
 /** Critical notices are gathered for `gatherMs` at most. `burst` messages go at once, and then one per `gapMs`. */
 export const CRITICAL_PACE = { gatherMs: 1000, burst: 4, gapMs: 15_000 } as const;
+/** Messages about outages may go beyond the burst by this many, so that lesser news cannot use up their turn. */
+export const OUTAGE_RESERVE = 2;
 
 export function severityOf(event: NotifyEvent): Severity {
   const rank = ALL_EVENTS.indexOf(event);
@@ -308,6 +312,10 @@ type What = Pick<Notice, "event" | "switch">;
 
 export function isFailover(what: What): boolean {
   return what.event === "switch_done" && what.switch?.kind === "failover";
+}
+
+export function isOutage({ event }: What): boolean {
+  return event === "not_served";
 }
 
 /** That of its event, except that a completed failover is critical and a drill's move is only information. */
@@ -364,8 +372,11 @@ export function claimableAtMs(outbox: Outbox, receiver: ReceiverConfig, witnesse
 
 /** The cluster time from which a claim makes a new message of the critical notices; else infinity. */
 export function urgentAtMs(outbox: Outbox, receiver: ReceiverConfig): number {
-  const { criticalAtMs, refilledAtMs = 0, message, notices } = outbox;
-  if (criticalAtMs === undefined || (message !== null && !mayOvertake(outbox, message))) return Infinity;
+  const { criticalAtMs, outageAtMs, refilledAtMs = 0, message, notices } = outbox;
+  const turnAtMs = (dueAtMs: number | undefined, burst: number, isAsUrgent: typeof isCritical): number =>
+    dueAtMs === undefined || (message !== null && !mayOvertake(outbox, message, isAsUrgent))
+      ? Infinity
+      : Math.max(dueAtMs, refilledAtMs - (burst - 1) * CRITICAL_PACE.gapMs);
   // A resolve that is on its way could arrive after the incident was opened again.
   const isRace = message?.resolves?.some(({ event, subject }) =>
     notices.some(
@@ -373,18 +384,20 @@ export function urgentAtMs(outbox: Outbox, receiver: ReceiverConfig): number {
     ),
   );
   return Math.max(
-    criticalAtMs,
-    refilledAtMs - (CRITICAL_PACE.burst - 1) * CRITICAL_PACE.gapMs,
+    Math.min(
+      turnAtMs(criticalAtMs, CRITICAL_PACE.burst, isCritical),
+      turnAtMs(outageAtMs, CRITICAL_PACE.burst + OUTAGE_RESERVE, isOutage),
+    ),
     pauseEndMs(outbox, "critical"),
     isRace && message?.claim ? claimEndMs(message, receiver) : 0,
   );
 }
 
 /** A late `served` must not be the last word on a group that is not served. */
-function mayOvertake({ notices, overtaken }: Outbox, message: OwedMessage): boolean {
+function mayOvertake({ notices, overtaken }: Outbox, message: OwedMessage, isAsUrgent = isCritical): boolean {
   const isUndone = ({ event, subject }: Notice): boolean =>
     event === "served" && notices.some((one) => isSameIncident(one, { event: "not_served", subject }));
-  return overtaken === undefined && !message.notices.some((one) => isCritical(one) || isUndone(one));
+  return overtaken === undefined && !message.notices.some((one) => isAsUrgent(one) || isUndone(one));
 }
 
 /** The same for the next attempt at the current message, or for a message that waits its turn. */

@@ -1,7 +1,7 @@
 /**
  * `notify_claim`, `notify_result` and `notify_warn`: how a message leaves its outbox (model/notify.ts).
  *
- * Invariants: a receiver has at most one message in flight, besides a routine one that it has overtaken; each has at
+ * Invariants: a receiver has at most one message in flight, besides a lesser one that it has overtaken; each has at
  * most one claim; and a message leaves the state only when a witness reports it delivered, or its receiver is removed.
  */
 import { notifierSpecOf } from "../../kinds/notifiers/specs.js";

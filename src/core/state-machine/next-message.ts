@@ -1,8 +1,8 @@
 /**
  * Which waiting notices make a receiver's next message, and how soon another may follow.
  *
- * Normally it takes all of them, due or not, so that they stay in order. Critical ones go alone if they overtake a
- * routine message, and always to a pager, where each incident is a request that can fail.
+ * Normally it takes all of them, due or not, so that they stay in order. Critical ones go alone if they overtake
+ * another message, and always to a pager, where each incident is a request that can fail.
  */
 import { logVersionOf, PAGING_VERSION } from "../model/log-version.js";
 import {
@@ -35,7 +35,7 @@ export function withNextMessage(
   { nowMs, isUrgent }: { readonly nowMs: number; readonly isUrgent: boolean },
   made: (content: Digest) => OwedMessage,
 ): Outbox {
-  const { criticalAtMs, ...others } = outbox;
+  const { criticalAtMs, outageAtMs: _, ...others } = outbox;
   const pages = logVersionOf(state) >= PAGING_VERSION && isPager(receiver);
   // A `served` that left early would make the next failure news, so flapping groups would set each other off.
   const hasServed = isUrgent && outbox.notices.some(({ event }) => event === "served");

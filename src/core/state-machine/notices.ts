@@ -5,6 +5,7 @@
  * Invariant: an outbox is bounded, and counts every event that it was given, in a notice or as omitted.
  */
 
+import { abridged } from "../base/abridged.js";
 import { type AgentFault, isCriticalFault } from "../model/agent-faults.js";
 import type { Command } from "../model/command.js";
 import { findGroup } from "../model/config.js";
@@ -15,6 +16,7 @@ import { isDrill } from "../model/legacy-text.js";
 import {
   CIRCUMSTANCES_VERSION,
   logVersionOf,
+  OUTAGE_FIRST_VERSION,
   PAGING_VERSION,
   PRIMARY_UNKNOWN_VERSION,
 } from "../model/log-version.js";
@@ -23,12 +25,14 @@ import {
   CRITICAL_PACE,
   isCritical,
   isFailover,
+  isOutage,
   isPager,
   isSameIncident,
   NO_NOTIFICATIONS,
   type Notice,
   type NotifyEvent,
   OTHER_SUBJECTS,
+  OUTAGE_TEXT_MAX,
   type Outbox,
   PAGER_EVENTS,
   RECOVERIES,
@@ -60,7 +64,7 @@ const EVENT_OF_RECORD: Readonly<Record<string, NotifyEvent>> = {
   resume: "resumed",
 };
 
-export type Occurrence = Omit<Notice, "count" | "firstWallMs" | "wallMs" | "outdated">;
+export type Occurrence = Omit<Notice, "count" | "firstWallMs" | "wallMs" | "outdated" | "leave">;
 
 /** `after`, plus the notices for the command that produced it from `before` and wrote these audit `events`. */
 export function withNotices(
@@ -118,7 +122,7 @@ export function withOccurrences(state: State, stamp: Stamp, occurrences: readonl
     if (wanted.length === 0) continue;
     const old = outboxes.find((one) => one.receiver === receiver.id);
     const outbox = wanted.reduce(
-      (box, one) => add(box, receiver, stamp, one, isPaging),
+      (box, one) => add(box, receiver, stamp, one, logVersionOf(state)),
       old ?? emptyOutbox(receiver),
     );
     outboxes = old === undefined ? [...outboxes, outbox] : outboxes.with(outboxes.indexOf(old), outbox);
@@ -248,9 +252,12 @@ function add(
   receiver: ReceiverConfig,
   stamp: Stamp,
   occurrence: Occurrence,
-  isPaging: boolean,
+  logVersion: number,
 ): Outbox {
   const { text, switch: move } = occurrence;
+  const isPaging = logVersion >= PAGING_VERSION;
+  const goesFirst = isOutage(occurrence) && logVersion >= OUTAGE_FIRST_VERSION;
+  const cut = text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX - 1)}…` : text;
   const isSameMove = (other: Notice["switch"]): boolean =>
     other?.kind === move?.kind && other?.drill === move?.drill;
   const same = outbox.notices.find(
@@ -258,7 +265,7 @@ function add(
   );
   const notice: Notice = {
     ...occurrence,
-    text: text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX - 1)}…` : text,
+    text: goesFirst ? abridged(text, OUTAGE_TEXT_MAX) : cut,
     count: (same?.count ?? 0) + 1,
     firstWallMs: same?.firstWallMs ?? stamp.wallMs,
     wallMs: stamp.wallMs,
@@ -270,7 +277,11 @@ function add(
   const atMs = isHeld ? heldUntilMs : stamp.nowMs + gatherMs;
   const due = isUrgent ? "criticalAtMs" : "dueAtMs";
   const notices = [...outbox.notices.filter((one) => one !== same), notice];
-  return bounded({ ...outbox, notices, [due]: Math.min(outbox[due] ?? atMs, atMs), causes }, isPaging);
+  const times = {
+    [due]: Math.min(outbox[due] ?? atMs, atMs),
+    ...(goesFirst && { outageAtMs: Math.min(outbox.outageAtMs ?? atMs, atMs) }),
+  };
+  return bounded({ ...outbox, notices, ...times, causes }, isPaging);
 }
 
 /** Whether the receiver's last word is that all is well, so that the event must not wait even if its cause flaps. */

@@ -1,4 +1,6 @@
 /** A notification as text and as JSON, the same for every channel. docs/reference/events.md shows it. */
+import { abridged } from "../../core/base/abridged.js";
+import { afterMove, namesCommand, reworded } from "../../core/model/legacy-text.js";
 import {
   ALL_EVENTS,
   type Alarm,
@@ -6,18 +8,19 @@ import {
   type Digest,
   type Incident,
   isCritical,
+  isOutage,
   isSameIncident,
   type Notice,
   OTHER_SUBJECTS,
+  OUTAGE_TEXT_MAX,
   type OwedMessage,
   RECOVERIES,
-  rankOf,
   type Severity,
   severityOf,
   severityOfNotice,
 } from "../../core/model/notify.js";
 import { oneLine } from "../../io/log/printable.js";
-import { inCluster, titleOf } from "./title.js";
+import { byImportance, clauseOf, inCluster, titleOf } from "./title.js";
 
 export interface Message extends Digest, Pick<OwedMessage, "opens" | "resolves"> {
   /** The same for every attempt, at every witness. */
@@ -38,8 +41,6 @@ export interface Message extends Digest, Pick<OwedMessage, "opens" | "resolves">
   readonly dashboard?: string | undefined;
 }
 
-/** Unit: characters. */
-const LINE_MAX = 600;
 /** Room for the line that counts what was left out. Unit: bytes. */
 const LAST_LINE_MAX = 400;
 
@@ -56,8 +57,7 @@ function contentOf(cluster: string, digest: Digest): Digest & Pick<Message, "sev
     ...ALL_EVENTS.filter((event) => omitted[event]).map(severityOf),
   ];
   const severity = (["critical", "warning"] as const).find((one) => severities.includes(one)) ?? "info";
-  const title = severities.length === 0 ? inCluster(cluster, "resolved") : titleOf(cluster, digest);
-  return { notices, omitted, severity, title };
+  return { notices, omitted, severity, title: titleOf(cluster, digest) };
 }
 
 /** The requests to a pager: one for each incident, and one for all events that no recovery will end. */
@@ -134,8 +134,8 @@ export function testMessage(cluster: string, receiver: string, witness: string, 
 }
 
 /**
- * The events in order, one per line, and the link, in at most `maxBytes` (1200 or more). If not all fit, the most
- * severe are kept and a line counts the others. `plain` disarms markup in quoted text.
+ * One line for each event, and the link, in at most `maxBytes` (1200 or more): outages first, then the rest in order.
+ * If not all fit, the most important are kept and a line counts the others. `plain` disarms markup in quoted text.
  */
 export function linesOf(
   message: Message,
@@ -148,36 +148,56 @@ export function linesOf(
   const left = { ...omitted };
   const kept = new Map<Notice, string>();
   let room = maxBytes - LAST_LINE_MAX - (link?.length ?? 0);
-  for (const notice of notices.toSorted((a, b) => rankOf(a) - rankOf(b))) {
-    let line = plain(lineOf(notice, LINE_MAX));
-    // The most severe event is shortened rather than left out. A character takes up to three bytes.
-    if (kept.size === 0 && Buffer.byteLength(line) >= room)
-      line = plain(lineOf(notice, Math.floor(room / 4)));
+  for (const notice of notices.toSorted(byImportance)) {
+    let line = plain(lineOf(notice));
+    // The most important event is shortened rather than left out.
+    if (kept.size === 0) line = fitted(line, room - 1);
     room -= Buffer.byteLength(line) + 1;
     if (room >= 0) kept.set(notice, line);
     else left[notice.event] = (left[notice.event] ?? 0) + notice.count;
   }
   const counts = ALL_EVENTS.flatMap((event) => (left[event] ? [`${left[event]} ${event}`] : []));
+  const isFirst = (one: Notice): number => Number(isOutage(one) && !one.outdated);
   return [
-    ...notices.flatMap((notice) => kept.get(notice) ?? []),
+    ...notices.toSorted((a, b) => isFirst(b) - isFirst(a)).flatMap((notice) => kept.get(notice) ?? []),
     ...(counts.length === 0 ? [] : [`Not listed: ${counts.join(", ")}. See: pointsman history`]),
     ...(link === undefined ? [] : [link]),
   ];
 }
 
-function lineOf(notice: Notice, maxChars: number): string {
-  const { text, count, firstWallMs, wallMs } = notice;
-  const repeats = count === 1 ? "" : ` (${count} times since ${clock(firstWallMs)})`;
-  const next = adviceOn(notice);
-  const sentence = oneLine(`${clock(wallMs)}${repeats}: ${text}`, maxChars);
-  return next === "" ? sentence : `${sentence.replace(/\.$/, "")}.${next}`;
+function fitted(line: string, maxBytes: number): string {
+  let short = line;
+  while (Buffer.byteLength(short) > maxBytes && short.length > 1)
+    short = abridged(line, Math.floor(0.95 * short.length));
+  return short;
+}
+
+function lineOf(notice: Notice): string {
+  const { count, firstWallMs, wallMs, outdated, leave } = notice;
+  const remarks = [
+    ...(outdated ? ["no longer so"] : []),
+    // A leave's text describes the present, however many events it stands for.
+    ...(count === 1 || leave ? [] : [`${count} times since ${clock(firstWallMs)}`]),
+  ];
+  const when = clock(wallMs) + (remarks.length === 0 ? "" : ` (${remarks.join("; ")})`);
+  const line = `${when}: ${oneLine(sentenceOf(notice), 2 * OUTAGE_TEXT_MAX)}`;
+  const advice = adviceOn(notice);
+  return advice === "" ? line : `${line.replace(/\.$/, "")}.${advice}`;
+}
+
+/** A move is described in the words of the title. */
+function sentenceOf(notice: Notice): string {
+  const text = reworded(notice.text);
+  const rest = afterMove(text);
+  return rest === undefined ? text : clauseOf(notice, notice.subject) + rest;
 }
 
 function adviceOn(notice: Notice): string {
-  const { event, group, outdated } = notice;
-  if (outdated) return " This is no longer so.";
+  const { event, group, text, outdated } = notice;
+  if (outdated) return "";
   if (event === "proposal") return ` To approve: pointsman approve ${group} --to ${notice.switch?.to}`;
-  return isCritical(notice) ? ` See: pointsman ${group === null ? "status" : `explain ${group}`}` : "";
+  if (!isCritical(notice) || namesCommand(text)) return "";
+  return ` See: pointsman ${group === null ? "status" : `explain ${group}`}`;
 }
 
 /** Names are stable; new ones may be added. `attempt` counts from 1. */

@@ -1,20 +1,20 @@
-/** The subject of a message: what happened to whom, most severe first, in names and fixed words only. */
+/** The subject of a message: its one most important piece of news, in names and fixed words only. */
 import { shortened } from "../../core/base/shortened.js";
+import { REJOIN_WAITS } from "../../core/model/data.js";
+import { isNoLongerChecked } from "../../core/model/legacy-text.js";
 import {
   ALL_EVENTS,
   type Digest,
   isCritical,
-  isMisleading,
   type Notice,
   type NotifyEvent,
-  RECOVERIES,
   rankOf,
 } from "../../core/model/notify.js";
 import type { PlanKind } from "../../core/model/state.js";
 import { oneLine } from "../../io/log/printable.js";
 
-/** Maximum number of clauses in a title, of subjects in each, and of characters. */
-const TITLE = { clauses: 3, subjects: 3, characters: 300 } as const;
+/** Maximum number of names in a title, and of characters. */
+const TITLE = { names: 3, characters: 300 } as const;
 
 const DONE: Readonly<Record<PlanKind, string>> = {
   initial: "started",
@@ -24,35 +24,22 @@ const DONE: Readonly<Record<PlanKind, string>> = {
   rollback: "rolled back",
 };
 
-type What = Pick<Notice, "event" | "switch" | "cause" | "observing" | "outdated">;
+/** A notice, or an event that the message only counts. */
+type News = Pick<Notice, "event" | "switch"> & Partial<Notice>;
 
 export function titleOf(cluster: string, { notices, omitted }: Digest): string {
-  // Only programs get misleading notices, and their message needs a title even if it has no others.
-  const shown = notices.every(isMisleading) ? notices : notices.filter((one) => !isMisleading(one));
-  const current = shown.filter((one, at) => !shown.slice(at + 1).some((later) => supersedes(later, one)));
-  const unlisted = ALL_EVENTS.flatMap((event) =>
-    omitted[event] ? [{ event, switch: null, subject: null }] : [],
-  );
-  const byClause = new Map<string, { what: What; subjects: Set<string> }>();
-  for (const what of [...current, ...unlisted].sort((a, b) => rankOf(a) - rankOf(b))) {
-    const key = clauseOf(what, "", "");
-    const { subjects } = byClause.get(key) ?? { subjects: new Set<string>() };
-    byClause.set(key, { what, subjects: what.subject === null ? subjects : subjects.add(what.subject) });
-  }
-  const clauses = [...byClause.values()].slice(0, TITLE.clauses).map(({ what, subjects }) => {
-    const names = [...subjects];
-    // Unlisted moves may be of any kind, so they get a clause of their own.
-    if (!omitted[what.event] || what.switch !== null)
-      return clauseOf(what, shortened(names, TITLE.subjects), names.length > 1 ? "are" : "is");
-    return clauseOf(
-      what,
-      names.length === 0 ? "others" : `${names.slice(0, TITLE.subjects).join(", ")} and others`,
-      "are",
-    );
-  });
-  const isTakeover = current.some(({ event, takeover }) => takeover && event !== "served");
-  const more = byClause.size > TITLE.clauses ? "; …" : "";
-  return inCluster(cluster, `${isTakeover ? "TAKEOVER: " : ""}${clauses.join("; ")}${more}`);
+  const listed = notices.filter((one, at) => !notices.slice(at + 1).some((later) => repairs(later, one)));
+  const unlisted = ALL_EVENTS.flatMap((event) => (omitted[event] ? [{ event, switch: null }] : []));
+  const all: News[] = [...listed, ...unlisted];
+  const [first] = all.toSorted(byImportance);
+  if (first === undefined) return inCluster(cluster, "resolved");
+  const alike = all.filter((one) => clauseOf(one, "") === clauseOf(first, ""));
+  const names = [...new Set(alike.flatMap(({ subject }) => subject ?? []))];
+  const hasOthers = alike.some(({ subject }) => subject === undefined);
+  const who = hasOthers ? withOthers(names) : shortened(names, TITLE.names);
+  const label =
+    first.takeover && first.event !== "not_served" && first.event !== "served" ? "TAKEOVER: " : "";
+  return inCluster(cluster, label + clauseOf(first, who, hasOthers || names.length > 1));
 }
 
 /** The cluster comes last and is labelled, because it often has the name of its first service. */
@@ -61,33 +48,66 @@ export function inCluster(cluster: string, news: string): string {
   return oneLine(news, TITLE.characters - suffix.length) + suffix;
 }
 
-/** Whether the later notice makes the earlier one old news. A critical one never is. */
-function supersedes(later: Notice, earlier: Notice): boolean {
-  if (later.subject !== earlier.subject || isCritical(earlier)) return false;
-  if (earlier.event === "switch_begun") return later.switch?.epoch === earlier.switch?.epoch;
-  return RECOVERIES[later.event] === earlier.event || RECOVERIES[earlier.event] === later.event;
+/** Sorts the most important news first. */
+export function byImportance(one: News, other: News): number {
+  return (
+    tierOf(one) - tierOf(other) ||
+    Number(one.outdated === true) - Number(other.outdated === true) ||
+    rankOf(one) - rankOf(other) ||
+    Number(stays(one)) - Number(stays(other))
+  );
 }
 
-function clauseOf(what: What, who: string, is: string): string {
-  // A withheld failover is in the past tense anyway.
-  if (!what.outdated || what.observing) return presentClauseOf(what, who, is);
-  return `earlier, ${presentClauseOf(what, who, is === "are" ? "were" : "was")}`;
+/** Whoever has heard of an outage is waiting for its end, so only critical news comes before that. */
+function tierOf(news: News): number {
+  if (news.event === "not_served") return 0;
+  if (news.outdated) return 4;
+  if (isCritical(news)) return 1;
+  return news.event === "served" ? 2 : 3;
 }
 
-function presentClauseOf({ event, switch: move, cause, observing }: What, who: string, is: string): string {
-  if (cause === "agent_twice") return `an agent of ${who} RUNS TWICE`;
-  if (observing && move === null) return `${who} ${is} only observed, and could not have failed over`;
-  const way =
-    move === null
-      ? ""
-      : `${move.from === null || move.from === move.to ? "" : ` from ${move.from}`} to ${move.to}`;
-  const kind = move?.drill ? "drill" : move === null || move.kind === "initial" ? "switch" : move.kind;
+/** Whether the later notice reports that a switch has succeeded where the earlier one failed. */
+function repairs(later: Notice, earlier: Notice): boolean {
+  const hasSucceeded = later.event === "switch_done" && later.switch?.kind !== "rollback";
+  return hasSucceeded && earlier.event === "switch_failed" && later.subject === earlier.subject;
+}
+
+/** A takeover gives a new ticket even to a site that has one, and calls that a failover too. */
+function stays({ switch: move }: News): boolean {
+  return move?.kind === "failover" && move.from === null;
+}
+
+function withOthers(names: readonly string[]): string {
+  return names.length === 0 ? "others" : `${names.slice(0, TITLE.names).join(", ")} and others`;
+}
+
+/** The news in a few words. `who`: the names of its subjects. */
+export function clauseOf(news: News, who: string, isPlural = false): string {
+  const { event, switch: move, cause, observing, leave, outdated, text = "" } = news;
+  const verb = (singular: string, plural: string): string => (isPlural ? plural : singular);
+  if (leave !== undefined) {
+    const leaves = leave === "running" ? verb("is leaving", "are leaving") : verb("has left", "have left");
+    return leave === "needs_attention"
+      ? `${who} ${leaves} Pointsman, but a former standby needs attention`
+      : `${who} ${leaves} Pointsman, and no longer ${verb("fails", "fail")} over`;
+  }
+  if (cause === REJOIN_WAITS) return `a rejoin of ${who} needs your decision`;
+  if (observing && move === null)
+    return `${who} ${verb("is", "are")} only observed, and could not have failed over`;
+  const way = wayOf(news);
+  if (event === "switch_blocked" && move !== null) return `${who} would have failed over${way}`;
+  if (event === "switch_done" && stays(news)) return `${who} ${verb("stays", "stay")}${way}`;
+  if (event === "served" && isNoLongerChecked(text)) return `the outage of ${who} is no longer tracked`;
+  const is = outdated ? verb("was", "were") : verb("is", "are");
+  const cannot = outdated ? `${who} could not fail over` : `${who} CANNOT FAIL OVER`;
+  const twice = `an agent of ${who} ${outdated ? "ran twice" : "RUNS TWICE"}`;
+  const kind = kindOf(news);
   const clauses: Record<NotifyEvent, string> = {
     not_served: `${who} ${is} NOT SERVED`,
     no_leader: `NO LEADER heard by ${who}`,
     switch_failed: `${kind} FAILED for ${who}`,
-    switch_blocked: move === null ? `${who} CANNOT FAIL OVER` : `${who} would have failed over${way}`,
-    proposal: `APPROVAL NEEDED for ${kind} of ${who}${way}`,
+    switch_blocked: cause === "agent_twice" ? twice : cannot,
+    proposal: `${outdated ? "approval was needed" : "APPROVAL NEEDED"} for ${kind} of ${who}${way}`,
     data_set_aside: `${who} had transactions that the primary lacks`,
     gate_gap: `clients of ${who} were shut out for a time`,
     on_hold: `${who} ${is} on hold`,
@@ -98,11 +118,24 @@ function presentClauseOf({ event, switch: move, cause, observing }: What, who: s
       ? `drill moved ${who}${way}`
       : `${who} ${move === null ? "moved" : DONE[move.kind]}${way}`,
     switch_begun: `${kind} of ${who}${way} started`,
-    resumed: `${who} resumed`,
-    ready: `${who} ${is} ready again`,
+    resumed: `${who} ${is} no longer on hold`,
+    ready: `${who} ${is} ready for a failover again`,
     witness_back: `witness back: ${who}`,
     served: `${who} ${is} served again`,
     leader_back: `leader heard again by ${who}`,
   };
-  return clauses[event];
+  return `${outdated ? "earlier, " : ""}${clauses[event]}`;
+}
+
+function kindOf(news: News): string {
+  const { switch: move } = news;
+  if (move?.drill) return "drill";
+  return move === null || move.kind === "initial" || stays(news) ? "switch" : move.kind;
+}
+
+function wayOf(news: News): string {
+  const { event, switch: move } = news;
+  if (move === null) return "";
+  if (event === "switch_done" && stays(news)) return ` at ${move.to}`;
+  return `${move.from === null || move.from === move.to ? "" : ` from ${move.from}`} to ${move.to}`;
 }

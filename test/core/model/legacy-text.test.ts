@@ -20,6 +20,7 @@ import { TargetWatch } from "../../../src/core/health/target-watch.js";
 import type { GroupReport } from "../../../src/core/model/admin.js";
 import type { Command } from "../../../src/core/model/command.js";
 import { type ClusterConfig, targetKey } from "../../../src/core/model/config.js";
+import type { Diverged } from "../../../src/core/model/data.js";
 import { describeWaiting } from "../../../src/core/model/data-text.js";
 import { fitnessAt } from "../../../src/core/model/diagnose.js";
 import * as legacy from "../../../src/core/model/legacy-text.js";
@@ -450,6 +451,45 @@ test("a replacement that was called off is found only for its own member", () =>
   assert.ok(!legacy.isCalledOff(added, WITNESS, 2));
   assert.ok(!legacy.isCalledOff(removed, WITNESS, 3));
   assert.ok(!legacy.isCalledOff(removed, WITNESS.slice(0, -1), 2));
+});
+
+// Notices
+
+test("the description of a move is taken off its records, and off no other", () => {
+  const { world, witness, fail } = simulated();
+  fail(WEB_A);
+  world.run(4000);
+  const rests = witness.state.history.flatMap(({ kind, epoch, message }) => {
+    const rest = legacy.afterMove(legacy.reworded(message));
+    return rest === undefined || epoch !== 2 ? [] : [`${kind}${rest.slice(0, 17)}`];
+  });
+  assert.deepEqual(rests, ["decision, by policy: site", "plan_done"]);
+});
+
+test("whoever asked for a leave is found, and nobody in a hold", () => {
+  const [log, by] = [withPrimary(), "local at w-a (says: root)"];
+  const held = recordOf(log, "hold", {
+    kind: "hold",
+    group: "shop",
+    by,
+    reason: "is leaving Pointsman (me)",
+  });
+  const groups = [{ group: "shop", epoch: log.group.lastEpoch }];
+  const left = recordOf(log, "hold", { kind: "leave", groups, off: [], by });
+  assert.deepEqual([held.message, left.message].map(legacy.whoAskedToLeave), [undefined, by]);
+});
+
+test("an outage that ends with the removal of its check is told from one that is over", () => {
+  const log = withPrimary();
+  const seen = { kind: "clients", group: "shop", witnesses: [], text: "no longer has it", forMs: 0 } as const;
+  const records = [false, true].map((isServed) => recordOf(log, "note", { ...seen, isServed }).message);
+  assert.deepEqual(records.map(legacy.isNoLongerChecked), [false, true]);
+});
+
+test("a command is recognised in a text, and the product's name is none", () => {
+  assert.ok(legacy.namesCommand(describeWaiting({ transactions: 1, keptIn: "/x" } as Diverged, "db", "a")));
+  assert.ok(legacy.namesCommand("run `sudo pointsman takeover --to a`"));
+  assert.ok(!legacy.namesCommand("Pointsman has stopped db, and pointsman.service is off"));
 });
 
 // Replies from witnesses

@@ -228,10 +228,7 @@ test("a long message keeps its gravest events, counts the others and fits Discor
     notice({ event: "switch_done", subject: `g${at}`.padEnd(63, "x"), text: "x".repeat(500) }),
   );
   const long = message([...done, notice()], { switch_done: 100, switch_begun: 300 });
-  assert.match(
-    long.title,
-    /^switch FAILED for shop; g0x+, g1x+, g2x+ and others moved; switch of others started \(cluster prod\)$/,
-  );
+  assert.equal(long.title, TITLE);
   assert.equal(linesOf(long).length, 201);
   await send({ discord: { secretFile: secret(url) } }, long);
   const { content } = (posts[0] ?? assert.fail("no post")).body as { content: string };

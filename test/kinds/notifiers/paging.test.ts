@@ -10,6 +10,7 @@ import type { ClusterConfig } from "../../../src/core/model/config.js";
 import { NOTIFY_EVENTS } from "../../../src/core/model/notify.js";
 import type { PlanKind } from "../../../src/core/model/state.js";
 import { AlarmIncidents } from "../../../src/core/witness/alerts/client-alarm.js";
+import { isPagerFormat, WEBHOOK_FORMATS } from "../../../src/kinds/notifiers/webhook/spec.js";
 import {
   A,
   B,
@@ -102,9 +103,51 @@ test("a critical event overtakes a routine message that is refused, which follow
   const late = await pass(2 * MINUTE_MS);
   assert.deepEqual(titles(late), [
     "warning shop is on hold (cluster prod)",
-    "info shop resumed (cluster prod)",
+    "info shop is no longer on hold (cluster prod)",
   ]);
   assert.equal(late[0]?.body.id, refused?.body.id);
+});
+
+test("an outage does not wait for the turn that other critical messages have used up", async (t) => {
+  const { log, pass } = await webhook(t);
+  const before: string[] = [];
+  for (let round = 0; round < 5; round++) {
+    move(log, "failover");
+    before.push(...titles(await pass(2000)));
+  }
+  assert.equal(before.length, 4);
+  log.must(clients("shop", false));
+  assert.deepEqual(titles(await pass(1000)), ["critical shop is NOT SERVED (cluster prod)"]);
+});
+
+test("an outage overtakes a critical message that is refused, which follows", async (t) => {
+  const scene = await webhook(t);
+  const { log, pass } = scene;
+  scene.answer = ({ body }) => ({ status: body.title.includes("NOT SERVED") ? 200 : 400 });
+  log.must(BLOCKED);
+  await pass(10 * MINUTE_MS);
+  log.must(clients("shop", false));
+  assert.ok(titles(await pass(1000)).includes("critical shop is NOT SERVED (cluster prod)"));
+  scene.answer = () => ({});
+  assert.deepEqual(titles(await pass(2 * MINUTE_MS)), ["critical shop CANNOT FAIL OVER (cluster prod)"]);
+});
+
+test("an outage's text reaches every channel whole, or else with the command at its end", async (t) => {
+  const command = "run `pointsman takeover --to a`";
+  for (const format of WEBHOOK_FORMATS.filter((one) => one !== "json" && one !== "telegram"))
+    for (const reason of ["why ".repeat(200), "机房".repeat(2000)]) {
+      const { log, pass } = await sceneOf(t, (url) => ({
+        [format]: isPagerFormat(format)
+          ? { url, secretFile: secretFileOf(t, "pager-key") }
+          : { secretFile: secretFileOf(t, url) },
+      }));
+      log.must({ ...HOLD, reason });
+      log.must({ ...clients("shop", false), text: reason + command } as Command);
+      const sent = JSON.stringify((await pass(1000))[0]?.body);
+      assert.match(sent, /shop is NOT SERVED \(cluster prod\).*run .pointsman takeover --to a.\)/, format);
+      assert.doesNotMatch(sent, /pointsman explain/);
+      if (reason.startsWith("why")) assert.ok(sent.includes(`(${reason}run `), format);
+    }
 });
 
 test("a failover is neither dropped from a full outbox nor merged with a later drill", async (t) => {
@@ -112,7 +155,7 @@ test("a failover is neither dropped from a full outbox nor merged with a later d
   move(log, "failover");
   move(log, "switchover", DRILL);
   for (const id of names(250)) log.must({ ...HOLD, group: id }, 0);
-  assert.match(titles(await pass(2000)).join(), /^critical shop FAILED OVER from a to b;/);
+  assert.match(titles(await pass(2000)).join(), /^critical shop FAILED OVER from a to b \(/);
 });
 
 test("each kind of move has its own subject, and only a failover is critical", async (t) => {

@@ -122,7 +122,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     edits: [
       {
         file: "src/core/model/notify.js",
-        find: "message !== null && !mayOvertake(outbox, message)",
+        find: "message !== null && !mayOvertake(outbox, message, isAsUrgent)",
         replace: "message !== null",
       },
     ],
@@ -154,6 +154,30 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 FewMessages",
     edits: [stateMachine("apply-notify", "reported.retryAfterMs", "undefined")],
+  },
+  {
+    id: "N36",
+    what: "an outage waits for a critical message that cannot be delivered",
+    from: "own",
+    breaks: "S7 CriticalGoesFirst",
+    edits: [{ file: "src/core/model/notify.js", find: "OUTAGE_RESERVE, isOutage", replace: "0, isCritical" }],
+    scenario: { file: "kinds/notifiers/paging", name: "an outage overtakes" },
+  },
+  {
+    id: "N37",
+    what: "an outage waits for the result of a takeover",
+    from: "own",
+    breaks: "S7 CriticalGoesFirst",
+    edits: [witness("alerts/notifier", "if (isOutage(one))", "if (false)")],
+    scenario: { file: "sim/messages", name: "no alarm has reported" },
+  },
+  {
+    id: "N38",
+    what: "a leave is reported as a hold",
+    from: "own",
+    breaks: TOLD,
+    edits: [witness("alerts/present", "asLeave(state, notice, group.leave)", "notice")],
+    scenario: { file: "sim/messages", name: "failover has ended" },
   },
   {
     id: "N40",

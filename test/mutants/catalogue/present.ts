@@ -21,7 +21,7 @@ const BUGS: readonly (readonly [string, string, Mutant["edits"][number]])[] = [
   [
     "people get outdated good news",
     "is one message",
-    witness("alerts/present", "!isMisleading(one)", "true"),
+    witness("alerts/present", "!isMisleading(state, one)", "true"),
   ],
   [
     "messages to people do not wait for a takeover's result",

@@ -77,7 +77,10 @@ export class ClientAlarm {
   hasTold(receiver: string, { event, subject, takeover, wallMs }: Notice): boolean {
     if (event !== "served" && !(event === "not_served" && takeover)) return false;
     const deliveries = this.#deliveries.get(receiver);
-    const hasEnded = wallMs <= (deliveries?.endedAtWallMs.get(subject) ?? Number.NEGATIVE_INFINITY);
+    const sending = deliveries?.last?.alarm;
+    const isEnding = sending?.event === "served" && sending.groups?.some(({ group }) => group === subject);
+    const endedAtWallMs = isEnding ? sending.wallMs : deliveries?.endedAtWallMs.get(subject);
+    const hasEnded = wallMs <= (endedAtWallMs ?? Number.NEGATIVE_INFINITY);
     // An alarm that stands there will be ended by this witness too.
     return hasEnded || deliveries?.open.get(subject) === true;
   }

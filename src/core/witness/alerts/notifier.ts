@@ -18,6 +18,7 @@ import {
   type DeliveryResult,
   isCritical,
   isForPeople,
+  isOutage,
   type Notice,
   type NotifyCommand,
   type Outbox,
@@ -31,7 +32,7 @@ import {
 import { isBeingTakenOver } from "../../model/takeover.js";
 import { changeNotifications } from "../../state-machine/apply-notify.js";
 import type { WitnessContext } from "../witness-context.js";
-import { presentNotices } from "./present.js";
+import { isLeaving, presentNotices } from "./present.js";
 
 /** Interval at which a witness repeats its requests to the leader. Unit: ms. */
 const REPEAT_MS = 500;
@@ -39,6 +40,8 @@ const REPEAT_MS = 500;
 const TURN_MS = 3000;
 /** The longest that messages to people wait for a takeover to end. Unit: ms. */
 const TAKEOVER_MS = 60_000;
+/** The same for a leave. */
+const LEAVE_MS = 60_000;
 
 /** Whether this witness's own alarm has told the receiver what the notice says. */
 type HasTold = (receiver: string, notice: Notice) => boolean;
@@ -146,7 +149,8 @@ export class Notifier {
     );
     const isUrgent = moment.nowMs >= urgentAtMs(outbox, receiver);
     if (isUrgent ? !isLeader : isBusy || !this.#isTurn(config, receiver, outbox)) return;
-    if (isForPeople(receiver) && this.#isTakingOver && !outbox.notices.some(cannotWait)) return;
+    if (isForPeople(receiver) && (this.#isTakingOver || this.#awaitsLeave(outbox)) && this.#canWait(outbox))
+      return;
     const claim = { by: self, incarnation: options.incarnation, askedAtMonoMs: monoMs };
     this.#ask({ kind: "notify_claim", receiver: receiver.id, claims: outbox.claims, ...claim });
   }
@@ -156,6 +160,23 @@ export class Notifier {
     const { state, monoMs } = this.#context;
     if (monoMs - this.#leadingSinceMonoMs >= TAKEOVER_MS) return false;
     return Object.values(state.groups).some((group) => isBeingTakenOver(state, group));
+  }
+
+  #awaitsLeave({ notices }: Outbox): boolean {
+    const { state, wallMs } = this.#context;
+    return notices.some(
+      (one) =>
+        one.event === "on_hold" && Math.abs(wallMs - one.wallMs) < LEAVE_MS && isLeaving(state, one.subject),
+    );
+  }
+
+  /** A takeover that fails has no result to wait for, and other groups' emergencies are no part of it. */
+  #canWait(outbox: Outbox): boolean {
+    const owed = [outbox, ...messagesOf(outbox)].flatMap(({ notices }) => notices);
+    return owed.every((one) => {
+      if (isOutage(one)) return this.#hasTold(outbox.receiver, one);
+      return one.event !== "switch_failed" && (!isCritical(one) || one.takeover === true);
+    });
   }
 
   /** Starts, awaits or reports this process's attempt at the message. False: it has none. */
@@ -250,9 +271,4 @@ export function dashboardUrl({ state, self }: Pick<WitnessContext, "state" | "se
 /** The receiver; no receiver has an empty name. */
 function topicOf(command: NotifyCommand): string {
   return command.kind === "notify_warn" ? "" : command.receiver;
-}
-
-/** A takeover that fails has no result to wait for, and other groups' emergencies are no part of it. */
-function cannotWait(notice: Notice): boolean {
-  return notice.event === "switch_failed" || (isCritical(notice) && notice.takeover !== true);
 }
