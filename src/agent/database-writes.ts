@@ -2,7 +2,9 @@
 import { type DataFacts, type DiskProblem, mayBeWritable } from "../core/model/data.js";
 import { oneLine } from "../io/log/printable.js";
 import type { Database } from "../kinds/databases/contract.js";
-import { diskProblem } from "../kinds/databases/disks.js";
+import { worstOf } from "../kinds/databases/disks.js";
+import { messageOf } from "../runtime/failure.js";
+import { DiskWatch } from "./database-disks.js";
 
 const EVERY_MS = 1000;
 /** Less than any driver's time limit, so that a timeout is not taken for an answer. Unit: ms. */
@@ -14,66 +16,76 @@ const STORAGE_ERROR = /No space left on device|Read-only file system|Input\/outp
 type Watched = Pick<Database, "whyNoWrites" | "directories">;
 
 export class WriteWatch {
+  readonly disks: DiskWatch;
   readonly #database: Watched;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
-  #isMeasuring = false;
-  #disk: DiskProblem | undefined;
   /** Null: no question is open. */
   #askedAtMs: number | null = null;
   /** The last result of `whyNoWrites`; undefined: it could not tell. */
   #answer: string | null | undefined;
-  /** The last reason that the server gave. It stands until the server is seen to take writes. */
-  #refusal: string | null = null;
+  /** Why it could not tell, although the server was read as a primary. */
+  #doubt: string | undefined;
 
   constructor(database: Watched) {
     this.#database = database;
+    this.disks = new DiskWatch(database);
   }
 
-  /** Adds what is known to a reading, and looks again if that is due. */
-  addTo(facts: DataFacts): DataFacts {
-    if (!mayBeWritable(facts)) {
-      this.#answer = undefined;
-      this.#refusal = null;
-    } else if (this.#isSilent) this.#answer = SILENT;
+  /** Adds what is known to a reading, and looks again if that is due. An unmanaged database's disks are only read. */
+  addTo(facts: DataFacts, isManaged: boolean): DataFacts {
+    const { role } = facts;
+    if (role !== "primary") this.#doubt = undefined;
+    if (!mayBeWritable(facts)) this.#answer = undefined;
+    else if (this.#isSilent) this.#answer = SILENT;
+    // The directory of a server that is not running may be about to be replaced.
+    this.disks.update(isManaged && role !== "stopped" && role !== "empty");
     if (performance.now() - this.#lookedAtMs >= EVERY_MS) {
       this.#lookedAtMs = performance.now();
-      if (!this.#isMeasuring) void this.#measure();
-      if (this.#askedAtMs === null && mayBeWritable(facts)) void this.#ask();
+      if (this.#askedAtMs === null && mayBeWritable(facts)) void this.#ask(role === "primary");
     }
-    const writeFailure = this.#failure;
-    return { ...facts, ...(this.#disk && { disk: this.#disk }), ...(writeFailure && { writeFailure }) };
+    const [disk, writeFailure] = [this.#disk, this.#failure];
+    const problem = role === "primary" && writeFailure === undefined ? this.#whyUnknown : undefined;
+    return {
+      ...facts,
+      ...(disk && { disk }),
+      ...(writeFailure && { writeFailure }),
+      ...(problem && { problem }),
+    };
+  }
+
+  get #disk(): DiskProblem | undefined {
+    const worst = worstOf(this.disks.findings);
+    return worst && { why: worst.why, hasFailed: worst.state === "failed" };
   }
 
   /** A server may still have room inside its files, so a full disk counts only if it does not say otherwise. */
   get #failure(): DataFacts["writeFailure"] {
-    const answer = this.#answer;
+    const [answer, disk] = [this.#answer, this.#disk];
     if (answer === null) return undefined;
-    if (this.#disk?.hasFailed)
-      return { why: answer === undefined ? this.#disk.why : `${this.#disk.why}: ${answer}`, isStorage: true };
-    if (answer !== undefined) return { why: answer, isStorage: STORAGE_ERROR.test(answer) };
-    // An old answer confirms no storage error.
-    return this.#refusal === null ? undefined : { why: this.#refusal, isStorage: false };
+    if (disk?.hasFailed)
+      return { why: answer === undefined ? disk.why : `${disk.why}: ${answer}`, isStorage: true };
+    return answer === undefined ? undefined : { why: answer, isStorage: STORAGE_ERROR.test(answer) };
+  }
+
+  /** Most servers say nothing about a full disk, so their answer alone does not show that they take writes. */
+  get #whyUnknown(): string | undefined {
+    return this.#doubt ?? this.disks.findings.find(({ state }) => state === "unknown")?.why;
   }
 
   get #isSilent(): boolean {
     return this.#askedAtMs !== null && performance.now() - this.#askedAtMs > SILENT_MS;
   }
 
-  async #measure(): Promise<void> {
-    this.#isMeasuring = true;
-    this.#disk = await diskProblem(await this.#database.directories());
-    this.#isMeasuring = false;
-  }
-
-  async #ask(): Promise<void> {
+  async #ask(isPrimary: boolean): Promise<void> {
     this.#askedAtMs = performance.now();
     try {
       const why = await this.#database.whyNoWrites(this.#disk?.hasFailed === true);
       this.#answer = why === null ? null : oneLine(why, 200);
-      this.#refusal = this.#answer;
-    } catch {
-      // A server that refuses the agent, as with a full pool, may well serve its clients.
+      this.#doubt = undefined;
+    } catch (thrown) {
+      // A server that refuses the agent, as with a full pool, may or may not serve its clients.
       this.#answer = this.#isSilent ? SILENT : undefined;
+      if (isPrimary) this.#doubt = `its agent cannot check its writes: ${oneLine(messageOf(thrown), 200)}`;
     }
     this.#askedAtMs = null;
   }

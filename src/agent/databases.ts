@@ -209,7 +209,7 @@ export class HostedDatabase {
     const unguarded = await this.#unguarded;
     return [
       ...(unguarded === null ? [] : [unguarded]),
-      ...(await diskWarnings(await this.database.directories())),
+      ...(await diskWarnings(await this.database.directories(), this.#writes.disks.findings)),
       ...(await this.database.check(isSynchronous)),
       ...(await passwordCautions(this.#config)),
     ];
@@ -223,7 +223,8 @@ export class HostedDatabase {
 
   async #read(): Promise<DataFacts> {
     const { whyAsynchronous } = this.database;
-    const facts = this.#writes.addTo(await this.database.read());
+    const reading = await this.database.read();
+    const facts = this.#writes.addTo(reading, this.#untilMonoMs !== Number.POSITIVE_INFINITY);
     return { ...facts, ...(whyAsynchronous !== null && { whyAsynchronous }) };
   }
 

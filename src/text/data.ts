@@ -169,6 +169,7 @@ function sitePoint(report: GroupReport, data: DataReport, one: SiteData): DataPo
     notes,
   });
   if (progress !== undefined) return point(false, `rejoining, ${progress}`);
+  if (role === "primary" && problem !== undefined) return point(false, `primary, but ${problem}`);
   if (role === "primary")
     return point(site === (data.source ?? report.group.observed?.site), formatPrimary(facts));
   if (role !== "standby")

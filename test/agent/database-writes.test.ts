@@ -12,10 +12,10 @@ test("only the system's words make a storage error, and a refused agent makes no
   t.mock.method(performance, "now", () => nowMs);
   const isStorageAfter = async (whyNoWrites: () => Promise<string | null>): Promise<boolean | undefined> => {
     const watch = new WriteWatch({ whyNoWrites, directories: async () => ["/no/such/directory"] });
-    watch.addTo(PRIMARY);
+    watch.addTo(PRIMARY, false);
     await turn();
     nowMs += 2000;
-    return watch.addTo(PRIMARY).writeFailure?.isStorage;
+    return watch.addTo(PRIMARY, false).writeFailure?.isStorage;
   };
   assert.equal(
     await isStorageAfter(async () => "MISCONF Errors writing to the AOF file: Disk quota exceeded"),
@@ -27,19 +27,33 @@ test("only the system's words make a storage error, and a refused agent makes no
   assert.equal(await isStorageAfter(async () => null), undefined);
 });
 
-test("a failure does not end merely because the server then refuses the agent", async (t) => {
+test("a server that refuses the agent is neither failing nor known to take writes", async (t) => {
   let nowMs = 0;
   t.mock.method(performance, "now", () => nowMs);
-  const why = "No space left on device";
+  const why = "commits hang in WALSync";
   const answers = [async () => why, () => Promise.reject(new Error("too many clients")), async () => null];
   const watch = new WriteWatch({
     whyNoWrites: () => (answers.shift() ?? assert.fail())(),
     directories: async () => [],
   });
-  for (const expected of [{ why, isStorage: true }, { why, isStorage: false }, undefined]) {
-    watch.addTo(PRIMARY);
+  const problem = "its agent cannot check its writes: too many clients";
+  for (const expected of [{ writeFailure: { why, isStorage: false } }, { problem }, {}]) {
+    watch.addTo(PRIMARY, true);
     await turn();
-    assert.deepEqual(watch.addTo(PRIMARY).writeFailure, expected);
+    assert.deepEqual(watch.addTo(PRIMARY, true), { ...PRIMARY, ...expected });
     nowMs += 1000;
   }
+});
+
+test("a disk that never answers is unknown, and neither a failure nor a lack of room", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const watch = new WriteWatch({ whyNoWrites: async () => null, directories: () => new Promise(() => {}) });
+  assert.deepEqual(watch.addTo(PRIMARY, true), PRIMARY);
+  await turn();
+  nowMs += 6000;
+  assert.deepEqual(watch.addTo(PRIMARY, true), {
+    ...PRIMARY,
+    problem: "a disk of the database does not answer",
+  });
 });

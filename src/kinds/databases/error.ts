@@ -8,7 +8,7 @@ export const DATABASE_CODES = {
   database_caution:
     "a caution: something in the database would not survive a move or a restart; it may be intended, so it changes no exit code",
   database_disk:
-    "a disk with the database's data or log is filling up, full or read-only: make room there, or repair it",
+    "a disk with the database's data or log is filling up, full or read-only, or cannot be examined: make room, or repair it",
   database_diverged: "a rejoin would discard data, and waits for your decision (see `rejoin_waits`)",
   database_setup: "a setting, grant, login or program is missing; the message says what to add",
 } as const;

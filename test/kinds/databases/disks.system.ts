@@ -6,7 +6,7 @@ import { removeDirectory, temporaryDirectory } from "../../support/directories.j
 import { skipWithoutNetns } from "../../support/netns.js";
 
 const DISKS = new URL("../../../src/kinds/databases/disks.js", import.meta.url).href;
-const PRINT = `import("${DISKS}").then((it) => it.diskProblem(["data", "data/log"])).then((it) => console.log(it?.why))`;
+const PRINT = `import("${DISKS}").then((it) => it.diskWarnings(["data", "data/log"])).then((it) => console.log(it.map((one) => one.message).join("; ")))`;
 const MOUNT = `mkdir -p data "log disk"; mount -t tmpfs -o size=40m data data
   mount -t tmpfs -o size=40m log "log disk"; ln -s "../log disk" data/log`;
 
@@ -19,15 +19,21 @@ test("a linked log disk counts, and a sandbox's read-only mount does not", {
     const words = ["--mount", "sh", "-ec", `${MOUNT}; ${damage}; "$0" -e "$1"`, process.execPath, PRINT];
     return execFileSync("unshare", words, { cwd, encoding: "utf8" }).trim();
   };
-  assert.equal(after("mount -o remount,bind,ro ./data"), "undefined");
+  assert.equal(after("mount -o remount,bind,ro ./data"), "");
   assert.equal(after('mount -o remount,ro "./log disk"'), "the disk of data/log is read-only");
-  assert.equal(after("fallocate -l 39500K data/x"), "the disk of data is over 95 % full");
+  assert.equal(after("fallocate -l 39500K data/x"), "the disk of data is over 90 % full");
   assert.equal(
     after("fallocate -l 39500K data/x; fallocate -l 40M data/log/x"),
     "the disk of data/log is full",
   );
   assert.equal(
-    after("mount -o remount,nr_inodes=2 ./data"),
-    "the disk of data has used over 95 % of its inodes",
+    after("touch $(seq -f data/%g 95); mount -o remount,nr_inodes=100 ./data"),
+    "the disk of data has used over 90 % of its inodes",
+  );
+  assert.equal(after("mount -o remount,nr_inodes=2 ./data"), "the disk of data has run out of inodes");
+  assert.equal(after("rm data/log"), "");
+  assert.equal(
+    after("ln -sfn log data/log; fallocate -l 40M data/x"),
+    "the disk of data is full; the disk of data/log cannot be examined (ELOOP)",
   );
 });

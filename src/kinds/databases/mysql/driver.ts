@@ -5,7 +5,7 @@ import type { Branch, DataHistory } from "../../../core/model/data-history.js";
 import { type HostFault, isCaution } from "../../../core/model/readiness.js";
 import { withDeadline } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
-import { diskProblem } from "../disks.js";
+import { examineDisks } from "../disks.js";
 import { Driver, type Report } from "../driver.js";
 import { DatabaseError } from "../error.js";
 import { killScript, ownersCommand } from "../programs.js";
@@ -40,6 +40,8 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     cautions: [],
   };
   #isReadingLog = false;
+  /** As the agent last said. Only its trial writes show a quota. */
+  #hasDiskFailed = false;
   /** The last reading that showed its role. */
   #known: DataFacts | null = null;
 
@@ -80,7 +82,10 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
     const { logFile } = this.#reader;
     const known = this.#known;
     if (!this.#server.isOpened || known?.role !== "primary") return null;
-    return (await diskProblem(await this.directories()))?.hasFailed ? readFromLog(known, logFile) : null;
+    const hasFailed =
+      this.#hasDiskFailed ||
+      (await examineDisks(await this.directories())).some(({ state }) => state === "failed");
+    return hasFailed ? readFromLog(known, logFile) : null;
   }
 
   protected async readServer(isJobRunning: boolean): Promise<DataFacts> {
@@ -95,6 +100,7 @@ export class Mysql<Kind extends "mysql" | "mariadb"> extends Driver implements D
   }
 
   async whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
+    this.#hasDiskFailed = hasDiskFailed;
     if (hasDiskFailed) throw new DatabaseError("only a transaction could show that it still takes writes");
     return this.#reader.writes.whyNone();
   }

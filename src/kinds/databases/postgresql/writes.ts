@@ -12,21 +12,29 @@ const STATE = `pg_current_wal_flush_lsn() AS flushed,
     WHERE name = 'default_transaction_read_only') AS "isReadOnly"`;
 
 const TABLESPACES =
-  "quote_ident(spcname) AS name FROM pg_tablespace WHERE oid IN (SELECT dattablespace FROM pg_database)";
+  "oid, quote_ident(spcname) AS name FROM pg_tablespace WHERE oid IN (SELECT dattablespace FROM pg_database)";
 
 /**
  * Writes a temporary file in a tablespace, and prints the error, if any, without losing the connection. A commit would
  * prove less: the log has its space in advance, and the server crashes when that runs out.
  *
+ * A server that cannot create the file there silently uses another tablespace, so the query also looks for its file.
+ *
  * `\gexec` cannot run this for each tablespace: psql 18 does not put its errors in LAST_ERROR_MESSAGE.
  */
-const spill = (tablespace: string): string => `\\set ON_ERROR_STOP off
+const spill = ({ oid, name }: Tablespace): string => `\\set ON_ERROR_STOP off
 \\set LAST_ERROR_MESSAGE ''
-SET LOCAL temp_tablespaces = ${tablespace} \\; SET LOCAL work_mem = 64 \\; SET LOCAL temp_file_limit = -1 \\;
-  SELECT FROM generate_series(1, 20000) n WHERE n = 0;
+SET LOCAL temp_tablespaces = ${name} \\; SET LOCAL work_mem = 64 \\; SET LOCAL temp_file_limit = -1 \\;
+  SELECT 'could not create a temporary file' FROM generate_series(1, 20000) n WHERE CASE WHEN n = 20000
+    THEN NOT EXISTS (SELECT FROM pg_ls_tmpdir(${oid}) WHERE name LIKE 'pgsql_tmp' || pg_backend_pid() || '.%') END;
 \\set ON_ERROR_STOP on
 \\echo :LAST_ERROR_MESSAGE
 `;
+
+interface Tablespace {
+  readonly oid: string;
+  readonly name: string;
+}
 
 interface State {
   readonly flushed: string;
@@ -44,8 +52,8 @@ export class Writes {
   }
 
   async whyNone(hasDiskFailed: boolean): Promise<string | null> {
-    for (const { name } of hasDiskFailed ? await this.#session.rows<{ name: string }>(TABLESPACES) : []) {
-      const error = await this.#session.run(spill(name));
+    for (const tablespace of hasDiskFailed ? await this.#session.rows<Tablespace>(TABLESPACES) : []) {
+      const error = await this.#session.run(spill(tablespace));
       // The name of the temporary file would change the text each time.
       if (error !== "") return error.replace(/ ".*"/, "");
     }

@@ -7,10 +7,21 @@ import type { HostFault } from "../../../core/model/readiness.js";
 import { abortAfter, withDeadline } from "../../../io/deadline.js";
 import type { Change, Database, DatabasePlace, LeaveNotes } from "../contract.js";
 import { Driver, type Report, silent } from "../driver.js";
+import { DatabaseError } from "../error.js";
 import { check } from "./check.js";
 import { Heartbeat } from "./heartbeat.js";
 import { historyOf, isEmpty, readMarker } from "./marker.js";
-import { drain, endHold, HOLD, inspect, MIN_REPLICAS, promote, release, verify } from "./primary.js";
+import {
+  drain,
+  endHold,
+  HOLD,
+  inspect,
+  MIN_REPLICAS,
+  promote,
+  release,
+  verify,
+  whyNoWritesUntried,
+} from "./primary.js";
 import { Rejoining } from "./rejoin.js";
 import { Replica } from "./replica.js";
 import { PROMOTED, readSeal, STANDBY, stopCommand, writeSeal } from "./seal.js";
@@ -147,8 +158,11 @@ export class Redis extends Driver implements Database {
     });
   }
 
-  async whyNoWrites(): Promise<string | null> {
-    return this.#heartbeat.whyNoWrites();
+  async whyNoWrites(hasDiskFailed: boolean): Promise<string | null> {
+    if (this.#heartbeat.isRunning) return this.#heartbeat.whyNoWrites();
+    if (hasDiskFailed || this.#session === null)
+      throw new DatabaseError("no marker has shown whether it takes writes");
+    return whyNoWritesUntried(this.#session);
   }
 
   async directories(): Promise<readonly string[]> {

@@ -43,7 +43,8 @@ function bytesBetween(before: Info, after: Info): number {
 export class Heartbeat {
   readonly #server: Server;
   #progress: Progress | null = null;
-  #failure: string | null | undefined;
+  /** Why the last marker was refused; null: it was not. An error: the attempt has shown neither. */
+  #failure: string | null | Error = null;
   #isBeating = false;
   #timer: NodeJS.Timeout | undefined;
   #writing: Promise<unknown> = Promise.resolve();
@@ -72,22 +73,25 @@ export class Heartbeat {
       else if (isFull(error)) this.#failure = null;
       // A server is silent for a script's first seconds. That silence is no failure once it is explained.
       else if (isBusy(error) && (this.#failure === NO_ANSWER || this.#failure === null)) this.#failure = null;
-      else this.#failure = signal.aborted ? NO_ANSWER : undefined;
+      else this.#failure = signal.aborted ? NO_ANSWER : (error as Error);
     }
     this.#isBeating = false;
   }
 
-  /** `Database.whyNoWrites`, by the last marker. */
+  get isRunning(): boolean {
+    return this.#progress !== null;
+  }
+
+  /** `Database.whyNoWrites`, by the last marker. Needs `isRunning`. */
   whyNoWrites(): string | null {
-    if (this.#progress === null || this.#failure === undefined)
-      throw new DatabaseError("no marker has shown whether it takes writes");
+    if (this.#failure instanceof Error) throw this.#failure;
     return this.#failure;
   }
 
   end(): void {
     clearInterval(this.#timer);
     this.#progress = null;
-    this.#failure = undefined;
+    this.#failure = null;
   }
 
   /** Whether another process has taken the promoted one's place. */

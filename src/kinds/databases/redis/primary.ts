@@ -12,7 +12,7 @@ import { branchOff, historyOf, isEmpty, markCommand, readMarker } from "./marker
 import { hasOwnWrites } from "./own-writes.js";
 import { NOWHERE, PROMOTED, STANDBY, writeSeal } from "./seal.js";
 import { replicaUser, type Server } from "./server.js";
-import { covers, INFO, isFull, isRefused, parseInfo, type Session } from "./session.js";
+import { covers, INFO, isFull, isRefused, parseInfo, type Session, WritesRefused } from "./session.js";
 
 export const MIN_REPLICAS = "min-replicas-to-write";
 /** Added to that setting to hold commits, so that the user's own value needs no other record. */
@@ -117,6 +117,19 @@ export async function verify(server: Server, heartbeat: Heartbeat, signal: Abort
     if (!isFull(error)) throw error;
     return `the primary answers at ${host}, but has reached maxmemory`;
   }
+}
+
+/** For a primary that gets no markers, as in an observed group. A server that cannot save its data refuses PING too. */
+export async function whyNoWritesUntried(session: Session): Promise<string | null> {
+  try {
+    await session.call("PING");
+  } catch (error) {
+    if (error instanceof WritesRefused) return error.reply;
+    throw error;
+  }
+  const [{ fields }, settings] = await Promise.all([session.info(), session.settings(MIN_REPLICAS)]);
+  const lacksReplicas = Number(fields["min_slaves_good_slaves"]) < Number(settings[MIN_REPLICAS]);
+  return lacksReplicas ? `it has fewer replicas than \`${MIN_REPLICAS}\`` : null;
 }
 
 export async function drain(server: Server, to: SiteId, signal: AbortSignal): Promise<string> {

@@ -27,8 +27,14 @@ export class Disk {
     return this.#run(`fallocate -l ${bytes} "$0/filler-${share}" || :; ${rest}`);
   }
 
+  /** The second round takes what the server has freed meanwhile. */
+  useUpInodes(): Promise<void> {
+    const round = 'seq -f "$n-%.0f" $(($(stat -f -c %d .) + 100)) | xargs touch 2>/dev/null || :';
+    return this.#run(`mkdir "$0/filler-inodes"; cd "$0/filler-inodes"; for n in 1 2; do ${round}; done`);
+  }
+
   makeRoom(): Promise<void> {
-    return this.#run('rm "$0"/filler*');
+    return this.#run('rm -r "$0"/filler*');
   }
 
   /** As after an I/O error, it becomes read-only under the running server. */

@@ -52,6 +52,13 @@ const diskFull: Act = async (scene, { primary, standby }) => {
   await diskAt(scene, primary).makeRoom();
 };
 
+const inodesRunOut: Act = async (scene, { primary, standby }) => {
+  await diskAt(scene, primary).useUpInodes();
+  await served(scene, standby);
+  await recorded(scene, /has run out of inodes/);
+  await diskAt(scene, primary).makeRoom();
+};
+
 /** PostgreSQL crashes at this, and the others refuse it or hang. */
 export const logOutgrowsDisk: Act = async (scene, { primary, standby }) => {
   await diskAt(scene, primary).fill();
@@ -152,6 +159,7 @@ async function assertNoAlarm(scene: DataScene, cause: string): Promise<void> {
 
 export const WRITE_ACTS: Record<string, Act> = {
   "disk-full": diskFull,
+  "inodes-run-out": inodesRunOut,
   "hold-with-disk-full": diskFullOnHold,
   "standby-without-room": standbyWithoutRoom,
   "disk-read-only": diskReadOnly,
