@@ -211,7 +211,9 @@ export class Database {
       const why = "its disk is full";
       return { writeFailure: { why, isStorage: true }, disk: { why, hasFailed: true } };
     }
-    const cause = (["hung", "refusing"] as const).find((one) => ailments.has(one));
+    // An agent that is refused cannot see that the server is read-only.
+    const visible = ailments.has("unreadable") ? (["hung"] as const) : (["hung", "refusing"] as const);
+    const cause = visible.find((one) => ailments.has(one));
     return {
       ...(cause && this.state === "primary" && { writeFailure: { why: `it is ${cause}`, isStorage: false } }),
       ...(ailments.has("cramped") && { disk: { why: "its disk is nearly full", hasFailed: false } }),

@@ -1,7 +1,9 @@
 /** What switches claim about lost data, and how rejoins correct that. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isResumption, watchResumes } from "../../sim/checks/data-resumes.js";
 import { isFinding, watchSetAside } from "../../sim/checks/set-aside.js";
+import { backUp } from "../../sim/faults/data.js";
 import { epoch } from "../../src/core/base/ids.js";
 import { DISCARD_MAX } from "../../src/core/model/data.js";
 import { describeWaiting } from "../../src/core/model/data-text.js";
@@ -120,6 +122,41 @@ scenario("the way back that `codes rejoin_waits` describes keeps the waiting sit
   scene.settlesAt("a").untilTold();
   assert.ok(scene.at("b").has(last));
 });
+
+for (const how of ["read-only", "writable"])
+  scenario(
+    `a source that is started ${how} and resumes within \`loss\` is recorded once, whoever restarts`,
+    (seed) => {
+      const scene = new DataScene(seed, 1000 * LOSS).settlesAt("a");
+      const untilTold = watchResumes(scene.world, scene.hosts);
+      const lines = () => scene.state.history.filter(isResumption).map(({ message }) => message);
+      const a = scene.at("a");
+      scene.host("b-1").powerOff();
+      scene.world.run(8000);
+      a.kill();
+      a.start();
+      scene.writesAt("a");
+      assert.deepEqual(lines(), []);
+      for (const count of [1, 2]) {
+        const restore = backUp(scene.host("a-1"), a, false);
+        scene.world.run(3000);
+        restore();
+        a.startsWritable = how === "writable";
+        a.start();
+        scene.writesAt("a");
+        untilTold(count);
+        scene.reload("a-1");
+        scene.stopWitnesses()();
+        scene.writesAt("a");
+        scene.world.run(8000);
+        assert.equal(lines().length, count);
+      }
+      assert.match(
+        lines()[0] ?? "",
+        /^the database of shop at a has resumed without [\d.]+ kB of the log that it had/,
+      );
+    },
+  );
 
 test("an earlier log version keeps its text for a switch that lost nothing", () => {
   const log = withPrimary();

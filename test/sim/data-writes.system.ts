@@ -90,6 +90,24 @@ scenario("a read-only primary stays, and is reported once despite passing checks
   assert.equal(scene.group()?.ticket.site, "a");
 });
 
+scenario("a primary that refuses its agent is not reported and stays, and ends no report", (seed) => {
+  const scene = new WriteScene(seed, LOSS).settlesAt("a");
+  const { ailments } = scene.at("a");
+  ailments.add("refusing");
+  scene.world.run(1000);
+  ailments.add("unreadable");
+  scene.world.run(15_000);
+  assert.deepEqual(scene.reports, []);
+  ailments.delete("unreadable");
+  scene.untilBlamed("a");
+  ailments.add("unreadable");
+  scene.stays();
+  assert.equal(scene.reports.length, 1);
+  ailments.clear();
+  scene.untilServed();
+  assert.equal(scene.group()?.ticket.site, "a");
+});
+
 scenario("a primary that dies after refusing writes is not called served", (seed) => {
   const scene = new WriteScene(seed, LOSS).settlesAt("a");
   scene.hold();

@@ -17,6 +17,7 @@ import {
   mayBeWritable,
   type SourceReading,
   STANDBY_IMPOSTOR,
+  type WriteFailure,
 } from "../model/data.js";
 import { newestOf } from "../model/data-history.js";
 import { describeBehind, describeImpostor, describeWaiting } from "../model/data-text.js";
@@ -205,6 +206,7 @@ export class Database {
   claim(monoMs: number): Pick<AgentGroupReport, "data" | "stopFailure"> {
     const { writeFailure: _, isRecovering: _recovering, needsUpkeep: _upkeep, ...facts } = this.#facts;
     const { unwritable } = this.#writes;
+    const { resumedWithout } = this.#check;
     const verified = this.#verified;
     const [reading, request] = [this.reading(monoMs), this.#synced.request];
     const [rejoinFailure, stopFailure] = [this.#jobs.failureOf("rejoin"), this.#jobs.failureOf("stop")];
@@ -219,6 +221,7 @@ export class Database {
         ...(rejoinFailure && { rejoinFailure }),
         ...(behind &&
           source && { behind: { branches: behind.branches, why: behind.why, epoch: source.epoch } }),
+        ...(resumedWithout && { resumedWithout }),
         ...(this.#confirmations.areDisputed && { disputes: true }),
         ...(verified && { verified }),
       },
@@ -285,9 +288,7 @@ export class Database {
       this.#context.isReportDue = true;
     const confirmed = this.reading(monoMs)?.followers.find(({ site }) => site === this.#self.site);
     this.#confirmations.onRead(facts, confirmed?.position ?? 0);
-    const shouldWrite = this.#isSource && this.#reply?.held != null && member !== "spare";
-    const failure = facts.writeFailure ?? waitForStandby(facts, this.#followers?.missed ?? [], this.#data);
-    this.#writes.onRead(shouldWrite ? failure : undefined, monoMs);
+    this.#writes.onRead(this.#writeFailure(facts), monoMs);
     this.#noteRestart(role, monoMs);
     if (facts.isRecovering) this.#last.onReadOnly(monoMs - ageMs);
     if (role === "unknown") return;
@@ -327,6 +328,16 @@ export class Database {
     );
   }
 
+  /** Why it takes no writes although it should. */
+  #writeFailure(facts: DataFacts): WriteFailure | undefined {
+    const shouldWrite = this.#isSource && this.#reply?.held != null && facts.member !== "spare";
+    const failure = facts.writeFailure ?? waitForStandby(facts, this.#followers?.missed ?? [], this.#data);
+    if (shouldWrite) return failure;
+    const isObserved = this.#untilMonoMs === UNMANAGED && this.#data?.source === undefined;
+    // Its site must not give way, whatever the cause.
+    return isObserved && facts.role === "primary" ? failure && { ...failure, isStorage: false } : undefined;
+  }
+
   #noteRestart(role: DataFacts["role"], monoMs: number): void {
     if (role === "primary" || this.#jobs.running?.kind === "promote") {
       this.#restartingAtMonoMs = null;
@@ -362,13 +373,16 @@ export class Database {
     if (job.kind === "rejoin") this.#upstream.triedAtMonoMs = monoMs;
     if (outcome.kind !== "done") return;
     if (job.kind === "promote") this.#isPromoted = true;
-    if (job.kind === "promote" && !this.#isSpare) this.#check.onPromoted();
+    if (job.kind === "promote" && !this.#isSpare) this.#check.onPromoted(job.abandons !== undefined);
     if (job.kind === "sync") this.#synced.onSyncDone(facts);
     if (job.kind === "stop") {
       this.#needsStop = false;
       this.#staysReadOnly = true;
     }
-    if (job.kind === "rejoin") this.#upstream.onFollowing(job.from, monoMs);
+    if (job.kind === "rejoin") {
+      this.#upstream.onFollowing(job.from, monoMs);
+      this.#check.resumedWithout = undefined;
+    }
     if (job.kind === "release") this.#setDeadline(UNMANAGED);
   }
 

@@ -15,6 +15,7 @@ import {
   type SourceReading,
 } from "../model/data.js";
 import { type Branch, evaluateHistory, longest, newestOf, shortfall } from "../model/data-history.js";
+import { type MissingLog, missingLog } from "../model/data-resumed.js";
 import { describeBehind, forceCommand } from "../model/data-text.js";
 import type { StepOutcome } from "../model/state.js";
 import { isShortOf } from "./confirmations.js";
@@ -42,6 +43,10 @@ export class PromotionCheck {
   #branches: readonly Branch[] = [];
   /** What was known when the running job began; null: that job is not for this test. */
   #asked: Known | null = null;
+  /** What it lacked when it last passed. */
+  #missing: MissingLog | undefined;
+  /** The same, once it has become writable like that. */
+  resumedWithout: MissingLog | undefined;
   behind: Behind | undefined;
   /** It is writable, and must not be. */
   needsStop = false;
@@ -56,6 +61,7 @@ export class PromotionCheck {
   reset(): void {
     this.behind = undefined;
     this.#asked = null;
+    this.#missing = undefined;
     this.#hasWatched = false;
   }
 
@@ -66,8 +72,17 @@ export class PromotionCheck {
     this.#branches = [];
   }
 
-  onPromoted(): void {
+  /** `hasAbandoned`: the job had `abandons`. */
+  onPromoted(hasAbandoned: boolean): void {
     this.#hasPassed = true;
+    if (hasAbandoned) this.#onResumed();
+  }
+
+  /** The first measure of a gap is the best: a later one no longer has the reading from before it. */
+  #onResumed(): void {
+    if (this.#missing !== undefined && this.#missing.id !== this.resumedWithout?.id)
+      this.resumedWithout = this.#missing;
+    this.#missing = undefined;
   }
 
   /** A quick restore may fit between two readings. */
@@ -135,8 +150,13 @@ export class PromotionCheck {
       return outcome.kind === "done" ? failure("its history is not known", true) : outcome;
     }
     // The standbys of a running primary may have overtaken this reading.
-    this.behind = evaluateHistory(history, expectedOf(role === "primary" ? asked : now));
+    const expected = expectedOf(role === "primary" ? asked : now);
+    this.behind = evaluateHistory(history, expected);
     this.#hasPassed = this.behind === undefined;
+    this.#missing = this.#hasPassed
+      ? missingLog(history.branches, expected.reached, role === "primary")
+      : undefined;
+    if (role === "primary") this.#onResumed();
     this.needsStop = role === "primary" && !this.#hasPassed;
     return this.behind === undefined
       ? outcome

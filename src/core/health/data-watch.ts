@@ -126,7 +126,7 @@ export class DataWatch {
         followed: isFollowing
           ? { epoch: source.epoch, branches: newestOf(data.facts.history) }
           : last?.followed,
-        claim: isBrief ? { ...data, facts: last?.claim?.facts ?? data.facts } : data,
+        claim: isBrief ? withLastAnswer(data, last?.claim) : data,
         answeredAtMonoMs,
         readOnlySinceMonoMs: isReadOnly ? (last?.readOnlySinceMonoMs ?? monoMs) : null,
       });
@@ -370,6 +370,12 @@ function speakerOf<M extends Member>(members: readonly M[], silentMs: number): M
   return members
     .filter(({ atMonoMs }) => latestMs - atMonoMs <= silentMs)
     .sort(({ facts: one }, { facts: other }) => rank(one) - rank(other) || other.position - one.position)[0];
+}
+
+/** The old facts without the old failure would show a primary that takes writes again. */
+function withLastAnswer(claim: DataClaim, last: DataClaim | undefined): DataClaim {
+  const unwritable = claim.unwritable ?? last?.unwritable;
+  return { ...claim, facts: last?.facts ?? claim.facts, ...(unwritable && { unwritable }) };
 }
 
 function rank({ role, member, diverged }: DataFacts): number {

@@ -210,6 +210,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
       shape<Diverged>({ id: text, transactions: orNull(count), keptIn: text, isWaiting: flag }),
     ),
   },
+  resumed: { group: text, site: text, id: text, bytes: count },
   gap: {
     group: text,
     site: text,
@@ -320,6 +321,7 @@ const command = union<Command>(COMMAND_FIELDS, {
   leave: 14,
   left: 14,
   leave_remark: 15,
+  resumed: 15,
 });
 
 /** Everything that a log entry may hold. Paths within a command start with its kind, the others with `envelope`. */

@@ -13,6 +13,7 @@ import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
 import type { ConfigAdopt, ConfigChange } from "./config-change.js";
 import type { DataCommand, DataLoss } from "./data.js";
+import type { ResumedCommand } from "./data-resumed.js";
 import type { FailsafeCommand } from "./failsafe.js";
 import type { GapCommand } from "./gap.js";
 import type { LeaveCommand } from "./leave.js";
@@ -56,6 +57,7 @@ export type Command =
   | FailsafeCommand
   | DataCommand
   | ComparedCommand
+  | ResumedCommand
   | GapCommand
   | AgentCommand
   | LeaveCommand
@@ -239,6 +241,7 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "agent_faults",
   "retire",
   "compared",
+  "resumed",
   "gap",
   "grant",
   "close",

@@ -8,6 +8,7 @@
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { GroupConfig } from "./config.js";
 import type { Branch, DataHistory, HistoryLimits } from "./data-history.js";
+import type { MissingLog } from "./data-resumed.js";
 import type { GroupState, Plan, StepOutcome } from "./state.js";
 
 /** The name under which witnesses evaluate whether a site's data is fit, as a check for promotion. */
@@ -56,7 +57,10 @@ export interface DataFacts {
   readonly history?: DataHistory;
   /** Primary: a token that changes when clients write, but not with test writes, markers or checkpoints. */
   readonly activity?: string;
-  /** Why it does not answer; or why a standby could not be promoted, such as a paused replay. */
+  /**
+   * Why it does not answer; why a standby could not be promoted, such as a paused replay; or why nobody knows whether a
+   * primary takes writes.
+   */
   readonly problem?: string;
   /** Role `unknown`: it recovers from a crash, so it takes no writes now, but may at any moment. */
   readonly isRecovering?: true;
@@ -108,7 +112,7 @@ export interface WriteFailure {
 
 export interface DiskProblem {
   readonly why: string;
-  /** It is full, read-only or broken. False: it is nearly full. */
+  /** It is full, out of inodes or quota, read-only or broken. False: it is nearly full. */
   readonly hasFailed: boolean;
 }
 
@@ -250,7 +254,7 @@ export type DataCommand =
 /** What an agent reports about its database. */
 export interface DataClaim {
   readonly facts: ReportedFacts;
-  /** It is the source and has the ticket, but has taken no writes for that long. */
+  /** It is the source and has the ticket, or an observed primary, but has taken no writes for that long. */
   readonly unwritable?: WriteFailure & { readonly forMs: number };
   readonly reading?: SourceReading;
   readonly request?: SyncRequest;
@@ -258,6 +262,8 @@ export interface DataClaim {
   readonly rejoinFailure?: string;
   /** `epoch`: that of the `DataSource`. */
   readonly behind?: Pick<Behind, "branches" | "why"> & { readonly epoch: Epoch };
+  /** What it lacked when it last resumed as the source. It lasts until its next rejoin. */
+  readonly resumedWithout?: MissingLog;
   /** This standby has less than the source says that it has confirmed. */
   readonly disputes?: boolean;
   /** Absent: the agent is of an older release, which would ignore `data.strict`. */

@@ -101,6 +101,8 @@ export const GAPS_VERSION = 13;
 export const FAULT_FACTS_VERSION = 13;
 /** Groups can leave. */
 export const LEAVE_VERSION = 14;
+/** The log may hold `resumed`. */
+export const RESUMED_VERSION = 15;
 /** A restored group that only observed has `observed.isRestored`. */
 export const RESTORED_OBSERVED_VERSION = 15;
 /** The state keeps the identifiers of each agent's machine. */

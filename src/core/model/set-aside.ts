@@ -26,8 +26,12 @@ export interface ComparedCommand {
   readonly diverged?: Diverged;
 }
 
-export function isUnreported({ toldFindings = [] }: GroupState, site: SiteId, found: Diverged): boolean {
-  return found.transactions !== 0 && !toldFindings.some((one) => one.site === site && one.id === found.id);
+export function isReported({ toldFindings = [] }: GroupState, { site, id }: ReportedFinding): boolean {
+  return toldFindings.some((one) => one.site === site && one.id === id);
+}
+
+export function isUnreported(group: GroupState, site: SiteId, found: Diverged): boolean {
+  return found.transactions !== 0 && !isReported(group, { site, id: found.id });
 }
 
 /** The epoch of the switch that the site's next finding corrects; undefined: no switch explains it. */

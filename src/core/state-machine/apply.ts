@@ -35,7 +35,7 @@ import { upgrade } from "./apply-upgrade.js";
 import { observe, stale } from "./apply-view.js";
 import { type Change, refused, type Stamp } from "./change.js";
 import { configAdopt } from "./config-versions.js";
-import { compared } from "./loss-claims.js";
+import { compared, resumed } from "./loss-claims.js";
 import { withNotices } from "./notices.js";
 import { freshSessions, outcomeOf, recall, refusedOutcome, remember } from "./sessions.js";
 
@@ -159,6 +159,8 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return changeData(state, stamp, command);
     case "compared":
       return compared(state, command);
+    case "resumed":
+      return resumed(state, command);
     case "gap":
       return gap(state, stamp, command);
     case "panel":

@@ -1,15 +1,25 @@
-/** What a switch claims to have lost: the basis of that claim, and its correction by the old primary's rejoin. */
+/**
+ * What a switch claims to have lost: the basis of that claim, and its correction by the old primary's rejoin. Also what
+ * a source has lost without a switch.
+ */
 import type { Epoch, SiteId } from "../base/ids.js";
-import { findGroup } from "../model/config.js";
+import { findGroup, type GroupConfig } from "../model/config.js";
 import { type DataLoss, type Diverged, hasDrained, mayHaveLost } from "../model/data.js";
-import { describeLoss, formatTransactions } from "../model/data-text.js";
+import type { ResumedCommand } from "../model/data-resumed.js";
+import { describeLoss, formatBytes, formatTransactions } from "../model/data-text.js";
 import { lookup } from "../model/group.js";
 import { agentsAt } from "../model/lease.js";
 import { logVersionOf, SET_ASIDE_VERSION } from "../model/log-version.js";
 import { movesOf, writeMove } from "../model/move.js";
-import { type ComparedCommand, isUnreported, replacedIn } from "../model/set-aside.js";
+import {
+  type ComparedCommand,
+  isReported,
+  isUnreported,
+  type ReportedFinding,
+  replacedIn,
+} from "../model/set-aside.js";
 import type { GroupState, Plan, State } from "../model/state.js";
-import { type Change, refused, withGroup } from "./change.js";
+import { auditEvent, type Change, refused, withGroup } from "./change.js";
 
 /** For each agent of a site. More than one, because a restored host reports an earlier finding again. */
 const FINDINGS_KEPT = 8;
@@ -38,16 +48,12 @@ export function compared(state: State, { group: id, site, diverged }: ComparedCo
   const before = lookup(state.groups, id);
   const config = state.config === null ? undefined : findGroup(state.config, id);
   if (before === undefined || config?.data === undefined) return refused(`group ${id} has no data`);
-  const { formerSources = [], toldFindings = [] } = before;
+  const { formerSources = [] } = before;
   const group = { ...before, formerSources: formerSources.filter((one) => one.site !== site) };
   if (diverged === undefined) return withGroup(state, group);
   if (!isUnreported(before, site, diverged)) return refused("this finding is in the history already");
 
-  const own = [...toldFindings.filter((one) => one.site === site), { site, id: diverged.id }];
-  const reported = [
-    ...toldFindings.filter((one) => one.site !== site),
-    ...own.slice(-FINDINGS_KEPT * agentsAt(config, site).length),
-  ];
+  const reported = findingsWith(config, before, { site, id: diverged.id });
   const epoch = replacedIn(before, site) ?? null;
   const claim = [group.plan, ...movesOf(group)].find((move) => move?.epoch === epoch)?.loss;
   const loss = claim && { ...claim, setAside: { transactions: diverged.transactions } };
@@ -61,6 +67,33 @@ export function compared(state: State, { group: id, site, diverged }: ComparedCo
     { ...(loss === undefined ? group : withLoss(group, epoch, loss)), toldFindings: reported },
     { kind: "note", group: id, epoch, step: null, message, detail: [] },
   );
+}
+
+export function resumed(state: State, command: ResumedCommand): Change {
+  const { site, id, bytes } = command;
+  const group = lookup(state.groups, command.group);
+  const config = state.config === null ? undefined : findGroup(state.config, command.group);
+  if (group === undefined || config?.data === undefined) return refused(`group ${command.group} has no data`);
+  if (isReported(group, command)) return refused("this loss is in the history already");
+  const message = `the database of ${group.id} at ${site} has resumed without ${formatBytes(bytes)} of the log that it had, which \`data.loss\` allows: acknowledged writes may be lost`;
+  return withGroup(
+    state,
+    { ...group, toldFindings: findingsWith(config, group, { site, id }) },
+    auditEvent("note", group.id, message),
+  );
+}
+
+function findingsWith(
+  config: GroupConfig,
+  { toldFindings = [] }: GroupState,
+  finding: ReportedFinding,
+): readonly ReportedFinding[] {
+  const { site } = finding;
+  const own = [...toldFindings.filter((one) => one.site === site), finding];
+  return [
+    ...toldFindings.filter((one) => one.site !== site),
+    ...own.slice(-FINDINGS_KEPT * agentsAt(config, site).length),
+  ];
 }
 
 function withLoss(group: GroupState, epoch: Epoch | null, loss: DataLoss): GroupState {

@@ -1,5 +1,5 @@
 /** Family Z: what people are shown about lost data. Each names the scenario that catches it. */
-import { type Edit, type Mutant, model, stateMachine, witness } from "../mutant.js";
+import { agent, type Edit, type Mutant, model, stateMachine, witness } from "../mutant.js";
 
 const TOLD = "S12 SetAsideIsTold";
 
@@ -28,7 +28,7 @@ export const DATA_REPORTS: readonly Mutant[] = [
     "only a site's first finding is reported",
     TOLD,
     "and so is the next one",
-    model("set-aside", " && one.id === found.id", ""),
+    model("set-aside", " && one.id === id", ""),
   ),
   bug(
     "Z53",
@@ -50,5 +50,30 @@ export const DATA_REPORTS: readonly Mutant[] = [
     TOLD,
     "blames no switch",
     witness("leases/data-records", " || hasRejoined", ""),
+  ),
+  bug(
+    "Z56",
+    "a source that is promoted again within `loss` leaves no record",
+    "S12 ResumeIsTold",
+    "resumes within",
+    agent("promotion-check", "if (hasAbandoned)", "if (false)"),
+  ),
+  bug(
+    "Z57",
+    "a source that is started writable within `loss` leaves no record",
+    "S12 ResumeIsTold",
+    "resumes within",
+    agent("promotion-check", 'if (role === "primary")', "if (false)"),
+  ),
+  bug(
+    "Z58",
+    "a source's loss is recorded with every report",
+    "S12 ResumeToldOnce",
+    "resumes within",
+    stateMachine(
+      "loss-claims",
+      "toldFindings: findingsWith(config, group, { site, id })",
+      "toldFindings: []",
+    ),
   ),
 ];

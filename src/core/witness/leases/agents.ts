@@ -59,6 +59,7 @@ export class Agents {
     this.#faults.update();
     this.failsafeMembers.update();
     this.#dataRecords.proposeCompared();
+    this.#dataRecords.proposeResumed();
     this.#retirement.update();
     this.#dataRecords.proposeSynced();
     this.#dataRecords.proposeReached();

@@ -4,8 +4,13 @@ import type { GroupConfig } from "../../model/config.js";
 import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/data.js";
 import { newestOf, shortfall } from "../../model/data-history.js";
 import { lookup } from "../../model/group.js";
-import { logVersionOf, REACHED_VERSION, SET_ASIDE_VERSION } from "../../model/log-version.js";
-import { isUnreported, replacedIn } from "../../model/set-aside.js";
+import {
+  logVersionOf,
+  REACHED_VERSION,
+  RESUMED_VERSION,
+  SET_ASIDE_VERSION,
+} from "../../model/log-version.js";
+import { isReported, isUnreported, replacedIn } from "../../model/set-aside.js";
 import { syncRefusal } from "../../state-machine/apply-data.js";
 import type { WitnessContext } from "../witness-context.js";
 
@@ -51,6 +56,23 @@ export class DataRecords {
             site,
             ...(diverged && { diverged }),
           });
+      }
+    }
+  }
+
+  /** Logs what a source has resumed without, once. */
+  proposeResumed(): void {
+    if (logVersionOf(this.#context.state) < RESUMED_VERSION) return;
+    for (const group of this.#data.groups) {
+      const current = lookup(this.#context.state.groups, group.id);
+      const key = `resumed ${group.id}`;
+      if (current === undefined) continue;
+      // The source may have moved on while there was no leader to hear of it.
+      for (const { site } of group.sites) {
+        const missing = this.#data.currentClaimAt(group, site)?.resumedWithout;
+        if (missing === undefined || isReported(current, { site, id: missing.id })) continue;
+        if (!this.#context.isProposed(key))
+          this.#context.propose(key, { kind: "resumed", group: group.id, site, ...missing });
       }
     }
   }

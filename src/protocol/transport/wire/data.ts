@@ -19,6 +19,7 @@ import {
   type DataHistory,
   type SiteHistory,
 } from "../../../core/model/data-history.js";
+import type { MissingLog } from "../../../core/model/data-resumed.js";
 import type { StepOutcome } from "../../../core/model/state.js";
 import { FAILSAFE_MEMBERS_MAX } from "../../../io/limits/peers.js";
 import {
@@ -102,6 +103,7 @@ export const dataClaim: MessageCodec<DataClaim> = message<DataClaim>({
   request: optional(message<SyncRequest>({ epoch: epochCount, after: count, token: count, synced: sites })),
   rejoinFailure: optional(text),
   behind: optional(message<NonNullable<DataClaim["behind"]>>({ epoch: epochCount, branches, why: text })),
+  resumedWithout: optional(message<MissingLog>({ id: text, bytes: count })),
   knowsStrict: optional(flag),
   disputes: optional(flag),
   verified: optional(

@@ -134,6 +134,7 @@ const ASYNC_CASES: readonly Case[] = [
     "promote-twice": acts.agentKilledDuring("promotion"),
     "promotion-fails": acts.promotionFails,
     "standby-within-loss": standbys.withinLoss,
+    "restored-within-loss": restores.withinLoss,
     "standby-beyond-loss": standbys.beyondLoss,
     "standby-not-streaming": standbys.notStreaming,
     "standby-paused": standbys.impaired("paused", /paused/),

@@ -155,6 +155,7 @@ function kindOf(name: ProductName, rowBytes: number): Kind {
     rowBytes,
     client: new URL("./mysql-client.js", import.meta.url).href,
     whyAsynchronous: "semi-synchronous replication cannot wait for a given site",
+    inapplicable: { "async/restored-within-loss": "a source that lacks any transaction stays read-only" },
     server: (place) => new Mysql(name, place),
   };
 }
