@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { type TestContext, test } from "node:test";
 import { until } from "../../support/until.js";
 import { asPostgres, BINS, exec, type Site, skipWithoutServer, startSites } from "./postgresql.fixture.js";
-import { alone, faultsOf, RELOAD } from "./postgresql-plays.fixture.js";
+import { alone, copyByHand, faultsOf, RELOAD } from "./postgresql-plays.fixture.js";
 
 const AWAITED = "SHOW synchronized_standby_slots";
 const LOGICAL =
@@ -100,6 +100,24 @@ alone(
   },
 );
 
+alone("the slot of an existing standby is no fault until the agent has replaced it", async ({ a, b }) => {
+  const isActive = async (): Promise<boolean> =>
+    (await a.sql("SELECT active FROM pg_replication_slots WHERE slot_name = 'dc2'")) === "t";
+  await copyByHand(a, b, "-RCS", "dc2");
+  await b.pgCtl("stop");
+  await until("a check right after a restart allows for the standby to reconnect", async () => {
+    await a.pgCtl("restart");
+    return !/slot dc2/.test(await faultsOf(a));
+  });
+  await b.pgCtl("start");
+  await until("the standby streams", isActive);
+  assert.doesNotMatch(await faultsOf(a), /slot dc2/);
+  await a.lead();
+  await b.join(a);
+  const found = await until("the old slot is named", async () => /slot dc2.*/.exec(await faultsOf(a))?.[0]);
+  assert.match(found, /^slot dc2 is unused, and holds back log.*pg_drop_replication_slot\('dc2'\)/);
+});
+
 const NEWEST = { skip: skipWithoutServer(BINS[18]) };
 
 test(
@@ -113,7 +131,9 @@ test(
       "SELECT pg_create_physical_replication_slot('mine', true)",
       "SELECT pg_create_logical_replication_slot('feed', 'pgoutput', failover => true)",
     );
-    assert.match(await faultsOf(a), /slot mine is unused.*remove it from synchronized_standby_slots/);
+    await until("its consumer has had time to connect", async () =>
+      /slot mine is unused.*remove it from synchronized_standby_slots/.test(await faultsOf(a)),
+    );
     assert.match(
       await faultsOf(b),
       /^slot feed would deliver nothing.*lacks slot mine.*\nslot feed would be lost.*sync_replication_slots = on.*feedback = on.*reload$/,

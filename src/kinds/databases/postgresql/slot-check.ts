@@ -1,4 +1,5 @@
 /** Finds the slots that a move would leave behind, and those that may fill the disk. Any of them may be intended. */
+import { lookup } from "node:dns/promises";
 import { logRoom } from "./log-room.js";
 import type { Server } from "./server.js";
 import type { Session } from "./session.js";
@@ -11,6 +12,10 @@ const SYNC_SETTINGS: Settings = {
   sync_replication_slots: "on",
   hot_standby_feedback: "on",
 };
+
+/** SQL. A standby tries to reconnect every 5 s, so until then its slot only looks unused. */
+const HAS_JUST_STARTED = "now() < pg_postmaster_start_time() + interval '15 s'";
+const STANDBY_SLOT = "SELECT current_setting('primary_slot_name') WHERE pg_is_in_recovery()";
 
 export async function checkSlots(
   server: Server,
@@ -35,8 +40,9 @@ export async function checkSlots(
   const own = slots.filter((slot) => canSync && slot.hasFailover);
   // Another check reports a source that does not answer.
   const moving = source === undefined ? own : await failoverSlotsAt(server, source).catch(() => own);
-  const staying = slots.filter(({ name }) => !moving.some((slot) => slot.name === name));
   const isStandby = settings["in_hot_standby"] === "on";
+  const replaced = isStandby ? [] : await slotsOfOtherSites(server, slots);
+  const staying = slots.filter(({ name }) => ![...moving, ...replaced].some((slot) => slot.name === name));
   const unused = staying.filter((slot) => !slot.isActive && (isStandby || !slot.isLogical));
   const awaited: string[] = settings["synchronized_standby_slots"]?.match(/\w+/g) ?? [];
   const missing = awaited.find(
@@ -49,7 +55,8 @@ export async function checkSlots(
     );
   const isAwaited = unused.some(({ name }) => awaited.includes(name));
   const unlist = isAwaited ? "remove it from synchronized_standby_slots, and " : "";
-  report(unused, `is unused, and holds back log: if nothing needs it, ${unlist}${drop}`);
+  if (isStandby || !(await sql.holds(HAS_JUST_STARTED)))
+    report(unused, `is unused, and holds back log: if nothing needs it, ${unlist}${drop}`);
 
   if (!isStandby) {
     const remedy = canSync
@@ -76,6 +83,24 @@ export async function checkSlots(
       "the disk of pg_wal has no room for max_slot_wal_keep_size, so an absent standby would need a new copy sooner, and a slot of yours could fill it: make room, or lower that setting",
       "caution",
     );
+}
+
+/** The slots of standbys from before Pointsman, which get slots of the agents when the group is enabled. */
+async function slotsOfOtherSites(server: Server, slots: readonly Slot[]): Promise<Slot[]> {
+  const physical = slots.filter((slot) => !slot.isLogical);
+  if (physical.length === 0) return [];
+  const found = server.others.map(async (site) => {
+    const address = server.address(site);
+    // Another check reports a server that does not answer. Before its own setup, only its address tells.
+    const [name, listed] = await Promise.all([
+      server.remote(address, (session) => session.run(STANDBY_SLOT)).catch(() => null),
+      lookup(address.host, { all: true }).catch(() => []),
+    ]);
+    return physical.filter(
+      (slot) => slot.name === name || listed.some((one) => one.address === slot.standbyAddress),
+    );
+  });
+  return (await Promise.all(found)).flat();
 }
 
 /** Patroni names a slot after each member, and drops unused ones itself. */

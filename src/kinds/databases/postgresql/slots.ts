@@ -18,6 +18,8 @@ export interface Slot {
   readonly heldBytes: number;
   /** The application_name of its stream. */
   readonly consumer: string | null;
+  /** Where its stream comes from, if that is a standby's. */
+  readonly standbyAddress: string | null;
 }
 
 /**
@@ -30,7 +32,8 @@ export function readSlots(session: Session, signal?: AbortSignal): Promise<Slot[
     slot_type = 'logical' AS "isLogical", active AS "isActive", coalesce(confirmed_flush_lsn - '0/0', 0) AS confirmed,
     to_json(s) -> 'failover' AS "hasFailover", to_json(s) -> 'synced' AS "isSynced",
     coalesce(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn, 0) AS "heldBytes",
-    (SELECT application_name FROM pg_stat_activity WHERE pid = active_pid) AS consumer
+    (SELECT application_name FROM pg_stat_activity WHERE pid = active_pid) AS consumer,
+    (SELECT host(client_addr) FROM pg_stat_replication WHERE pid = active_pid AND replay_lsn IS NOT NULL) AS "standbyAddress"
     FROM pg_replication_slots s WHERE NOT temporary AND coalesce(wal_status <> 'lost', active) ORDER BY slot_name`,
     signal,
   );

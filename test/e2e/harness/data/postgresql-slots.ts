@@ -64,8 +64,10 @@ async function withLogicalPatroni(servers: Servers): Promise<void> {
 }
 
 const adoptedStandby: Act = async (scene, { primary }) => {
-  const found = await scene.checkAgents();
-  const remedy = /slot mine is unused.*?`(.*?)`/.exec(found)?.[1] ?? assert.fail(found);
+  const remedy = await until(
+    "the replaced slot is named",
+    async () => /slot mine is unused.*?`(.*?)`/.exec(await scene.checkAgents())?.[1],
+  );
   await at(scene, primary).sql(remedy);
   assert.doesNotMatch(await scene.checkAgents(), /slot mine/);
 };
@@ -114,7 +116,7 @@ const stalledConsumers: Act = async (scene, roles) => {
     for (const child of children) child.kill("SIGKILL");
   }
   await scene.settle();
-  assert.match(await scene.checkAgents(), /frozen.* is unused/);
+  await until("the idle slots are named", async () => /frozen.* is unused/.test(await scene.checkAgents()));
   await server.sql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots");
   await alter(server, "RESET wal_sender_timeout");
 };
