@@ -108,6 +108,22 @@ scenario("uncounted data that turns up after a clean rejoin is reported, and bla
   assert.deepEqual(scene.group()?.plan?.loss, { behindBytes: 0, unseenMs: 0, basis: "drained" });
 });
 
+for (const isWiped of [false, true])
+  scenario(
+    `a rejoin that finds nothing ${isWiped ? "on a new disk proves nothing" : "corrects the loss"}`,
+    (seed) => {
+      const scene = new ReportScene(seed, LOSS).settlesAt("a");
+      scene.until("b has every write", () => scene.at("b").has(scene.at("a").log.at(-1)));
+      scene.host("a-1").powerOff();
+      scene.writesAt("b");
+      if (isWiped) scene.at("a").wipe();
+      scene.host("a-1").start();
+      scene.until("a is compared", () => scene.group()?.formerSources?.length === 0);
+      assert.deepEqual(scene.group()?.plan?.loss?.setAside, isWiped ? undefined : { transactions: 0 });
+      assert.deepEqual(scene.findings, []);
+    },
+  );
+
 scenario("the way back that `codes rejoin_waits` describes keeps the waiting site's writes", (seed) => {
   const scene = new ReportScene(seed, LOSS).settlesAt("a");
   scene.diverge();

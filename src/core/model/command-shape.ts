@@ -209,6 +209,7 @@ export const COMMAND_FIELDS: UnionFields<Command> = {
     diverged: optional(
       shape<Diverged>({ id: text, transactions: orNull(count), keptIn: text, isWaiting: flag }),
     ),
+    isIntact: since(15, optional(flag)),
   },
   resumed: { group: text, site: text, id: text, bytes: count },
   gap: {

@@ -22,6 +22,8 @@ const BASES: Readonly<Record<string, string>> = {
 export function describeLoss(loss: DataLoss): string {
   const { basis, setAside } = loss;
   if (setAside === undefined) return describeEstimate(loss);
+  if (setAside.transactions === 0)
+    return "the old primary has rejoined, and had no write that the new one lacks";
   const found = `the old primary had ${formatTransactions(setAside)} that the new one lacks`;
   if (basis === "synced" && setAside.transactions !== null)
     return `${found}, probably never acknowledged, ${UNLESS}`;

@@ -24,6 +24,8 @@ export interface ComparedCommand {
   readonly site: SiteId;
   /** Absent: a former source follows again, and has set nothing aside. */
   readonly diverged?: Diverged;
+  /** It came back with all its writes, so having nothing to set aside shows that the switch lost none. */
+  readonly isIntact?: boolean;
 }
 
 export function isReported({ toldFindings = [] }: GroupState, { site, id }: ReportedFinding): boolean {

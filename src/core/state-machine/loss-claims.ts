@@ -44,18 +44,21 @@ export function coveredBySwitch({ source, plan }: GroupState): readonly SiteId[]
   return [source.site, ...source.synced, ...(source.covers ?? [])];
 }
 
-export function compared(state: State, { group: id, site, diverged }: ComparedCommand): Change {
+export function compared(state: State, { group: id, site, diverged, isIntact }: ComparedCommand): Change {
   const before = lookup(state.groups, id);
   const config = state.config === null ? undefined : findGroup(state.config, id);
   if (before === undefined || config?.data === undefined) return refused(`group ${id} has no data`);
   const { formerSources = [] } = before;
   const group = { ...before, formerSources: formerSources.filter((one) => one.site !== site) };
-  if (diverged === undefined) return withGroup(state, group);
+  const epoch = replacedIn(before, site) ?? null;
+  const claim = [group.plan, ...movesOf(group)].find((move) => move?.epoch === epoch)?.loss;
+  if (diverged === undefined) {
+    const cleared = isIntact && claim && mayHaveLost(claim) && { ...claim, setAside: { transactions: 0 } };
+    return withGroup(state, cleared ? withLoss(group, epoch, cleared) : group);
+  }
   if (!isUnreported(before, site, diverged)) return refused("this finding is in the history already");
 
   const reported = findingsWith(config, before, { site, id: diverged.id });
-  const epoch = replacedIn(before, site) ?? null;
-  const claim = [group.plan, ...movesOf(group)].find((move) => move?.epoch === epoch)?.loss;
   const loss = claim && { ...claim, setAside: { transactions: diverged.transactions } };
   const finding =
     loss === undefined

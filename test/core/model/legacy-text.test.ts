@@ -19,7 +19,6 @@ import { PathLoss } from "../../../src/core/health/silence.js";
 import { TargetWatch } from "../../../src/core/health/target-watch.js";
 import type { GroupReport } from "../../../src/core/model/admin.js";
 import type { Command } from "../../../src/core/model/command.js";
-import { type ClusterConfig, targetKey } from "../../../src/core/model/config.js";
 import type { Diverged } from "../../../src/core/model/data.js";
 import { describeWaiting } from "../../../src/core/model/data-text.js";
 import { fitnessAt } from "../../../src/core/model/diagnose.js";

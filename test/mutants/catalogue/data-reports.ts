@@ -76,4 +76,11 @@ export const DATA_REPORTS: readonly Mutant[] = [
       "toldFindings: []",
     ),
   ),
+  bug(
+    "Z92",
+    "a copy onto an empty disk passes for proof that a failover lost nothing",
+    TOLD,
+    "proves nothing",
+    witness("leases/data-records", "(isKept || ", "(true || "),
+  ),
 ];

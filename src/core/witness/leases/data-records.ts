@@ -1,10 +1,12 @@
 /** The leader logs what the agents report about their databases, so that these facts outlive every process. */
+import type { Epoch } from "../../base/ids.js";
 import type { DataWatch } from "../../health/health.js";
 import type { GroupConfig } from "../../model/config.js";
-import { isSourceInDoubt, type Reached, type SourceReading } from "../../model/data.js";
+import { type DataFacts, isSourceInDoubt, type Reached, type SourceReading } from "../../model/data.js";
 import { newestOf, shortfall } from "../../model/data-history.js";
 import { lookup } from "../../model/group.js";
 import {
+  INTACT_VERSION,
   logVersionOf,
   REACHED_VERSION,
   RESUMED_VERSION,
@@ -26,6 +28,8 @@ export class DataRecords {
   readonly #data: DataWatch;
   /** By group: when a `reached` command became due, and the activity that it will cover. */
   readonly #due = new Map<string, { readonly sinceMonoMs: number; readonly activity: string }>();
+  /** By group and site: whether a former source has kept its database since the switch of that epoch. */
+  readonly #kept = new Map<string, { readonly epoch: Epoch; readonly isKept: boolean }>();
 
   constructor(context: Context, data: DataWatch) {
     this.#context = context;
@@ -46,15 +50,16 @@ export class DataRecords {
         const diverged = servers
           .flatMap((one) => one.diverged ?? [])
           .find((one) => isUnreported(current, site, one));
-        const hasRejoined =
-          replacedIn(current, site) !== undefined &&
-          servers.some(({ following }) => following === source.site);
+        const epoch = replacedIn(current, site);
+        const hasRejoined = epoch !== undefined && servers.some(({ following }) => following === source.site);
+        const isIntact = epoch !== undefined && this.#isIntact(`${group.id}/${site}`, epoch, servers);
         if (diverged !== undefined || hasRejoined)
           this.#context.propose(key, {
             kind: "compared",
             group: group.id,
             site,
             ...(diverged && { diverged }),
+            ...(isIntact && { isIntact }),
           });
       }
     }
@@ -75,6 +80,22 @@ export class DataRecords {
           this.#context.propose(key, { kind: "resumed", group: group.id, site, ...missing });
       }
     }
+  }
+
+  /**
+   * Whether a former source still had all its writes when it was compared. An emptied one had none, and only a kind
+   * that can keep `loss: none` is known to store each write before it acknowledges it.
+   */
+  #isIntact(key: string, epoch: Epoch, [facts]: readonly DataFacts[]): boolean {
+    const known = this.#kept.get(key);
+    // A leader that has not watched the rejoin cannot tell whether it was a copy.
+    const wasKept = known?.epoch === epoch ? known.isKept : facts?.following === undefined;
+    const isKept = wasKept && facts?.role !== "empty" && facts?.progress === undefined;
+    this.#kept.set(key, { epoch, isKept });
+    if (facts === undefined || facts.whyAsynchronous !== undefined) return false;
+    return (
+      logVersionOf(this.#context.state) >= INTACT_VERSION && (isKept || facts.diverged?.transactions === 0)
+    );
   }
 
   /** Logs the change to the synced sites that the primary's agent has requested. */
